@@ -7,32 +7,32 @@
 //! never replaces an address on which the node is heard, so somebody who records frames cannot
 //! divert the answers to a living node.
 
+mod clusters;
 mod events;
 mod paths;
 mod requests;
 mod served;
 
-use std::collections::HashMap;
 use std::net::{SocketAddr, UdpSocket};
 use std::os::fd::AsFd;
 use std::path::PathBuf;
 use std::{fmt, fs, io};
 
 use lifesign_core::frame::{MAX_FRAME_LEN, peek};
-use lifesign_core::node::ClusterId;
 use lifesign_core::time::{Duration, Instant};
 use nix::errno::Errno;
 use nix::sys::epoll::{Epoll, EpollCreateFlags, EpollEvent, EpollFlags, EpollTimeout};
 use nix::sys::signal::{SigSet, Signal};
 use nix::sys::signalfd::{SfdFlags, SignalFd};
 
+use self::clusters::Clusters;
 use self::served::ServedCluster;
 use crate::control::server::Control;
 use crate::net::connections::note;
+use crate::net::link::set_buffer;
 use crate::process::SET_BACK;
 use crate::process::executor::message::Reply;
 use crate::process::executor::{self, Executor};
-use crate::settings::safety::cluster_id;
 use crate::settings::witness::WitnessSettings;
 use crate::settings::{LoadError, key};
 use crate::system::clock::{self, Timer};
@@ -90,7 +90,9 @@ pub fn run(options: Options) -> Result<(), WitnessError> {
 
 struct Server {
     sockets: Vec<UdpSocket>,
-    clusters: HashMap<ClusterId, ServedCluster>,
+    clusters: Clusters,
+    /// Whether a frame has proved that this machine was set back to an earlier state.
+    is_set_back: bool,
     executor: Executor,
     logger: Logger,
     notifier: Option<Notifier>,
@@ -122,11 +124,7 @@ impl Server {
         let flags = SfdFlags::SFD_NONBLOCK | SfdFlags::SFD_CLOEXEC;
         let signals = SignalFd::with_flags(&caught, flags).map_err(refused)?;
         let now = clock::now();
-        let mut clusters = HashMap::new();
-        for (cluster, place) in settings.clusters.iter().zip(0..) {
-            let served = ServedCluster::new(settings, (cluster, place), now)?;
-            clusters.insert(cluster_id(&cluster.name), served);
-        }
+        let clusters = Clusters::new(settings, now)?;
         // The executor is started before the sockets are opened, or else it would inherit them.
         let started = executor::start("witness", None).map_err(refused)?;
         let mut sockets = Vec::new();
@@ -140,6 +138,7 @@ impl Server {
         let server = Self {
             sockets,
             clusters,
+            is_set_back: false,
             executor: started.daemon,
             logger: started.logger,
             notifier,
@@ -168,7 +167,7 @@ impl Server {
     }
 
     fn run(&mut self) -> Result<(), WitnessError> {
-        self.logger.write(Level::Info, format_args!("serves {} clusters", self.clusters.len()));
+        self.logger.write(Level::Info, format_args!("serves {} clusters", self.clusters.all.len()));
         let mut ready = [EpollEvent::empty(); 16];
         loop {
             let now = clock::now();
@@ -180,7 +179,7 @@ impl Server {
                 self.control.end("the quorum server stops after a signal", now);
                 return Ok(());
             }
-            if self.clusters.values().any(|served| served.is_set_back) {
+            if self.is_set_back {
                 self.control.end(SET_BACK, now);
                 return Err(refused(SET_BACK));
             }
@@ -188,7 +187,7 @@ impl Server {
             self.serve_clusters(now);
             self.tell_watchers(now);
             self.notify_manager(now);
-            let due = self.clusters.values().map(ServedCluster::due).min().unwrap_or(now + RETRY);
+            let due = self.clusters.agenda.next().unwrap_or(now + RETRY);
             let due = if self.notifier.is_some() { due.min(self.notify_at) } else { due };
             let due = self.control.poll_timeout().map_or(due, |patience| due.min(patience));
             let timeout = match self.timer.arm(due) {
@@ -214,8 +213,12 @@ impl Server {
                     Ok((len, _)) if note::is_note(&buffer[..len]) => {}
                     Ok((len, from)) => {
                         let cluster = peek(&buffer[..len]).ok().map(|header| header.cluster);
-                        match cluster.and_then(|cluster| self.clusters.get_mut(&cluster)) {
-                            Some(served) => served.handle_frame(&buffer[..len], (at, from), now),
+                        let place = cluster.and_then(|cluster| self.clusters.place_of(cluster));
+                        match place.and_then(|place| self.clusters.touch(place, now)) {
+                            Some(served) => {
+                                self.is_set_back |=
+                                    served.handle_frame(&buffer[..len], (at, from), now);
+                            }
                             None => self.strangers = self.strangers.saturating_add(1),
                         }
                     }
@@ -230,8 +233,8 @@ impl Server {
 
     fn serve_clusters(&mut self, now: Instant) {
         let mut buffer = [0; MAX_FRAME_LEN];
-        for served in self.clusters.values_mut() {
-            served.is_touched |= now.has_reached(served.due());
+        for place in self.clusters.agenda.due(now) {
+            let Some(served) = self.clusters.all.get_mut(place) else { continue };
             served.witness.handle_timeout(now);
             served.save(&mut self.executor, now);
             while let Some(answer) = served.witness.poll_transmit(now, &mut buffer) {
@@ -242,17 +245,21 @@ impl Server {
                     let _sent = socket.send_to(&buffer[..answer.len], to);
                 }
             }
+            for notice in served.changes(now) {
+                self.control.announce(notice);
+            }
+            self.clusters.agenda.set(place, served.due());
         }
     }
 
     fn handle_replies(&mut self, now: Instant) {
         while let Some(reply) = self.executor.poll_reply() {
             let Reply::Persisted { id, failure } = reply else { continue };
-            for served in self.clusters.values_mut() {
-                if let Some(told) = served.handle_saved(id, failure.clone(), now) {
-                    let name = &served.settings.name;
-                    self.logger.write(Level::Error, format_args!("cluster {name}: {told}"));
-                }
+            if let Some(served) = self.clusters.touch(ServedCluster::place_of_job(id), now)
+                && let Some(told) = served.handle_saved(id, failure, now)
+            {
+                let name = &served.settings.name;
+                self.logger.write(Level::Error, format_args!("cluster {name}: {told}"));
             }
         }
     }
@@ -270,7 +277,7 @@ impl Server {
     }
 
     fn reload_keys(&mut self) {
-        for served in self.clusters.values_mut() {
+        for served in &mut self.clusters.all {
             let name = &served.settings.name;
             match key::load(&served.settings.key_file, name) {
                 Ok(keyring) => {
@@ -307,6 +314,7 @@ impl Server {
 fn listen(address: SocketAddr) -> Result<UdpSocket, WitnessError> {
     let socket = UdpSocket::bind(address).and_then(|socket| {
         socket.set_nonblocking(true)?;
+        set_buffer(&socket2::SockRef::from(&socket))?;
         Ok(socket)
     });
     socket.map_err(|error| refused(format!("listen on {address}: {}", error_text(&error))))

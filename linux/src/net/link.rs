@@ -33,6 +33,7 @@ use lifesign_core::member::Rejected;
 use lifesign_core::time::Instant;
 use serde::{Deserialize, Serialize};
 
+pub(crate) use self::adapter::set_buffer;
 use self::ether::{EtherLink, EtherSpec};
 use self::failure::{Failures, OpenError};
 use self::serial::port::Port;

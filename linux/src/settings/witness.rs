@@ -11,6 +11,7 @@
 //! profile = "standard"     # that cluster's profile, for heartbeat and dead
 //! ```
 
+use std::collections::HashMap;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
@@ -23,6 +24,7 @@ use super::document::{check_promise, parse_with, profile_of, read_version};
 use super::members::Names;
 use super::mistake::Mistakes;
 use super::profile::Profile;
+use super::safety::cluster_id;
 use super::table::{Misfit, Table, parsed_of};
 use super::{LoadError, read, value};
 
@@ -112,7 +114,7 @@ const STATE_DIR: &str = "/var/lib/lifesign";
 /// The most addresses that one quorum server listens on.
 const MOST_ADDRESSES: usize = 64;
 /// The most clusters that one quorum server serves.
-const MOST_CLUSTERS: usize = 256;
+const MOST_CLUSTERS: usize = 10_000;
 
 /// Returns which witness `member` is, as settings and people count them: from 1, and 0 if it is
 /// none.
@@ -164,6 +166,7 @@ fn socket_address(text: &str) -> Result<SocketAddr, Misfit> {
 
 fn read_clusters(top: &mut Table<'_>, mistakes: &mut Mistakes) -> Vec<WitnessedCluster> {
     let mut names = Names::new("cluster");
+    let mut ids = HashMap::new();
     let mut clusters = Vec::new();
     let tables = top.tables("cluster", MOST_CLUSTERS, mistakes);
     if tables.is_empty() {
@@ -171,6 +174,12 @@ fn read_clusters(top: &mut Table<'_>, mistakes: &mut Mistakes) -> Vec<WitnessedC
     }
     for mut table in tables {
         let name = names.read(&mut table, mistakes);
+        if let Some(other) = ids.insert(cluster_id(&name), name.clone()).filter(|it| *it != name) {
+            mistakes
+                .add(table.span(), format!("frames of {other} and of {name} cannot be told apart"))
+                .label("both names give the same cluster id")
+                .hint("rename one of the clusters, or serve it at another port");
+        }
         let key_file = table.required("key_file", "\"/etc/lifesign/key\"", mistakes, value::path);
         let number = table.integer("witness", 1..=3, mistakes).map_or(1, Spanned::into_inner);
         let profile = table.parsed("profile", mistakes, profile_of);
@@ -215,6 +224,19 @@ witness = 3
 profile = \"fast\"
 dead = \"30ms\"
 ";
+
+    #[test]
+    fn clusters_with_one_id_are_refused() {
+        let mut seen = HashMap::new();
+        let twins = (0..1_000_000).map(|number| format!("c{number}")).find_map(|name| {
+            seen.insert(cluster_id(&name), name.clone()).map(|other| [other, name])
+        });
+        let table = |name| format!("[[cluster]]\nname = \"{name}\"\nkey_file = \"/key\"\n");
+        let top = "version = 1\nlisten = [\"0.0.0.0:6940\"]\nlongest_promise = \"1s\"\n";
+        let text = top.to_owned() + &twins.unwrap().map(table).concat();
+        let said = WitnessSettings::parse("test.toml", &text).unwrap_err().summary();
+        assert!(said.contains("cannot be told apart"), "{said}");
+    }
 
     #[test]
     fn the_example_is_read() {

@@ -25,12 +25,6 @@ pub(super) struct Announced {
 impl Server {
     /// Sends the events of this turn to all clients that watch.
     pub(super) fn tell_watchers(&mut self, now: Instant) {
-        for served in self.clusters.values_mut().filter(|served| served.is_touched) {
-            served.is_touched = false;
-            for notice in served.changes(now) {
-                self.control.announce(notice);
-            }
-        }
         let picture = self.control.needs_picture();
         let picture = picture.then(|| Picture::Witness(Box::new(self.report(now))));
         self.control.tell_watchers(picture, now);
@@ -39,7 +33,7 @@ impl Server {
 
 impl ServedCluster {
     /// Returns the changes since the last call.
-    fn changes(&mut self, now: Instant) -> Vec<Notice> {
+    pub(super) fn changes(&mut self, now: Instant) -> Vec<Notice> {
         let mut changes = Vec::new();
         for node in self.witness.member().others().iter() {
             let Some(state) = self.state(node, now) else { continue };

@@ -49,7 +49,7 @@ impl Server {
 
     pub(super) fn report(&self, now: Instant) -> WitnessReport {
         let mut clusters: Vec<ClusterReport> =
-            self.clusters.values().map(|served| served.report(now)).collect();
+            self.clusters.all.iter().map(|served| served.report(now)).collect();
         clusters.sort_by(|one, other| one.name.cmp(&other.name));
         WitnessReport {
             version: VERSION,

@@ -1,6 +1,6 @@
 //! One cluster of a quorum server.
 
-use std::collections::HashMap;
+use std::collections::BTreeMap;
 
 use lifesign_core::change::Record;
 use lifesign_core::frame::{LinkClass, peek};
@@ -28,6 +28,7 @@ use crate::state::tokens::Reservation;
 const TOKENS: u32 = 0;
 const PROMISES: u32 = 1;
 const AGREEMENT: u32 = 2;
+const KINDS: u32 = 3;
 const BUSY: &str = "the executor is busy";
 
 /// One cluster of a quorum server.
@@ -43,13 +44,9 @@ pub(super) struct ServedCluster {
     reserving: Option<(Token, Option<Instant>)>,
     /// The same of what was agreed on the settings.
     agreeing: Option<(Record, Option<Instant>)>,
-    /// Whether there may be news for the clients that watch.
-    pub(super) is_touched: bool,
     pub(super) announced: Announced,
     /// The addresses of each node.
-    pub(super) paths: HashMap<NodeId, Paths>,
-    /// Whether a frame has proved that this machine was set back to an earlier state.
-    pub(super) is_set_back: bool,
+    pub(super) paths: BTreeMap<NodeId, Paths>,
 }
 
 impl ServedCluster {
@@ -93,21 +90,18 @@ impl ServedCluster {
             place,
             reserving: None,
             agreeing: None,
-            paths: HashMap::new(),
-            is_touched: true,
+            paths: BTreeMap::new(),
             announced: Announced::default(),
-            is_set_back: false,
         })
     }
 
-    pub(super) fn handle_frame(&mut self, bytes: &[u8], endpoint: Endpoint, now: Instant) {
+    /// Takes in a frame, and returns whether it proves that this machine was set back.
+    pub(super) fn handle_frame(&mut self, bytes: &[u8], endpoint: Endpoint, now: Instant) -> bool {
         let known = self.sender(bytes).and_then(|sender| self.paths.get(&sender)).cloned();
         let mut paths = known.unwrap_or_default();
         let (link, may_open) = paths.link(endpoint, self.settings.dead, now);
-        self.is_touched = true;
         let heard = self.witness.handle_frame(link, bytes, now);
         let sender = self.sender(bytes);
-        self.is_set_back |= heard == Err(Rejected::SetBack);
         let is_taken = match (heard, sender) {
             (Ok(heard), _) => may_open || heard.accepted != Accepted::Copy,
             (Err(Rejected::Stale(Stale::NotFresh)), Some(sender)) => {
@@ -119,6 +113,7 @@ impl ServedCluster {
             paths.note(link, endpoint, now);
             self.paths.insert(sender, paths);
         }
+        heard == Err(Rejected::SetBack)
     }
 
     /// Returns which server has sent a frame. One that was heard before has a number here, whatever
@@ -181,7 +176,12 @@ impl ServedCluster {
     }
 
     const fn job(&self, kind: u32) -> u32 {
-        self.place * 3 + kind
+        self.place * KINDS + kind
+    }
+
+    /// Returns the place in the settings of the cluster that has asked for the job `id`.
+    pub(super) const fn place_of_job(id: u32) -> usize {
+        (id / KINDS) as usize
     }
 
     fn reserve(&mut self, executor: &mut Executor, now: Instant) {

@@ -296,7 +296,7 @@ pub(super) fn drops<S>(message: &RecvMsg<'_, '_, S>, total: &mut u32) -> Option<
 pub(super) const PRIORITY: u32 = 6;
 
 /// Has the kernel count what it drops, and keep over a thousand frames for a daemon that is late.
-pub(super) fn set_buffer(socket: &socket2::Socket) -> std::io::Result<()> {
+pub(crate) fn set_buffer(socket: &socket2::Socket) -> std::io::Result<()> {
     setsockopt(socket, RxqOvfl, &1)?;
     // Past the machine's limit where that is allowed; else up to it.
     if setsockopt(socket, RcvBufForce, &RECEIVE_BUFFER_LEN).is_err() {
