@@ -170,7 +170,7 @@ mod tests {
             ("", "unknown action; known: standby, "),
             ("action=confirm", "unknown action; known: standby, "),
             ("action=move beta", "choose the group that moves"),
-            ("action=maintenance on forever", "a unit is missing"),
+            ("action=maintenance on forever", "write a number and a unit"),
         ] {
             let why = request(body).unwrap_err();
             assert!(why.contains(expected), "{why}");

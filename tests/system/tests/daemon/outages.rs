@@ -57,6 +57,7 @@ fn one_site_down() {
 #[test]
 fn servers_that_stand_still_together_go_on_as_before() {
     pair(|trial| {
+        let token = trial.status("alpha")["groups"][0]["token"].clone();
         let members = ["alpha", "beta", WITNESS];
         for _ in 0..3 {
             members.iter().for_each(|name| trial.signal(name, Signal::SIGSTOP));
@@ -66,10 +67,7 @@ fn servers_that_stand_still_together_go_on_as_before() {
             trial.expect_to_stay("alpha", 500);
         }
         let group = &trial.status("alpha")["groups"][0];
-        assert_eq!(
-            (&group["token"], &group["reason"]),
-            (&1.into(), &"the group has started".into())
-        );
+        assert_eq!((&group["token"], &group["reason"]), (&token, &"the group has started".into()));
     });
 }
 
