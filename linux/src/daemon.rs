@@ -16,6 +16,8 @@
 //! | `Fencing` | who is being fenced, by agents and by reset lines |
 //! | `Reachability` | links, dongles, the IP side, networks with several adapters |
 //! | `Readiness` | the checks that say whether this server is ready for its groups |
+//! | `Replicas` | promotable services while their groups are elsewhere |
+//! | `Standings` | what servers tell each other of their checks and replicas |
 //! | `Operators` | the control socket, notifications, what was said to the whole cluster |
 //! | `Companions` | client programs, clients' connections, the watchdog, the service manager |
 //! | `WakeUps` | the epoll set, the timer and the signals |
@@ -33,15 +35,16 @@
 //! sleep       until the earliest deadline of any part
 //! ```
 //!
-//! Whether this machine can serve a group is asked of every part, in `serving`. `startup` makes the
-//! parts, `reload` has them go on with changed settings, and `leaving` ends them once the node has
-//! left.
+//! Whether this machine can serve a group is asked of every part, in `serving`, and whether another
+//! one is better in `fitness`. `startup` makes the parts, `reload` has them go on with changed
+//! settings, and `leaving` ends them once the node has left.
 
 mod agreement;
 mod apply;
 mod companions;
 mod event_loop;
 mod fencing;
+mod fitness;
 mod groups;
 mod jobs;
 mod journal;
@@ -55,12 +58,14 @@ mod processes;
 mod reachability;
 mod readiness;
 mod reload;
+mod replicas;
 mod report;
 mod requests;
 mod results;
 mod serving;
 mod signals;
 mod single_instance;
+mod standings;
 mod startup;
 mod steps;
 mod texts;
@@ -80,7 +85,9 @@ use self::operators::Operators;
 use self::reachability::Reachability;
 use self::readiness::Readiness;
 use self::reload::Reload;
+use self::replicas::Replicas;
 use self::single_instance::SingleInstance;
+use self::standings::Standings;
 use self::texts::Texts;
 use self::tokens::Tokens;
 use self::wake_ups::WakeUps;
@@ -100,6 +107,8 @@ struct Daemon {
     fencing: Fencing,
     reachability: Reachability,
     readiness: Readiness,
+    replicas: Replicas,
+    standings: Standings,
     operators: Operators,
     companions: Companions,
     wake_ups: WakeUps,

@@ -5,6 +5,7 @@
 //! | [`link`] | heartbeats out and in: UDP, raw Ethernet, serial lines |
 //! | [`address`] | service addresses: installed, announced, defended, and under the kernel lease |
 //! | [`texts`] | files of settings, from server to server |
+//! | [`standing`] | what servers tell each other of their checks and replicas |
 //! | [`prober`], `echo` | whether an address answers, asked each millisecond, and how a machine is asked |
 //! | [`connections`] | TCP clients of a service address, reset when its server changes |
 
@@ -13,4 +14,5 @@ pub mod connections;
 pub(crate) mod echo;
 pub mod link;
 pub mod prober;
+pub mod standing;
 pub mod texts;

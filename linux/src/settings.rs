@@ -16,7 +16,7 @@
 //! | `members` | nodes and witnesses |
 //! | `link` | links, and below it each kind of them |
 //! | `network` | networks with several adapters |
-//! | `resources` | groups and services |
+//! | `resources`, `service`, `replica` | groups, their services, and those that are promoted |
 //! | `mac` | the hardware addresses of groups |
 //! | `place` | groups that follow others, and groups that are kept apart |
 //! | `agent`, `own` | the agents of services, and those that are part of lifesign |
@@ -59,8 +59,10 @@ mod place;
 pub mod profile;
 mod programs;
 pub mod ready;
+mod replica;
 mod resources;
 pub mod safety;
+mod service;
 mod table;
 pub mod value;
 pub(crate) mod watchdog;

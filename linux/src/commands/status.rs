@@ -101,6 +101,10 @@ fn write_groups(text: &mut String, report: &Report, page: Page) {
         if let Some(readiness) = &group.readiness {
             text.push_str(&wrap("    ready     ", &readiness.sentence()));
         }
+        if !group.standings.is_empty() {
+            let all: Vec<String> = group.standings.iter().map(|it| it.words()).collect();
+            text.push_str(&wrap("    servers   ", &all.join("; ")));
+        }
         for service in group.services.iter().filter(|service| service.state != "started") {
             text.push_str(&wrap("    service ", &format!("{}: {}", service.name, service.state)));
         }

@@ -252,6 +252,12 @@ pub fn unplaced(what: String) -> Explanation {
     Explanation { what, would_change: would_change.map(str::to_owned).to_vec() }
 }
 
+/// Returns the explanation for a node whose replica could not be promoted, as `what` says.
+pub(super) fn unpromotable(what: String) -> Explanation {
+    let runs = "it runs, not promoted; an alert says what has failed".to_owned();
+    Explanation { what, would_change: vec![runs] }
+}
+
 /// Returns the explanation for a node whose watchdog cannot be armed, as `what` says.
 #[must_use]
 pub fn unguarded(what: String) -> Explanation {

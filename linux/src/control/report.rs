@@ -49,7 +49,7 @@ pub use self::news::{Alert, Decision};
 pub use self::peer::{PeerKind, PeerLinkReport, PeerReport, PeerState};
 pub use self::pending::{PendingReport, PendingSettingReport};
 pub use self::quorum::{ModuleReport, QuorumReport};
-pub use self::readiness::{CheckReport, ReadinessReport};
+pub use self::readiness::{CheckReport, ReadinessReport, StandingReport};
 pub use self::recording::RecordingReport;
 pub use self::role::GroupRole;
 pub use self::timing::TimingReport;
@@ -209,6 +209,9 @@ pub struct GroupReport {
     /// The checks of the group on the reporting node, if it has any there.
     #[serde(default)]
     pub readiness: Option<ReadinessReport>,
+    /// The checks and replicas of the group on all living nodes that have any.
+    #[serde(default)]
+    pub standings: Vec<StandingReport>,
     /// How the group has come to the reporting node since its daemon started.
     #[serde(default)]
     pub history: Option<HistoryReport>,
@@ -404,6 +407,7 @@ pub(crate) mod tests {
             watched: false,
             failures: None,
             readiness: None,
+            standings: Vec::new(),
             history: None,
             services: Vec::new(),
         }

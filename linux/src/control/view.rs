@@ -42,6 +42,11 @@ pub trait Surroundings {
         None
     }
 
+    /// Returns why the replica of `group` could not be promoted on this node, if it could not.
+    fn unpromotable(&self, _group: GroupId) -> Option<String> {
+        None
+    }
+
     /// Returns a known reason why no heartbeats arrive from a member.
     fn unheard(&self, member: NodeId) -> Option<String>;
 
@@ -229,7 +234,8 @@ impl View<'_> {
         let name = self.group_name(group);
         let failed = penalty.map(|penalty| explain::penalised(&penalty, &name, now));
         let unguarded = self.around.unguarded(group).map(explain::unguarded);
-        let others = [failed, unguarded, side].into_iter().flatten().reduce(explain::both);
+        let replica = self.around.unpromotable(group).map(explain::unpromotable);
+        let others = [failed, unguarded, side, replica].into_iter().flatten().reduce(explain::both);
         others.or_else(|| self.around.unplaced(group).map(explain::unplaced))
     }
 
@@ -311,6 +317,7 @@ impl View<'_> {
             watched: group.watchdog,
             failures: None,
             readiness: None,
+            standings: Vec::new(),
             history: None,
             services: named
                 .map(|(service, state)| ServiceReport {

@@ -58,6 +58,9 @@ impl Daemon {
             self.handle_timeouts(now);
             self.handle_requests(ready, now);
             self.carry_out(now);
+            if self.weigh_fitness(now) {
+                self.carry_out(now);
+            }
             self.fence(now);
             self.groups.renew_leases(&mut self.node);
             let here = self.groups.here();
@@ -67,6 +70,7 @@ impl Daemon {
                 return Err(NOT_LOST);
             }
             self.send();
+            self.tell_standings(now);
             self.look(now);
             self.companions.clients.handle_timeout(&mut self.node, &mut self.jobs, now);
             let connections = &mut self.companions.connections;
@@ -169,7 +173,7 @@ impl Daemon {
         self.retry_steps(now);
         self.groups.monitor(&mut self.node, &mut self.jobs, now);
         self.end_penalties(now);
-        self.try_checks(now);
+        self.readiness.handle_timeout(&self.node, &mut self.jobs, now);
         self.reachability.ip_side.pinger.handle_timeout(now);
         self.look_at_ip_side(now);
         self.look_at_networks(now);
@@ -280,6 +284,7 @@ impl Daemon {
         self.note_surroundings();
         self.tell_peers();
         self.readiness.look(&mut self.node, now);
+        self.replicas.look(&mut self.node);
         self.companions.recording.look(&mut self.node);
         self.groups.look_at_failures(&mut self.node, now);
         self.groups.look_at_supervisor(&mut self.node);
@@ -303,6 +308,7 @@ impl Daemon {
             self.groups.addresses.poll_timeout(),
             self.groups.poll_timeout(),
             self.readiness.poll_timeout(),
+            self.standings.poll_timeout(),
             self.tokens.poll_timeout(),
             self.agreement.poll_timeout(),
             self.texts.poll_timeout(),

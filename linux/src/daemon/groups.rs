@@ -179,6 +179,16 @@ impl Groups {
         }
     }
 
+    /// Returns whether the start of a group waits for word that its replica is to be promoted.
+    pub(super) fn awaits_promotion(&self, id: GroupId) -> bool {
+        self.all.get(id.index()).is_some_and(|group| group.lifecycle.awaits_promotion())
+    }
+
+    /// Goes on with such a start, or ends it.
+    pub(super) fn handle_elected(&mut self, id: GroupId, is_elected: bool) -> Option<Step> {
+        self.all.get_mut(id.index())?.lifecycle.elected(is_elected)
+    }
+
     /// Has the starts that wait for the watchdog tried again at once.
     pub(super) fn retry_acquiring(&mut self, now: Instant) {
         for group in &mut self.all {

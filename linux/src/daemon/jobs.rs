@@ -4,7 +4,7 @@ use std::os::fd::{AsFd, BorrowedFd};
 
 use lifesign_core::admin::Stamp;
 use lifesign_core::change::Record;
-use lifesign_core::group::Token;
+use lifesign_core::group::{GroupId, Token};
 use lifesign_core::node::{BootId, NodeId};
 use lifesign_core::time::Duration;
 
@@ -38,6 +38,8 @@ pub(super) enum Job {
     EndConnections,
     /// Try the check with this number.
     Check(u32),
+    /// Run a command for the replica of a group.
+    Replica(GroupId),
     /// Keep a program running beside the daemon.
     Client(usize),
     /// Run a fence agent against this start of a server.

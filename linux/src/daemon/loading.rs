@@ -14,7 +14,6 @@ use super::startup::{self, Options};
 use super::{StartError, preflight};
 use crate::process::agent::unit;
 use crate::process::probe::Try;
-use crate::settings::ready::Check;
 use crate::settings::{LoadError, Settings, key};
 use crate::state::promises::LongestPromise;
 use crate::system::persist;
@@ -47,21 +46,6 @@ pub(super) struct Loaded {
     pub(super) users: Users,
     /// What is not wise.
     pub(super) advice: Vec<String>,
-    /// The checks of each group, which the stored form of settings leaves out.
-    pub(super) ready: Vec<Vec<Check>>,
-}
-
-impl Loaded {
-    /// Returns a good file, with what is not wise.
-    pub(super) fn new(
-        settings: Settings,
-        source: String,
-        users: Users,
-        advice: Vec<String>,
-    ) -> Self {
-        let ready = settings.groups.iter().map(|group| group.ready.clone()).collect();
-        Self { settings, source, users, advice, ready }
-    }
 }
 
 /// What comes of an order: of a file that was only installed, nothing. Or in one line, what is
@@ -94,14 +78,7 @@ fn load_beside(options: &Options, overshoot: Duration, beside: Option<PathBuf>) 
 
 /// Returns what has come of an order from all that the executor has said.
 pub(super) fn read_outcome(said: &[u8]) -> Outcome {
-    let mut outcome = postcard::from_bytes::<Outcome>(said)
-        .unwrap_or_else(|error| Err(format!("the executor has said {error}")));
-    if let Ok(Some(loaded)) = &mut outcome {
-        for (group, ready) in loaded.settings.groups.iter_mut().zip(&loaded.ready) {
-            group.ready.clone_from(ready);
-        }
-    }
-    outcome
+    postcard::from_bytes(said).unwrap_or_else(|error| Err(format!("the executor has said {error}")))
 }
 
 /// Returns what has come of a check: whether it is well, and what there is to say.
@@ -118,7 +95,7 @@ fn load(options: &Options, overshoot: Duration) -> Result<Loaded, StartError> {
     key::load_for(&settings).map_err(startup::refused)?;
     let Some(me) = options.node.as_deref().and_then(|name| settings.node(name)) else {
         // This server leaves the cluster with the file, and runs nothing of it.
-        return Ok(Loaded::new(settings, source, Users::default(), Vec::new()));
+        return Ok(Loaded { settings, source, users: Users::default(), advice: Vec::new() });
     };
     let path = options.file.to_string_lossy();
     let advice = preflight::prepare_agents(&mut settings, me, (&path, &source), None)?;
@@ -130,7 +107,7 @@ fn load(options: &Options, overshoot: Duration) -> Result<Loaded, StartError> {
     LongestPromise::open(&settings.state_dir, &settings.name_of(me), Token(1), longest)
         .map_err(StartError::Refused)?;
     let advice = advice.into_iter().chain(unclaimed).collect();
-    Ok(Loaded::new(settings, source, users, advice))
+    Ok(Loaded { settings, source, users, advice })
 }
 
 /// Returns what is wrong in one line.

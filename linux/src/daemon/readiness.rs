@@ -100,12 +100,23 @@ impl Tried {
 }
 
 impl GroupChecks {
-    /// Looks whether all checks are well. What is not known yet changes nothing.
+    /// Returns the checks that have failed, with or without a weight.
+    fn failed(&self, has_weight: bool) -> impl Iterator<Item = &Tried> {
+        let failed = self.checks.iter().filter(|tried| tried.verdict == Some(false));
+        failed.filter(move |tried| tried.check.weight.is_some() == has_weight)
+    }
+
+    /// Returns what those have said, if there are any.
+    fn complaints(&self, has_weight: bool, node: &Node) -> Option<String> {
+        let said = |tried: &Tried| format!("{}: {}", tried.check.probe.name(node.id), tried.said);
+        self.failed(has_weight).map(said).reduce(|all, next| format!("{all}; {next}"))
+    }
+
+    /// Looks whether all checks without a weight are well. What is not known yet changes nothing.
     fn look(&mut self) {
-        let is_any = |verdict| self.checks.iter().any(|tried| tried.verdict == verdict);
-        if is_any(Some(false)) {
+        if self.failed(false).next().is_some() {
             self.is_ready = false;
-        } else if !is_any(None) {
+        } else if self.checks.iter().all(|tried| tried.verdict.is_some()) {
             self.is_ready = true;
         }
     }
@@ -157,16 +168,14 @@ impl Readiness {
         self.all().map(|tried| tried.overdue().unwrap_or(tried.due).max(tried.due)).min()
     }
 
-    /// Tries the checks whose time has come. Returns whether one has failed by its silence.
-    pub(super) fn handle_timeout(&mut self, node: &Node, jobs: &mut Jobs, now: Instant) -> bool {
-        let mut is_news = false;
+    /// Tries the checks whose time has come.
+    pub(super) fn handle_timeout(&mut self, node: &Node, jobs: &mut Jobs, now: Instant) {
         for (group, settings) in self.groups.iter_mut().zip(&node.settings.groups) {
             for tried in group.checks.iter_mut().filter(|tried| now.has_reached(tried.due)) {
                 if let Some(overdue) = tried.overdue() {
                     if now.has_reached(overdue) {
                         tried.judge(false, "does not end".to_owned(), now);
                         tried.due = now + tried.check.interval;
-                        is_news = true;
                     }
                     continue;
                 }
@@ -179,7 +188,6 @@ impl Readiness {
             }
             group.look();
         }
-        is_news
     }
 
     /// Takes in what has come of a check: whether it is well, and what it has said.
@@ -199,32 +207,34 @@ impl Readiness {
         self.groups.get(group.index()).is_none_or(|group| group.is_ready)
     }
 
-    /// Returns whether a check of a group has failed.
+    /// Returns whether a check of a group has failed that has no weight.
     pub(super) fn has_failed(&self, group: GroupId) -> bool {
-        let group = self.groups.get(group.index());
-        group.is_some_and(|it| it.checks.iter().any(|tried| tried.verdict == Some(false)))
+        self.groups.get(group.index()).is_some_and(|group| group.failed(false).next().is_some())
+    }
+
+    /// Returns the weights of the checks of a group that have failed, in sum.
+    pub(super) fn lost_weight(&self, group: GroupId) -> u16 {
+        let failed = self.groups.get(group.index()).into_iter().flat_map(|it| it.failed(true));
+        failed.filter_map(|tried| tried.check.weight).sum()
     }
 
     /// Returns why this server is not ready for a group, if it is not.
     pub(super) fn lacking(&self, id: GroupId, node: &Node) -> Option<String> {
         let group = self.groups.get(id.index()).filter(|group| !group.is_ready)?;
-        let failed = group.checks.iter().filter(|tried| tried.verdict == Some(false));
-        let said = |tried: &Tried| format!("{}: {}", tried.check.probe.name(node.id), tried.said);
-        let failed: Vec<String> = failed.map(said).collect();
-        Some(if failed.is_empty() {
-            "its checks have not all answered yet".to_owned()
-        } else {
-            failed.join("; ")
-        })
+        let unanswered = || "its checks have not all answered yet".to_owned();
+        Some(group.complaints(false, node).unwrap_or_else(unanswered))
     }
 
     /// Lets people know which groups this server is not ready for, and which of them it has all the
     /// same.
     pub(super) fn look(&self, node: &mut Node, now: Instant) {
-        for id in GroupId::all().take(self.groups.len()) {
+        for (id, group) in GroupId::all().zip(&self.groups) {
             let name = node.group_name(id.index());
+            let lighter = format!("{name}: has lost weight here: ");
+            let alert = group.complaints(true, node).map(|why| Alert::about(&lighter, &why));
+            node.replace_alerts(&lighter, alert.into_iter().collect());
             let (unready, stays) = (format!("{name}: not ready here: "), format!("{name}: stays "));
-            let lacking = self.lacking(id, node).filter(|_| self.has_failed(id));
+            let lacking = group.complaints(false, node);
             let alert = lacking.as_ref().map(|why| Alert::about(&unready, why));
             node.replace_alerts(&unready, alert.into_iter().collect());
             let state = node.engine.group(id);

@@ -329,10 +329,7 @@ impl Daemon {
         if before.key_file != self.node.settings.key_file {
             self.reload_keys();
         }
-        self.take_up_checks(now);
-        for group in self.groups.ids().iter() {
-            self.tell_able(group, now);
-        }
+        self.take_up_fitness(now);
         has_gone
     }
 

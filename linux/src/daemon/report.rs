@@ -60,12 +60,17 @@ impl Daemon {
     fn group_reports(&self, now: Instant) -> Vec<GroupReport> {
         let (view, settings) = (self.view(), &self.node.settings);
         let groups = settings.groups().filter_map(|(id, group)| {
-            let services = self.groups.service_texts(id);
+            let mut services = self.groups.service_texts(id);
+            if let Some((text, role)) = services.first_mut().zip(self.replicas.role(id, &self.node))
+            {
+                role.word().clone_into(text);
+            }
             let told = view.group_report(id, group, &services, now)?;
             let failures = self.groups.failures_report(id, settings, now);
             let readiness = self.readiness.report(id, &self.node, now);
             let history = self.groups.history_report(id);
-            Some(GroupReport { failures, readiness, history, ..told })
+            let standings = self.standings.report(id, &self.node);
+            Some(GroupReport { failures, readiness, standings, history, ..told })
         });
         groups.collect()
     }

@@ -44,7 +44,7 @@ impl Daemon {
                     self.handle_text_loaded(&part, is_last, now);
                 }
                 (Job::Check(number), Reply::Worked { part, .. }) => {
-                    self.handle_check(number, read_answer(&part), now);
+                    self.readiness.handle_answer(number, read_answer(&part), now);
                 }
                 (job, Reply::Done { outcome, output, .. }) => {
                     self.handle_command(job, (&outcome, &output), now);
@@ -66,7 +66,13 @@ impl Daemon {
             Job::Notify { target } => {
                 self.operators.notifications.handle_ended(target, how, node, now);
             }
-            Job::Check(number) => self.handle_check(number, readiness::judged(how.0, how.1), now),
+            Job::Check(number) => {
+                self.readiness.handle_answer(number, readiness::judged(how.0, how.1), now);
+            }
+            Job::Replica(group) => {
+                self.replicas.handle_ended(group, how, node, now);
+                self.tell_able(group, now);
+            }
             Job::Client(at) => self.companions.clients.handle_ended(at, how, node, now),
             Job::Fence { target, boot } => {
                 self.fencing.handle_agent_ended((target, boot), how, node, jobs, now);

@@ -18,8 +18,10 @@ impl Daemon {
         self.node.engine.handle_able(group, is_able, now);
     }
 
-    fn is_able(&self, group: GroupId, now: Instant) -> bool {
+    /// Returns whether this machine can serve a group.
+    pub(super) fn is_able(&self, group: GroupId, now: Instant) -> bool {
         self.groups.can_serve(group, now)
+            && self.replicas.refusal(group).is_none()
             && self.reachability.can_serve(group, &self.node)
             && self.companions.watchdog.refusal(group.index(), &self.node).is_none()
     }
@@ -38,37 +40,6 @@ impl Daemon {
             || self.groups.is_any_stuck()
             || self.groups.ids().iter().any(is_lacking);
         self.node.engine.set_impaired(is_impaired);
-    }
-
-    /// Goes on with the checks of the settings that this server runs with by now.
-    pub(super) fn take_up_checks(&mut self, now: Instant) {
-        self.readiness.take_up(&self.node, &mut self.jobs, now);
-        self.tell_ready(now);
-    }
-
-    /// Tries the checks whose time has come.
-    pub(super) fn try_checks(&mut self, now: Instant) {
-        if self.readiness.handle_timeout(&self.node, &mut self.jobs, now) {
-            self.tell_ready(now);
-        }
-    }
-
-    /// Takes in what has come of a check.
-    pub(super) fn handle_check(&mut self, number: u32, how: (bool, String), now: Instant) {
-        self.readiness.handle_answer(number, how, now);
-        self.tell_ready(now);
-    }
-
-    /// Tells the engine for which groups this server is ready, where that has changed.
-    fn tell_ready(&mut self, now: Instant) {
-        for group in self.groups.ids().iter() {
-            let is_ready = self.readiness.is_ready(group);
-            if self.node.engine.is_unready(group) == is_ready {
-                let why = self.readiness.lacking(group, &self.node);
-                self.node.engine.handle_ready(group, why, now);
-                self.readiness.look(&mut self.node, now);
-            }
-        }
     }
 
     /// Tries groups again whose penalty has ended, or that no other node can take.
@@ -169,6 +140,8 @@ impl Daemon {
             self.node.engine.note(|| Note::Unplaced(group, unplaced));
             let unready = self.unready(group);
             self.node.engine.note(|| Note::Unready(group, unready));
+            let unpromotable = self.unpromotable(group);
+            self.node.engine.note(|| Note::Unpromotable(group, unpromotable));
             if let Some(Obstacle::Unfenced(server)) = self.node.engine.obstacle(group) {
                 let state = self.reset(group, server);
                 self.node.engine.note(|| Note::Reset(group, server, state));
@@ -202,7 +175,11 @@ impl Surroundings for Daemon {
     }
 
     fn unready(&self, group: GroupId) -> Option<String> {
-        self.readiness.lacking(group, &self.node)
+        self.why_unready(group)
+    }
+
+    fn unpromotable(&self, group: GroupId) -> Option<String> {
+        self.replicas.refusal(group)
     }
 
     fn unheard(&self, member: NodeId) -> Option<String> {

@@ -31,7 +31,9 @@ use super::processes::{Processes, Sockets, clean_up, start_supervisor};
 use super::reachability::Reachability;
 use super::readiness::Readiness;
 use super::reload::Reload;
+use super::replicas::Replicas;
 use super::single_instance::SingleInstance;
+use super::standings::Standings;
 use super::texts::Texts;
 use super::tokens::Tokens;
 use super::wake_ups::{Source, WakeUps};
@@ -111,7 +113,8 @@ pub fn run(options: &Options) -> Result<(), StartError> {
     let agreed = AgreedFile::new(&settings.state_dir, &name);
     let (memory, forgotten) = Memory::load(&agreed, reserved);
     let users = find_users(&settings, me);
-    let file = Loaded::new(settings.clone(), source.clone(), users, Vec::new());
+    let file =
+        Loaded { settings: settings.clone(), source: source.clone(), users, advice: Vec::new() };
     let outset = Outset::new((settings, source), (me, &name), memory, |text| remembered(text, me))?;
     let promises = (reserved, outset.longest_promise());
     let kept = Kept::load(&outset.running(), &name, promises)?;
@@ -220,6 +223,8 @@ fn prepare(
         groups: Groups::new(&settings, addresses, supervisor),
         fencing: Fencing::new(boot, kept.tested_lines),
         readiness: Readiness::new(),
+        replicas: Replicas::default(),
+        standings: Standings::default(),
         reachability,
         operators: Operators::new(control, kept.admin_state, &settings),
         companions,
@@ -312,10 +317,7 @@ impl Daemon {
             }
         }
         self.groups.look_at_adapters(&mut self.node);
-        for group in self.groups.ids().iter() {
-            self.tell_able(group, now);
-        }
-        self.take_up_checks(now);
+        self.take_up_fitness(now);
         self.companions.watchdog.log_last_bite(&self.node);
         self.take_up(now);
         Ok(())

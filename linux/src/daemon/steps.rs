@@ -55,7 +55,7 @@ impl Daemon {
     }
 
     /// Takes the addresses of a group once the watchdog guards the machine, and tells their
-    /// clients.
+    /// clients. A promotable service is promoted first.
     fn acquire(&mut self, group: GroupId) -> Option<Step> {
         let (now, here) = (clock::now(), self.groups.here());
         let watchdog = &mut self.companions.watchdog;
@@ -71,6 +71,11 @@ impl Daemon {
                 self.node.alert(format!("{}: {why}", self.node.group_name(group.index())));
                 return self.groups.handle_acquired(group, false);
             }
+        }
+        if self.groups.awaits_promotion(group) {
+            let others = self.standings.of_others(group, &self.node);
+            let is_elected = self.replicas.elect(group, &others, &mut self.node)?;
+            return self.groups.handle_elected(group, is_elected);
         }
         let is_taken = self.groups.take_addresses(group, &mut self.node, now)?;
         if is_taken {

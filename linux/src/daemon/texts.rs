@@ -160,6 +160,9 @@ impl Daemon {
                         self.handle_text(what, text, now);
                     }
                 }
+                Message::Standings { digest, groups } => {
+                    self.standings.handle_heard(from, (digest, groups), &self.node, now);
+                }
                 Message::Offer { file, install } => self.handle_offer(from, (file, install), now),
                 Message::Answer { file, install, refusal } => {
                     let name = self.node.settings.name_of(from);

@@ -11,6 +11,7 @@ use serde::{Deserialize, Serialize};
 use sha2::Digest as _;
 
 use super::connections::note::{self, NoteError, Origin};
+use super::standing::Standing;
 
 const VERSION: u8 = 2;
 /// How many bytes of a text a note has.
@@ -32,7 +33,7 @@ pub enum What {
     File(FileId),
 }
 
-/// What servers say to each other of files.
+/// What servers say to each other of files, and of themselves.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Message {
     /// The sender lacks a text, from this byte on.
@@ -68,6 +69,13 @@ pub enum Message {
         install: bool,
         /// Why not, if it is refused.
         refusal: Option<String>,
+    },
+    /// How well the sender could serve those of its groups that have checks or a replica.
+    Standings {
+        /// The settings by which it numbers them.
+        digest: u32,
+        /// The groups.
+        groups: Vec<Standing>,
     },
 }
 

@@ -18,6 +18,8 @@
 //! | [`convention`] | what exit codes and output mean |
 //! | [`own`] | those that are part of lifesign |
 //! | [`ocf`] | the environment and the exit codes of OCF |
+//! | `promotable` | the commands of a service that runs on every server, and their answers |
+//! | `pacemaker` | what promotable OCF agents expect of Pacemaker |
 //! | [`fence`] | the agents that make certain that a server is silent |
 //! | [`attempt`] | trying them, without harm |
 //! | [`inspect`] | whether a machine has its agents, and whether they know their parameters |
@@ -33,6 +35,8 @@ pub mod inspect;
 pub mod metadata;
 pub mod ocf;
 pub mod own;
+mod pacemaker;
+pub(crate) mod promotable;
 pub(crate) mod unit;
 
 use core::fmt;
@@ -44,11 +48,11 @@ use lifesign_core::group::Token;
 use lifesign_core::node::NodeId;
 use lifesign_core::time::Duration;
 
-use self::convention::Convention;
-use crate::process::executor::message::Command;
+use self::convention::{Convention, Judgement};
+use crate::process::executor::message::{Command, Outcome};
 use crate::process::executor::{GRACE, OUTPUT_LEN_MAX};
 use crate::settings::model::agent::OCF_ROOTS;
-use crate::settings::{Service, Settings};
+use crate::settings::{Group, Service, Settings};
 use crate::system::error_text;
 
 pub use crate::settings::model::agent::{Agent, Kind, Parameter, Places, instance};
@@ -80,13 +84,16 @@ impl Places {
                 if let Some(program) = there.or_else(|| programs.first()) {
                     agent.equip(service, &group.name, program, self);
                 }
+                if service.replica.is_some() {
+                    service.environment.extend(pacemaker::environment(&settings.state_dir));
+                }
                 service.agent = Some(agent);
             }
         }
     }
 
     /// Makes the folder in which agents keep what they remember, if node `me` may run one that
-    /// wants it.
+    /// wants it, and the tools that promotable ones call.
     ///
     /// # Errors
     /// Why it cannot be made, in one line.
@@ -95,6 +102,9 @@ impl Places {
             matches!(service.convention, Convention::Ocf | Convention::Heartbeat)
         };
         let mut own = settings.groups.iter().filter(|group| group.prefer.contains(&me));
+        if own.clone().filter_map(Group::promotable).any(|service| service.agent.is_some()) {
+            pacemaker::install(&settings.state_dir, &settings.name_of(me))?;
+        }
         if self.temporary.is_dir() || !own.any(|group| group.services.iter().any(wants_folder)) {
             return Ok(());
         }
@@ -193,6 +203,9 @@ pub fn command(service: &Service, action: Action, call: &Call<'_>) -> Option<Com
         ("LIFESIGN_NODE", call.node.to_owned()),
     ];
     environment.extend(own.map(|(name, value)| (name.to_owned(), value)));
+    if service.replica.is_some() {
+        promotable::adapt(&mut environment, action, call.node);
+    }
     Some(Command {
         arguments: arguments.clone(),
         environment,
@@ -202,6 +215,12 @@ pub fn command(service: &Service, action: Action, call: &Call<'_>) -> Option<Com
         input: Vec::new(),
         ..Command::default()
     })
+}
+
+/// Judges what came of `action` of `service`.
+pub(crate) fn judge(service: &Service, action: Action, how: (&Outcome, &str)) -> Judgement {
+    let judgement = convention::judge(service.convention, action, how.0, how.1);
+    if service.replica.is_some() { promotable::judge(judgement, action, how.0) } else { judgement }
 }
 
 /// Returns how long `action` of `service` may run, if the change that it is part of began

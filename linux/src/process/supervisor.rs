@@ -30,7 +30,7 @@ pub use self::farewell::{Way, way, ways};
 use self::overdue::{Ends, Overdue};
 use self::update::{Untold, Update};
 use crate::net::address::TakeDown;
-use crate::process::agent::{self, Action, Call, convention};
+use crate::process::agent::{self, Action, Call};
 use crate::process::executor::message::{Command, Outcome, Reply, Request};
 use crate::process::executor::{self, Executor, GRACE, MESSAGE_LEN_MAX, Started};
 use crate::process::watchdog::feeder::Feeding;
@@ -360,7 +360,7 @@ impl Stopping<'_> {
             let command = agent::command(service, action, &call);
             let answer = command.and_then(|command| self.run(command));
             answer.is_some_and(|(outcome, output)| {
-                let judgement = convention::judge(service.convention, action, &outcome, &output);
+                let judgement = agent::judge(service, action, (&outcome, &output));
                 judgement.is_good || (was_missing && judgement.is_missing)
             })
         };

@@ -276,15 +276,15 @@ impl Merge<'_> {
         own.callers.clone_from(&new.callers);
         own.ready.clone_from(&new.ready);
         let before = own.services.clone();
-        let names = |services: &[Service]| -> Vec<String> {
-            services.iter().map(|service| service.name.clone()).collect()
-        };
+        // With two roles in place of one it is another service.
+        let name = |service: &Service| (service.name.clone(), service.replica.is_some());
+        let names = |services: &[Service]| -> Vec<_> { services.iter().map(name).collect() };
         let has_same_services = names(&before) == names(&new.services);
         own.services = if has_same_services || !self.here.up.contains(id) {
             new.services.clone()
         } else {
             // What is up was started in this order, and is stopped in reverse.
-            let newer = |it: &Service| new.services.iter().find(|new| new.name == it.name);
+            let newer = |it: &Service| new.services.iter().find(|new| name(new) == name(it));
             before.iter().map(|it| newer(it).unwrap_or(it).clone()).collect()
         };
         let what = format!("group {}: services", new.name);

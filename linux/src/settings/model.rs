@@ -119,9 +119,7 @@ pub struct Group {
     pub moves: u32,
     /// Its services, in the order of their start.
     pub services: Vec<Service>,
-    /// What has to work on a server so that it has the group rather than another one. Left out
-    /// where settings are stored, whose layout is that of earlier releases.
-    #[serde(skip)]
+    /// What has to work on a server so that it has the group rather than another one.
     pub ready: Vec<Check>,
     /// What is done for those who reach its addresses.
     pub callers: Callers,
@@ -162,6 +160,30 @@ pub struct Service {
     pub check_level: u32,
     /// How often it is restarted in place within the group's window when its monitor finds it dead.
     pub restarts: u32,
+    /// What of it runs on every server, if it is promotable. Then `start` promotes that, and `stop`
+    /// demotes it.
+    pub replica: Option<Replica>,
+}
+
+/// The commands for a promotable service on a server that does not have its group.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Replica {
+    /// Starts it, not promoted.
+    pub start: Vec<String>,
+    /// Stops it.
+    pub stop: Vec<String>,
+    /// Tells it which server has the promoted one.
+    pub follow: Option<Vec<String>>,
+    /// Prints how advanced it is.
+    pub score: Option<Vec<String>>,
+}
+
+impl Group {
+    /// Returns its promotable service, which is the first, if it has one.
+    #[must_use]
+    pub fn promotable(&self) -> Option<&Service> {
+        self.services.first().filter(|service| service.replica.is_some())
+    }
 }
 
 /// The limits of a service that the settings leave out: an agent that advises others has them.

@@ -5,7 +5,8 @@
 
 use std::collections::BTreeMap;
 
-use super::Settings;
+use super::model::agent::Parameter;
+use super::{Service, Settings};
 
 impl Settings {
     /// Returns a program that these settings run and `known` ones do not, in words, if there is
@@ -22,14 +23,8 @@ impl Settings {
         let mut all = BTreeMap::new();
         for (_, group) in self.groups() {
             for service in &group.services {
-                let program = format!(
-                    "{:?} {:?} {:?} {:?} {:?}",
-                    service.agent.as_ref().map(|agent| format!("{agent:?}")),
-                    service.environment,
-                    service.start,
-                    service.stop,
-                    service.monitor
-                );
+                let Service { environment, start, stop, monitor, replica, .. } = service;
+                let program = format!("{:?}", (environment, start, stop, monitor, replica));
                 all.insert(program, format!("service {} of group {}", service.name, group.name));
             }
             let checks = group.ready.iter().map(ToString::to_string);
@@ -37,7 +32,9 @@ impl Settings {
         }
         for node in &self.nodes {
             for fence in &node.fence {
-                all.insert(format!("{fence:?}"), format!("a fence agent of node {}", node.name));
+                let told = [&fence.parameters, &fence.secrets].map(|all| values(all));
+                let program = format!("{:?}", (&fence.kind, fence.manner, told));
+                all.insert(program, format!("a fence agent of node {}", node.name));
             }
         }
         for target in &self.notify {
@@ -52,10 +49,32 @@ impl Settings {
     }
 }
 
+/// Returns what parameters say, wherever they stand in their file.
+fn values(parameters: &[Parameter]) -> Vec<(&str, &str)> {
+    parameters.iter().map(|parameter| (&*parameter.name, &*parameter.value)).collect()
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::settings::tests::{EXAMPLE, example};
+
+    #[test]
+    fn an_agent_is_the_same_wherever_it_stands_in_its_file() {
+        let read = |first: &str, state: &str, plug: &str| {
+            let text = format!(
+                "{first}{EXAMPLE}[[group.service]]\nname = \"a\"\nagent = \"ocf:heartbeat:Dummy\"\n\
+                 parameters = {{ state = \"{state}\" }}\n\
+                 [[node.fence]]\nagent = \"fence_dummy\"\nparameters = {{ plug = \"{plug}\" }}\n"
+            );
+            Settings::parse("test.toml", &text).unwrap()
+        };
+        let own = read("", "/a", "1");
+        let unknown = |other: Settings| other.unknown_program([&own].into_iter());
+        assert_eq!(unknown(read("# one more line\n", "/a", "1")), None);
+        assert_eq!(unknown(read("", "/b", "1")).unwrap(), "service a of group www");
+        assert_eq!(unknown(read("", "/a", "2")).unwrap(), "a fence agent of node beta");
+    }
 
     #[test]
     fn addresses_may_come_from_others_and_programs_may_not() {

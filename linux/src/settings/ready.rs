@@ -30,6 +30,8 @@ pub struct Check {
     pub rise: u32,
     /// After how many bad tries in a row it has failed.
     pub fall: u32,
+    /// How much its failure counts against a server. Without one, the server is not ready then.
+    pub weight: Option<u16>,
 }
 
 /// What a check looks at.
@@ -115,12 +117,14 @@ pub(super) fn read(
             let count = table.integer(key, 1..=100, mistakes)?;
             u32::try_from(count.into_inner()).ok()
         });
+        let weight = table.integer("weight", 1..=1000, mistakes);
         table.finish(mistakes);
         checks.extend(probe.map(|probe| Check {
             interval: interval.unwrap_or(INTERVAL),
             limit: limit.unwrap_or(LIMIT),
             rise: rise.unwrap_or(RISE),
             fall: fall.unwrap_or_else(|| probe.fall()),
+            weight: weight.and_then(|weight| u16::try_from(weight.into_inner()).ok()),
             probe,
         }));
     }

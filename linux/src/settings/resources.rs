@@ -1,4 +1,4 @@
-//! `[[group]]` and `[[group.service]]`.
+//! `[[group]]`.
 
 use core::net::IpAddr;
 
@@ -13,17 +13,12 @@ use super::document::{RawTiming, check_promise, unknown_word};
 use super::mac::{self, RawMac};
 use super::members::{Members, Names};
 use super::mistake::Mistakes;
-use super::model::LeftOut;
-use super::model::agent::{Convention, Places, instance};
 use super::place::{self, Place};
 use super::profile::Profile;
 use super::table::{Misfit, Table, parsed_of};
 use super::watchdog::{self, Watchdog};
-use super::{Group, Network, Service, agent, network, own, ready, safety, value};
+use super::{Group, Network, network, own, ready, replica, safety, service, value};
 use crate::net::address::{MAX_ADDRESSES, ServiceAddress};
-
-/// The most services of one group.
-pub(super) const MOST_SERVICES: usize = 64;
 
 /// What the groups of a file rest on.
 #[derive(Debug)]
@@ -59,7 +54,8 @@ pub(super) fn read(
         let [promise, probe, failure_window] = ["promise", "conflict_probe", "failure_window"]
             .map(|key| table.parsed(key, mistakes, value::span));
         let moves = read_moves(&mut table, &place, prefer.len(), mistakes);
-        let services = read_services(&mut table, &name, members, &mut instances, mistakes);
+        let services = service::read(&mut table, &name, members, &mut instances, mistakes);
+        replica::check_group(&table, &services, place.follows(), mistakes);
         let ready = ready::read(&mut table, place.follows(), members, mistakes);
         own::check(&services, &addresses, members, &prefer, mistakes);
         check_content(&table, guard, has_address, table.has("service"), mistakes);
@@ -283,83 +279,6 @@ fn read_moves(table: &mut Table<'_>, place: &Place, nodes: usize, mistakes: &mut
 const FAILURE_WINDOW: Duration = Duration::from_millis(600_000);
 /// How often a group may move because of failures.
 const MOVES: u32 = 4;
-/// How often a service is restarted in place.
-const RESTARTS: u32 = 2;
-
-fn read_services(
-    table: &mut Table<'_>,
-    group: &str,
-    members: &Members,
-    instances: &mut Vec<Spanned<String>>,
-    mistakes: &mut Mistakes,
-) -> Vec<Service> {
-    let mut names = Names::new("service of this group");
-    let mut services = Vec::new();
-    for mut table in table.tables("service", MOST_SERVICES, mistakes) {
-        let name = names.read(&mut table, mistakes);
-        let agent = agent::read(&mut table, members, mistakes);
-        let [start, stop, monitor] = read_commands(&mut table, mistakes);
-        let restarts = table.integer("restarts", 0..=1000, mistakes);
-        let restarts = restarts
-            .map_or(RESTARTS, |number| u32::try_from(number.into_inner()).unwrap_or(RESTARTS));
-        let left_out = LeftOut {
-            start: !table.has("start_limit"),
-            stop: !table.has("stop_limit"),
-            monitor: !table.has("monitor_limit"),
-        };
-        let mut limit = |key, default| {
-            let span = table.parsed(key, mistakes, value::span);
-            span.map_or_else(|| Duration::from_millis(default), Spanned::into_inner)
-        };
-        let mut service = Service {
-            name,
-            agent: None,
-            convention: Convention::Command,
-            environment: Vec::new(),
-            start: start.unwrap_or_default(),
-            stop: stop.unwrap_or_default(),
-            monitor,
-            start_limit: limit("start_limit", 10_000),
-            stop_limit: limit("stop_limit", 5000),
-            monitor_limit: limit("monitor_limit", 5000),
-            left_out,
-            monitor_interval: limit("monitor_interval", 10_000),
-            check_level: agent::read_check_level(&mut table, agent.as_ref(), mistakes),
-            restarts,
-        };
-        if let Some(agent) = agent {
-            let instance = instance(group, &service.name);
-            agent::check_instance(&agent, instance, instances, mistakes);
-            let places = Places::default();
-            if let Some(program) = agent.kind.programs(&places).first() {
-                agent.equip(&mut service, group, program, &places);
-            }
-            service.agent = Some(agent);
-        }
-        services.push(service);
-        table.finish(mistakes);
-    }
-    services
-}
-
-/// Reads the commands of a service: to start, to stop and to ask it. One without an agent must have
-/// the first two.
-fn read_commands(table: &mut Table<'_>, mistakes: &mut Mistakes) -> [Option<Vec<String>>; 3] {
-    if table.has("agent") {
-        return [None, None, None];
-    }
-    let [has_start, has_stop] = ["start", "stop"].map(|key| table.has(key));
-    if !has_start && !has_stop {
-        mistakes
-            .add(table.span(), "this service has neither commands nor an agent")
-            .hint("add `start` and `stop`, or `agent = \"systemd:nginx.service\"`");
-    } else if let Some((key, _)) =
-        [("start", has_start), ("stop", has_stop)].iter().find(|(_, is_there)| !is_there)
-    {
-        table.missing(key, "[\"/usr/sbin/service\", \"..\"]", mistakes);
-    }
-    ["start", "stop", "monitor"].map(|key| read_command(table, key, mistakes))
-}
 
 /// Reads a command: an absolute path and arguments.
 pub(super) fn read_command(

@@ -24,6 +24,7 @@ mod network_changes;
 mod notify;
 mod outages;
 mod place;
+mod promoted;
 mod ready;
 mod record;
 mod refusals;

@@ -63,6 +63,13 @@ impl Surroundings for Notes {
         })
     }
 
+    fn unpromotable(&self, group: GroupId) -> Option<String> {
+        self.list.iter().find_map(|note| match note {
+            Note::Unpromotable(other, text) if *other == group => text.clone(),
+            _ => None,
+        })
+    }
+
     fn ip_side(&self, _: Instant) -> Option<String> {
         self.list.iter().find_map(|note| match note {
             Note::IpSide(text) => text.clone(),

@@ -24,6 +24,37 @@ pub struct CheckReport {
     pub since_ms: u64,
 }
 
+/// How well one node could serve a group.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct StandingReport {
+    /// The node.
+    pub node: String,
+    /// Whether its checks without a weight are well.
+    pub ready: bool,
+    /// The weights of its checks that have failed, in sum.
+    pub lost_weight: u16,
+    /// How its replica is, if the group has a promotable service: `unknown`, `starting`, `down`,
+    /// `unpromoted`, `promoting`, `promoted` or `demoting`.
+    pub replica: Option<String>,
+}
+
+impl StandingReport {
+    /// Returns the node and how it stands, in a few words.
+    #[must_use]
+    pub fn words(&self) -> String {
+        let state = match (&self.replica, self.ready) {
+            (None, true) => "ready".to_owned(),
+            (None, false) => "not ready".to_owned(),
+            (Some(role), true) => role.clone(),
+            (Some(role), false) => format!("{role}, not ready"),
+        };
+        match self.lost_weight {
+            0 => format!("{} {state}", self.node),
+            lost => format!("{} {state}, has lost weight {lost}", self.node),
+        }
+    }
+}
+
 impl CheckReport {
     /// Returns the check as a sentence.
     #[must_use]
@@ -46,13 +77,12 @@ impl ReadinessReport {
         };
         let failed: Vec<&CheckReport> =
             self.checks.iter().filter(|check| check.ready == Some(false)).collect();
-        match (self.ready, failed.as_slice()) {
-            (true, _) => format!("yes ({})", names(self.checks.iter().collect())),
-            (false, []) => "not known yet".to_owned(),
-            (false, failed) => {
-                let said = failed.iter().map(|check| format!("{}: {}", check.name, check.said));
-                format!("no: {}", said.collect::<Vec<_>>().join("; "))
-            }
+        let said = failed.iter().map(|check| format!("{}: {}", check.name, check.said));
+        match (self.ready, said.reduce(|all, next| format!("{all}; {next}"))) {
+            (true, None) => format!("yes ({})", names(self.checks.iter().collect())),
+            (true, Some(said)) => format!("yes, but {said}"),
+            (false, None) => "not known yet".to_owned(),
+            (false, Some(said)) => format!("no: {said}"),
         }
     }
 }

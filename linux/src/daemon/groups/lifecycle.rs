@@ -5,6 +5,9 @@
 //!
 //! An init script is asked before its start, and not started if it runs already. Every agent is
 //! asked after its stop, and has stopped only if it says so.
+//!
+//! A promotable service is the first one, and is promoted before the addresses are taken: no client
+//! reaches a replica that is not promoted yet.
 
 use crate::process::agent::Action;
 use crate::process::agent::convention::Convention;
@@ -69,6 +72,10 @@ pub(super) struct Lifecycle {
     is_failing: bool,
     /// Which service is restarted in place, with those after it.
     restarted: Option<usize>,
+    /// Whether the first service is promotable.
+    is_promotable: bool,
+    /// Whether this start has promoted it.
+    is_promoted: bool,
 }
 
 /// The conventions of one service.
@@ -88,6 +95,8 @@ impl Lifecycle {
             services: services.iter().map(Conventions::new).collect(),
             is_failing: false,
             restarted: None,
+            is_promotable: is_promotable(services),
+            is_promoted: false,
         }
     }
 
@@ -96,6 +105,7 @@ impl Lifecycle {
     pub(super) fn set_services(&mut self, services: &[Service]) {
         if !self.is_up() {
             self.services = services.iter().map(Conventions::new).collect();
+            self.is_promotable = is_promotable(services);
         }
         for (conventions, service) in self.services.iter_mut().zip(services) {
             conventions.next = service.convention;
@@ -115,6 +125,7 @@ impl Lifecycle {
     /// Returns whether the addresses are answered for.
     pub(super) const fn has_addresses(&self) -> bool {
         match self.progress {
+            Progress::Starting(0) if self.is_promotable => false,
             Progress::Starting(_) | Progress::Up => true,
             Progress::Stopping(_) => self.restarted.is_some(),
             _ => false,
@@ -142,6 +153,7 @@ impl Lifecycle {
             (Progress::Acquiring, Step::Acquire)
         };
         self.progress = progress;
+        self.is_promoted = false;
         Some(step)
     }
 
@@ -154,16 +166,28 @@ impl Lifecycle {
         Some(if is_free { Step::Acquire } else { Step::StartFailed })
     }
 
+    /// Returns whether the start waits for word that the first service is to be promoted.
+    pub(super) fn awaits_promotion(&self) -> bool {
+        self.progress == Progress::Acquiring && self.is_promotable && !self.is_promoted
+    }
+
+    /// The first service is to be promoted, or not.
+    pub(super) fn elected(&mut self, is_elected: bool) -> Option<Step> {
+        if is_elected { self.start_service(0) } else { self.acquired(false) }
+    }
+
     /// The addresses were taken, or not.
     pub(super) fn acquired(&mut self, is_taken: bool) -> Option<Step> {
         if self.progress != Progress::Acquiring {
             return None;
         }
         if !is_taken {
-            self.progress = Progress::Down;
+            if !self.is_promoted {
+                self.progress = Progress::Down;
+            }
             return Some(Step::StartFailed);
         }
-        self.start_service(0)
+        self.start_service(usize::from(self.is_promoted))
     }
 
     /// A command of a service has ended, and all is as it should be, or not.
@@ -171,6 +195,10 @@ impl Lifecycle {
         match (self.progress, action) {
             (Progress::Starting(at), Action::Look) if at == service && !is_good => {
                 Some(Step::Run(at, Action::Start))
+            }
+            (Progress::Starting(0), Action::Start) if self.is_promotable && is_good => {
+                (self.progress, self.is_promoted) = (Progress::Acquiring, true);
+                Some(Step::Acquire)
             }
             (Progress::Starting(at), Action::Look | Action::Start) if at == service => {
                 if is_good {
@@ -221,7 +249,7 @@ impl Lifecycle {
                 self.progress = Progress::Down;
                 Some(Step::Stopped)
             }
-            Progress::Acquiring => self.stop_service(None),
+            Progress::Acquiring => self.stop_service(self.is_promoted.then_some(0)),
             Progress::Starting(at) => {
                 self.progress = Progress::Cancelling(at);
                 Some(Step::Cancel)
@@ -291,6 +319,10 @@ impl Lifecycle {
     fn convention(&self, at: usize) -> Convention {
         self.services.get(at).copied().unwrap_or_default().present
     }
+}
+
+fn is_promotable(services: &[Service]) -> bool {
+    services.first().is_some_and(|service| service.replica.is_some())
 }
 
 impl Conventions {

@@ -10,6 +10,7 @@ use crate::daemon::jobs::{Job, Jobs};
 use crate::daemon::journal::Alert;
 use crate::daemon::node::Node;
 use crate::process::agent::convention::{self, Convention, Judgement, Patience};
+use crate::process::agent::promotable::{self, Task};
 use crate::process::agent::{self, Action, Call};
 use crate::process::executor::message::{Outcome, Request, last_words};
 use crate::settings::{Service, Settings};
@@ -25,6 +26,8 @@ pub(super) struct ServiceState {
     has_answered: bool,
     /// Whether its last start has done nothing, because its program is not here.
     is_missing: bool,
+    /// How often in a row its stop has been begun.
+    stops: u32,
     /// When it is next asked whether it is well.
     pub(super) monitor_due: Option<Instant>,
     /// By which settings it was started, where those in force would start another program.
@@ -38,6 +41,7 @@ impl Default for ServiceState {
             patience: Patience::default(),
             has_answered: false,
             is_missing: false,
+            stops: 0,
             monitor_due: None,
             started_by: None,
         }
@@ -126,7 +130,14 @@ impl Groups {
             token: token.unwrap_or_default(),
             limit: agent::limit(settings, action, now.since(group.change_since)),
         };
-        let Some(command) = agent::command(settings, action, &call) else { return false };
+        // A replica that could not be demoted is stopped, and so on in turns.
+        let stops = group.services.get(service).map_or(0, |state| state.stops);
+        let command = if action == Action::Stop && settings.replica.is_some() && stops % 2 == 1 {
+            promotable::command(settings, Task::Stop, &call)
+        } else {
+            agent::command(settings, action, &call)
+        };
+        let Some(command) = command else { return false };
         let job = Job::Service { group: at, service, action };
         let is_taken = jobs.submit(job, |id| Request::Run { id, command }).is_ok();
         if is_taken
@@ -134,6 +145,7 @@ impl Groups {
             && let Some(state) = group.services.get_mut(service)
         {
             state.text = format!("{action} is running");
+            state.stops = if action == Action::Stop { stops.wrapping_add(1) } else { 0 };
         }
         is_taken
     }
@@ -167,8 +179,13 @@ impl Groups {
         let settings = node.settings.groups.get(at).and_then(|group| group.services.get(service));
         let group = self.all.get_mut(at)?;
         let settings = settings.map(|in_force| group.settings_for(service, action, in_force));
-        let read_by = settings.map(|it| (it.convention, it.start_limit)).unwrap_or_default();
-        let judgement = group.judge((service, read_by), action, (outcome, output), now);
+        let (judgement, limit) = match settings {
+            Some(it) => (agent::judge(it, action, (outcome, output)), it.start_limit),
+            None => {
+                (convention::judge(Convention::Command, action, outcome, output), Duration::ZERO)
+            }
+        };
+        let judgement = group.judge((service, limit), action, judgement, now);
         let is_good = judgement.is_good;
         let name = service_name(at, service, node);
         if group.is_unmonitorable(service, action, &judgement) {
@@ -269,12 +286,11 @@ impl Groups {
 impl Group {
     fn judge(
         &mut self,
-        (service, (convention, limit)): (usize, (Convention, Duration)),
+        (service, limit): (usize, Duration),
         action: Action,
-        (outcome, output): (&Outcome, &str),
+        judgement: Judgement,
         now: Instant,
     ) -> Judgement {
-        let judgement = convention::judge(convention, action, outcome, output);
         let Some(state) = self.services.get_mut(service) else { return judgement };
         state.has_answered |= judgement.is_good && matches!(action, Action::Look | Action::Monitor);
         if action == Action::Monitor {

@@ -176,6 +176,16 @@ impl Inspector {
         let told: Vec<&Parameter> = agent.parameters.iter().collect();
         check_parameters(&agent.subject(), &told, metadata, &mut self.mistakes);
         self.advice.extend(deprecated(&agent.subject(), &told, metadata, name));
+        if let Some(replica) = &mut service.replica {
+            let knows = |action: &str| metadata.actions.iter().any(|known| known == action);
+            replica.follow.take_if(|_| !knows("notify"));
+            if !knows("promote") {
+                self.mistakes
+                    .add(agent.span.clone(), format!("{} cannot be promoted", agent.kind))
+                    .label("it has no action `promote`")
+                    .hint("leave `promotable` out");
+            }
+        }
         let left_out = service.left_out;
         for (action, key, is_left_out, limit) in [
             ("start", "start_limit", left_out.start, &mut service.start_limit),

@@ -12,7 +12,7 @@ pub struct Metadata {
     pub parameters: Vec<Known>,
     /// How long its actions may take, in its own opinion.
     pub timeouts: Vec<(String, Duration)>,
-    /// What it can be asked; fence agents alone.
+    /// What it can be asked.
     pub actions: Vec<String>,
     /// Whether what it has fenced must be let in again before it can work; fence agents alone.
     pub must_let_in: bool,

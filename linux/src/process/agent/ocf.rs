@@ -31,6 +31,12 @@ pub(crate) const NOT_INSTALLED: i32 = 5;
 pub const NOT_RUNNING: i32 = 7;
 /// The service runs, and not as well as it should.
 pub const DEGRADED: i32 = 190;
+/// The service runs and is promoted.
+pub(crate) const PROMOTED: i32 = 8;
+/// The service is promoted, and does not run as well as it should.
+pub(crate) const DEGRADED_PROMOTED: i32 = 191;
+/// The service has failed, and may still be promoted.
+pub(crate) const FAILED_PROMOTED: i32 = 9;
 
 /// Returns the name of an exit code, with its number.
 #[must_use]
@@ -44,10 +50,10 @@ pub fn name(code: i32) -> String {
         NOT_INSTALLED => "not installed",
         6 => "not configured",
         NOT_RUNNING => "not running",
-        8 => "promoted, which nobody asked for",
-        9 => "failed as promoted",
+        PROMOTED => "promoted, which nobody asked for",
+        FAILED_PROMOTED => "failed as promoted",
         DEGRADED => "degraded",
-        191 => "degraded as promoted",
+        DEGRADED_PROMOTED => "degraded as promoted",
         _ => return format!("exit status {code}"),
     };
     format!("{name} ({code})")

@@ -149,8 +149,13 @@ impl Agent {
                 words
             }),
         };
-        service.start = start;
-        service.stop = stop;
+        if let Some(replica) = &mut service.replica {
+            (replica.start, replica.stop) = (start, stop);
+            replica.follow = Some(command(&["notify"]));
+            (service.start, service.stop) = (command(&["promote"]), command(&["demote"]));
+        } else {
+            (service.start, service.stop) = (start, stop);
+        }
         service.monitor = Some(monitor);
         service.convention = self.kind.convention();
         service.environment = match &self.kind {

@@ -2,7 +2,7 @@
 
 use lifesign_core::node::NodeId;
 
-use super::super::{LONGEST_FILE, Settings, key, ready, resources, value};
+use super::super::{LONGEST_FILE, Settings, key, ready, service, value};
 use super::EXAMPLE;
 
 /// Returns a file with `groups` groups of `addresses` addresses.
@@ -66,7 +66,7 @@ fn the_manual_states_the_limits() {
         ("links", node::MAX_LINKS),
         ("groups", group::MAX_GROUPS),
         ("service addresses of all groups together", crate::net::address::MAX_ADDRESSES),
-        ("services of one group", resources::MOST_SERVICES),
+        ("services of one group", service::MOST_SERVICES),
         ("checks of one group (`[[group.ready]]`)", ready::MOST),
         ("letters of a name", value::LONGEST_NAME),
         ("bytes of a settings file", usize::try_from(LONGEST_FILE).unwrap()),

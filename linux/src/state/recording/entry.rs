@@ -145,6 +145,8 @@ pub enum Note {
     Unready(GroupId, Option<String>),
     /// The engine goes on after a lapse; see [`Engine::with_lapses`].
     Lapses,
+    /// Why the replica of a group could not be promoted on this node, if it could not.
+    Unpromotable(GroupId, Option<String>),
 }
 
 impl Note {
@@ -160,6 +162,7 @@ impl Note {
             (Self::Penalty(one, _), Self::Penalty(two, _)) => one == two,
             (Self::Unguarded(one, _), Self::Unguarded(two, _))
             | (Self::Unplaced(one, _), Self::Unplaced(two, _))
+            | (Self::Unpromotable(one, _), Self::Unpromotable(two, _))
             | (Self::Unready(one, _), Self::Unready(two, _)) => one == two,
             (Self::Impaired(_), Self::Impaired(_)) | (Self::Lapses, Self::Lapses) => true,
             _ => false,

@@ -10,6 +10,7 @@ mod mac;
 mod network;
 mod own;
 mod place;
+mod replica;
 mod service;
 mod voter;
 mod watchdog;
@@ -19,8 +20,8 @@ use super::Mutant;
 
 /// Returns all mutants, in the order in which the rules are met: from the bytes of a frame to the
 /// end of authority, to the operator's word, and from there to the dongle, to services, to the
-/// watchdog, to clients, to what leads them, to hardware addresses to networks, and to
-/// changes of the settings.
+/// watchdog, to clients, to what leads them, to hardware addresses, to networks, to changes of the
+/// settings, and to replicas.
 pub fn all() -> impl Iterator<Item = &'static Mutant> {
     let decisions = [frame::MUTANTS, voter::MUTANTS, authority::MUTANTS, place::MUTANTS];
     let rest = [word::MUTANTS, dongle::MUTANTS, fence::MUTANTS, service::MUTANTS];
@@ -29,6 +30,6 @@ pub fn all() -> impl Iterator<Item = &'static Mutant> {
         .into_iter()
         .chain(rest)
         .chain(last)
-        .chain([network::MUTANTS, change::MUTANTS])
+        .chain([network::MUTANTS, change::MUTANTS, replica::MUTANTS])
         .flatten()
 }

@@ -2,6 +2,7 @@
 //! by single blanks.
 
 use std::fs;
+use std::os::unix::fs::PermissionsExt;
 use std::process::{Command, Output, Stdio};
 
 use lifesign_tests::needs;
@@ -14,6 +15,13 @@ impl Trial {
     pub fn run_program(&self, words: &[&str]) -> Output {
         let mut command = Command::new(&self.program);
         command.args(words).stdin(Stdio::null()).output().expect("a command")
+    }
+
+    /// Writes a program beside the settings; `DIRECTORY` in it stands for where they are.
+    pub fn write_script(&self, name: &str, text: &str) {
+        let place = self.cluster().directory();
+        self.write(name, &text.replace("DIRECTORY", &place.display().to_string()));
+        fs::set_permissions(place.join(name), fs::Permissions::from_mode(0o755)).expect("a file");
     }
 
     /// Runs a command on a machine, which does it, and returns what it wrote.

@@ -61,13 +61,14 @@ impl Setup {
     /// Returns three servers without a quorum server.
     #[must_use]
     pub fn three() -> Self {
-        let nodes = vec!["alpha", "beta", "gamma"];
-        Self {
-            nodes: nodes.clone(),
-            has_witness: false,
-            groups: vec![("www", nodes)],
-            ..Self::pair()
-        }
+        Self::of(&["alpha", "beta", "gamma"])
+    }
+
+    /// Returns these servers without a quorum server.
+    #[must_use]
+    pub fn of(nodes: &[&'static str]) -> Self {
+        let groups = vec![("www", nodes.to_vec())];
+        Self { nodes: nodes.to_vec(), has_witness: false, groups, ..Self::pair() }
     }
 
     /// Returns servers without a quorum server, each with a serial line to a dongle that is the

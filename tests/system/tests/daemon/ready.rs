@@ -1,7 +1,6 @@
 //! Programs that run on every server, and an address that goes to where they work.
 
 use std::fs;
-use std::os::unix::fs::PermissionsExt;
 use std::process::{Child, Command};
 
 use lifesign_system_tests::trial::{self, Setup, Trial, WITNESS};
@@ -9,7 +8,7 @@ use lifesign_system_tests::trial::{self, Setup, Trial, WITNESS};
 use crate::PROGRAM;
 
 /// A check that fails while there is a file `bad.NODE`, and hangs while there is `hang.NODE`.
-const CHECK: &str = "#!/bin/sh\ncd PLACE\n\
+const CHECK: &str = "#!/bin/sh\ncd DIRECTORY\n\
     if [ -e hang.$LIFESIGN_NODE ]; then sleep 600 & echo $! >left; wait; fi\n\
     if [ -e bad.$LIFESIGN_NODE ]; then echo \"$LIFESIGN_GROUP has no backend\"; exit 1; fi\n";
 
@@ -33,10 +32,7 @@ fn checked(body: impl FnOnce(&mut Trial)) {
     let check = "[[group.ready]]\ncommand = [\"DIRECTORY/check\"]\ninterval = \"100ms\"\n\
                  limit = \"500ms\"\nrise = 1\nfall = 1\n";
     trial::run(PROGRAM, Setup::pair().with_services(check), |trial| {
-        let place = trial.cluster().directory().to_owned();
-        let path = place.join("check");
-        fs::write(&path, CHECK.replace("PLACE", &place.display().to_string())).unwrap();
-        fs::set_permissions(&path, fs::Permissions::from_mode(0o755)).unwrap();
+        trial.write_script("check", CHECK);
         trial.begin();
         for name in ["alpha", "beta"] {
             trial.await_that("it is ready", |trial| is_ready(trial, name));
@@ -90,6 +86,9 @@ fn an_address_stays_while_no_server_is_ready() {
     checked(|trial| {
         trial.write("bad.beta", "");
         trial.await_that("beta is not ready", |trial| !is_ready(trial, "beta"));
+        trial.await_that("alpha knows it", |trial| {
+            trial.ask("alpha", &["status"]).contains("alpha ready; beta not ready")
+        });
         trial.write("bad.alpha", "");
         let alert = "www: stays on this server, which is not ready";
         trial.await_that("people know", |trial| trial.has_alert("alpha", alert));
@@ -137,5 +136,30 @@ fn a_reload_takes_up_checks_and_moves_nothing() {
         trial.write("lifesign.toml", &more.replace("/proc/self/stat", "/proc/self/nothing"));
         trial.reload("alpha");
         trial.await_holder("beta");
+    });
+}
+
+#[test]
+fn a_group_goes_where_the_least_weight_is_lost() {
+    let checks = [10, 30].map(|weight| {
+        format!(
+            "[[group.ready]]\ncommand = [\"DIRECTORY/check\", \"{weight}\"]\nweight = {weight}\n\
+             interval = \"100ms\"\nlimit = \"10s\"\n"
+        )
+    });
+    trial::run(PROGRAM, Setup::pair().with_services(&checks.concat()), |trial| {
+        trial.write_script("check", "#!/bin/sh\n! [ -e DIRECTORY/$LIFESIGN_NODE.$1 ]\n");
+        trial.begin();
+        let fail = |trial: &Trial, file: &str, shown: &str| {
+            trial.write(file, "");
+            trial.await_that(shown, |trial| trial.ask("alpha", &["status"]).contains(shown));
+        };
+        fail(trial, "beta.10", "beta ready, has lost weight 10");
+        fail(trial, "alpha.10", "alpha ready, has lost weight 10");
+        trial.expect_to_stay("alpha", 500);
+        fail(trial, "alpha.30", "alpha ready, has lost weight 40");
+        trial.await_holder("beta");
+        trial.crash("beta");
+        trial.await_holder("alpha");
     });
 }

@@ -13,6 +13,8 @@ fn lifecycle_of(services: &[Convention]) -> Lifecycle {
         services: services.iter().map(|it| Conventions { present: *it, next: *it }).collect(),
         is_failing: false,
         restarted: None,
+        is_promotable: false,
+        is_promoted: false,
     }
 }
 
@@ -320,4 +322,20 @@ fn a_command_counts_where_it_is_waited_for_and_nowhere_else() {
             assert_eq!(group.is_failing, has_not_stopped, "{what}");
         }
     }
+}
+
+#[test]
+fn a_promotion_comes_before_the_addresses_and_is_undone_without_them() {
+    let mut group = Lifecycle { is_promotable: true, ..lifecycle(2) };
+    assert_eq!(group.start(false), Some(Step::Acquire));
+    assert!(group.awaits_promotion());
+    assert_eq!(group.clone().stop(), Some(Step::Release), "nothing is to be demoted");
+    assert_eq!(group.clone().elected(false), Some(Step::StartFailed));
+    assert_eq!(group.elected(true), Some(Step::Run(0, Action::Start)));
+    assert!(group.is_up() && !group.has_addresses());
+    assert_eq!(group.done(0, Action::Start, true), Some(Step::Acquire));
+    assert!(!group.awaits_promotion());
+    assert_eq!(group.clone().acquired(true), Some(Step::Run(1, Action::Start)));
+    assert_eq!(group.acquired(false), Some(Step::StartFailed));
+    assert_eq!(group.stop(), Some(Step::Run(0, Action::Stop)));
 }

@@ -1,0 +1,62 @@
+//! What promotable OCF agents expect of Pacemaker: variables that describe a clone, and tools that
+//! say where it is promoted. One script stands for all of these tools, and keeps nothing.
+
+use std::path::Path;
+use std::{fs, io};
+
+use crate::process::executor::PATH;
+use crate::system::error_text;
+use crate::system::persist::{with_ending, write_new};
+
+const SCRIPT: &str = include_str!("pacemaker.sh");
+const TOOLS: [&str; 4] = ["crm_master", "crm_attribute", "crm_mon", "cibadmin"];
+/// Where they are in the state directory: programs in /run may not be executed.
+const FOLDER: &str = "tools";
+
+/// Returns what a promotable agent finds in its environment besides what every agent does.
+pub(super) fn environment(state_dir: &Path) -> Vec<(String, String)> {
+    let tools = state_dir.join(FOLDER).display().to_string();
+    let clone = [
+        ("promotable", "true"),
+        ("notify", "true"),
+        ("globally_unique", "false"),
+        ("clone_node_max", "1"),
+        ("promoted_max", "1"),
+        ("promoted_node_max", "1"),
+        ("master_max", "1"),
+        ("master_node_max", "1"),
+    ];
+    let path = format!("{tools}:{PATH}");
+    // The library of agents gives a line in the language of bash to `$SHELL`.
+    let places = [("HA_SBIN_DIR", &*tools), ("PATH", &path), ("SHELL", "/bin/bash")];
+    let places = places.map(|(name, value)| (name.to_owned(), value.to_owned()));
+    clone.map(meta).into_iter().chain(places).collect()
+}
+
+/// Returns the variable in which agents find one of Pacemaker's meta-attributes.
+pub(super) fn meta((name, value): (&str, &str)) -> (String, String) {
+    (format!("OCF_RESKEY_CRM_meta_{name}"), value.to_owned())
+}
+
+/// Writes the tools for `node`, unless they are there.
+///
+/// # Errors
+/// Why one cannot be written, in one line.
+pub(super) fn install(state_dir: &Path, node: &str) -> Result<(), String> {
+    let folder = state_dir.join(FOLDER);
+    let write = |path: &Path| -> io::Result<()> {
+        if fs::read_to_string(path).is_ok_and(|text| text == SCRIPT) {
+            return Ok(());
+        }
+        fs::create_dir_all(&folder)?;
+        // An agent may be running the old one.
+        let new = with_ending(path, &format!(".{node}"));
+        write_new(&new, SCRIPT.as_bytes(), 0o755)?;
+        fs::rename(new, path)
+    };
+    TOOLS.iter().map(|tool| folder.join(tool)).try_for_each(|path| {
+        write(&path).map_err(|error| {
+            format!("write {}: {}; promotable agents call it", path.display(), error_text(&error))
+        })
+    })
+}

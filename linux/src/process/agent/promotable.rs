@@ -1,0 +1,149 @@
+//! The commands of a service that runs on every server, and what their answers mean.
+//!
+//! To its group such a service is like any other: its start promotes it, and its stop demotes it.
+//! So guards, the watchdog and the supervisor need not know the difference. Everything else is a
+//! [`Task`] of the replica.
+
+use super::convention::Judgement;
+use super::{Action, Call, ocf, pacemaker};
+use crate::process::executor::message::{Command, Outcome};
+use crate::settings::Service;
+
+/// What is done with a replica while its group is elsewhere.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Task {
+    Monitor,
+    Start,
+    Stop,
+    Demote,
+    /// It is told where the promoted one is.
+    Follow,
+    /// It is asked how advanced it is.
+    Score,
+}
+
+impl Task {
+    /// Returns the word that commands find in their environment.
+    pub(crate) const fn word(self) -> &'static str {
+        match self {
+            Self::Monitor => "monitor",
+            Self::Start => "start",
+            Self::Stop => "stop",
+            Self::Demote => "demote",
+            Self::Follow => "follow",
+            Self::Score => "score",
+        }
+    }
+
+    /// Returns the action whose limit it has.
+    pub(crate) const fn action(self) -> Action {
+        match self {
+            Self::Monitor | Self::Score => Action::Monitor,
+            Self::Start | Self::Follow => Action::Start,
+            Self::Stop | Self::Demote => Action::Stop,
+        }
+    }
+}
+
+/// What the monitor of a promotable service has found.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Found {
+    Down,
+    Unpromoted,
+    Promoted,
+    Failed,
+    FailedPromoted,
+}
+
+impl Found {
+    pub(crate) const fn of(outcome: &Outcome) -> Self {
+        match *outcome {
+            Outcome::Exited(ocf::NOT_RUNNING) => Self::Down,
+            Outcome::Exited(ocf::SUCCESS | ocf::DEGRADED) => Self::Unpromoted,
+            Outcome::Exited(ocf::PROMOTED | ocf::DEGRADED_PROMOTED) => Self::Promoted,
+            Outcome::Exited(ocf::FAILED_PROMOTED) => Self::FailedPromoted,
+            _ => Self::Failed,
+        }
+    }
+}
+
+/// Returns what to run for `task` of `service`, if it has a command for it.
+pub(crate) fn command(service: &Service, task: Task, call: &Call<'_>) -> Option<Command> {
+    let replica = service.replica.as_ref()?;
+    let arguments = match task {
+        Task::Monitor => service.monitor.as_ref()?,
+        Task::Start => &replica.start,
+        Task::Stop => &replica.stop,
+        Task::Demote => &service.stop,
+        Task::Follow => replica.follow.as_ref()?,
+        Task::Score => replica.score.as_ref()?,
+    };
+    let mut command = super::command(service, task.action(), call)?;
+    command.arguments.clone_from(arguments);
+    name_action(&mut command.environment, task.word());
+    Some(command)
+}
+
+/// Returns the variables that tell a replica that the one on `node` is promoted.
+pub(crate) fn promoted_on(node: &str) -> impl Iterator<Item = (String, String)> {
+    let notification = [
+        ("notify_type", "post"),
+        ("notify_operation", "promote"),
+        ("notify_promote_uname", node),
+        ("notify_master_uname", node),
+    ];
+    let own = ("LIFESIGN_PROMOTED".to_owned(), node.to_owned());
+    notification.map(pacemaker::meta).into_iter().chain([own])
+}
+
+/// Makes the environment for `action` on `node` that of a promotable service.
+pub(super) fn adapt(environment: &mut Vec<(String, String)>, action: Action, node: &str) {
+    environment.push(pacemaker::meta(("on_node", node)));
+    match action {
+        Action::Start => name_action(environment, "promote"),
+        Action::Stop => name_action(environment, "demote"),
+        Action::Look | Action::Verify | Action::Monitor => {}
+    }
+}
+
+fn name_action(environment: &mut [(String, String)], word: &str) {
+    let names = ["LIFESIGN_ACTION", "__OCF_ACTION", "OCF_RESKEY_CRM_meta_name"];
+    for (_, value) in environment.iter_mut().filter(|(name, _)| names.contains(&name.as_str())) {
+        word.clone_into(value);
+    }
+}
+
+/// Judges what came of `action`, which would be `plain` if the service had one role.
+pub(super) fn judge(plain: Judgement, action: Action, outcome: &Outcome) -> Judgement {
+    let (is_good, said) = match (action, Found::of(outcome)) {
+        // What has died cannot be demoted, and need not be: the monitor decides.
+        (Action::Stop, _) if matches!(outcome, Outcome::Exited(_)) => (true, ""),
+        (Action::Verify, Found::Unpromoted) | (Action::Monitor, Found::Promoted) => (true, ""),
+        (Action::Verify, Found::Promoted) => (false, "still promoted"),
+        (Action::Monitor, Found::Unpromoted) => (false, "not promoted"),
+        _ => return plain,
+    };
+    Judgement { is_good, said: said.to_owned(), ..plain }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::convention::{self, Convention};
+    use super::*;
+
+    #[test]
+    fn only_the_monitor_says_that_a_service_is_demoted() {
+        let good = |action| -> Vec<i32> {
+            let is_good = |code: &i32| {
+                let outcome = Outcome::Exited(*code);
+                let plain = convention::judge(Convention::Ocf, action, &outcome, "");
+                judge(plain, action, &outcome).is_good
+            };
+            (0..256).filter(is_good).collect()
+        };
+        assert_eq!(good(Action::Start), [0]);
+        assert_eq!(good(Action::Monitor), [8, 191]);
+        assert_eq!(good(Action::Stop).len(), 256);
+        assert_eq!(good(Action::Verify), [0, 7, 190]);
+    }
+}

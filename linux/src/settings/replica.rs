@@ -1,0 +1,147 @@
+//! The keys of a service that runs on every server and is promoted where its group is.
+
+use std::mem::replace;
+
+use super::Service;
+use super::mistake::Mistakes;
+use super::model::Replica;
+use super::model::agent::{Agent, Convention, Kind};
+use super::resources::read_command;
+use super::table::Table;
+
+/// Agents that keep in Pacemaker's database which replica has all data. Without it they could
+/// promote one that has not.
+const NEED_PACEMAKER: [&str; 6] = ["pgsql", "pgsqlms", "mysql", "mariadb", "galera", "db2"];
+/// What an agent does by itself.
+const COMMANDS: [&str; 3] = ["promote", "demote", "follow"];
+
+/// Makes `service`, which has been read from `table`, a promotable one if the table says so.
+pub(super) fn read(
+    table: &mut Table<'_>,
+    agent: Option<&Agent>,
+    service: &mut Service,
+    mistakes: &mut Mistakes,
+) {
+    if !table.boolean("promotable", false, mistakes) {
+        for key in COMMANDS.into_iter().chain(["score"]) {
+            let what = "a service that runs on one server";
+            table.refuse(key, what, "add `promotable = true`", mistakes);
+        }
+        return;
+    }
+    let hint = "leave it out: when it fails, another replica is promoted";
+    table.refuse("restarts", "a promotable service", hint, mistakes);
+    let mut replica =
+        Replica { score: read_command(table, "score", mistakes), ..Replica::default() };
+    if table.has("agent") {
+        for key in COMMANDS {
+            let hint = "the agent does this: leave out one of the two";
+            table.refuse(key, "a service with an `agent`", hint, mistakes);
+        }
+    } else {
+        for key in ["promote", "demote", "monitor"].into_iter().filter(|key| !table.has(key)) {
+            table.missing(key, "[\"/usr/local/sbin/db\", \"..\"]", mistakes);
+        }
+        let [promote, demote, follow] = COMMANDS.map(|key| read_command(table, key, mistakes));
+        replica.start = replace(&mut service.start, promote.unwrap_or_default());
+        replica.stop = replace(&mut service.stop, demote.unwrap_or_default());
+        replica.follow = follow;
+    }
+    if let Some(agent) = agent {
+        check_agent(agent, mistakes);
+    }
+    service.convention = Convention::Ocf;
+    service.restarts = 0;
+    service.replica = Some(replica);
+}
+
+fn check_agent(agent: &Agent, mistakes: &mut Mistakes) {
+    let why = match &agent.kind {
+        Kind::Ocf { name, .. } if NEED_PACEMAKER.contains(&name.as_str()) => {
+            "it keeps the state of its replicas in Pacemaker"
+        }
+        Kind::Ocf { .. } => return,
+        _ => "only agents of kind `ocf` have two roles",
+    };
+    mistakes
+        .add(agent.span.clone(), format!("{} cannot be promoted", agent.kind))
+        .label(why)
+        .hint("write `start`, `stop`, `monitor`, `promote` and `demote` in place of `agent`");
+}
+
+/// Notes if a group cannot have the promotable ones among its `services`.
+pub(super) fn check_group(
+    group: &Table<'_>,
+    services: &[Service],
+    follows: bool,
+    mistakes: &mut Mistakes,
+) {
+    let mut all = services.iter().enumerate();
+    let Some((at, service)) = all.rfind(|(_, service)| service.replica.is_some()) else { return };
+    let (what, hint) = if at > 0 {
+        ("is not the first of its group", "put it first, or into a group of its own")
+    } else if follows {
+        ("is in a group with `with`", "let the other group follow this one")
+    } else if !group.has("guard") {
+        let hint = "write guard = \"fence\" or \"stop\"; \"address\" only if two promoted \
+                    replicas do no harm";
+        ("is in a group without `guard`", hint)
+    } else {
+        return;
+    };
+    mistakes
+        .add(group.span(), format!("the promotable service {} {what}", service.name))
+        .hint(hint);
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::settings::tests::EXAMPLE;
+    use crate::settings::{Service, Settings};
+
+    const GUARD: &str = "guard = \"stop\"";
+    const OWN: &str = "promotable = true\nstart = [\"/up\"]\nstop = [\"/down\"]\n\
+        monitor = [\"/role\"]\npromote = [\"/promote\"]\ndemote = [\"/demote\"]\n";
+    const REDIS: &str = "promotable = true\nagent = \"ocf:heartbeat:redis\"\n";
+
+    fn read(group: &str, keys: &str) -> Result<Service, String> {
+        let text = format!(
+            "{EXAMPLE}[[group]]\nname = \"db\"\naddresses = [\"10.77.0.222/24\"]\n{group}\n\
+             [[group.service]]\nname = \"db\"\n{keys}"
+        );
+        let mut settings = Settings::parse("test.toml", &text).map_err(|all| all.summary())?;
+        Ok(settings.groups.pop().unwrap().services.remove(0))
+    }
+
+    #[test]
+    fn the_group_promotes_and_demotes_what_runs_anyway() {
+        for (keys, expected) in [
+            (OWN, ["/promote", "/demote", "/up", "/down"]),
+            (REDIS, ["promote", "demote", "start", "stop"]),
+        ] {
+            let service = read(GUARD, keys).unwrap();
+            let replica = service.replica.unwrap();
+            let commands = [service.start, service.stop, replica.start, replica.stop];
+            assert_eq!(commands.map(|mut words| words.pop().unwrap()), expected);
+        }
+    }
+
+    #[test]
+    fn a_mistake_is_one_clear_line() {
+        let second = format!("agent = \"lsb:a\"\n[[group.service]]\nname = \"b\"\n{REDIS}");
+        for (group, keys, part) in [
+            ("", REDIS, "without `guard`"),
+            ("with = \"www\"", REDIS, "with `with`"),
+            (GUARD, &second, "is not the first"),
+            (GUARD, &OWN.replace("true", "false"), "`promote` does not belong"),
+            (GUARD, &OWN.replace("monitor", "score"), "`monitor`"),
+            (GUARD, &format!("{REDIS}restarts = 1"), "`restarts` does not belong"),
+            (GUARD, &format!("{REDIS}follow = [\"/a\"]"), "`follow` does not belong"),
+            (GUARD, &REDIS.replace("redis", "pgsql"), "cannot be promoted"),
+            (GUARD, &REDIS.replace("ocf:heartbeat", "systemd"), "cannot be promoted"),
+        ] {
+            let said = read(group, keys).unwrap_err();
+            assert!(said.contains(part) && !said.contains('\n'), "{keys}: {said}");
+        }
+    }
+}
