@@ -9,13 +9,14 @@
 //! | `block` | the blocks that they make |
 //! | `node` | what they say to one node |
 //! | `plan` | what several nodes say, as one cluster |
-//! | `check` | scripts as checks and notifications |
+//! | `check`, `notify` | scripts as checks, and as hooks |
 //! | `services` | what moves besides addresses, as services |
 //! | `write` | the text of the settings, with remarks |
 
 mod block;
 mod check;
 mod node;
+mod notify;
 mod plan;
 mod services;
 mod source;

@@ -2,7 +2,7 @@
 
 use lifesign_core::time::Duration;
 
-use super::node::{Program, Script};
+use super::node::Script;
 use crate::commands::linux_ha::text::{Text, listed, quoted};
 use crate::settings::written_span;
 
@@ -13,8 +13,8 @@ const OF_SHELLS: &str = "|&;<>()$`\\\"'*?[]#~=%!{}";
 pub(super) fn write(text: &mut Text, script: &Script) {
     if script.weight != 0 {
         text.remark(&format!(
-            "{}: weight {} is not needed: a server on which a check fails gives the group to one \
-             that is ready, whatever its place",
+            "{}: weight {} counts before `prefer`, however small it is: the group goes where the \
+             least weight is lost",
             script.place, script.weight
         ));
     }
@@ -35,6 +35,9 @@ pub(super) fn write(text: &mut Text, script: &Script) {
         }
         for (key, count) in [("rise", script.rise), ("fall", script.fall)] {
             text.key(key, &count.unwrap_or(1).clamp(1, 100).to_string());
+        }
+        if script.weight != 0 {
+            text.key("weight", &script.weight.unsigned_abs().min(1000).to_string());
         }
     }
 }
@@ -74,55 +77,6 @@ pub(super) fn command_words(command: &str) -> Vec<String> {
     } else {
         ["/bin/sh", "-c", command].map(str::to_owned).into()
     }
-}
-
-/// Writes the table that has the programs of a group called as keepalived called them.
-pub(super) fn write_programs(text: &mut Text, group: &str, programs: &[&Program]) {
-    let (mut holding, mut idle) = (Vec::new(), Vec::new());
-    let mut is_written = Vec::new();
-    for program in programs {
-        let Program { place, keyword, command } = program;
-        match keyword.as_str() {
-            "notify_master" => holding.push(command.clone()),
-            "notify_backup" => idle.push(command.clone()),
-            "notify" => {
-                let called = |state| format!("{command} INSTANCE \"{group}\" {state} 100");
-                holding.push(called("MASTER"));
-                idle.push(called("BACKUP"));
-            }
-            _ => {
-                text.remark(&format!(
-                    "{place}: {keyword} is left out: `idle` follows after a fault and after a stop, \
-                     too"
-                ));
-                continue;
-            }
-        }
-        is_written.push(place.to_string());
-    }
-    if holding.is_empty() && idle.is_empty() {
-        return;
-    }
-    text.table("[[notify]]");
-    text.remark(&format!(
-        "{}: called when {group} has come to a server or has left it. If a program starts or stops \
-         a service, write a [[group.service]] instead: lifesign waits for that",
-        is_written.join(", ")
-    ));
-    let case = |state, commands: &[String]| {
-        if commands.is_empty() {
-            String::new()
-        } else {
-            format!("{state}) {};; ", commands.join("; "))
-        }
-    };
-    let script = format!(
-        "[ \"$LIFESIGN_GROUP\" = \"{group}\" ] || exit 0; case $LIFESIGN_STATE in {}{}esac",
-        case("holding", &holding),
-        case("idle", &idle)
-    );
-    text.key("command", &listed(&["/bin/sh", "-c", script.as_str()]));
-    text.key("events", "[\"group\"]");
 }
 
 #[cfg(test)]

@@ -5,6 +5,7 @@ use core::net::IpAddr;
 use lifesign_core::time::Duration;
 
 use super::block::Statement;
+use super::notify::Program;
 use super::services::Route;
 use super::source::{Fault, Place};
 use crate::settings::value::adapter_said;
@@ -77,15 +78,6 @@ pub(super) struct Script {
     pub(super) rise: Option<u64>,
     pub(super) fall: Option<u64>,
     pub(super) weight: i64,
-}
-
-/// A program that is told of a change.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Program {
-    pub(super) place: Place,
-    /// `notify`, `notify_master` and so on.
-    pub(super) keyword: String,
-    pub(super) command: String,
 }
 
 /// Instances that move together.
@@ -165,6 +157,12 @@ impl Configuration {
         self.remarks.push(format!("{}: {keyword}: {what}", it.place));
     }
 
+    fn remark_on_user(&mut self, it: &Statement) {
+        if it.value() != "root" {
+            self.remark(it, "scripts run as root here: put `setpriv` before those that should not");
+        }
+    }
+
     fn read_global(&mut self, global: &Statement) {
         let bare = |word: &String| word.trim_matches(['[', ']']).to_owned();
         for it in global.inside() {
@@ -177,6 +175,7 @@ impl Configuration {
                     let beside = it.words.iter().skip(1).map(|word| (it.place.clone(), bare(word)));
                     self.mails.extend(beside.chain(inside));
                 }
+                "script_user" => self.remark_on_user(it),
                 "smtp_alert" | "smtp_alert_vrrp" => self.alerts = it.value() != "off",
                 "vrrp_notify_fifo"
                 | "notify_fifo"
@@ -197,7 +196,9 @@ impl Configuration {
                     let inside = it.inside().iter().flat_map(|line| &line.words);
                     sync.members.extend(it.words.iter().skip(1).chain(inside).cloned());
                 }
-                keyword if keyword.starts_with("notify") => sync.programs.push(program(it)),
+                keyword if keyword.starts_with("notify") => {
+                    sync.programs.push(Program::read(it, group));
+                }
                 "smtp_alert" | "global_tracking" | "sync_group_tracking_weight" => {}
                 _ => self.remark(it, "left out"),
             }
@@ -214,6 +215,7 @@ impl Configuration {
             name: script.value().to_owned(),
             ..Script::default()
         };
+        faults.extend(reversed(script));
         for it in script.inside() {
             let number = |faults: &mut Vec<Fault>| number_of(it, faults);
             match it.keyword() {
@@ -224,7 +226,9 @@ impl Configuration {
                 "rise" => read.rise = number(faults),
                 "fall" => read.fall = number(faults),
                 "weight" => read.weight = it.value().parse().unwrap_or(0),
-                "user" | "init_fail" | "full_command" | "param_match" => {}
+                "user" => self.remark_on_user(it),
+                "init_fail" => {}
+                "full_command" | "param_match" => self.remark(it, "left out: only the name counts"),
                 _ => self.remark(it, "unknown, and left out as keepalived does"),
             }
         }
@@ -240,6 +244,7 @@ impl Configuration {
             ..Instance::default()
         };
         for it in instance.inside() {
+            faults.extend(reversed(it));
             match it.keyword() {
                 "interface" => read.adapter = adapter_of(it, it.value(), faults),
                 "state" => read.is_master = it.value() == "MASTER",
@@ -272,7 +277,9 @@ impl Configuration {
                 }
                 "use_vmac" => read.has_mac = true,
                 "smtp_alert" => read.alerts = it.value() != "off",
-                keyword if keyword.starts_with("notify") => read.programs.push(program(it)),
+                keyword if keyword.starts_with("notify") => {
+                    read.programs.push(Program::read(it, instance));
+                }
                 "virtual_routes" | "virtual_rules" => {
                     let is_rule = it.keyword() == "virtual_rules";
                     let lines = it.inside().iter();
@@ -290,17 +297,19 @@ impl Configuration {
     }
 }
 
+/// Returns what is said of the lines in a block by which a check counts the other way round.
+fn reversed(block: &Statement) -> impl Iterator<Item = Fault> {
+    let is_it = |line: &&Statement| line.words.iter().skip(2).any(|word| word == "reverse");
+    block.inside().iter().filter(is_it).map(|line| {
+        let what = "reverse: a server is never better because a check fails".to_owned();
+        Fault::new(&line.place, what, "write a script that succeeds where the address should be")
+    })
+}
+
 /// Returns what is said of a block for which lifesign has nothing.
 fn foreign(it: &Statement) -> Fault {
     let remedy = "write a vrrp_script that does, and take this block out of a copy of the file";
     Fault::new(&it.place, format!("{}: no check of lifesign reads this", it.keyword()), remedy)
-}
-
-fn program(it: &Statement) -> Program {
-    // A user and a group may follow a command in quotes.
-    let is_quoted = it.value().contains(' ');
-    let command = if is_quoted { it.value().to_owned() } else { it.values() };
-    Program { place: it.place.clone(), keyword: it.keyword().to_owned(), command }
 }
 
 fn number_of(it: &Statement, faults: &mut Vec<Fault>) -> Option<u64> {

@@ -3,7 +3,8 @@
 use core::net::IpAddr;
 
 use super::Choices;
-use super::node::{Configuration, Instance, Program, SyncGroup};
+use super::node::{Configuration, Instance, SyncGroup};
+use super::notify::Program;
 use crate::commands::linux_ha::surroundings::{Network, Surroundings};
 use crate::settings::value::name_said;
 

@@ -3,7 +3,7 @@
 
 use super::block::Statement;
 use super::check::command_words;
-use super::node::Program;
+use super::notify::Program;
 use super::plan::GroupPlan;
 use super::source::{Fault, Place};
 use crate::commands::linux_ha::text::{Text, listed, quoted};
@@ -60,18 +60,15 @@ impl Route {
 
 /// Returns the commands that bring up what an instance without addresses stands for, and those that
 /// take it down.
-fn scripts<'p>(
-    programs: impl Iterator<Item = &'p Program>,
-    name: &str,
-) -> (Vec<String>, Vec<String>) {
+fn scripts<'p>(programs: impl Iterator<Item = &'p Program>) -> (Vec<String>, Vec<String>) {
     let (mut start, mut stop, mut others) = (Vec::new(), Vec::new(), Vec::new());
-    for Program { keyword, command, .. } in programs {
+    for program @ Program { keyword, command, .. } in programs {
         match keyword.as_str() {
             "notify_master" => start.push(command.clone()),
             "notify_backup" => stop.push(command.clone()),
             "notify" => {
-                start.push(format!("{command} INSTANCE \"{name}\" MASTER 100"));
-                stop.push(format!("{command} INSTANCE \"{name}\" BACKUP 100"));
+                start.push(program.called("MASTER"));
+                stop.push(program.called("BACKUP"));
             }
             "notify_fault" | "notify_stop" => others.push(command.clone()),
             _ => {}
@@ -84,7 +81,7 @@ fn scripts<'p>(
 
 /// Returns whether scripts say what is to be done for a group without addresses.
 pub(super) fn has_scripts(group: &GroupPlan<'_>) -> bool {
-    !scripts(group.programs(), &group.name).0.is_empty()
+    !scripts(group.programs()).0.is_empty()
 }
 
 /// Writes the services of a group. `balancer` is where a virtual server of its addresses stands.
@@ -121,7 +118,7 @@ pub(super) fn write(text: &mut Text, group: &GroupPlan<'_>, balancer: Option<&Pl
 
 /// Writes the service that calls the scripts of a group without addresses.
 fn write_scripts(text: &mut Text, group: &GroupPlan<'_>) {
-    let (start, stop) = scripts(group.programs(), &group.name);
+    let (start, stop) = scripts(group.programs());
     text.table("[[group.service]]");
     text.remark(
         "Without an address the scripts do everything, so they are a service here: lifesign waits \
@@ -174,11 +171,12 @@ mod tests {
             place: Place::default(),
             keyword: keyword.to_owned(),
             command: command.to_owned(),
+            owner: ("INSTANCE", "web".to_owned(), 100),
         };
-        let called = |programs: &[Program]| scripts(programs.iter(), "web");
+        let called = |programs: &[Program]| scripts(programs.iter());
         let (start, stop) = called(&[program("notify", "/x")]);
-        assert_eq!(start, ["/x INSTANCE \"web\" MASTER 100"]);
-        assert_eq!(stop, ["/x INSTANCE \"web\" BACKUP 100"]);
+        assert_eq!(start, ["/x INSTANCE 'web' MASTER 100"]);
+        assert_eq!(stop, ["/x INSTANCE 'web' BACKUP 100"]);
         let both = [program("notify_master", "/up"), program("notify_fault", "/down")];
         assert_eq!(called(&both), (vec!["/up".to_owned()], vec!["/down".to_owned()]));
         assert_eq!(called(&both[..1]).1, Vec::<String>::new());

@@ -132,3 +132,15 @@ fn an_instance_without_addresses_is_what_its_scripts_do() {
     let said = imported(&[&silent], &Choices::default()).unwrap_err();
     assert!(said.contains("WEB has neither an address nor a notify_master"), "{said}");
 }
+
+#[test]
+fn scripts_keep_their_weights_and_their_arguments() {
+    let file = MASTER.replace("notify_master \"/bin/up now\"", "notify /bin/one")
+        + "vrrp_sync_group ALL {\n group { WEB }\n notify /bin/all\n}\n";
+    let text = imported(&[&file], &Choices::default()).unwrap();
+    let called = "holding) /bin/one INSTANCE 'WEB' MASTER 150; /bin/all GROUP 'ALL' MASTER 0;;";
+    assert!(text.contains(called) && text.contains("weight = 20"), "{text}");
+    let reversed = MASTER.replace("-20", "-20 reverse");
+    let said = imported(&[&reversed], &Choices::default()).unwrap_err();
+    assert!(said.contains("0.conf:5") && said.contains("reverse"), "{said}");
+}

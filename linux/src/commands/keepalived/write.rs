@@ -3,7 +3,8 @@
 
 use core::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
-use super::node::{Configuration, Instance, Program, Tracked};
+use super::node::{Configuration, Instance, Tracked};
+use super::notify::{self, Program};
 use super::plan::{GroupPlan, Server, groups, order, prefix};
 use super::source::Place;
 use super::{Choices, check, services};
@@ -248,7 +249,7 @@ impl Cluster<'_> {
         let groups = self.files.first().map(|(_, file)| groups(file)).into_iter().flatten();
         for group in groups.filter(GroupPlan::has_addresses) {
             let programs: Vec<&Program> = group.programs().collect();
-            check::write_programs(text, &group.name, &programs);
+            notify::write_programs(text, &group.name, &programs);
         }
     }
 
