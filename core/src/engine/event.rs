@@ -136,7 +136,8 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
         }
         for group in GroupId::all().take(self.groups.len()) {
             // No node is fenced for a claim that lacks a quorum, or that a living node objects to.
-            if !matches!(self.obstacle(group), Some(Obstacle::Unfenced(_))) {
+            let is_claimed = matches!(self.group(group)?.role, Role::Claiming(_));
+            if !is_claimed || !matches!(self.obstacle(group), Some(Obstacle::Unfenced(_))) {
                 self.with(group, |state| state.fence_asked = NodeSet::EMPTY);
                 continue;
             }

@@ -258,8 +258,8 @@ const WAIT_FORGOTTEN: Change = Change {
 };
 const FENCED_WITHOUT_QUORUM: Change = Change {
     file: "core/src/engine/event.rs",
-    find: "if !matches!(self.obstacle(group), Some(Obstacle::Unfenced(_))) {",
-    replace: "if !matches!(self.obstacle(group), Some(Obstacle::Unfenced(_) | Obstacle::NoQuorum(_))) {",
+    find: "!matches!(self.obstacle(group), Some(Obstacle::Unfenced(_))) {",
+    replace: "!matches!(self.obstacle(group), Some(Obstacle::Unfenced(_) | Obstacle::NoQuorum(_))) {",
 };
 const RESET_WITHOUT_QUORUM: Change = Change {
     file: "core/src/engine/obstacle.rs",
