@@ -175,7 +175,8 @@ impl Surroundings for Daemon {
     }
 
     fn unready(&self, group: GroupId) -> Option<String> {
-        self.why_unready(group)
+        // A replay learns from this what the engine was told.
+        self.node.engine.is_unready(group).then(|| self.why_unready(group).unwrap_or_default())
     }
 
     fn unpromotable(&self, group: GroupId) -> Option<String> {

@@ -147,11 +147,13 @@ impl Replica {
             Found::Failed => &[Task::Stop],
             Found::Unpromoted if situation.is_disabled => &[Task::Stop],
             Found::Unpromoted if is_new => &[Task::Follow],
+            // A score that fails is to be known before an election needs it.
+            Found::Unpromoted if situation.has_score => &[Task::Score],
             Found::Down if !situation.is_disabled => &[Task::Start],
             Found::Unpromoted | Found::Down => &[],
         };
         let task = remedies.iter().find(|task| !self.tried.contains(task))?;
-        Some((*task, promoted))
+        Some((*task, promoted.filter(|_| *task == Task::Follow)))
     }
 
     /// Returns whether what runs should be ended: it may wait for a server that is gone.
@@ -171,7 +173,10 @@ impl Replica {
             Task::Score => {
                 let line = output.trim().lines().last().filter(|_| failure.is_none());
                 let value = line.and_then(|line| line.trim().parse().ok());
-                self.score = token.map(|token| Score { token, value });
+                match token {
+                    Some(token) => self.score = Some(Score { token, value }),
+                    None => self.tried.push(task),
+                }
                 failure = failure.or_else(|| value.is_none().then(|| "no whole number".to_owned()));
             }
             Task::Start | Task::Stop | Task::Demote => {

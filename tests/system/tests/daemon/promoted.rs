@@ -51,15 +51,13 @@ fn crash(trial: &mut Trial, name: &str) {
     trial.write(&format!("{name}.role"), "7\n");
 }
 
-/// `LIFESIGN_ROUNDS=200` plays more than one round of each accident.
 #[test]
 fn whatever_happens_to_the_holder_no_two_are_promoted() {
-    let rounds = std::env::var("LIFESIGN_ROUNDS").map_or(5, |count| count.parse().unwrap());
     replicated(|trial| {
-        for round in 0..rounds {
+        for round in 0..5 {
             let holder = &await_followed(trial);
             let other = SERVERS.iter().filter(|name| *name != holder).nth(round % 2).unwrap();
-            match round % 5 {
+            match round {
                 0 => trial.order(other, &["takeover", "www"]),
                 1 => trial.kill(holder),
                 2 => trial.lab().set_cables(holder, false),

@@ -9,11 +9,12 @@ const IDLE: Situation<'_> = Situation {
     others: &[],
     is_disabled: false,
     is_left_alone: false,
-    has_score: true,
+    has_score: false,
     has_follow: true,
     now: Instant::ZERO,
 };
-const CANDIDATE: Situation<'_> = Situation { role: Role::Starting(Token(5)), ..IDLE };
+const CANDIDATE: Situation<'_> =
+    Situation { role: Role::Starting(Token(5)), has_score: true, ..IDLE };
 
 /// Demands these tasks and no more, and ends each with its exit status.
 #[track_caller]
@@ -106,4 +107,12 @@ fn silence_is_waited_out_and_another_promoted_replica_is_not() {
         assert_eq!(judged(&mut replica, &situation, "1"), Verdict::Wait);
         assert_eq!(replica.judge(&situation, true), verdict);
     }
+}
+
+#[test]
+fn a_score_that_fails_is_known_before_an_election() {
+    let mut replica = running();
+    play(&mut replica, &Situation { has_score: true, ..IDLE }, &[(Task::Score, 0)]);
+    assert_eq!(replica.failure, Some((Task::Score, "no whole number".to_owned())));
+    assert_eq!(judged(&mut replica, &CANDIDATE, "1"), Verdict::Promote);
 }
