@@ -131,7 +131,14 @@ impl Machine {
     /// # Errors
     /// What the kernel refused; what was stopped goes on then as well.
     pub fn stall(&self, span: Duration) -> io::Result<Duration> {
-        let mut ids = self.process_ids()?;
+        Self::stall_processes(self.process_ids()?, span)
+    }
+
+    /// Does the same to these processes, which may be those of several machines.
+    ///
+    /// # Errors
+    /// As [`stall`](Self::stall).
+    pub fn stall_processes(mut ids: Vec<i32>, span: Duration) -> io::Result<Duration> {
         // Who looks after others was started last, and is to see nothing of it.
         ids.reverse();
         let send = |signal| {

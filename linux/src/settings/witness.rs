@@ -114,7 +114,7 @@ const STATE_DIR: &str = "/var/lib/lifesign";
 /// The most addresses that one quorum server listens on.
 const MOST_ADDRESSES: usize = 64;
 /// The most clusters that one quorum server serves.
-const MOST_CLUSTERS: usize = 10_000;
+const MOST_CLUSTERS: usize = 2000;
 
 /// Returns which witness `member` is, as settings and people count them: from 1, and 0 if it is
 /// none.

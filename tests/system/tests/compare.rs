@@ -12,7 +12,7 @@ use crate::demo::{Place, await_that};
 
 const CONTENDERS: [&str; 3] = ["keepalived", "lifesign-fast", "lifesign-standard"];
 
-const SCENES: [&str; 5] = ["crash", "switchover", "split", "frozen", "restless"];
+const SCENES: [&str; 6] = ["crash", "switchover", "split", "frozen", "restless", "paused"];
 
 #[test]
 fn each_scene_has_a_figure_and_lifesign_never_has_two_holders() {

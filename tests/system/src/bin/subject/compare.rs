@@ -5,7 +5,7 @@
 //! A client asks for the address each millisecond, and the switch watches who answers.
 
 mod contender;
-mod cost;
+pub(crate) mod cost;
 mod course;
 mod place;
 mod report;
@@ -28,7 +28,7 @@ usage: compare [--rounds N] [--seconds N] [--scene NAME].. [--json] [CONTENDER].
   --json          write one JSON object
 
 The contenders are keepalived, lifesign-fast and lifesign-standard, unless some are named. There are
-also keepalived-realtime, keepalived-mac and lifesign-mac. The scenes:
+also keepalived-realtime, keepalived-mac, lifesign-mac and lifesign-encrypted. The scenes:
 
   crash           everything on the holder dies, and its cables are pulled
   switchover      the address is moved in good order: keepalived is stopped on the holder, lifesign
@@ -37,6 +37,7 @@ also keepalived-realtime, keepalived-mac and lifesign-mac. The scenes:
                   both
   frozen          everything on the holder stands still for 3 s and goes on
   restless        everything on the holder stands still for 30 ms, ten times a minute
+  paused          the same on all machines at once, as on one hypervisor, every two seconds
   idle            nothing happens: what do the processes cost?
   busy            sixteen processes want the processors for 6 s; only if it is named";
 

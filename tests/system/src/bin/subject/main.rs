@@ -11,6 +11,7 @@ mod fuzz;
 mod proxies;
 mod record_cost;
 mod rounds;
+mod scale;
 mod upgrades;
 
 use std::error::Error;
@@ -31,9 +32,10 @@ struct Tool {
     run: fn(&[String]) -> Outcome,
 }
 
-const TOOLS: [Tool; 9] = [
+const TOOLS: [Tool; 10] = [
     rounds::TOOL,
     compare::TOOL,
+    scale::TOOL,
     record_cost::TOOL,
     dongle_figures::TOOL,
     fuzz::TOOL,

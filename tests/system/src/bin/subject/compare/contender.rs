@@ -31,16 +31,19 @@ pub(crate) enum Contender {
     LifesignStandard,
     /// lifesign with the profile `fast` and a MAC address that moves.
     LifesignMac,
+    /// lifesign with the profile `fast` and a key that encrypts.
+    LifesignEncrypted,
 }
 
 impl Contender {
-    const ALL: [Self; 6] = [
+    const ALL: [Self; 7] = [
         Self::Keepalived,
         Self::KeepalivedRealtime,
         Self::KeepalivedMac,
         Self::LifesignFast,
         Self::LifesignStandard,
         Self::LifesignMac,
+        Self::LifesignEncrypted,
     ];
 
     /// Who competes where nobody is named.
@@ -55,6 +58,7 @@ impl Contender {
             Self::LifesignFast => "lifesign-fast",
             Self::LifesignStandard => "lifesign-standard",
             Self::LifesignMac => "lifesign-mac",
+            Self::LifesignEncrypted => "lifesign-encrypted",
         }
     }
 
@@ -87,7 +91,8 @@ impl Contender {
         if self.is_keepalived() {
             return self.start_keepalived(cluster, name);
         }
-        cluster.write("key", KEY)?;
+        let keys = if self == Self::LifesignEncrypted { "[encrypting_keys]" } else { "[keys]" };
+        cluster.write("key", &KEY.replace("[keys]", keys))?;
         let mac = if self == Self::LifesignMac { "mac = \"auto\"\n" } else { "" };
         let text = format!("{PAIR}{mac}{SECOND_NETWORK}");
         let text = match self {

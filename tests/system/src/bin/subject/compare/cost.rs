@@ -36,9 +36,14 @@ impl Usage {
     /// Returns the usage of what runs on `machine`, without the laboratory's own process there.
     pub(crate) fn of(machine: &Machine) -> io::Result<Self> {
         let adapters = machine.within(|| fs::read_to_string("/proc/thread-self/net/dev"))?;
-        let mut usage = Self { frames: sent_frames(&adapters), ..Self::default() };
+        Ok(Self { frames: sent_frames(&adapters), ..Self::of_processes(&machine.process_ids()?)? })
+    }
+
+    /// Returns the usage of these processes, without their frames.
+    pub(crate) fn of_processes(ids: &[i32]) -> io::Result<Self> {
+        let mut usage = Self::default();
         let mut shared_kib = 0;
-        for id in machine.process_ids()? {
+        for id in ids {
             let process = PathBuf::from(format!("/proc/{id}"));
             for thread in fs::read_dir(process.join("task"))? {
                 let thread = thread?.path();

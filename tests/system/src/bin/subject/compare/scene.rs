@@ -5,7 +5,9 @@ use std::process::{Child, Command, Stdio};
 use std::thread;
 use std::time::Duration;
 
-use super::contender::SERVERS;
+use lifesign::lab::machine::Machine;
+
+use super::contender::{SERVERS, WITNESS};
 use super::course::{Course, Failure};
 
 /// A thing that happens to the holder of the address.
@@ -21,6 +23,8 @@ pub(crate) enum Scene {
     Frozen,
     /// Everything on it stands still for a moment.
     Restless,
+    /// So does everything on the other server and on the quorum server.
+    Paused,
     /// Processes without end want the processors.
     Busy,
 }
@@ -37,12 +41,19 @@ pub(crate) struct Measured {
 }
 
 impl Scene {
-    pub(crate) const ALL: [Self; 6] =
-        [Self::Crash, Self::Switchover, Self::Split, Self::Frozen, Self::Restless, Self::Busy];
+    pub(crate) const ALL: [Self; 7] = [
+        Self::Crash,
+        Self::Switchover,
+        Self::Split,
+        Self::Frozen,
+        Self::Restless,
+        Self::Paused,
+        Self::Busy,
+    ];
 
     /// What is played where no scene is named.
-    pub(crate) const USUAL: [Self; 5] =
-        [Self::Crash, Self::Switchover, Self::Split, Self::Frozen, Self::Restless];
+    pub(crate) const USUAL: [Self; 6] =
+        [Self::Crash, Self::Switchover, Self::Split, Self::Frozen, Self::Restless, Self::Paused];
 
     pub(crate) const fn name(self) -> &'static str {
         match self {
@@ -51,6 +62,7 @@ impl Scene {
             Self::Split => "split",
             Self::Frozen => "frozen",
             Self::Restless => "restless",
+            Self::Paused => "paused",
             Self::Busy => "busy",
         }
     }
@@ -96,6 +108,13 @@ impl Scene {
             Self::Restless => {
                 course.cluster.lab_mut().machine(holder).stall(MOMENT)?;
                 thread::sleep(REST);
+            }
+            Self::Paused => {
+                let mut all = Vec::new();
+                for name in [other, WITNESS, holder] {
+                    all.extend(course.cluster.lab_mut().machine(name).process_ids()?);
+                }
+                Machine::stall_processes(all, MOMENT)?;
             }
             Self::Busy => {
                 let busy = (0..BUSY_PROCESSES).map(|_| Busy::start());
