@@ -25,6 +25,9 @@ pub(super) fn sentences(report: &Report) -> Vec<String> {
         changes.push(format!("{node} {does} {}: {}", group.name, group.reason));
     }
     changes.extend(report.fencing.iter().map(|fence| format!("{}: {}", fence.group, fence.text)));
+    if !report.settings.unread.is_empty() {
+        changes.push(format!("{node} has read new settings{}", named(&report.settings.unread)));
+    }
     if let Some(change) = &report.settings.change {
         let waiting = named(&change.waiting);
         changes.push(format!("the servers agree on new settings{waiting}"));
@@ -50,6 +53,13 @@ mod tests {
     #[test]
     fn a_calm_cluster_has_none() {
         assert_eq!(sentences(&good()), [""; 0]);
+    }
+
+    #[test]
+    fn a_file_that_one_server_has_read_waits_for_the_others() {
+        let mut report = good();
+        report.settings.unread.push("beta".to_owned());
+        assert_eq!(sentences(&report), ["alpha has read new settings, waiting for beta"]);
     }
 
     #[test]
