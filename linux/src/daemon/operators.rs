@@ -6,6 +6,8 @@ pub(super) mod notices;
 pub(super) mod notifications;
 mod outbox;
 
+use lifesign_core::group::GroupSet;
+
 use self::admin_state::SavedAdminState;
 use self::notices::EventNotices;
 use self::notifications::Notifications;
@@ -20,13 +22,21 @@ pub(super) struct Operators {
     pub(super) notices: EventNotices,
     pub(super) notifications: Notifications,
     pub(super) admin_state: SavedAdminState,
+    /// The groups that this node is to take over as soon as it can claim anything.
+    pub(super) takeovers: GroupSet,
 }
 
 impl Operators {
     /// Begins with the `control` socket open and no notice sent.
     pub(super) fn new(control: Control, admin_state: SavedAdminState, settings: &Settings) -> Self {
         let notices = EventNotices::new(settings);
-        Self { control, notices, notifications: Notifications::new(settings), admin_state }
+        Self {
+            control,
+            notices,
+            notifications: Notifications::new(settings),
+            admin_state,
+            takeovers: GroupSet::EMPTY,
+        }
     }
 
     /// Goes on with the settings that `node` has by now.

@@ -1,7 +1,8 @@
 //! What is asked and ordered at the control socket.
 
 use lifesign_core::admin::AdminCommand;
-use lifesign_core::group::{GroupId, Role};
+use lifesign_core::engine::Obstacle;
+use lifesign_core::group::{GroupId, GroupSet, Role};
 use lifesign_core::time::{Duration, Instant};
 
 use super::Daemon;
@@ -15,6 +16,7 @@ use crate::settings::{Group, Settings};
 impl Daemon {
     /// Answers what is asked at the control socket.
     pub(super) fn handle_requests(&mut self, ready: Ready, now: Instant) {
+        self.resume_takeovers(now);
         let control = &mut self.operators.control;
         let is_due = control.poll_timeout().is_some_and(|due| now.has_reached(due));
         if is_due || ready.has(Source::Control) {
@@ -96,7 +98,7 @@ impl Daemon {
         }
         self.node.decided(self.view().standby_text(group));
         self.node.engine.handle_standby(group, now);
-        accepted(group, &self.node.settings)
+        Response::Accepted { wait_ms: longest_move(group, &self.node.settings).as_millis() }
     }
 
     fn order_takeover(&mut self, group: Option<GroupId>, now: Instant) -> Response {
@@ -125,7 +127,36 @@ impl Daemon {
         {
             return Response::refused(self.view().explained(group, &obstacle).what);
         }
-        accepted(group, &self.node.settings)
+        if group.is_none() {
+            self.operators.takeovers = self.too_early(self.groups.ids());
+        }
+        let mut wait = longest_move(group, &self.node.settings);
+        if !self.operators.takeovers.is_empty() {
+            let ready = self.node.engine.member().voter.ready();
+            wait = wait + ready.since(now).max(self.node.settings.timing.settle);
+        }
+        Response::Accepted { wait_ms: wait.as_millis() }
+    }
+
+    /// Returns those of `groups` that this node cannot claim yet because it has just started.
+    fn too_early(&self, groups: GroupSet) -> GroupSet {
+        // With a disk that fails, the takeover would come when nobody expects it any more.
+        let is_early = |obstacle| match obstacle {
+            Obstacle::Unreserved(_) => !self.tokens.is_failing,
+            _ => matches!(obstacle, Obstacle::Settling(_)),
+        };
+        groups.iter().filter(|id| self.node.engine.obstacle(*id).is_some_and(is_early)).collect()
+    }
+
+    /// Carries out what was too early of a takeover, unless a standby has come since.
+    fn resume_takeovers(&mut self, now: Instant) {
+        let asked = self.operators.takeovers;
+        self.operators.takeovers = self.too_early(asked);
+        for id in asked.difference(self.operators.takeovers).iter() {
+            if self.node.engine.group(id).is_some_and(|state| !state.is_standby()) {
+                self.node.engine.handle_takeover(Some(id), now);
+            }
+        }
     }
 
     /// Takes an order that is meant for the whole cluster.
@@ -181,11 +212,6 @@ fn kept_by_maintenance(group: Option<GroupId>, node: &Node) -> Option<Response> 
     let mut asked = groups.filter(|id| group.is_none_or(|group| group == *id));
     let until = asked.find_map(|id| node.engine.maintenance_end(id))?;
     Some(Response::refused(explain::maintenance(until, node.engine.now())))
-}
-
-/// Returns the answer that a move will be tried.
-fn accepted(group: Option<GroupId>, settings: &Settings) -> Response {
-    Response::Accepted { wait_ms: longest_move(group, settings).as_millis() }
 }
 
 /// Returns the longest that a move of `group`, or of all groups, may take.

@@ -105,3 +105,15 @@ fn a_daemon_that_starts_while_another_leaves_waits_for_it() {
 fn a_daemon_that_starts_while_the_services_of_a_dead_one_are_stopped_waits_for_that() {
     start_while_the_other_ends(Signal::SIGKILL);
 }
+
+#[test]
+fn a_takeover_right_after_the_start_is_carried_out_once_the_daemon_has_settled() {
+    trial::run(PROGRAM, Setup::pair(), |trial| {
+        trial.begin();
+        trial.stop("alpha");
+        trial.await_holder("beta");
+        trial.start_again("alpha");
+        trial.order("alpha", &["takeover"]);
+        trial.await_holder("alpha");
+    });
+}
