@@ -287,6 +287,7 @@ impl Daemon {
         self.replicas.look(&mut self.node);
         self.companions.recording.look(&mut self.node);
         self.groups.look_at_failures(&mut self.node, now);
+        self.groups.look_at_conflicts(&mut self.node, now);
         self.groups.look_at_supervisor(&mut self.node);
         self.groups.look_at_silent_holders(&self.node, now);
         self.companions.watchdog.look(&mut self.node, now);

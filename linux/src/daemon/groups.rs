@@ -15,7 +15,7 @@ mod routes;
 mod services;
 mod take_up;
 
-use lifesign_core::group::{GroupId, GroupSet, Reason, Role};
+use lifesign_core::group::{GroupId, GroupSet, Reason, Role, Token};
 use lifesign_core::time::Instant;
 
 use self::failures::Failures;
@@ -50,6 +50,8 @@ struct Group {
     history: History,
     /// Whether a machine outside the cluster may have its addresses.
     may_conflict: bool,
+    /// Under which token a peer was seen to hold it meanwhile, and since when.
+    held_elsewhere: Option<(Token, Instant)>,
     /// Until when its addresses may answer.
     lease_end: Instant,
     /// When a step that failed is tried again.
@@ -67,6 +69,7 @@ impl Group {
             failures: Failures::new(settings),
             history: History::default(),
             may_conflict: false,
+            held_elsewhere: None,
             lease_end: Instant::ZERO,
             retry: None,
             without_carrier: Vec::new(),

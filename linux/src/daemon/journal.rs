@@ -150,6 +150,11 @@ impl Journal {
         self.end(|alert| alert.text.starts_with(start));
     }
 
+    /// Ends the alert on `condition`.
+    pub(super) fn end_condition(&mut self, condition: &str) {
+        self.end(|alert| alert.condition == condition);
+    }
+
     /// Raises an alert when lines of the log are lost.
     pub(super) fn look_at_log(&mut self, now: Instant) {
         let lost = self.logger.lost();

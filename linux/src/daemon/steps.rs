@@ -106,7 +106,7 @@ impl Daemon {
     pub(super) fn handle_address_event(&mut self, event: AddressEvent, now: Instant) {
         let (group, what) = match event {
             AddressEvent::Free { group } => {
-                let step = self.groups.handle_no_conflict(group);
+                let step = self.groups.handle_no_conflict(group, &mut self.node);
                 return self.take_steps(group, step, now);
             }
             AddressEvent::Conflict { group, ip, mac } => {

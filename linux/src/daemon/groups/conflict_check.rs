@@ -1,7 +1,9 @@
 //! Decides when to probe for an address conflict: whenever no cluster node is known to have held
 //! the address just before.
 
+use lifesign_core::frame::Phase;
 use lifesign_core::group::{GroupId, Reason, Role};
+use lifesign_core::time::Instant;
 
 use super::Groups;
 use super::lifecycle::Step;
@@ -45,17 +47,40 @@ impl Groups {
         node: &mut Node,
     ) -> Option<Step> {
         // Of many addresses in use, one is enough to know.
-        let condition = format!("{}: in use elsewhere", node.group_name(at));
         let text = format!("{}: {what}", node.group_name(at));
-        node.alert(Alert { condition, text });
+        node.alert(Alert { condition: in_use(at, node), text });
         let group = self.all.get_mut(at)?;
         group.may_conflict = true;
         group.lifecycle.probed(false)
     }
 
     /// Goes on with the start of a group whose addresses are free.
-    pub(in crate::daemon) fn handle_no_conflict(&mut self, at: usize) -> Option<Step> {
+    pub(in crate::daemon) fn handle_no_conflict(
+        &mut self,
+        at: usize,
+        node: &mut Node,
+    ) -> Option<Step> {
+        node.journal.end_condition(&in_use(at, node));
         self.all.get_mut(at)?.lifecycle.probed(true)
+    }
+
+    /// Forgets the conflicts of groups that a peer has held for longer than its probe takes. The
+    /// other machine is gone then, or it was that peer, which took over while this one was paused.
+    pub(in crate::daemon) fn look_at_conflicts(&mut self, node: &mut Node, now: Instant) {
+        for (id, group) in GroupId::all().zip(&mut self.all).filter(|(_, it)| it.may_conflict) {
+            let sessions = node.engine.member().peers.sessions();
+            let held = sessions
+                .filter_map(|(_, session)| session.body.want(id))
+                .find(|want| want.phase == Phase::Holding);
+            let Some(held) = held else { continue };
+            group.held_elsewhere.take_if(|(token, _)| *token != held.token);
+            let (_, since) = *group.held_elsewhere.get_or_insert((held.token, now));
+            let known = node.settings.groups.get(id.index());
+            if known.is_some_and(|known| now.since(since) > known.conflict_probe.times(2)) {
+                group.may_conflict = false;
+                node.journal.end_condition(&in_use(id.index(), node));
+            }
+        }
     }
 
     /// Returns whether to probe before the addresses of a group are taken.
@@ -66,4 +91,9 @@ impl Groups {
         let has_addresses = known.is_some_and(|group| !group.addresses.is_empty());
         (may_conflict || is_unheld) && has_addresses
     }
+}
+
+/// Returns the condition of the alert that another machine has an address of a group.
+fn in_use(at: usize, node: &Node) -> String {
+    format!("{}: in use elsewhere", node.group_name(at))
 }

@@ -21,6 +21,9 @@ fn an_address_that_a_stranger_has_is_taken_by_nobody() {
         trial.expect_throughout(3_000, "nobody takes it", |trial| trial.holder(0).is_none());
         trial.run_on("client", "ip address delete 10.77.0.100/24 dev eth0");
         trial.await_that("somebody takes it", |trial| trial.holder(0).is_some());
+        for name in ["alpha", "beta"] {
+            trial.await_that("the alert is over", |trial| !trial.has_alert(name, SAID));
+        }
     });
 }
 
