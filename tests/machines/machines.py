@@ -13,6 +13,7 @@ import time
 
 TOP = pathlib.Path(__file__).resolve().parents[2]
 WORK = TOP / "target/machines"
+ETH_P_ALL = 3
 
 
 def run(command):
@@ -63,7 +64,7 @@ class Machine:
         run(f"ip link set {tap} master lan up")
         kernel = ("root=/dev/nvme0n1 rw console=ttyS0 quiet net.ifnames=0 mitigations=off "
                   f"systemd.hostname={name}")
-        self.name = name
+        self.name, self.tap = name, tap
         self.transcript = open(WORK / f"{name}.log", "wb", buffering=0)
         self.process = subprocess.Popen([
             "qemu-system-x86_64", "-accel", "tcg,thread=multi", "-cpu", "max", "-m", "512",
@@ -74,7 +75,8 @@ class Machine:
             "-netdev", f"tap,id=lan,ifname={tap},script=no,downscript=no",
             "-device", f"virtio-net-pci,netdev=lan,mac=52:54:00:77:00:0{number}",
             "-chardev", f"socket,id=console,path={console},server=on,wait=off",
-            "-device", "virtio-serial-pci", "-device", "virtconsole,chardev=console"])
+            "-device", "virtio-serial-pci", "-device", "virtconsole,chardev=console",
+            "-monitor", "stdio"], stdin=subprocess.PIPE, stdout=subprocess.DEVNULL, bufsize=0)
         while not console.exists():
             if self.process.poll() is not None:
                 sys.exit(f"{name} does not start")
@@ -88,6 +90,21 @@ class Machine:
         while (line := self.console.readline()).strip() != b"ready":
             if not line:
                 sys.exit(f"{self.name} is gone: see {WORK / self.name}.kernel")
+
+    def pause(self, seconds, address):
+        """Stops the machine and its clocks for a while. Returns when it sent from this IPv4 address
+        in the second after that, in ms."""
+        self.process.stdin.write(b"stop\n")
+        time.sleep(seconds)
+        with socket.socket(socket.AF_PACKET, socket.SOCK_RAW, 0) as wire:
+            wire.bind((self.tap, ETH_P_ALL))
+            self.process.stdin.write(b"cont\n")
+            begin, times = time.monotonic(), []
+            while time.monotonic() < begin + 1:
+                frame, (_, _, kind, *_) = wire.recvfrom(2048)
+                if kind != socket.PACKET_OUTGOING and frame[26:30] == socket.inet_aton(address):
+                    times.append(1000 * (time.monotonic() - begin))
+        return times
 
     def run(self, command, status=0):
         """Runs a command there, and returns what it prints. Another status ends the test."""
