@@ -230,10 +230,19 @@ impl<const ECHOES: usize, const GROUPS: usize, const LINKS: usize> Peer<ECHOES, 
         }
     }
 
-    /// Returns whether `boot` is a start of this peer: the living one, a newer one or one before.
+    /// Returns whether `boot` is a start of this peer: the living one or a newer one.
     fn has_start(&self, boot: BootId) -> bool {
-        let is_living = self.session.as_ref().is_some_and(|session| session.boot == boot);
-        is_living || self.unproven.is(boot) || self.past.knows(boot)
+        self.session.as_ref().is_some_and(|session| session.boot == boot) || self.unproven.is(boot)
+    }
+
+    /// Echoes the start `boot` no longer, as if it had fallen silent.
+    fn dismiss(&mut self, boot: BootId) {
+        if let Some(session) = self.session.take_if(|session| session.boot == boot) {
+            self.past.record_lapse(boot, session.newest);
+        }
+        if self.unproven.is(boot) {
+            self.unproven = UnprovenStart::default();
+        }
     }
 
     /// Returns the start that has yet to prove itself, if it was heard within `dead`, also while

@@ -427,6 +427,28 @@ pub(super) mod tests {
         assert_eq!(heard.accepted, Accepted::Farewell);
     }
 
+    /// A new start speaks by its number first, and then by its name, which gets another number
+    /// while the old one has promises.
+    #[test]
+    fn a_witness_knows_each_start_under_one_number() {
+        let mut wire = Wire::new();
+        let name = |member: u8| MemberName([member + 1; 4]);
+        wire.witness.set_name(name(9));
+        for (boot, me) in (10..60).zip([0, 1].into_iter().cycle()) {
+            let others = [(node(1 - me), name(1 - me)), (NodeId::witness(0).unwrap(), name(9))];
+            wire.servers[usize::from(me)] = server(me, boot, wire.now);
+            wire.servers[usize::from(me)].set_names(Names::new(name(me), others));
+            for round in 0..100 {
+                wire.wake(round % 2);
+                wire.wake_witness();
+                let peers = &wire.witness.member().peers;
+                for echo in peers.echoes(wire.now) {
+                    assert_eq!(peers.by_start(echo.boot), Some(echo.node), "start {boot}");
+                }
+            }
+        }
+    }
+
     /// An encrypting key tells what it hides if it ever seals two bodies under one header.
     #[test]
     fn no_two_frames_have_one_header() {

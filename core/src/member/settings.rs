@@ -51,6 +51,9 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
         if had_other {
             self.peers.forget(sender);
         }
+        if self.names.learns() {
+            self.peers.place_start(header.boot, sender);
+        }
         let peers = &self.peers;
         let by_start = |boot: BootId| {
             if boot == own_boot { Some(self.me) } else { peers.by_start(boot) }
@@ -88,7 +91,12 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
             && is_known
             && self.peers.by_start(header.boot) != Some(header.sender)
         {
+            // As long as it is heard by its name, it keeps the number that it has by that.
+            if self.peers.sessions().any(|(_, session)| session.boot == header.boot) {
+                return false;
+            }
             self.names.forget(header.sender);
+            self.peers.place_start(header.boot, header.sender);
         }
         is_known
     }

@@ -139,8 +139,17 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
     /// Returns the peer of which `boot` is a start.
     #[must_use]
     pub fn by_start(&self, boot: BootId) -> Option<NodeId> {
-        let mut table = self.others.iter().zip(&self.table);
-        table.find(|(_, peer)| peer.has_start(boot)).map(|(node, _)| node)
+        let table = || self.others.iter().zip(&self.table);
+        let present = table().find(|(_, peer)| peer.has_start(boot));
+        present.or_else(|| table().find(|(_, peer)| peer.past.knows(boot))).map(|(node, _)| node)
+    }
+
+    /// Knows the start `boot` as `node` alone from now on. With two echoes in one frame, it could
+    /// tell neither whether the frame is fresh nor from when a promise counts.
+    pub(crate) fn place_start(&mut self, boot: BootId, node: NodeId) {
+        for (_, peer) in self.others.iter().zip(&mut self.table).filter(|(at, _)| *at != node) {
+            peer.dismiss(boot);
+        }
     }
 
     /// Forgets all of `node`, because somebody else has its number from now on.

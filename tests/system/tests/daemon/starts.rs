@@ -117,3 +117,21 @@ fn a_takeover_right_after_the_start_is_carried_out_once_the_daemon_has_settled()
         trial.await_holder("alpha");
     });
 }
+
+#[test]
+fn a_server_that_is_back_before_its_promises_end_has_the_vote_of_the_quorum_server() {
+    let setup = Setup::pair().with_longest_promise("3s").with_services("promise = \"3s\"\n");
+    trial::run(PROGRAM, setup, |trial| {
+        trial.begin();
+        for _ in 0..2 {
+            trial.crash("alpha");
+            trial.repair("alpha");
+            trial.await_ready();
+        }
+        trial.crash("beta");
+        trial.await_holder("alpha");
+        trial.expect_throughout(3_000, "it is heard", |trial| {
+            trial.peer("alpha", trial::WITNESS)["state"] == "alive"
+        });
+    });
+}

@@ -4,6 +4,15 @@ use crate::mutant::{Change, Mutant, caught};
 
 pub(super) const MUTANTS: &[Mutant] = &[
     caught(
+        "start-under-two-numbers",
+        "A witness echoes each start once, whether it speaks by its number or by its name.",
+        &[Change {
+            file: "core/src/peer/table.rs",
+            find: "peer.dismiss(boot);",
+            replace: "peer.dismiss(BootId::new(!boot.bits()));",
+        }],
+    ),
+    caught(
         "votes-of-one-settings",
         "While settings change, a holder needs a quorum by both.",
         &[Change {
