@@ -209,7 +209,11 @@ impl Oracle {
             let all_lost = common.into_iter().all(lost);
             let rule = Rule::TokensGrow;
             let wrong = Wrong { rule, at, host: about.0, group: about.1, what, beyond: None };
-            let excuses = |broken| matches!(broken, Assumption::StateKept { .. }) && all_lost;
+            let excuses = |broken| match broken {
+                Assumption::StateKept { .. } => all_lost,
+                // It starts late by promises that it had before, which its smaller token shows.
+                _ => broken == Assumption::ClocksGoOn { host } && token < before,
+            };
             self.verdicts.blame(wrong, excuses);
         }
         let own = self.members.get(place).map_or(0, |member| member.boot);
