@@ -1,4 +1,4 @@
-//! How well each server could serve each group: what the others have said, and when this one speaks.
+//! How well each server could serve each group: what others have said, and when this one speaks.
 //!
 //! A server says all of it whenever something changes, and again after a while. What is not
 //! repeated is forgotten, so a server that is heard on a serial line alone counts for nothing here.

@@ -214,6 +214,7 @@ fn prepare(
     let engine = recorded(engine, recorder, &settings);
     let scheduling = realtime::enter(realtime::PRIORITY);
     let wake_ups = WakeUps::new(signals).map_err(failed_call("wait for events"))?;
+    let journal = Journal::new(executor.logger, settings.name_of(me), settings.cluster.clone());
     let mut daemon = Daemon {
         jobs: Jobs::new(executor.daemon),
         tokens: Tokens::new(reservation, kept.promises),
@@ -228,14 +229,7 @@ fn prepare(
         reachability,
         operators: Operators::new(control, kept.admin_state, &settings),
         companions,
-        node: Node {
-            journal: Journal::new(executor.logger, settings.name_of(me), settings.cluster.clone()),
-            settings,
-            id: me,
-            engine,
-            started: now,
-            scheduling,
-        },
+        node: Node { journal, settings, id: me, engine, started: now, scheduling },
         wake_ups,
         reload: Reload::new(options.clone(), file),
         instance,

@@ -169,7 +169,8 @@ fn redis_keeps_its_keys_through_a_move_and_a_crash() {
 #[test]
 fn a_firewall_knows_the_connections_of_the_one_before_it() {
     let config = "Sync {\nMode FTFW {\n}\nUDP {\nIPv4_address HERE\nIPv4_Destination_Address THERE\n\
-        Port 3780\nInterface eth0\n}\n}\nGeneral {\nSystemd off\nLogFile OWN/log\nLockFile OWN/lock\n\
+        Port 3780\nInterface eth0\n}\n}\nGeneral {\nSystemd off\n\
+        LogFile OWN/log\nLockFile OWN/lock\n\
         UNIX {\nPath OWN/control\n}\n}\n";
     by_agent("conntrackd", "", config, |trial| {
         let [first, second] = roles(trial);
