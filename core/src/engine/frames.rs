@@ -427,6 +427,20 @@ pub(super) mod tests {
         assert_eq!(heard.accepted, Accepted::Farewell);
     }
 
+    #[test]
+    fn a_server_hears_a_witness_that_speaks_version_1_for_the_sake_of_another() {
+        let (mut wire, witness) = (Wire::new(), NodeId::witness(0).unwrap());
+        let name = |member: u8| MemberName([member + 1; 4]);
+        wire.witness.set_name(name(9));
+        wire.servers[1].set_names(Names::new(name(1), [(node(0), name(0)), (witness, name(9))]));
+        let heard = (0..200).filter(|round| {
+            wire.wake(round % 2);
+            wire.wake_witness();
+            wire.servers[1].member.peers.session(witness).is_some()
+        });
+        assert!(heard.count() > 100);
+    }
+
     /// A new start speaks by its number first, and then by its name, which gets another number
     /// while the old one has promises.
     #[test]

@@ -82,7 +82,9 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
         // A farewell that was left to a supervisor says nothing of settings. It counts only for the
         // start that it names.
         let has_left = body.flags.has(Flags::FAREWELL);
-        let is_other = !has_left && !self.change.has_numbers_of(body.digest, speaks_2);
+        // A witness has no settings, and cannot say its name while it hears an earlier release.
+        let will_name = speaks_2 && !header.sender.is_witness();
+        let is_other = !has_left && !self.change.has_numbers_of(body.digest, will_name);
         if is_other && speaks_2 {
             self.peers.record_version(header.sender, true, now);
         }
