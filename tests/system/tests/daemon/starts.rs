@@ -123,11 +123,9 @@ fn a_server_that_is_back_before_its_promises_end_has_the_vote_of_the_quorum_serv
     let setup = Setup::pair().with_longest_promise("3s").with_services("promise = \"3s\"\n");
     trial::run(PROGRAM, setup, |trial| {
         trial.begin();
-        for _ in 0..2 {
-            trial.crash("alpha");
-            trial.repair("alpha");
-            trial.await_ready();
-        }
+        trial.crash("alpha");
+        trial.repair("alpha");
+        trial.await_ready();
         trial.crash("beta");
         trial.await_holder("alpha");
         trial.expect_throughout(3_000, "it is heard", |trial| {

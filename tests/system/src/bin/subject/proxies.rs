@@ -80,14 +80,15 @@ fn play(words: &[String]) -> Outcome {
         });
         // Whoever has just given the group up rests for a while.
         pause(1500);
-        let holder = trial.holder(0).ok_or("nobody holds the group")?;
+        let status = trial.status("alpha");
+        let holder = status["groups"][0]["holder"].as_str().ok_or("nobody holds the group")?;
         let (at, other) = if holder == "alpha" { (0, "beta") } else { (1, "alpha") };
         let begun = trial.lab().now_us();
         proxies[at].end();
         trial.await_holder(other);
         pause(300);
         outages.push(millis(client.log().longest_outage_us(begun, trial.lab().now_us())));
-        proxies[at] = Proxy::start(&mut trial, &holder)?;
+        proxies[at] = Proxy::start(&mut trial, holder)?;
     }
     tell("without an answer after the end of the holder's program", &mut outages);
     trial.expect_one_holder_at_most();
