@@ -12,7 +12,12 @@ pub(crate) const PROGRAM: &str = env!("CARGO_BIN_EXE_lifesign");
 
 /// Returns where the first release has left something.
 pub(crate) fn path(name: &str) -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("../tests/released/d77f294").join(name)
+    path_of("d77f294", name)
+}
+
+/// Returns where the release of this commit has left something.
+pub(crate) fn path_of(release: &str, name: &str) -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("../tests/released").join(release).join(name)
 }
 
 /// Returns the text of a file that the first release has left.

@@ -92,12 +92,18 @@ fn a_state_dir_opens_whole() {
 
 #[test]
 fn a_recording_is_decided_alike() {
-    let recording = kept::path("state/alpha.record");
+    expect_decided_alike("d77f294");
+    expect_decided_alike("5d38804");
+}
+
+fn expect_decided_alike(release: &str) {
+    let recording = kept::path_of(release, "state/alpha.record");
     let said = lifesign(&["replay", "--json", &recording.to_string_lossy()]);
     let (out, err) = (String::from_utf8(said.stdout).unwrap(), said.stderr);
     assert!(said.status.success(), "{out}{}", String::from_utf8_lossy(&err));
     let now: Vec<Value> = out.lines().map(|line| serde_json::from_str(line).unwrap()).collect();
-    for line in kept::text("answers/replay.json").lines() {
+    let then = std::fs::read_to_string(kept::path_of(release, "answers/replay.json")).unwrap();
+    for line in then.lines() {
         let then: Value = serde_json::from_str(line).unwrap();
         let same = |now: &&Value| {
             ["at_us", "event", "decisions", "frames"].iter().all(|name| now[name] == then[name])
