@@ -60,6 +60,11 @@ impl ArrivalStats {
         self.heard = Some(now);
     }
 
+    /// Counts silence from `moment` on, because no frame is owed before it.
+    pub(crate) fn excuse_until(&mut self, moment: Instant) {
+        self.heard = Some(moment);
+    }
+
     /// Returns when the peer was last heard on this link.
     #[must_use]
     pub const fn heard(&self) -> Option<Instant> {

@@ -34,6 +34,7 @@ mod obstacle;
 mod readiness;
 mod settings;
 mod snapshot;
+mod turns;
 
 pub use admin::CommandRefusal;
 pub use event::{Condition, Event};
@@ -184,7 +185,7 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
             self.schedule.record_news();
         }
         if self.member.wants_answer(&heard) {
-            self.schedule.hasten(self.now);
+            self.plan_answer();
         }
         self.record_heard(heard);
         Ok(heard)

@@ -28,6 +28,7 @@
 //! | 4 | [`reset`] | resetting a dead server by a dongle, in two steps |
 //! | 3 | [`group`] | groups of resources, and the role of this node for each |
 //! | 3 | [`quorum`] | votes, and the chain of modules that counts them |
+//! | 3 | [`steady`] | fewer frames while nothing is lost, late or new |
 //! | 3 | [`partition`] | which part of a divided cluster a witness supports |
 //! | 3 | [`network`] | several adapters on one network: which has failed, which carries addresses |
 //! | 2 | [`node`] | ids of nodes, of their starts, of clusters and of links |
@@ -82,6 +83,7 @@ pub mod relay;
 mod released;
 pub mod reset;
 pub mod send_schedule;
+pub mod steady;
 pub mod stream;
 pub mod time;
 pub mod vectors;

@@ -5,6 +5,7 @@ mod judge;
 mod names;
 mod rejected;
 mod settings;
+mod steady;
 
 pub use names::Names;
 pub use rejected::{Counters, Rejected};
@@ -25,6 +26,7 @@ use crate::group::{GroupId, MAX_GROUPS, Token};
 use crate::node::{BootId, ClusterId, LinkId, MAX_LINKS, MAX_MEMBERS, NodeId, NodeSet};
 use crate::peer::{Accepted, Peers, Sequence, Session};
 use crate::promise::{Promise, Voter};
+use crate::steady::Steadiness;
 use crate::time::{Duration, Instant};
 
 /// What an accepted frame has done.
@@ -73,6 +75,8 @@ pub struct Member<
     /// Whether a member that has stood still may go on; see [`Flags::REMEMBERS`].
     #[serde(skip)]
     pub(crate) remembers: bool,
+    #[serde(skip)]
+    pub(crate) steadiness: Steadiness,
 }
 
 /// The identity of a member, and when it started.
@@ -127,6 +131,7 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
             names: Names::default(),
             change: Change::default(),
             remembers: SPEAKS_2,
+            steadiness: Steadiness::default(),
         }
     }
 
@@ -210,8 +215,12 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
             let speaks_2 = settings.is_some() || body.flags.has(Flags::SPEAKS_2);
             self.peers.record_version(header.sender, speaks_2, now);
         }
+        let arrival = self.may_be_steady().then(|| self.foresee(&header, link, now)).flatten();
         let accepted =
             self.peers.accept(&header, body, link, fresh, now).map_err(Rejected::Stale)?;
+        if let Some(arrival) = arrival {
+            self.record_arrival((&header, link), accepted, arrival, now);
+        }
         if SPEAKS_2 && matches!(accepted, Accepted::Newest | Accepted::Opened) {
             self.peers.record_settings(header.sender, settings);
             self.learn_settings(header.sender, now);

@@ -24,6 +24,7 @@ use link::ReplayWindow;
 use serde::{Deserialize, Serialize};
 use starts::{PastStarts, UnprovenStart};
 
+use crate::arrival::ArrivalStats;
 use crate::frame::{Body, Echo, Flags, Header, MAX_ECHOES, SettingsMessage};
 use crate::group::MAX_GROUPS;
 use crate::node::{BootId, LinkId, LinkSet, MAX_LINKS, NodeId};
@@ -184,6 +185,36 @@ impl<const ECHOES: usize, const GROUPS: usize, const LINKS: usize> Peer<ECHOES, 
         let was_heard = !self.heard_on(dead, now - span).is_empty();
         if let Some(session) = self.session.as_mut().filter(|_| was_heard) {
             session.heard = (session.heard + span).min(now);
+        }
+    }
+
+    /// Does not count the silence of one `heartbeat` after the frame that has just come over
+    /// `link`: the peer has said that it leaves that one out.
+    pub(crate) fn excuse_next(&mut self, link: LinkId, heartbeat: Duration, now: Instant) {
+        if let Some(session) = self.session.as_mut().filter(|session| session.heard == now) {
+            session.heard = now + heartbeat;
+        }
+        if let Some(at) = self.links.get_mut(link.index()) {
+            at.expectation.excuse_until(now + heartbeat);
+        }
+    }
+
+    /// Counts the frame `sequence` also on the links that have carried the one before it: it is not
+    /// their turn.
+    pub(crate) fn count_on_resting_links(
+        &mut self,
+        sequence: u64,
+        heartbeat: Duration,
+        now: Instant,
+    ) {
+        for at in self.links.iter_mut().filter(|at| at.window.is_next(sequence)) {
+            at.expectation.record(heartbeat, now);
+        }
+    }
+
+    pub(crate) fn set_stats(&mut self, link: LinkId, stats: ArrivalStats) {
+        if let Some(at) = self.links.get_mut(link.index()) {
+            at.expectation = stats;
         }
     }
 

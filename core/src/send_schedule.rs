@@ -48,11 +48,41 @@ impl SendSchedule {
     /// The heartbeat waits a moment, so that it echoes frames that other nodes send at the same
     /// time as well. Two heartbeats are at least half an interval apart.
     pub fn hasten(&mut self, now: Instant) {
+        self.answer_within(Duration::from_micros(self.heartbeat.as_micros() / 16), now);
+    }
+
+    /// Brings the next heartbeat forward to `gather` from now, unless the last one is too recent.
+    pub(crate) fn answer_within(&mut self, gather: Duration, now: Instant) {
         let half = Duration::from_micros(self.heartbeat.as_micros() / 2);
         if self.last.is_none_or(|last| now.since(last) >= half) {
-            let gather = Duration::from_micros(self.heartbeat.as_micros() / 16);
             self.next = self.next.min(now + gather);
         }
+    }
+
+    /// Puts the next heartbeat off a little, so that it can answer a frame that is a little late.
+    pub(crate) fn await_question(&mut self) {
+        self.next = self.next + self.patience();
+    }
+
+    const fn patience(&self) -> Duration {
+        Duration::from_micros(self.heartbeat.as_micros() / 4)
+    }
+
+    /// Leaves the next heartbeat out.
+    pub(crate) fn skip(&mut self) {
+        self.next = self.next + self.heartbeat;
+    }
+
+    /// Sends the heartbeat that was to be left out after all.
+    pub(crate) fn resume(&mut self, now: Instant) {
+        if let Some(last) = self.last {
+            self.next = self.next.min(now.max(last + self.heartbeat + self.patience()));
+        }
+    }
+
+    /// Returns whether a frame that is sent `now` has no news, and is not late.
+    pub(crate) const fn is_regular(&self, now: Instant) -> bool {
+        !self.news && now.since(self.next).as_micros() <= self.heartbeat.as_micros() / 2
     }
 
     /// Returns whether a frame is due, and if so records that it is sent. Heartbeats stay in step

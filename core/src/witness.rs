@@ -6,9 +6,11 @@
 //! what [`poll_transmit`](Witness::poll_transmit) writes until it returns `None`, and sleep until
 //! [`poll_timeout`](Witness::poll_timeout).
 
+mod steady;
+
 use crate::auth::Keyring;
 use crate::change::{Change, Record};
-use crate::frame::{Body, LinkClass, MAX_ECHOES, Want};
+use crate::frame::{Body, Flags, LinkClass, MAX_ECHOES, Want};
 use crate::group::{GroupId, MAX_GROUPS, Token};
 use crate::member::{AcceptedFrame, Identity, Member, Names, Rejected, Spans};
 use crate::node::{BootId, ClusterId, LinkId, MAX_LINKS, MAX_MEMBERS, MemberName, NodeId, NodeSet};
@@ -146,9 +148,7 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
         if favoured_anew || news {
             self.schedule.record_news();
         }
-        if result.is_ok_and(|heard| self.member.wants_answer(&heard)) {
-            self.schedule.hasten(self.now);
-        }
+        self.plan_answer(result.is_ok_and(|heard| self.member.wants_answer(&heard)));
         result
     }
 
@@ -179,7 +179,7 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
         if self.owed.is_empty() {
             let audience: NodeSet =
                 self.member.peers.echoes(self.now).map(|echo| echo.node).collect();
-            if audience.is_empty() || !self.schedule.take(self.now) {
+            if audience.is_empty() || !self.take_heartbeat() {
                 return None;
             }
             self.sequence = self.member.sequence.advance(self.now);
@@ -190,6 +190,9 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
         self.owed.remove(to);
         let mut body = self.member.body(self.written);
         body.favours = self.partition.favoured();
+        if self.member.is_steady() {
+            body.flags = body.flags.with(Flags::STEADY);
+        }
         let (link, class, number) = (FIRST_LINK, self.class, self.sequence);
         let written = self.member.settings_message(self.written).and_then(|settings| {
             let mut body = body.clone();

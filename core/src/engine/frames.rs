@@ -49,12 +49,12 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
         self.is_checked &= now <= self.now;
         self.now = self.now.max(now);
         if self.pending.links.is_empty() {
+            let is_regular = self.schedule.is_regular(self.now);
             if !self.schedule.take(self.now) {
                 return None;
             }
             let sequence = self.member.sequence.advance(self.now);
-            self.pending =
-                PendingFrame { links: LinkSet::first(self.config.links.len()), sequence };
+            self.pending = PendingFrame { links: self.take_turn(is_regular), sequence };
             if self.has_left() {
                 self.farewells = self.farewells.saturating_add(1);
                 self.schedule.record_news();
@@ -105,6 +105,9 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
         }
         if self.has_left() {
             body.flags = body.flags.with(Flags::FAREWELL);
+        }
+        if self.member.steadiness.is_reached() {
+            body.flags = body.flags.with(Flags::STEADY);
         }
         if self.has_woken() {
             body.flags = body.flags.with(Flags::WOKEN);

@@ -28,6 +28,9 @@ impl Flags {
     /// The sender, as a voter, remembers to whom it has promised a group last, and heeds
     /// [`WOKEN`](Self::WOKEN).
     pub const REMEMBERS: Self = Self(32);
+    /// The sender is [steady](crate::steady). A witness leaves out its next heartbeat. Earlier
+    /// releases ignore this and never say it, so they get every frame.
+    pub const STEADY: Self = Self(64);
     /// The sender understands frames of version 2. Earlier releases ignore this.
     pub const SPEAKS_2: Self = Self(128);
 

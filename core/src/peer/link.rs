@@ -33,6 +33,11 @@ impl Hash for ReplayWindow {
 }
 
 impl ReplayWindow {
+    /// Returns whether `number` is the one after the newest that has arrived.
+    pub(super) const fn is_next(&self, number: u64) -> bool {
+        self.newest.wrapping_add(1) == number
+    }
+
     /// Records `number`, and returns whether it arrives for the first time. A number too old for
     /// the window counts as one that has arrived before.
     pub(super) fn first_time(&mut self, number: u64) -> bool {

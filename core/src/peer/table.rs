@@ -25,6 +25,10 @@ pub struct Peers<
     /// A peer that is silent on every link for this long is lost.
     dead: Duration,
     heartbeat: Duration,
+    /// How many slots at the end of the table are known to be as they were made. They are never
+    /// looked at: a quorum server has thousands of tables, far more than fit into a cache.
+    #[serde(skip)]
+    unused: u8,
 }
 
 /// What a snapshot leaves out of each peer: what it says of the settings, and when frames arrived
@@ -53,7 +57,32 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
     #[inline]
     #[must_use]
     pub fn new(others: NodeSet, heartbeat: Duration, dead: Duration) -> Self {
-        Self { others, table: core::array::from_fn(|_| Peer::default()), dead, heartbeat }
+        Self {
+            others,
+            table: core::array::from_fn(|_| Peer::default()),
+            dead,
+            heartbeat,
+            unused: 0,
+        }
+    }
+
+    /// Finds the slots that are unused, in a table with room for many more peers than will come.
+    pub(crate) fn expect_few(&mut self) {
+        let unused = self.table.iter().rev().take_while(|peer| **peer == Peer::default()).count();
+        self.unused = u8::try_from(unused).unwrap_or_default();
+    }
+
+    fn used(&self) -> &[Peer<ECHOES, GROUPS, LINKS>] {
+        self.table.get(..self.used_len()).unwrap_or_default()
+    }
+
+    fn used_mut(&mut self) -> &mut [Peer<ECHOES, GROUPS, LINKS>] {
+        let len = self.used_len();
+        self.table.get_mut(..len).unwrap_or_default()
+    }
+
+    fn used_len(&self) -> usize {
+        if SPEAKS_2 { MEMBERS.saturating_sub(self.unused.into()) } else { MEMBERS }
     }
 
     /// Returns whether the table was made with these arguments.
@@ -64,7 +93,7 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
     /// Has other peers from now on, and keeps what is known of those that stay.
     pub(crate) fn set_others(&mut self, others: NodeSet) {
         rearranged(&mut self.table, (self.others, others), Peer::default);
-        self.others = others;
+        (self.others, self.unused) = (others, 0);
     }
 
     /// Expects frames every `heartbeat`, and gives a peer up after `dead`.
@@ -85,8 +114,7 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
         now: Instant,
     ) -> Result<Accepted, Stale> {
         let heartbeat = self.heartbeat;
-        let place = self.others.place(header.sender);
-        match place.and_then(|place| self.table.get_mut(place)) {
+        match self.get_mut(header.sender) {
             Some(peer) => peer.accept(header, body, link, fresh, heartbeat, now),
             None => Err(Stale::OtherStart),
         }
@@ -95,7 +123,7 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
     /// Ends the sessions of peers that have been silent too long, and returns these peers.
     pub fn lapse(&mut self, now: Instant) -> NodeSet {
         let dead = self.dead;
-        let table = self.others.iter().zip(&mut self.table);
+        let table = self.others.iter().zip(self.used_mut());
         table.filter_map(|(node, peer)| peer.lapse(dead, now).then_some(node)).collect()
     }
 
@@ -112,6 +140,14 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
         self.table.get(self.others.place(node)?)
     }
 
+    pub(crate) fn get_mut(&mut self, node: NodeId) -> Option<&mut Peer<ECHOES, GROUPS, LINKS>> {
+        let place = self.others.place(node)?;
+        if SPEAKS_2 && place >= self.used_len() {
+            self.unused = u8::try_from(MEMBERS.saturating_sub(place + 1)).unwrap_or_default();
+        }
+        self.table.get_mut(place)
+    }
+
     /// Returns the living session of `node`.
     #[must_use]
     pub fn session(&self, node: NodeId) -> Option<&Session<ECHOES, GROUPS>> {
@@ -120,7 +156,7 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
 
     /// Returns the living sessions.
     pub fn sessions(&self) -> impl Iterator<Item = (NodeId, &Session<ECHOES, GROUPS>)> {
-        self.others.iter().zip(&self.table).filter_map(|(node, peer)| Some((node, peer.session()?)))
+        self.others.iter().zip(self.used()).filter_map(|(node, peer)| Some((node, peer.session()?)))
     }
 
     /// Returns the peers whose sessions live.
@@ -132,14 +168,14 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
     /// Returns the frames to echo, one for each peer that was heard.
     pub fn echoes(&self, now: Instant) -> impl Iterator<Item = Echo> {
         let dead = self.dead;
-        let table = self.others.iter().zip(&self.table);
+        let table = self.others.iter().zip(self.used());
         table.filter_map(move |(node, peer)| peer.echo(node, dead, now))
     }
 
     /// Returns the peer of which `boot` is a start.
     #[must_use]
     pub fn by_start(&self, boot: BootId) -> Option<NodeId> {
-        let table = || self.others.iter().zip(&self.table);
+        let table = || self.others.iter().zip(self.used());
         let present = table().find(|(_, peer)| peer.has_start(boot));
         present.or_else(|| table().find(|(_, peer)| peer.past.knows(boot))).map(|(node, _)| node)
     }
@@ -147,23 +183,21 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
     /// Knows the start `boot` as `node` alone from now on. With two echoes in one frame, it could
     /// tell neither whether the frame is fresh nor from when a promise counts.
     pub(crate) fn place_start(&mut self, boot: BootId, node: NodeId) {
-        for (_, peer) in self.others.iter().zip(&mut self.table).filter(|(at, _)| *at != node) {
+        for (_, peer) in self.others.iter().zip(self.used_mut()).filter(|(at, _)| *at != node) {
             peer.dismiss(boot);
         }
     }
 
     /// Forgets all of `node`, because somebody else has its number from now on.
     pub(crate) fn forget(&mut self, node: NodeId) {
-        let place = self.others.place(node);
-        if let Some(peer) = place.and_then(|place| self.table.get_mut(place)) {
+        if let Some(peer) = self.get_mut(node) {
             *peer = Peer::default();
         }
     }
 
     /// Records whether the sender of a frame with a right tag understands version 2.
     pub(crate) fn record_version(&mut self, node: NodeId, speaks_2: bool, now: Instant) {
-        let place = self.others.place(node);
-        if let Some(peer) = place.and_then(|place| self.table.get_mut(place)) {
+        if let Some(peer) = self.get_mut(node) {
             let [new, old] = &mut peer.understood;
             *if speaks_2 { new } else { old } = Some(now);
         }
@@ -171,8 +205,7 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
 
     /// Records what the newest fresh frame of `node` says of the settings.
     pub(crate) fn record_settings(&mut self, node: NodeId, settings: Option<SettingsMessage>) {
-        let place = self.others.place(node);
-        if let Some(peer) = place.and_then(|place| self.table.get_mut(place)) {
+        if let Some(peer) = self.get_mut(node) {
             peer.settings = settings;
         }
     }
@@ -207,8 +240,8 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
     pub(crate) fn understood(&self, now: Instant) -> [bool; 2] {
         let is_recent = |at: Option<Instant>| at.is_some_and(|at| now.since(at) < self.dead);
         [0, 1].map(|which| {
-            let mut peers = self.table.iter();
-            peers.any(|peer| peer.understood.get(which).is_some_and(|at| is_recent(*at)))
+            let mut peers = self.others.iter().zip(self.used());
+            peers.any(|(_, peer)| peer.understood.get(which).is_some_and(|at| is_recent(*at)))
         })
     }
 
@@ -216,6 +249,10 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
     #[must_use]
     pub fn next_change(&self) -> Option<Instant> {
         self.sessions().map(|(_, session)| session.heard + self.dead).min()
+    }
+
+    pub(crate) const fn heartbeat(&self) -> Duration {
+        self.heartbeat
     }
 
     /// Returns after how long a silence a peer is lost.

@@ -1,5 +1,7 @@
 //! Named stories in virtual time, one test each.
 
+mod steady;
+
 use lifesign_core::engine::Obstacle;
 use lifesign_core::group::{Failback, Guard, Reason, Role};
 use lifesign_core::node::NodeId;
@@ -92,7 +94,7 @@ fn machines_that_stand_still_together_go_on_as_before() {
         world.run_for(seed * 171);
         for pause in [20, 28, 60, 400] {
             world.clear_outage();
-            (0..3).for_each(|host| world.pause(host, pause * MS));
+            world.numbers().into_iter().for_each(|host| world.pause(host, pause * MS));
             expect_holder(&mut world, pause + 60, Some(0));
             let state = world.engine(0).unwrap().group(group()).unwrap();
             assert_eq!(state.reason().0, Reason::Started, "{pause} ms{}", world.told());
@@ -106,7 +108,7 @@ fn services_that_may_not_run_twice_are_stopped_after_a_standstill() {
     let mut world = World::running(Setup { guard: Guard::Fence, ..Setup::fast(2, 1) }, 5);
     let since = |world: &World| world.engine(0)?.group(group()).map(|it| it.reason().1);
     let started = since(&world);
-    (0..3).for_each(|host| world.pause(host, 60 * MS));
+    world.numbers().into_iter().for_each(|host| world.pause(host, 60 * MS));
     world.run_for(300 * MS);
     safe(&world);
     assert!(since(&world) > started, "{}", world.told());

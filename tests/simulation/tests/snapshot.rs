@@ -50,7 +50,8 @@ fn live(seed: u64, is_renewed: bool) -> World {
             world.order(number, |engine, _| {
                 if is_renewed {
                     let renewed = read(&written(engine)).expect("what was written");
-                    *engine = *renewed.expect("an engine as it was");
+                    let steadiness = engine.member().steadiness();
+                    *engine = renewed.expect("an engine as it was").with_steadiness(steadiness);
                 }
             });
         }

@@ -169,6 +169,7 @@ impl Member {
             }
             if !self.is_earlier {
                 witness.set_name(name(self.host));
+                witness.allow_steady();
             }
             self.process = Some(Process::Witness(Box::new(witness)));
             return;
@@ -191,6 +192,7 @@ impl Member {
             return;
         }
         engine.set_names(Names::new(name(self.host), numbers.names(self.host)));
+        engine.allow_steady(true);
         let accepted = record.and_then(|record| file_of(record.accepted?.digest));
         if self.file != self.disk.read.0 {
             self.disk.read = (self.file, record.map_or(0, |record| record.version.epoch));
@@ -303,6 +305,7 @@ impl Member {
             postcard::from_bytes(&bytes).expect("a state can be read");
         let read = read.with_keyring(keys()).and_then(|read| read.with_supplement(supplement));
         let read = read.expect("the parts of a state fit together").with_lapses(true);
+        let read = read.with_steadiness(engine.member().steadiness());
         assert!(read == **engine, "{read:#?} instead of {engine:#?}");
         **engine = read;
     }

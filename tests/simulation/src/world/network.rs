@@ -2,6 +2,8 @@
 
 use std::collections::BTreeSet;
 
+use lifesign_core::node::{LinkId, NodeId};
+
 use super::host::Hosts;
 use super::queue::{Happening, Parcel};
 use super::{Micros, World};
@@ -73,24 +75,43 @@ impl Network {
     }
 }
 
+/// For whom a frame is.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Audience {
+    Everybody,
+    Servers,
+    Host(u8),
+}
+
+impl Audience {
+    fn has(self, host: u8) -> bool {
+        match self {
+            Self::Everybody => true,
+            Self::Servers => !NodeId::new(host).is_some_and(NodeId::is_witness),
+            Self::Host(only) => host == only,
+        }
+    }
+}
+
 /// The most frames that somebody writes down; then the oldest are overwritten.
 const MOST_RECORDED: usize = 20_000;
 
 impl World {
-    /// Sends the first `len` bytes of the buffer from `from` over `link` to everybody else, or to
-    /// one host.
-    pub(super) fn send(&mut self, from: u8, to: Option<u8>, link: u8, len: usize) {
+    /// Sends the first `len` bytes of the buffer from `from` over `link`.
+    pub(super) fn send(&mut self, from: u8, to: Audience, link: u8, len: usize) {
         let parcel = self.parcels.put(&self.buffer[..len]);
         for place in 0..self.hosts.len() {
             let other = self.hosts.at(place).number;
-            if other == from || to.is_some_and(|to| to != other) || self.setup.is_dongle(other) {
+            if other == from || !to.has(other) || self.setup.is_dongle(other) {
                 continue;
             }
             // A witness answers over the first link that is whole, or in vain.
-            let link = to.map_or(link, |_| {
+            let link = if let Audience::Host(_) = to {
                 let whole = |link: &u8| !self.network.cuts.contains(&(from, other, *link));
                 (0..self.setup.links).find(whole).unwrap_or(0)
-            });
+            } else {
+                link
+            };
             self.carry(from, other, link, parcel);
         }
         if !self.network.reflected.is_empty() {
@@ -185,7 +206,7 @@ impl World {
     pub(super) fn take_in(&mut self, to: u8, link: u8, parcel: Parcel) {
         let now = self.now;
         let host = self.hosts.get_mut(to).filter(|host| host.brain.is_some());
-        match (host, lifesign_core::node::LinkId::new(link)) {
+        match (host, LinkId::new(link)) {
             // A socket's buffer is finite: a process that does not run loses the newest.
             (Some(host), Some(link)) if host.standstill.is_none() && host.inbox.len() < 200 => {
                 host.inbox.push((link, parcel));

@@ -13,6 +13,7 @@ use super::cable::Cable;
 use super::clock::Clock;
 use super::dongle::Dongle;
 use super::host::{Brain, Hosts};
+use super::network::Audience;
 use super::queue::{Happening, Parcel};
 use super::{Arbiter, DONGLE, Server, World};
 use crate::fault::Step;
@@ -89,7 +90,11 @@ impl World {
             }
             match cable.as_mut().filter(|cable| cable.link() == transmit.link) {
                 Some(cable) => cable.send(engine.config().me, &self.buffer[..transmit.len]),
-                None => self.send(number, None, transmit.link.number(), transmit.len),
+                None => {
+                    let is_for_all = engine.is_for_witnesses(transmit.link);
+                    let to = if is_for_all { Audience::Everybody } else { Audience::Servers };
+                    self.send(number, to, transmit.link.number(), transmit.len);
+                }
             }
             self.step(place, Step::OneFrame)?;
         }
@@ -123,7 +128,7 @@ impl World {
                 let boot = sequence.boot().bits();
                 self.see(Seen::Sent { from: number, boot, sequence: told });
             }
-            self.send(number, Some(answer.to.number()), 0, answer.len);
+            self.send(number, Audience::Host(answer.to.number()), 0, answer.len);
             self.step(place, Step::OneFrame)?;
         }
         if let Some(token) = witness.poll_reserve()

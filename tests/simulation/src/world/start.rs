@@ -80,6 +80,7 @@ impl World {
             };
             let mut witness = Arbiter::new(&config, keys, boot, reserved, local);
             witness.handle_earlier_promises(earlier, local);
+            witness.allow_steady();
             return Brain::Witness(Box::new(witness));
         }
         let own = if Hosts::is_own(number) { own } else { setup.of_neighbours() };
@@ -91,6 +92,7 @@ impl World {
         let server = Server::new(config, keys, boot, reserved, local);
         let mut server = server.with_unready(host.unready);
         server.handle_earlier_promises(earlier, local);
+        server.allow_steady(true);
         Brain::Server(Box::new(server), cable)
     }
 
