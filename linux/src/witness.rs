@@ -108,9 +108,18 @@ struct Server {
     obtained: Obtained,
 }
 
+const NO_EXECUTOR: &str =
+    "the executor has ended, so nothing can be saved: start the quorum server again";
 const RETRY: Duration = Duration::from_millis(500);
 /// The most datagrams that are read from one socket at each wake-up.
 const BATCH: usize = 256;
+
+/// What the descriptors in the epoll set belong to.
+const TIMER: u64 = 0;
+const SIGNALS: u64 = 1;
+const EXECUTOR: u64 = 2;
+const CONTROL: u64 = 3;
+const FIRST_SOCKET: u64 = 4;
 
 impl Server {
     fn prepare(settings: &WitnessSettings) -> Result<Self, WitnessError> {
@@ -156,11 +165,11 @@ impl Server {
         let event = |number| EpollEvent::new(EpollFlags::EPOLLIN, number);
         let watch =
             |number, descriptor| server.epoll.add(descriptor, event(number)).map_err(refused);
-        watch(0, server.timer.as_fd())?;
-        watch(1, server.signals.as_fd())?;
-        watch(2, server.executor.as_fd())?;
-        watch(3, server.control.as_fd())?;
-        for (socket, number) in server.sockets.iter().zip(4..) {
+        watch(TIMER, server.timer.as_fd())?;
+        watch(SIGNALS, server.signals.as_fd())?;
+        watch(EXECUTOR, server.executor.as_fd())?;
+        watch(CONTROL, server.control.as_fd())?;
+        for (socket, number) in server.sockets.iter().zip(FIRST_SOCKET..) {
             watch(number, socket.as_fd())?;
         }
         Ok(server)
@@ -169,19 +178,28 @@ impl Server {
     fn run(&mut self) -> Result<(), WitnessError> {
         self.logger.write(Level::Info, format_args!("serves {} clusters", self.clusters.all.len()));
         let mut ready = [EpollEvent::empty(); 16];
+        let mut count = 0;
         loop {
             let now = clock::now();
+            let has = |source| ready[..count].iter().any(|event| event.data() == source);
             self.receive(now);
-            self.handle_replies(now);
-            if self.is_asked_to_end() {
+            if has(EXECUTOR) {
+                self.handle_replies(now);
+            }
+            if has(SIGNALS) && self.is_asked_to_end() {
                 self.logger.write(Level::Info, format_args!("stops after a signal"));
                 self.tell_watchers(now);
                 self.control.end("the quorum server stops after a signal", now);
                 return Ok(());
             }
-            if self.is_set_back {
-                self.control.end(SET_BACK, now);
-                return Err(refused(SET_BACK));
+            let set_back = self.is_set_back.then_some(SET_BACK);
+            let no_executor = self.executor.is_gone().then_some(NO_EXECUTOR);
+            if let Some(why) = set_back.or(no_executor) {
+                self.control.end(why, now);
+                return Err(refused(why));
+            }
+            if has(CONTROL) || self.control.poll_timeout().is_some_and(|due| now.has_reached(due)) {
+                self.control.handle_ready(now);
             }
             self.handle_requests(now);
             self.serve_clusters(now);
@@ -194,13 +212,16 @@ impl Server {
                 Ok(()) => EpollTimeout::NONE,
                 Err(_) => EpollTimeout::from(1u8),
             };
-            if let Err(error) = self.epoll.wait(&mut ready, timeout)
-                && error != Errno::EINTR
-            {
-                self.logger
-                    .write(Level::Error, format_args!("cannot wait for events: {}", error.desc()));
+            count = self.epoll.wait(&mut ready, timeout).unwrap_or_else(|error| {
+                if error != Errno::EINTR {
+                    let why = error.desc();
+                    self.logger.write(Level::Error, format_args!("cannot wait for events: {why}"));
+                }
+                0
+            });
+            if ready[..count].iter().any(|event| event.data() == TIMER) {
+                self.timer.expire();
             }
-            self.timer.expire();
         }
     }
 
@@ -214,7 +235,7 @@ impl Server {
                     Ok((len, from)) => {
                         let cluster = peek(&buffer[..len]).ok().map(|header| header.cluster);
                         let place = cluster.and_then(|cluster| self.clusters.place_of(cluster));
-                        match place.and_then(|place| self.clusters.touch(place, now)) {
+                        match place.and_then(|place| self.clusters.touch(place)) {
                             Some(served) => {
                                 self.is_set_back |=
                                     served.handle_frame(&buffer[..len], (at, from), now);
@@ -255,7 +276,7 @@ impl Server {
     fn handle_replies(&mut self, now: Instant) {
         while let Some(reply) = self.executor.poll_reply() {
             let Reply::Persisted { id, failure } = reply else { continue };
-            if let Some(served) = self.clusters.touch(ServedCluster::place_of_job(id), now)
+            if let Some(served) = self.clusters.touch(ServedCluster::place_of_job(id))
                 && let Some(told) = served.handle_saved(id, failure, now)
             {
                 let name = &served.settings.name;

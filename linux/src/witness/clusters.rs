@@ -37,8 +37,8 @@ impl Clusters {
     }
 
     /// Returns a cluster to which something happens, and has it looked at afterwards.
-    pub(super) fn touch(&mut self, place: usize, now: Instant) -> Option<&mut ServedCluster> {
-        self.agenda.set(place, now);
+    pub(super) fn touch(&mut self, place: usize) -> Option<&mut ServedCluster> {
+        self.agenda.touched.push(place);
         self.all.get_mut(place)
     }
 }
@@ -47,23 +47,34 @@ impl Clusters {
 pub(super) struct Agenda {
     by_place: Vec<Instant>,
     by_time: BTreeSet<(Instant, usize)>,
+    /// Those that are looked at now, whatever their time.
+    touched: Vec<usize>,
 }
 
 impl Agenda {
     fn new(count: usize, now: Instant) -> Self {
-        Self { by_place: vec![now; count], by_time: (0..count).map(|it| (now, it)).collect() }
+        Self {
+            by_place: vec![now; count],
+            by_time: (0..count).map(|it| (now, it)).collect(),
+            touched: Vec::new(),
+        }
     }
 
     /// Has the cluster at `place` looked at when `due`, and no longer when it was to be.
     pub(super) fn set(&mut self, place: usize, due: Instant) {
-        let Some(before) = self.by_place.get_mut(place) else { return };
+        let Some(before) = self.by_place.get_mut(place).filter(|it| **it != due) else { return };
         self.by_time.remove(&(std::mem::replace(before, due), place));
         self.by_time.insert((due, place));
     }
 
-    /// Returns the places of the clusters whose time has come, the most overdue first.
-    pub(super) fn due(&self, now: Instant) -> Vec<usize> {
-        self.by_time.range(..=(now, usize::MAX)).map(|(_, place)| *place).collect()
+    /// Returns the places of the clusters that were touched since the last call, or whose time has
+    /// come.
+    pub(super) fn due(&mut self, now: Instant) -> Vec<usize> {
+        let timed = self.by_time.range(..=(now, usize::MAX)).map(|(_, place)| *place);
+        let mut places: Vec<usize> = self.touched.drain(..).chain(timed).collect();
+        places.sort_unstable();
+        places.dedup();
+        places
     }
 
     /// Returns when the first one is due.
@@ -84,6 +95,8 @@ mod tests {
         for (place, due) in [(0, 5), (1, 9), (2, 3), (1, 4), (2, 6), (3, 0)] {
             agenda.set(place, at(due));
         }
-        assert_eq!((agenda.next(), agenda.due(at(5))), (Some(at(4)), vec![1, 0]));
+        assert_eq!((agenda.next(), agenda.due(at(5))), (Some(at(4)), vec![0, 1]));
+        agenda.touched.extend([2, 1, 2]);
+        assert_eq!([agenda.due(at(4)), agenda.due(at(4))], [vec![1, 2], vec![1]]);
     }
 }

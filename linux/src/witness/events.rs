@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use lifesign_core::group::{GroupId, Token};
+use lifesign_core::group::{GroupId, GroupSet, Token};
 use lifesign_core::node::NodeId;
 use lifesign_core::time::Instant;
 
@@ -35,15 +35,18 @@ impl ServedCluster {
     /// Returns the changes since the last call.
     pub(super) fn changes(&mut self, now: Instant) -> Vec<Notice> {
         let mut changes = Vec::new();
-        for node in self.witness.member().others().iter() {
+        for &node in self.paths.keys() {
             let Some(state) = self.state(node, now) else { continue };
             if self.announced.nodes.insert(node, state) != Some(state) {
                 let text = format!("node {} of {} is {state}", node.number(), self.settings.name);
                 changes.push(self.notice((Kind::Peer, node.number()), state, text));
             }
         }
-        for group in GroupId::all() {
-            let promise = self.witness.member().voter.promise(group, now);
+        let voter = &self.witness.member().voter;
+        let promised = GroupId::all().filter(|group| voter.promise(*group, now).is_some());
+        let groups: GroupSet = promised.chain(self.announced.promises.keys().copied()).collect();
+        for group in groups.iter() {
+            let promise = voter.promise(group, now);
             let promise = promise.map(|promise| (promise.to.node, promise.to.token));
             if self.announced.promises.get(&group).copied() == promise {
                 continue;

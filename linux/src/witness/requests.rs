@@ -16,7 +16,6 @@ use crate::settings::witness::place_of_witness;
 impl Server {
     /// Answers the requests on the control socket.
     pub(super) fn handle_requests(&mut self, now: Instant) {
-        self.control.handle_ready(now);
         while let Some((connection, request)) = self.control.poll_request() {
             match self.answer(&request, now) {
                 Some(response) => self.control.answer(connection, &response, now),

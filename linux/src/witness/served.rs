@@ -74,6 +74,7 @@ impl ServedCluster {
         };
         let mut witness = Witness::new(&config, keyring, BootId::new(bits), reserved, now);
         witness.handle_earlier_promises(promises.earlier(), now);
+        witness.allow_steady();
         let agreed = AgreedFile::new(&settings.state_dir, &name);
         match agreed.load().map_err(refused)? {
             Some(Agreed { record, .. }) => witness.handle_saved_settings(record, now),

@@ -211,12 +211,16 @@ fn what_does_not_stop_is_not_started_again_anywhere() {
     });
 }
 
-/// Kills the process of alpha that runs its commands.
-fn kill_executor(trial: &mut Trial) {
-    let ids = trial.cluster_mut().lab_mut().machine("alpha").process_ids().unwrap();
+/// Kills the process of a machine that runs its commands.
+fn kill_executor_on(trial: &mut Trial, machine: &str) {
+    let ids = trial.cluster_mut().lab_mut().machine(machine).process_ids().unwrap();
     let name = |id: &i32| fs::read_to_string(format!("/proc/{id}/comm")).unwrap_or_default();
     let executor = ids.into_iter().find(|id| name(id).trim() == "lifesign-exec").unwrap();
     kill(Pid::from_raw(executor), Signal::SIGKILL).unwrap();
+}
+
+fn kill_executor(trial: &mut Trial) {
+    kill_executor_on(trial, "alpha");
     trial.await_that("it is told", |trial| trial.has_alert("alpha", "the executor is dead"));
 }
 
@@ -237,6 +241,16 @@ fn who_can_run_no_commands_any_more_leaves_them_to_the_supervisor() {
         });
         trial.stop("alpha");
         await_beta_after_a_stop(trial);
+    });
+}
+
+#[test]
+fn a_quorum_server_without_its_executor_ends_to_be_started_again() {
+    tried("", |trial| {
+        kill_executor_on(trial, trial::WITNESS);
+        trial.await_that("it ends", |trial| !trial.cluster().is_running(trial::WITNESS));
+        let said = trial.cluster().journal(trial::WITNESS);
+        assert!(said.contains("the executor has ended"), "{said}");
     });
 }
 
