@@ -9,7 +9,7 @@ mod arp;
 mod bounds;
 pub mod line;
 mod page;
-mod restless;
+pub(super) mod restless;
 pub mod watchdog;
 pub mod witness;
 

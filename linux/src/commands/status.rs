@@ -10,6 +10,7 @@ pub mod witness;
 
 use core::fmt::Write;
 
+use super::check::restless;
 use crate::control::report::{
     FailuresReport, GroupRole, IpSideReport, NodeState, PeerKind, PeerReport, PeerState,
     RecordingReport, Report, RestartsReport,
@@ -170,6 +171,22 @@ pub(super) fn mark(peer: &PeerReport, link: &str, page: Page) -> char {
     }
 }
 
+/// Writes how well the kernel, the daemon and the peers keep time.
+fn write_timekeeping(text: &mut String, report: &Report) {
+    let enforcer = &report.enforcer;
+    let micros = enforcer.overshoot_us;
+    let lease =
+        format!("{}, at most {} ms late", enforcer.name, crate::control::report::millis(micros));
+    text.push_str(&wrap("lease       ", &lease));
+    for refused in &enforcer.refused {
+        text.push_str(&wrap("            without ", refused));
+    }
+    text.push_str(&wrap("scheduling  ", &report.scheduling));
+    if let Some(warning) = restless::warning_in_force(report) {
+        text.push_str(&wrap("timing      ", &warning));
+    }
+}
+
 fn write_rest(text: &mut String, report: &Report, page: Page) {
     let quorum = &report.quorum;
     let modules: Vec<String> =
@@ -185,15 +202,7 @@ fn write_rest(text: &mut String, report: &Report, page: Page) {
     if let Some(side) = &report.ip_side {
         text.push_str(&wrap("IP side     ", &ip_side_text(side)));
     }
-    let enforcer = &report.enforcer;
-    let micros = enforcer.overshoot_us;
-    let lease =
-        format!("{}, at most {} ms late", enforcer.name, crate::control::report::millis(micros));
-    text.push_str(&wrap("lease       ", &lease));
-    for refused in &enforcer.refused {
-        text.push_str(&wrap("            without ", refused));
-    }
-    text.push_str(&wrap("scheduling  ", &report.scheduling));
+    write_timekeeping(text, report);
     text.push_str(&wrap("settings    ", &settings::settings_text(report)));
     if let Some(recording) = &report.recording {
         text.push_str(&wrap("recording   ", &recording_text(recording)));

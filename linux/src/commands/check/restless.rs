@@ -8,6 +8,7 @@ use crate::commands::advise::Observation;
 use crate::control::client::ask;
 use crate::control::protocol::{Command, Request, Response};
 use crate::control::report::Report;
+use crate::control::summary::Calm;
 use crate::settings::Settings;
 use crate::system::text::span;
 
@@ -24,8 +25,21 @@ pub(super) fn warning(settings: &Settings, me: NodeId) -> Option<String> {
 }
 
 fn judge(settings: &Settings, report: &Report) -> Option<String> {
+    too_late(&Observation::of_report(report), settings.timing.heartbeat, settings.timing.dead)
+}
+
+/// Returns a warning if the delays in `report` are too long for the timing in force, or nearly so.
+pub(in crate::commands) fn warning_in_force(report: &Report) -> Option<String> {
     let observed = Observation::of_report(report);
-    let (heartbeat, dead) = (settings.timing.heartbeat, settings.timing.dead);
+    let spans = [report.timing.heartbeat_ms, report.timing.dead_ms];
+    let [heartbeat, dead] = spans.map(Duration::from_millis);
+    too_late(&observed, heartbeat, dead).or_else(|| {
+        let calm = Calm::new(report);
+        (observed.observed_ms() >= ENOUGH_MS && !calm.is_calm).then_some(calm.text)
+    })
+}
+
+fn too_late(observed: &Observation, heartbeat: Duration, dead: Duration) -> Option<String> {
     let moves = observed.needless_moves_per_day(heartbeat.as_millis(), dead.as_millis());
     (observed.observed_ms() >= ENOUGH_MS && moves >= 1.0).then(|| {
         format!(

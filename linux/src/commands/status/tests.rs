@@ -37,6 +37,22 @@ LATELY
 }
 
 #[test]
+fn a_timing_that_the_machines_cannot_keep_is_told_before_it_hurts() {
+    // Heartbeats every 50 ms; 150 ms late is a failure.
+    let page = |in_time, nearly, too_late| {
+        let mut report = good();
+        let counts = [(1, in_time), (100, 0), (140, nearly), (200, 0), (500, too_late)];
+        let buckets = counts.map(|(ms, count)| (Some(ms * 1000), count));
+        report.peers[0].links[0].lateness.buckets = buckets.to_vec();
+        render(&report, Page::PLAIN)
+    };
+    let (day, minute) = (1_728_000, 1200);
+    assert!(page(day, 12, 0).contains("\ntiming      11 heartbeats a day are nearly as late"));
+    assert!(page(day, 0, 3).contains("\ntiming      heartbeats were too late for dead = 200"));
+    assert!(!page(day, 0, 0).contains("timing") && !page(minute, 1, 1).contains("timing"));
+}
+
+#[test]
 fn a_witness_that_makes_no_promises_yet_is_no_help() {
     let mut report = good();
     report.peers.last_mut().unwrap().waits = true;
