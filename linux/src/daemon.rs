@@ -27,7 +27,7 @@
 //! ```text
 //! authority   the engine gives up what this node may not hold any more
 //! input       frames, addresses, jobs that have ended, signals; then timers, then requests. Where
-//!             nothing but heartbeats has come, leases are all that moves
+//!             nothing but heartbeats has come or is due, leases and frames are all that moves
 //! decisions   a role begins the steps of its group (`steps`), a dead server is fenced, tokens are
 //!             saved, until the engine has decided nothing more
 //! leases      move to the end of each group's authority, and so does the limit of the watchdog
@@ -117,6 +117,8 @@ struct Daemon {
     instance: SingleInstance,
     /// When the parts last looked whether people should know of something.
     last_look: Instant,
-    /// When the first part has something to do, as of the last time that all were asked.
+    /// When all parts were last asked for their deadlines.
+    parts_asked: Instant,
+    /// The first of those.
     parts_due: Option<Instant>,
 }

@@ -15,13 +15,15 @@ use super::reachability::Reachability;
 use super::reload::NOT_LOST;
 use super::wake_ups::{Ready, Source};
 use crate::net::connections::note;
-use crate::net::link;
+use crate::net::link::{self, Audience};
 use crate::net::texts::is_text;
 use crate::process::SET_BACK;
 use crate::system::clock;
 
 /// How often counters are looked at for alerts.
 const LOOK: Duration = Duration::from_millis(1000);
+/// For how long a steady cluster's heartbeats go out without a look at the other parts.
+const REST: Duration = Duration::from_millis(100);
 
 /// What has come in over the links, as far as the event loop has to know.
 #[derive(Clone, Copy, Debug, Default)]
@@ -49,9 +51,11 @@ impl Daemon {
                 self.leave_to_supervisor(SET_BACK);
                 return Err(SET_BACK);
             }
-            if ready.is_from_links_alone() && !received.has_more && !self.has_work(now) {
-                self.groups.renew_leases(&mut self.node);
-                ready = self.wait();
+            if ready.is_from_links_or_timer()
+                && !received.has_more
+                && let Some(due) = self.keep_beating(now)
+            {
+                ready = self.wait(due);
                 continue;
             }
             self.handle_ready(ready, now);
@@ -90,13 +94,40 @@ impl Daemon {
         }
     }
 
-    /// Carries out what the engine has decided, and returns whether it has decided anything or
-    /// something is due.
+    /// Does what heartbeats alone demand, and returns until when to sleep; `None` if there is more
+    /// to do.
     ///
-    /// Most frames are heartbeats that bring nothing but time. After these the other parts are not
-    /// looked at before the next heartbeat of this node.
-    fn has_work(&mut self, now: Instant) -> bool {
-        self.carry_out_decisions(now) || now.has_reached(self.next_due())
+    /// Most wake-ups bring nothing but time. The processor's caches are cold at each of them, so
+    /// even a look at parts that have nothing to do takes as long as all the rest.
+    fn keep_beating(&mut self, now: Instant) -> Option<Instant> {
+        let due = self.next_due();
+        let is_due = now.has_reached(due);
+        if is_due && self.may_rest(now) {
+            self.node.engine.handle_timeout(now);
+        }
+        if self.carry_out_decisions(now) || (is_due && !self.may_rest(now)) {
+            return None;
+        }
+        self.groups.renew_leases(&mut self.node);
+        if !is_due {
+            return Some(due);
+        }
+        if self.node.settings.watchdog.is_some() {
+            self.companions.watchdog.guard(self.groups.here(), &self.node, now);
+        }
+        self.send();
+        Some(self.next_due())
+    }
+
+    /// Returns whether a heartbeat can go out without a look at the other parts.
+    fn may_rest(&self, now: Instant) -> bool {
+        let engine = &self.node.engine;
+        engine.member().is_steady()
+            // A frame may tell of a change only after `give_up_lost_addresses`.
+            && engine.member().change.next().is_none()
+            && !engine.is_leaving()
+            && now.since(self.parts_asked) < REST
+            && self.parts_due.is_none_or(|due| now < due)
     }
 
     /// Reads frames, notes on connections, and the answers of dongles.
@@ -268,7 +299,9 @@ impl Daemon {
         let now = clock::now();
         while let Some(transmit) = self.node.engine.poll_transmit(now, &mut buffer) {
             if let Some(link) = self.reachability.links.get_mut(transmit.link.index()) {
-                link.send(&buffer[..transmit.len], now);
+                let is_for_all = self.node.engine.is_for_witnesses(transmit.link);
+                let audience = if is_for_all { Audience::Everybody } else { Audience::Servers };
+                link.send_to(audience, &buffer[..transmit.len], now);
             }
         }
     }
@@ -327,7 +360,8 @@ impl Daemon {
         ];
         let links = links.iter().filter_map(link::Link::poll_timeout);
         self.parts_due = dues.into_iter().flatten().chain(links).min();
-        self.wait()
+        self.parts_asked = node.engine.now();
+        self.wait(self.next_due())
     }
 
     /// Returns when the engine or a part has something to do, as far as the parts have said so.
@@ -335,9 +369,9 @@ impl Daemon {
         self.parts_due.into_iter().fold(self.node.engine.poll_timeout(), Instant::min)
     }
 
-    /// Sleeps until something is due or has something to read.
-    fn wait(&mut self) -> Ready {
-        self.wake_ups.wait(self.next_due()).unwrap_or_else(|error| {
+    /// Sleeps until `due`, or until there is something to read.
+    fn wait(&mut self, due: Instant) -> Ready {
+        self.wake_ups.wait(due).unwrap_or_else(|error| {
             self.node.alert(format!("cannot wait for events: {}", error.desc()));
             Ready::NOTHING
         })

@@ -44,7 +44,7 @@ use crate::settings::{LoadError, Settings, host_name, key};
 use crate::state::agreed::AgreedFile;
 use crate::state::recording::{Recorded, Recorder, writer::Writer};
 use crate::state::tokens::Reservation;
-use crate::system::log::Level;
+use crate::system::log::{Level, Logger};
 use crate::system::service_manager::Notifier;
 use crate::system::{clock, error_text, realtime};
 
@@ -206,13 +206,15 @@ fn prepare(
         .map_err(failed("prepare to ping"))?;
     let texts = Texts::new(&settings, &keyring);
     let companions = Companions::new((&settings, me), &keyring, (watchdog, notifier), now);
-    let mut engine = Engine::new(config, keyring, boot, kept.reserved, now);
-    kept.remind(&mut engine, now);
     let overshoot = Duration::from_micros(addresses.enforcer().overshoot_us());
-    outset.begin(&mut engine, overshoot, now);
+    let engine = recorded(recorder, &settings, || {
+        let mut engine = Engine::new(config, keyring, boot, kept.reserved, now);
+        kept.remind(&mut engine, now);
+        outset.begin(&mut engine, overshoot, now);
+        engine
+    });
     leave_farewells(&engine, &mut supervisor);
-    let engine = recorded(engine, recorder, &settings);
-    let scheduling = realtime::enter(realtime::PRIORITY);
+    let scheduling = enter_real_time(&engine, &executor.logger);
     let wake_ups = WakeUps::new(signals).map_err(failed_call("wait for events"))?;
     let journal = Journal::new(executor.logger, settings.name_of(me), settings.cluster.clone());
     let mut daemon = Daemon {
@@ -234,6 +236,7 @@ fn prepare(
         reload: Reload::new(options.clone(), file),
         instance,
         last_look: Instant::ZERO,
+        parts_asked: now,
         parts_due: None,
     };
     daemon.begin(now).map_err(failed_call("wait for events"))?;
@@ -241,11 +244,28 @@ fn prepare(
 }
 
 /// Returns an engine with its recorder, which begins if the settings want it to.
-fn recorded(engine: Engine, recorder: Recorder, settings: &Settings) -> Recorded {
+// Not inlined: the stack that making an engine takes would be copied into each forked process.
+#[inline(never)]
+fn recorded(recorder: Recorder, settings: &Settings, make: impl FnOnce() -> Engine) -> Recorded {
+    let mut engine = make();
+    // The choice between several adapters rests on each heartbeat over each of them.
+    engine.allow_steady(settings.networks.is_empty());
     let mut engine = Recorded::new(engine, Some(recorder));
     engine.set_settings(settings);
     engine.set_bound(settings.record);
     engine
+}
+
+/// Takes real-time priority, and locks the memory that is in use.
+fn enter_real_time(engine: &Recorded, logger: &Logger) -> realtime::Obtained {
+    let obtained = realtime::enter(realtime::PRIORITY);
+    if obtained.memory.is_ok()
+        && let Err(error) = engine.spare_memory()
+    {
+        let why = error.desc();
+        logger.write(Level::Info, format_args!("cannot free the idle recorder's memory: {why}"));
+    }
+    obtained
 }
 
 /// Returns how an operation has failed, in one line.

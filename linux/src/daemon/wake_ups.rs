@@ -57,9 +57,10 @@ impl Ready {
         Self(events.iter().fold(0, |bits, event| bits | 1 << event.data().min(63)))
     }
 
-    /// Returns whether nothing but links has anything to read.
-    pub(super) const fn is_from_links_alone(self) -> bool {
-        self.0 != 0 && self.0.trailing_zeros() as u64 >= Source::Link(0).number()
+    /// Returns whether nothing but links or the timer has ended the wait.
+    pub(super) const fn is_from_links_or_timer(self) -> bool {
+        let others = self.0 & !(1 << Source::Timer.number());
+        self.0 != 0 && others.trailing_zeros() as u64 >= Source::Link(0).number()
     }
 
     /// Returns whether `source` has something to read.

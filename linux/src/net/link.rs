@@ -22,6 +22,7 @@ pub mod ether;
 pub mod failure;
 pub mod filter;
 pub mod serial;
+mod state;
 pub mod udp;
 
 use std::net::SocketAddr;
@@ -35,9 +36,10 @@ use serde::{Deserialize, Serialize};
 
 pub(crate) use self::adapter::set_buffer;
 use self::ether::{EtherLink, EtherSpec};
-use self::failure::{Failures, OpenError};
+use self::failure::OpenError;
 use self::serial::port::Port;
 use self::serial::{Answer, SerialLink, SerialSpec};
+pub use self::state::{State, Statistics};
 use self::udp::{UdpLink, UdpSpec};
 
 /// What to open: a name for people, and one kind of link with its particulars.
@@ -58,6 +60,15 @@ pub enum Specification {
     Ether(EtherSpec),
     /// Serial lines.
     Serial(SerialSpec),
+}
+
+/// For whom a frame is.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Audience {
+    /// Servers and witnesses.
+    Everybody,
+    /// Servers alone.
+    Servers,
 }
 
 /// Where a frame came in.
@@ -202,10 +213,15 @@ impl Link {
     /// What fails is counted in [`statistics`](Self::statistics) and may change
     /// [`state`](Self::state).
     pub fn send(&mut self, frame: &[u8], now: Instant) {
+        self.send_to(Audience::Everybody, frame, now);
+    }
+
+    /// Sends a frame as [`send`](Self::send) does, to at least this audience.
+    pub fn send_to(&mut self, audience: Audience, frame: &[u8], now: Instant) {
         match &mut self.transport {
             Transport::Vacant(_) => {}
-            Transport::Udp(link) => link.send(frame, now),
-            Transport::Ether(link) => link.send(frame, now),
+            Transport::Udp(link) => link.send(audience, frame, now),
+            Transport::Ether(link) => link.send(audience, frame, now),
             Transport::Serial(link) => link.send(frame, now),
         }
     }
@@ -349,50 +365,3 @@ impl Link {
 
 /// The most datagrams taken from one link at one wake-up.
 pub const BATCH: usize = 64;
-
-/// Whether a link can send.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum State {
-    /// The last attempt to send reached the network for at least one destination.
-    Up,
-    /// The last attempt reached none, or the link is closed, for this reason.
-    Down(failure::Failure),
-}
-
-impl core::fmt::Display for State {
-    fn fmt(&self, formatter: &mut core::fmt::Formatter<'_>) -> core::fmt::Result {
-        match self {
-            Self::Up => formatter.write_str("up"),
-            Self::Down(failure) => write!(formatter, "down: {failure}"),
-        }
-    }
-}
-
-/// What a link has done since it was first opened. Counters wrap in no time that matters.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Statistics {
-    /// Datagrams handed to the network, one for each destination of a frame; messages handed to
-    /// serial devices, one for each port.
-    pub sent: u64,
-    /// Bytes in them.
-    pub bytes_sent: u64,
-    /// Frames given to the daemon.
-    pub received: u64,
-    /// Bytes in them.
-    pub bytes_received: u64,
-    /// Datagrams from nobody we know, which the kernel's filter let through because it is not
-    /// attached.
-    pub filtered: u64,
-    /// Datagrams longer than any frame.
-    pub too_long: u64,
-    /// What the kernel dropped: full receive buffer, datagrams refused by the filter, and with
-    /// broadcast delivery the copies of our own frames. As of the last frame received; the kernel
-    /// does not tell them apart.
-    pub kernel_drops: u64,
-    /// Failures to send, by kind.
-    pub send_failures: Failures,
-    /// Failures to receive, and errors the network reported for what was sent, by kind.
-    pub receive_failures: Failures,
-    /// How often a closed link was opened again.
-    pub reopened: u64,
-}

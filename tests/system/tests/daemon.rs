@@ -34,6 +34,7 @@ mod routes;
 mod serial;
 mod services;
 mod starts;
+mod steady;
 mod stranger;
 mod switches;
 mod watch;

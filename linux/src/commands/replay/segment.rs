@@ -36,12 +36,7 @@ impl<'f> Segment<'f> {
         let not_understood = || ReadError::NotUnderstood(origin.program.clone());
         let version = blocks.version();
         let said = expect(&mut blocks, Kind::Start)?;
-        let (start, addition): (Start, Option<Addition>) = if version == 1 {
-            (whole(said).ok_or_else(not_understood)?, None)
-        } else {
-            let (start, addition) = whole(said).ok_or_else(not_understood)?;
-            (start, Some(addition))
-        };
+        let (start, addition) = read_start(said, version).ok_or_else(not_understood)?;
         let (supplement, settings) = match addition {
             Some(Addition { supplement, settings }) => (Some(supplement), settings),
             None => (None, None),
@@ -53,6 +48,21 @@ impl<'f> Segment<'f> {
         };
         let entries = Entries { blocks, rest: &[], ending: Ending::Open };
         Ok(Self { origin, settings, start, supplement, entries })
+    }
+}
+
+/// Reads the state with which a segment of this version begins.
+fn read_start(said: &[u8], version: u32) -> Option<(Start, Option<Addition>)> {
+    match version {
+        1 => whole(said).map(|start| (start, None)),
+        2 => whole(said).map(|(start, addition)| (start, Some(addition))),
+        _ => {
+            let (start, addition, steadiness): (Start, _, _) = whole(said)?;
+            Some((
+                Start { engine: start.engine.with_steadiness(steadiness), ..start },
+                Some(addition),
+            ))
+        }
     }
 }
 

@@ -20,7 +20,7 @@ impl Calm {
     /// Returns how late the heartbeats of the other members were since the daemon started.
     ///
     /// A delay beyond the limit is a failure, which is told elsewhere.
-    pub(super) fn new(report: &Report) -> Self {
+    pub(crate) fn new(report: &Report) -> Self {
         let timing = report.timing;
         let limit = timing.dead_ms.saturating_sub(timing.heartbeat_ms);
         let links = || report.peers.iter().flat_map(|peer| &peer.links);

@@ -16,7 +16,7 @@ use crate::net::connections::destroy::Destroyed;
 use crate::net::connections::note::{self, Heard, NoteError, Origin};
 use crate::net::connections::tickle::{Tickler, Tickling};
 use crate::net::connections::{Connection, EVERY, Known, MOST_LISTED, Own};
-use crate::net::link::{Link, Verdict};
+use crate::net::link::{Audience, Link, Verdict};
 use crate::process::executor::message::Request;
 use crate::settings::Settings;
 use crate::settings::safety::cluster_id;
@@ -178,7 +178,7 @@ impl Connections {
             let (bytes, count) = note::encode(&origin, self.cluster, waiting, &self.keys);
             self.own.told(count);
             for link in links.iter_mut().filter(|link| link.is_network()) {
-                link.send(&bytes, now);
+                link.send_to(Audience::Servers, &bytes, now);
             }
         }
     }

@@ -16,7 +16,10 @@ use nix::sys::socket::{ControlMessageOwned, RecvMsg, setsockopt};
 
 use super::backoff::BackOff;
 use super::failure::{Failure, OpenError};
-use super::{BATCH, Source, State, Statistics, Verdict};
+use super::{Audience, BATCH, Source, State, Statistics, Verdict};
+
+/// Takes what became of a frame for each destination.
+pub(super) type Outcomes<'t> = dyn FnMut(Option<IpAddr>, Result<usize, Errno>) + 't;
 
 /// A socket on one adapter.
 pub(super) trait Carrier: Sized + fmt::Debug {
@@ -39,7 +42,7 @@ pub(super) trait Carrier: Sized + fmt::Debug {
 
     /// Hands a frame to the kernel, once for each destination, and tells what became of each: how
     /// many bytes went, or why none did. A destination has an address if it has one in IP.
-    fn send(&self, frame: &[u8], tell: &mut dyn FnMut(Option<IpAddr>, Result<usize, Errno>));
+    fn send(&self, audience: Audience, frame: &[u8], tell: &mut Outcomes<'_>);
 
     /// Takes the next datagram into `buffer`.
     ///
@@ -121,15 +124,15 @@ impl<C: Carrier> AdapterLink<C> {
         link
     }
 
-    /// Sends a frame to everybody; see [`Link::send`](super::Link::send).
-    pub(super) fn send(&mut self, frame: &[u8], now: Instant) {
+    /// Sends a frame; see [`Link::send`](super::Link::send).
+    pub(super) fn send(&mut self, audience: Audience, frame: &[u8], now: Instant) {
         let Some(open) = &mut self.open else { return };
         let statistics = &mut self.statistics;
         if let Err(errno) = open.refresh(&self.spec, now) {
             statistics.send_failures.count(errno, None);
         }
         let (mut is_sent, mut failed) = (false, None);
-        open.send(frame, &mut |destination, outcome| match outcome {
+        open.send(audience, frame, &mut |destination, outcome| match outcome {
             Ok(len) => {
                 is_sent = true;
                 statistics.sent += 1;

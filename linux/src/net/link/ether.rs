@@ -16,7 +16,6 @@
 
 use core::ops::RangeInclusive;
 use std::io::{self, IoSliceMut};
-use std::net::IpAddr;
 use std::os::fd::{AsFd, AsRawFd, BorrowedFd};
 
 use lifesign_core::frame::MAX_FRAME_LEN;
@@ -28,10 +27,11 @@ use serde::{Deserialize, Serialize};
 use socket2::{Domain, SockFilter, Socket, Type};
 
 use super::adapter::{
-    Adapter, AdapterLink, Carrier, Datagram, PRIORITY, adapter_error, drops, index_of, set_buffer,
+    Adapter, AdapterLink, Carrier, Datagram, Outcomes, PRIORITY, adapter_error, drops, index_of,
+    set_buffer,
 };
 use super::failure::{Failure, OpenError};
-use super::{Source, filter};
+use super::{Audience, Source, filter};
 use crate::system::sys;
 
 /// What to open.
@@ -110,7 +110,7 @@ impl Carrier for Opened {
         Ok(Self { socket, index, spec, control, drops: 0 })
     }
 
-    fn send(&self, frame: &[u8], tell: &mut dyn FnMut(Option<IpAddr>, Result<usize, Errno>)) {
+    fn send(&self, _: Audience, frame: &[u8], tell: &mut Outcomes<'_>) {
         let EtherSpec { ethertype, vlan, broadcast, .. } = self.spec;
         let to = if broadcast { BROADCAST } else { GROUP };
         tell(

@@ -7,7 +7,7 @@
 //! | offset | bytes | field |
 //! |---|---|---|
 //! | 0 | 12 | `lifesign-rec` |
-//! | 12 | 4 | version, 2 |
+//! | 12 | 4 | version, 3 |
 //! | 16 | | blocks, without a gap |
 //!
 //! and a block:
@@ -21,9 +21,10 @@
 //! | 16 | n | its kind in one byte, and what it says in postcard's format |
 //!
 //! The first block is the [`Origin`], the second the [`Start`](super::entry::Start), and behind it
-//! in the same block the [`Addition`](super::entry::Addition), which version 1 lacks; then come
-//! blocks of [`Entry`](super::entry::Entry)s, and an end if the daemon has left in good order. What
-//! is written while a machine crashes is torn: it ends before its length says, or in zeros.
+//! in the same block the [`Addition`](super::entry::Addition), which version 1 lacks, and since
+//! version 3 the [`Steadiness`](lifesign_core::steady::Steadiness); then come blocks of
+//! [`Entry`](super::entry::Entry)s, and an end if the daemon has left in good order. What is
+//! written while a machine crashes is torn: it ends before its length says, or in zeros.
 
 use core::fmt;
 
@@ -34,7 +35,7 @@ use super::entry::check;
 /// The version of recordings that this code writes. It reads this one and all before it.
 ///
 /// It has to grow whenever an entry or the state of the engine is written in another way.
-pub const VERSION: u32 = 2;
+pub const VERSION: u32 = 3;
 
 /// What a file begins with.
 pub const MAGIC: [u8; 12] = *b"lifesign-rec";

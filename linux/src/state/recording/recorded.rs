@@ -11,6 +11,7 @@ use lifesign_core::group::{GroupId, GroupSet, MAX_GROUPS, Token};
 use lifesign_core::member::{AcceptedFrame, Names, Rejected};
 use lifesign_core::node::{BootId, LinkId, MAX_LINKS, NodeId};
 use lifesign_core::time::Instant;
+use nix::errno::Errno;
 
 use super::entry::{Entry, Keys, Note, Wrote, judgement};
 use super::{Health, Recorder};
@@ -20,7 +21,8 @@ use crate::settings::Settings;
 /// the engine itself.
 #[derive(Debug)]
 pub struct Recorded {
-    engine: Engine,
+    /// Not on the stack, where each copy would stay locked in memory.
+    engine: Box<Engine>,
     recorder: Option<Recorder>,
     /// A recorder while nothing is recorded.
     resting: Option<Recorder>,
@@ -38,7 +40,7 @@ impl Recorded {
     /// Returns `engine` with its recorder.
     #[must_use]
     pub fn new(engine: Engine, recorder: Option<Recorder>) -> Self {
-        let mut recorded = Self { engine, recorder, resting: None };
+        let mut recorded = Self { engine: Box::new(engine), recorder, resting: None };
         recorded.note_state();
         recorded
     }
@@ -68,6 +70,14 @@ impl Recorded {
             recorder.rest();
             self.resting = Some(recorder);
         }
+    }
+
+    /// Gives back the memory of a recorder that has never recorded, after all memory was locked.
+    ///
+    /// # Errors
+    /// What the kernel refused; the recorder works all the same.
+    pub(crate) fn spare_memory(&self) -> Result<(), Errno> {
+        self.resting.as_ref().map_or(Ok(()), |recorder| recorder.sender.spare_memory())
     }
 
     /// See [`Engine::handle_frame`].

@@ -129,6 +129,17 @@ impl Sender {
         }
     }
 
+    /// Has the ring take memory only as it fills, if nothing was put into it yet.
+    pub(crate) fn spare_memory(&self) -> Result<(), Errno> {
+        if self.head != 0 {
+            return Ok(());
+        }
+        let bound = self.shared.load(BOUND, Ordering::Relaxed);
+        let cleared = self.shared.words.clear_and_lock_on_use();
+        self.set_bound(bound);
+        cleared
+    }
+
     /// Returns whether the ring is at most half full.
     pub(crate) fn has_room(&self) -> bool {
         let tail = self.shared.load(TAIL, Ordering::Acquire);

@@ -6,7 +6,9 @@ use std::ptr::NonNull;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use nix::errno::Errno;
-use nix::sys::mman::{MapFlags, ProtFlags, mmap, mmap_anonymous, munmap};
+use nix::sys::mman::{
+    MapFlags, MmapAdvise, ProtFlags, madvise, mmap, mmap_anonymous, munlock, munmap,
+};
 
 /// Words of memory which processes share among themselves, and with the kernel's programs if they
 /// are those of a map.
@@ -37,6 +39,22 @@ impl SharedWords {
         // SAFETY: a new mapping at a place of the kernel's choice aliases nothing.
         let start = unsafe { mmap_anonymous(None, len, access, MapFlags::MAP_SHARED)? };
         Ok(Self { start: start.cast(), count: words })
+    }
+
+    /// Sets all words to zero and frees their memory. Each page is locked again once it is used.
+    ///
+    /// # Errors
+    /// What the kernel refused.
+    pub(crate) fn clear_and_lock_on_use(&self) -> Result<(), Errno> {
+        let (start, len) = (self.start.cast(), self.count * size_of::<u64>());
+        // SAFETY: the range was mapped by this type and stays mapped. Its words change as if
+        // another process had written them, which atomic words allow.
+        unsafe {
+            // Locked pages cannot be removed (`madvise(2)`).
+            munlock(start, len)?;
+            let removed = madvise(start, len, MmapAdvise::MADV_REMOVE);
+            Errno::result(libc::mlock2(start.as_ptr(), len, libc::MLOCK_ONFAULT)).and(removed)
+        }
     }
 
     /// Sets word `at` in one piece; nothing where there is no such word.

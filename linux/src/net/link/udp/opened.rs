@@ -12,10 +12,10 @@ use socket2::{Domain, InterfaceIndexOrAddress, Protocol, SockFilter, Socket, Typ
 
 use super::{Delivery, UdpSpec, membership};
 use crate::net::link::adapter::{
-    Adapter, Carrier, Datagram, PRIORITY, adapter_error, drops, index_of, set_buffer,
+    Adapter, Carrier, Datagram, Outcomes, PRIORITY, adapter_error, drops, index_of, set_buffer,
 };
 use crate::net::link::failure::{Failure, OpenError};
-use crate::net::link::{Source, filter};
+use crate::net::link::{Audience, Source, filter};
 
 /// How often the membership in a multicast group is reported: switches forget a member after 260 s
 /// (RFC 3376, 8.4), and some after less.
@@ -38,6 +38,7 @@ pub(in crate::net::link) struct Opened {
 struct Destination {
     socket_address: SockaddrStorage,
     address: IpAddr,
+    is_witness: bool,
 }
 
 /// From which address a frame is sent.
@@ -88,13 +89,15 @@ impl Carrier for Opened {
             .map_err(|error| error.raw_os_error().map_or(Errno::UnknownErrno, Errno::from_raw))
     }
 
-    fn send(&self, frame: &[u8], tell: &mut dyn FnMut(Option<IpAddr>, Result<usize, Errno>)) {
+    fn send(&self, audience: Audience, frame: &[u8], tell: &mut Outcomes<'_>) {
         let control = match &self.source {
             Origin::V4(information) => ControlMessage::Ipv4PacketInfo(information),
             Origin::V6(information) => ControlMessage::Ipv6PacketInfo(information),
         };
         let flags = MsgFlags::MSG_DONTWAIT | MsgFlags::MSG_NOSIGNAL;
-        for Destination { socket_address, address } in &self.destinations {
+        let is_meant = |it: &&Destination| audience == Audience::Everybody || !it.is_witness;
+        for Destination { socket_address, address, .. } in self.destinations.iter().filter(is_meant)
+        {
             let (frame, to) = ([IoSlice::new(frame)], Some(socket_address));
             tell(Some(*address), sendmsg(self.socket.as_raw_fd(), &frame, &[control], flags, to));
         }
@@ -246,6 +249,7 @@ fn destinations(spec: &UdpSpec, index: u32) -> Vec<Destination> {
     all.map(|address| Destination {
         socket_address: scoped(address, spec.port, index).into(),
         address,
+        is_witness: spec.witnesses.contains(&address) && !spec.peers.contains(&address),
     })
     .collect()
 }

@@ -1,0 +1,49 @@
+//! Real daemons send fewer frames while nothing happens.
+
+use lifesign::state::recording;
+use lifesign_system_tests::trial::{self, Setup, Trial, WITNESS};
+
+use crate::PROGRAM;
+
+/// Returns how many datagrams alpha sends and receives in a heartbeat of 100 ms.
+fn datagrams(trial: &Trial) -> u64 {
+    let look = || {
+        let status = trial.status("alpha");
+        let links = status["links"].as_array().unwrap().iter();
+        let counts = links.flat_map(|link| [&link["sent"], &link["received"]]);
+        (
+            counts.map(|count| count.as_u64().unwrap()).sum::<u64>(),
+            status["at_us"].as_u64().unwrap(),
+        )
+    };
+    let before = look();
+    trial::pause(2000);
+    let after = look();
+    let micros = after.1 - before.1;
+    ((after.0 - before.0) * 100_000 + micros / 2) / micros
+}
+
+#[test]
+fn a_steady_cluster_sends_half_of_the_frames_and_replays_as_recorded() {
+    trial::run(PROGRAM, Setup::pair().with_second_link(), |trial| {
+        let settings =
+            trial.write_changed("recorded.toml", "quorum = [", "record = \"1MiB\"\nquorum = [");
+        trial.start(WITNESS);
+        trial.start_with("alpha", &settings);
+        trial.start_with("beta", &settings);
+        trial.await_ready();
+        // To beta on two links and to the witness, and their answers, would be six.
+        trial.await_that("links take turns", |trial| datagrams(trial) == 3);
+        let page = trial.ask("alpha", &["status"]);
+        assert!(page.starts_with("GOOD"), "{page}");
+        trial.crash(WITNESS);
+        trial.await_that("every link has every heartbeat", |trial| datagrams(trial) == 5);
+        trial.expect_to_stay("alpha", 500);
+        for node in ["alpha", "beta"] {
+            let directory = recording::directory(&trial.cluster().directory().join(node), node);
+            let output = trial.run_program(&["replay", directory.to_str().unwrap()]);
+            let said = String::from_utf8_lossy(&output.stdout);
+            assert!(said.contains(": all as recorded"), "{output:?}");
+        }
+    });
+}
