@@ -43,6 +43,9 @@ fn each_scene_has_a_figure_and_lifesign_never_has_two_holders() {
             assert!(cost["memory_mib"].as_f64().unwrap() > 0.0, "{cost}");
         }
     }
+    let costs = report["costs"].as_array().unwrap().iter();
+    let bare = costs.filter(|it| it["contender"] == "bare-exchange");
+    assert_eq!(bare.filter(|it| it["frames_per_second"].as_f64() > Some(10.0)).count(), 2);
     await_that("no process is left", || place.processes() == 0);
     assert_eq!(place.entries(), 0);
 }

@@ -4,12 +4,15 @@
 //! Each [`Contender`] gets a laboratory of its own, and plays every [`Scene`] there several times.
 //! A client asks for the address each millisecond, and the switch watches who answers.
 
+pub(crate) mod bare;
 mod contender;
 pub(crate) mod cost;
 mod course;
 mod place;
 mod report;
 mod scene;
+
+use std::path::PathBuf;
 
 use lifesign::lab::namespace::Users;
 
@@ -20,11 +23,12 @@ use self::scene::Scene;
 use crate::{Outcome, Tool};
 
 const HELP: &str = "\
-usage: compare [--rounds N] [--seconds N] [--scene NAME].. [--json] [CONTENDER]..
+usage: compare [--rounds N] [--seconds N] [--scene NAME].. [--program FILE] [--json] [CONTENDER]..
 
   --rounds N      play each scene so often (default 10: a quarter of an hour)
   --seconds N     measure for so long what an idle server costs (default 20)
   --scene NAME    this scene alone; can be given several times
+  --program FILE  measure this build of lifesign, such as /usr/bin/lifesign
   --json          write one JSON object
 
 The contenders are keepalived, lifesign-fast and lifesign-standard, unless some are named. There are
@@ -38,7 +42,8 @@ also keepalived-realtime, keepalived-mac, lifesign-mac and lifesign-encrypted. T
   frozen          everything on the holder stands still for 3 s and goes on
   restless        everything on the holder stands still for 30 ms, ten times a minute
   paused          the same on all machines at once, as on one hypervisor, every two seconds
-  idle            nothing happens: what do the processes cost?
+  idle            nothing happens: what do the processes cost? Beside them stands bare-exchange:
+                  one datagram there and one back each 5 ms, and nothing else
   busy            sixteen processes want the processors for 6 s; only if it is named";
 
 pub(crate) const TOOL: Tool =
@@ -48,6 +53,7 @@ fn compare(words: &[String]) -> Outcome {
     let wanted = Wanted::read(words)?;
     let keepalived = wanted.contenders.iter().any(|it| it.is_keepalived());
     let keepalived = if keepalived { Some(contender::keepalived_version()?) } else { None };
+    let program = wanted.program.map_or_else(std::env::current_exe, Ok)?;
     let directory = place::hide_run_directory()?;
     if !contender::is_realtime() {
         eprintln!("no real-time priority, so lifesign-fast has longer spans: run this as root");
@@ -57,7 +63,7 @@ fn compare(words: &[String]) -> Outcome {
         eprintln!("{} is set up", contender.name());
         let place = directory.join(contender.name());
         std::fs::create_dir(&place)?;
-        let mut course = Course::set(*contender, place)?;
+        let mut course = Course::set(*contender, program.clone(), place)?;
         for scene in &wanted.scenes {
             eprintln!("{}: {}", contender.name(), scene.name());
             let rounds = (0..wanted.rounds).map(|round| scene.play(&mut course, round));
@@ -68,6 +74,9 @@ fn compare(words: &[String]) -> Outcome {
             eprintln!("{}: idle", contender.name());
             report.costs.extend(course.idle(wanted.seconds)?);
         }
+    }
+    if wanted.is_idle {
+        report.costs.extend(bare::measure(directory, wanted.seconds)?);
     }
     if wanted.is_json {
         println!("{}", serde_json::to_string_pretty(&report)?);
@@ -84,6 +93,7 @@ struct Wanted {
     scenes: Vec<Scene>,
     is_idle: bool,
     is_json: bool,
+    program: Option<PathBuf>,
     contenders: Vec<Contender>,
 }
 
@@ -95,6 +105,7 @@ impl Wanted {
             scenes: Vec::new(),
             is_idle: false,
             is_json: false,
+            program: None,
             contenders: Vec::new(),
         };
         let mut words = words.iter().map(String::as_str);
@@ -108,6 +119,11 @@ impl Wanted {
                 "--json" => wanted.is_json = true,
                 "--rounds" => wanted.rounds = number(value()?)?,
                 "--seconds" => wanted.seconds = number(value()?)?,
+                "--program" => {
+                    let file = value()?;
+                    let found = std::fs::canonicalize(file);
+                    wanted.program = Some(found.map_err(|error| format!("{file}: {error}"))?);
+                }
                 "--scene" => match value()? {
                     "idle" => wanted.is_idle = true,
                     name => {

@@ -32,9 +32,10 @@ struct Tool {
     run: fn(&[String]) -> Outcome,
 }
 
-const TOOLS: [Tool; 10] = [
+const TOOLS: [Tool; 11] = [
     rounds::TOOL,
     compare::TOOL,
+    compare::bare::TOOL,
     scale::TOOL,
     record_cost::TOOL,
     dongle_figures::TOOL,

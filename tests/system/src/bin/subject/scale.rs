@@ -16,17 +16,24 @@ const HELP: &str = "\
 usage: scale servers COUNT    a cluster of 2 to 16 real daemons, with two groups for each
        scale clusters COUNT   a real quorum server; this process plays two servers of each cluster
 
-Both have the profile `standard`, and are measured for 10 s in which nothing happens.";
+Both have the profile `standard`, and are measured for 10 s in which nothing happens.
+A further word names the build of lifesign to measure, such as /usr/bin/lifesign.";
 
 pub(crate) const TOOL: Tool =
     Tool { name: "scale", help: HELP, users: Some(Users::Same), run: measure };
 
 const SECONDS: u32 = 10;
+/// After so many seconds a cluster is steady.
+const STEADY: u32 = 5;
 const LISTEN: &str = "127.0.0.1:6940";
 
 fn measure(words: &[String]) -> Outcome {
-    let program = std::env::current_exe()?.display().to_string();
-    let [what, count] = words else { return Err(HELP.into()) };
+    let (what, count, program) = match words {
+        [what, count] => (what, count, std::env::current_exe()?),
+        [what, count, program] => (what, count, std::fs::canonicalize(program)?),
+        _ => return Err(HELP.into()),
+    };
+    let program = program.display().to_string();
     match (what.as_str(), count.parse()) {
         ("servers", Ok(count @ 2..=16)) => measure_servers(&program, count),
         ("clusters", Ok(count @ 1..)) => measure_clusters(&program, count),
@@ -52,6 +59,7 @@ fn measure_servers(program: &str, count: usize) -> Outcome {
     let mut usage = || -> std::io::Result<Vec<Usage>> {
         servers.iter().map(|it| Usage::of(trial.cluster_mut().lab_mut().machine(it))).collect()
     };
+    pause(u64::from(STEADY) * 1000);
     let before = usage()?;
     pause(u64::from(SECONDS) * 1000);
     let mut costs: Vec<Cost> = usage()?.into_iter().zip(before).map(cost).collect();
@@ -84,6 +92,7 @@ fn measure_clusters(program: &str, count: usize) -> Outcome {
             crowd.play(1);
         }
     }
+    crowd.play(STEADY);
     let before = usage()?;
     let losses = crowd.play(SECONDS);
     tell("the quorum server", &cost((usage()?, before)));

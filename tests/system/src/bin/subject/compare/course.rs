@@ -28,9 +28,12 @@ pub(crate) struct Course {
 
 impl Course {
     /// Builds the laboratory in `directory`, and waits until one server serves.
-    pub(crate) fn set(contender: Contender, directory: PathBuf) -> Result<Self, Failure> {
-        let program = std::env::current_exe()?;
-        let mut lab = Lab::build(&program, &plan())?;
+    pub(crate) fn set(
+        contender: Contender,
+        program: PathBuf,
+        directory: PathBuf,
+    ) -> Result<Self, Failure> {
+        let mut lab = Lab::build(&std::env::current_exe()?, &plan())?;
         let client = Client::start(lab.machine("client"), ADDRESS.parse::<IpAddr>()?)?;
         let mut cluster = Cluster::new(lab, program, directory);
         for name in SERVERS {
@@ -63,19 +66,11 @@ impl Course {
         // Questions and echo requests would be paid for by whichever process runs meanwhile.
         self.client = None;
         self.cluster.lab().switch().set_asking(false);
-        let begun_us = self.cluster.lab().now_us();
-        let before = self.usage()?;
-        thread::sleep(Duration::from_secs(seconds));
-        let after = self.usage()?;
-        let seconds = milliseconds(self.cluster.lab().now_us() - begun_us) / 1_000.0;
+        let costs = costs(&mut self.cluster, (self.contender.name(), holder), seconds)?;
         self.cluster.lab().switch().set_asking(true);
         let machine = self.cluster.lab_mut().machine("client");
         self.client = Some(Client::start(machine, ADDRESS.parse()?)?);
-        let cost = |server: usize| {
-            let part = if SERVERS[server] == holder { "holder" } else { "standby" };
-            after[server].since(before[server], seconds, (self.contender.name(), part))
-        };
-        Ok([cost(0), cost(1)])
+        Ok(costs)
     }
 
     /// Boots a crashed server as after a loss of power: nothing is left of its addresses.
@@ -140,11 +135,28 @@ impl Course {
     fn log(&self) -> Log {
         self.client.as_ref().map(Client::log).unwrap_or_default()
     }
+}
 
-    fn usage(&mut self) -> Result<[Usage; 2], Failure> {
-        let [one, other] = SERVERS.map(|name| Usage::of(self.cluster.lab_mut().machine(name)));
-        Ok([one?, other?])
-    }
+/// Lets `seconds` pass and returns what that cost on each server.
+pub(super) fn costs(
+    cluster: &mut Cluster,
+    (contender, holder): (&'static str, &str),
+    seconds: u64,
+) -> Result<[Cost; 2], Failure> {
+    let begun_us = cluster.lab().now_us();
+    let before = usage(cluster)?;
+    thread::sleep(Duration::from_secs(seconds));
+    let after = usage(cluster)?;
+    let seconds = milliseconds(cluster.lab().now_us() - begun_us) / 1_000.0;
+    Ok([0, 1].map(|server| {
+        let part = if SERVERS[server] == holder { "holder" } else { "standby" };
+        after[server].since(before[server], seconds, (contender, part))
+    }))
+}
+
+fn usage(cluster: &mut Cluster) -> Result<[Usage; 2], Failure> {
+    let [one, other] = SERVERS.map(|name| Usage::of(cluster.lab_mut().machine(name)));
+    Ok([one?, other?])
 }
 
 fn last_lines(text: &str) -> String {
@@ -169,7 +181,7 @@ const SETTLED_US: u64 = 300_000;
 /// How long one waits for either, in microseconds.
 const PATIENCE_US: u64 = 30_000_000;
 
-fn plan() -> Plan {
+pub(super) fn plan() -> Plan {
     let server = |name, number| {
         let machine = MachinePlan::new(name, Role::Server);
         let machine = machine.with_cable(0, &format!("10.77.0.{number}/24"));

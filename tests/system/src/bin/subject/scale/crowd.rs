@@ -46,7 +46,9 @@ impl Crowd {
                     settings.engine_config(me, Duration::ZERO)?;
                 let links = links.into_iter().collect();
                 let config = Config { cluster, me, quorum, links, timing, groups, digest };
-                servers.push(Server::new(config, keys.clone(), boot, Token(0), start));
+                let mut server = Server::new(config, keys.clone(), boot, Token(0), start);
+                server.allow_steady(true);
+                servers.push(server);
             }
             clusters.insert(cluster, (start, servers));
         }
@@ -117,7 +119,9 @@ fn wake(servers: &mut [Server], sockets: &[UdpSocket; 2]) -> usize {
         }
         while let Some(sent) = servers[at].poll_transmit(now, &mut buffer) {
             let _counted = servers[1 - at].handle_frame(LINK, &buffer[..sent.len], now);
-            let _or_lost = socket.send(&buffer[..sent.len]);
+            if servers[at].is_for_witnesses(LINK) {
+                let _or_lost = socket.send(&buffer[..sent.len]);
+            }
         }
     }
     losses
