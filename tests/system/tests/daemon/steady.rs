@@ -32,12 +32,12 @@ fn a_steady_cluster_sends_half_of_the_frames_and_replays_as_recorded() {
         trial.start_with("alpha", &settings);
         trial.start_with("beta", &settings);
         trial.await_ready();
-        // To beta on two links and to the witness, and their answers, would be six.
-        trial.await_that("links take turns", |trial| datagrams(trial) == 3);
+        // To beta and to the witness on two links, and their answers, would be eight.
+        trial.await_that("links take turns", |trial| datagrams(trial) == 4);
         let page = trial.ask("alpha", &["status"]);
         assert!(page.starts_with("GOOD"), "{page}");
         trial.crash(WITNESS);
-        trial.await_that("every link has every heartbeat", |trial| datagrams(trial) == 5);
+        trial.await_that("every link has every heartbeat", |trial| datagrams(trial) == 6);
         trial.expect_to_stay("alpha", 500);
         for node in ["alpha", "beta"] {
             let directory = recording::directory(&trial.cluster().directory().join(node), node);
