@@ -7,6 +7,27 @@ pub mod judge;
 pub mod list;
 mod manifest;
 
+/// How those of the daemon's own tests begin that judge a mutant.
+const SHELL_TESTS: &[&str] = &[
+    "net::address::bpf::",
+    "net::address::change::",
+    "net::address::lease::",
+    "net::address::place::",
+    "net::address::vmac::",
+    "net::address::conflict_detection::",
+    "net::address::subnet_route::",
+    "net::address::upkeep::",
+    // Not those that are killed at each step, which take long.
+    "net::address::adapter_choice::tests::a",
+    "process::agent::",
+    "net::connections::",
+    "daemon::",
+    "process::executor::",
+    "settings::",
+    "process::supervisor::",
+    "process::watchdog::",
+];
+
 /// One rule and how to take it out.
 #[derive(Clone, Copy, Debug)]
 pub struct Mutant {

@@ -62,22 +62,7 @@ impl Layer {
             Self::Scenarios => &["scenarios::", "rules::", "wires::", "places::", "changes::"],
             Self::Swarm => &["simulation::"],
             Self::Exhaustive => &["exhaustive::"],
-            Self::Shell => &[
-                "net::address::bpf::",
-                "net::address::vmac::",
-                "net::address::conflict_detection::",
-                "net::address::subnet_route::",
-                "net::address::upkeep::",
-                // Not those that are killed at each step, which take long.
-                "net::address::adapter_choice::tests::a",
-                "process::agent::",
-                "net::connections::",
-                "daemon::",
-                "process::executor::",
-                "settings::",
-                "process::supervisor::",
-                "process::watchdog::",
-            ],
+            Self::Shell => super::SHELL_TESTS,
         }
     }
 }
