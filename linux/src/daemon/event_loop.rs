@@ -100,11 +100,10 @@ impl Daemon {
     /// Most wake-ups bring nothing but time. The processor's caches are cold at each of them, so
     /// even a look at parts that have nothing to do takes as long as all the rest.
     fn keep_beating(&mut self, now: Instant) -> Option<Instant> {
+        // Also if nothing is due: only this decides what follows from frames.
+        self.node.engine.handle_timeout(now);
         let due = self.next_due();
         let is_due = now.has_reached(due);
-        if is_due && self.may_rest(now) {
-            self.node.engine.handle_timeout(now);
-        }
         if self.carry_out_decisions(now) || (is_due && !self.may_rest(now)) {
             return None;
         }

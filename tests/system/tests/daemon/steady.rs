@@ -1,4 +1,4 @@
-//! Real daemons send fewer frames while nothing happens.
+//! Real daemons send fewer frames while nothing happens, and act at once when something does.
 
 use lifesign::state::recording;
 use lifesign_system_tests::trial::{self, Setup, Trial, WITNESS};
@@ -45,5 +45,31 @@ fn a_steady_cluster_sends_half_of_the_frames_and_replays_as_recorded() {
             let said = String::from_utf8_lossy(&output.stdout);
             assert!(said.contains(": all as recorded"), "{output:?}");
         }
+    });
+}
+
+/// Returns when `node` last logged `words`, in seconds on the clock of the machine.
+fn logged(trial: &Trial, node: &str, words: &str) -> Option<f64> {
+    let journal = trial.cluster().journal(node);
+    let line = journal.lines().rfind(|line| line.contains(words))?;
+    line.split(['[', ']']).nth(1)?.parse().ok()
+}
+
+#[test]
+fn what_follows_from_a_frame_does_not_wait_for_a_heartbeat() {
+    let spans = "heartbeat = \"1s\"\ndead = \"3s\"\npromise = \"4s\"\nsettle = \"7s\"\n";
+    trial::run(PROGRAM, Setup::three().with_spans(spans), |trial| {
+        trial.begin();
+        // Each question for the address would wake its holder.
+        trial.lab().switch().set_asking(false);
+        let mut waits = ["beta", "alpha", "beta", "alpha", "beta"].map(|node| {
+            trial::pause(1100);
+            trial.order(node, &["takeover", "www"]);
+            let at = |words| logged(trial, node, words);
+            trial.await_that("it is logged", |_| at("holds www") > at("claims www"));
+            at("holds www").unwrap() - at("claims www").unwrap()
+        });
+        waits.sort_by(f64::total_cmp);
+        assert!(waits[2] < 0.05, "parts of a heartbeat: {waits:?}");
     });
 }
