@@ -296,7 +296,12 @@ impl Daemon {
     fn send(&mut self) {
         let mut buffer = [0; MAX_FRAME_LEN];
         let now = clock::now();
-        while let Some(transmit) = self.node.engine.poll_transmit(now, &mut buffer) {
+        // If this process has stood still in the middle of its turn, the next turn must find the
+        // heartbeat overdue, or it takes the lapse for a loss. An earlier date only shortens
+        // authority.
+        let engine = &self.node.engine;
+        let date = now.min(engine.now() + engine.config().timing.heartbeat.scaled(1, 2));
+        while let Some(transmit) = self.node.engine.poll_transmit(date, &mut buffer) {
             if let Some(link) = self.reachability.links.get_mut(transmit.link.index()) {
                 let is_for_all = self.node.engine.is_for_witnesses(transmit.link);
                 let audience = if is_for_all { Audience::Everybody } else { Audience::Servers };
