@@ -6,7 +6,7 @@
 //! members say so:
 //!
 //! - links take turns, so that each server gets each heartbeat over half of them;
-//! - witnesses get every second heartbeat, and send every second one.
+//! - witnesses get every second heartbeat on each of their links, and answer only those.
 //!
 //! If one server holds all groups, members that may become steady answer it at once. That keeps
 //! them in step with it, and spares them a wake-up by their own timer.
