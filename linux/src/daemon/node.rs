@@ -15,7 +15,8 @@ use crate::system::realtime::Obtained;
 pub(super) struct Node {
     pub(super) settings: Settings,
     pub(super) id: NodeId,
-    pub(super) engine: Recorded,
+    // Not on the stack, where each copy would stay locked in memory.
+    pub(super) engine: Box<Recorded>,
     pub(super) journal: Journal,
     /// When the daemon has started.
     pub(super) started: Instant,

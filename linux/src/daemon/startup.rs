@@ -246,11 +246,15 @@ fn prepare(
 /// Returns an engine with its recorder, which begins if the settings want it to.
 // Not inlined: the stack that making an engine takes would be copied into each forked process.
 #[inline(never)]
-fn recorded(recorder: Recorder, settings: &Settings, make: impl FnOnce() -> Engine) -> Recorded {
+fn recorded(
+    recorder: Recorder,
+    settings: &Settings,
+    make: impl FnOnce() -> Engine,
+) -> Box<Recorded> {
     let mut engine = make();
     // The choice between several adapters rests on each heartbeat over each of them.
     engine.allow_steady(settings.networks.is_empty());
-    let mut engine = Recorded::new(engine, Some(recorder));
+    let mut engine = Box::new(Recorded::new(engine, Some(recorder)));
     engine.set_settings(settings);
     engine.set_bound(settings.record);
     engine

@@ -36,6 +36,7 @@ use std::path::{Path, PathBuf};
 
 use lifesign_core::auth::TAG_LEN;
 use lifesign_core::engine::Engine;
+use lifesign_core::group::GroupId;
 use lifesign_core::time::{Duration, Instant};
 use nix::errno::Errno;
 
@@ -255,6 +256,11 @@ impl Recorder {
             State::Lossy(count) => Some(count),
         };
         let keys = self.keys.get_or_insert_with(|| Keys::of(engine.member().keyring())).clone();
+        for note in state_notes(engine) {
+            if !self.notes.iter().any(|known| *known == note || note.replaces(known)) {
+                self.notes.push(note);
+            }
+        }
         let notes = self.notes.clone();
         let start = Start { at: now, wall_us: clock::wall_us(), lost, keys, notes, engine };
         let settings = self.settings.clone();
@@ -283,4 +289,11 @@ impl Recorder {
             });
         }
     }
+}
+
+/// Returns what a snapshot of `engine` leaves out.
+fn state_notes(engine: &Engine) -> impl Iterator<Item = Note> {
+    let unready = GroupId::all().filter(|group| engine.is_unready(*group));
+    let unready = unready.map(|group| Note::Unready(group, Some(String::new())));
+    [Note::Lapses, Note::Impaired(engine.is_impaired())].into_iter().chain(unready)
 }

@@ -580,3 +580,17 @@ mod check {
     const _: fn(&Settings, NodeId) -> Vec<&str> = missing_adapters;
     const _: fn(EnforcerChoice) -> Enforcer = expected;
 }
+
+mod record {
+    use lifesign::record::{Recorded, Recorder};
+    use lifesign_core::decree::{Saying, Stamp};
+    use lifesign_core::engine::{CommandRefusal, Engine};
+    use lifesign_core::time::Instant;
+
+    const fn _new(engine: Engine, recorder: Option<Recorder>) -> Recorded {
+        Recorded::new(engine, recorder)
+    }
+
+    const _: fn(&mut Recorded, &Saying, Instant) -> Result<Stamp, CommandRefusal> =
+        Recorded::handle_saying;
+}

@@ -7,22 +7,21 @@ use lifesign_core::auth::{HEAD_LEN, Keyring, TAG_LEN};
 use lifesign_core::change::Record;
 use lifesign_core::engine::{Candidate, CommandRefusal, Engine, Event, NoRoom, Transmit};
 use lifesign_core::frame::{self, MAX_FRAME_LEN};
-use lifesign_core::group::{GroupId, GroupSet, MAX_GROUPS, Token};
+use lifesign_core::group::{GroupId, MAX_GROUPS, Token};
 use lifesign_core::member::{AcceptedFrame, Names, Rejected};
 use lifesign_core::node::{BootId, LinkId, MAX_LINKS, NodeId};
 use lifesign_core::time::Instant;
 use nix::errno::Errno;
 
 use super::entry::{Entry, Keys, Note, Wrote, judgement};
-use super::{Health, Recorder};
+use super::{Health, Recorder, state_notes};
 use crate::settings::Settings;
 
 /// An engine, and the recorder of everything that changes it, if there is one. For reading it is
 /// the engine itself.
 #[derive(Debug)]
 pub struct Recorded {
-    /// Not on the stack, where each copy would stay locked in memory.
-    engine: Box<Engine>,
+    engine: Engine,
     recorder: Option<Recorder>,
     /// A recorder while nothing is recorded.
     resting: Option<Recorder>,
@@ -39,21 +38,8 @@ impl Deref for Recorded {
 impl Recorded {
     /// Returns `engine` with its recorder.
     #[must_use]
-    pub fn new(engine: Engine, recorder: Option<Recorder>) -> Self {
-        let mut recorded = Self { engine: Box::new(engine), recorder, resting: None };
-        recorded.note_state();
-        recorded
-    }
-
-    /// Takes note of what the snapshot of the engine leaves out.
-    fn note_state(&mut self) {
-        self.note(|| Note::Lapses);
-        let is_impaired = self.engine.is_impaired();
-        self.note(|| Note::Impaired(is_impaired));
-        let unready: GroupSet = GroupId::all().filter(|it| self.engine.is_unready(*it)).collect();
-        for group in unready.iter() {
-            self.note(|| Note::Unready(group, Some(String::new())));
-        }
+    pub const fn new(engine: Engine, recorder: Option<Recorder>) -> Self {
+        Self { engine, recorder, resting: None }
     }
 
     /// Records from now on in segments that have so many bytes at most, or nothing if there is no
@@ -64,8 +50,8 @@ impl Recorded {
         };
         if let Some(bound) = bound {
             recorder.set_bound(bound);
+            state_notes(&self.engine).for_each(|note| recorder.note(note));
             self.recorder = Some(recorder);
-            self.note_state();
         } else {
             recorder.rest();
             self.resting = Some(recorder);
@@ -239,6 +225,16 @@ impl Recorded {
     ) -> Result<Stamp, CommandRefusal> {
         self.input(now, |after| Entry::Saying(after, *saying));
         self.engine.handle_command(saying, now)
+    }
+
+    /// The released name of [`handle_command`](Self::handle_command).
+    #[doc(hidden)]
+    pub fn handle_saying(
+        &mut self,
+        command: &AdminCommand,
+        now: Instant,
+    ) -> Result<Stamp, CommandRefusal> {
+        self.handle_command(command, now)
     }
 
     /// See [`Engine::handle_leave`].
