@@ -73,7 +73,7 @@ fn of_alpha<'t>(text: &'t str, name: &str, own: &str) -> Option<&'t str> {
 fn a_server_tells_what_it_holds_and_whom_it_hears() {
     let text = rendered(report());
     for (name, own, expected) in [
-        ("lifesign_build_info", ",version=\"0.1.0\"", "1"),
+        ("lifesign_build_info", concat!(",version=\"", env!("CARGO_PKG_VERSION"), "\""), "1"),
         ("lifesign_quorum", "", "1"),
         ("lifesign_failures_survivable", "", "1"),
         ("lifesign_settings_agree", "", "1"),
