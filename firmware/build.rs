@@ -4,12 +4,15 @@
 
 use std::env;
 use std::fs;
+use std::ops::Range;
 use std::path::PathBuf;
 
 /// Where a board's memory lies, in bytes.
 struct Layout {
     flash: u32,
     flash_len: u32,
+    /// The sectors that hold the settings, if they are in this flash. The code comes behind them.
+    store: Option<Range<u32>>,
     /// The memory begins with the stack.
     stack: u32,
     stack_len: u32,
@@ -39,6 +42,9 @@ fn main() {
     if let Err(error) = written {
         panic!("{}: {error}", out.display());
     }
+    if let Some(store) = layout.store {
+        println!("cargo::rustc-env=STORE_START={}", store.start);
+    }
     println!("cargo::rustc-link-search={}", out.display());
 }
 
@@ -46,7 +52,8 @@ fn main() {
 /// in the third, because the emulator writes the program's own memory anew at each reset.
 const MPS2_AN385: Layout = Layout {
     flash: 0x0000_0000,
-    flash_len: 64 << 10,
+    flash_len: 1 << 20,
+    store: None,
     stack: 0x2000_0000,
     stack_len: 48 << 10,
     data: 0x2000_c000,
@@ -55,12 +62,13 @@ const MPS2_AN385: Layout = Layout {
     kept_len: 2 << 10,
 };
 
-/// Flash can only be erased by sectors. The first three, 16 KiB each, hold the program; the fourth
-/// and the fifth hold the settings, and stay where they are in every version of the firmware. So
-/// does what outlives a reset.
+/// Flash can only be erased by sectors. Sector 0 holds the vector table, and the code begins with
+/// sector 5. Sectors 3 (16 KiB) and 4 (64 KiB) hold the settings, and stay where they are in every
+/// version of the firmware. So does what outlives a reset.
 const STM32F405: Layout = Layout {
     flash: 0x0800_0000,
-    flash_len: 48 << 10,
+    flash_len: 1 << 20,
+    store: Some(0x0800_c000..0x0802_0000),
     stack: 0x2000_0000,
     stack_len: 14 << 10,
     data: 0x2000_5000,
@@ -73,7 +81,11 @@ impl Layout {
     /// Returns the linker's script: the stack below all else, so that a stack too deep leaves the
     /// memory and faults, and does not run into data.
     fn script(&self) -> String {
-        let Self { flash, flash_len, stack, stack_len, data, data_len, kept, kept_len } = self;
+        let Self { flash, flash_len, store, stack, stack_len, data, data_len, kept, kept_len } =
+            self;
+        let store = store.as_ref().map_or_else(String::new, |Range { start, end }| {
+            format!("_store_start = {start:#x};\n_store_end = {end:#x};\n_stext = _store_end;\n")
+        });
         format!(
             "MEMORY\n{{\n\
              \x20 FLASH : ORIGIN = {flash:#x}, LENGTH = {flash_len:#x}\n\
@@ -85,6 +97,8 @@ impl Layout {
              _stack_end = ORIGIN(STACK);\n\
              _kept_start = ORIGIN(KEPT);\n\
              _kept_end = ORIGIN(KEPT) + LENGTH(KEPT);\n\
+             {store}\
+             _flash_start = ORIGIN(FLASH);\n\
              _flash_len = LENGTH(FLASH);\n\
              _data_len = LENGTH(RAM);\n"
         )

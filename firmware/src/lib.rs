@@ -36,8 +36,8 @@
 //! `apt install rustc-web cargo-web rust-web-src binutils-arm-none-eabi`. `firmware/build` names
 //! all that it needs. Both boards are built for `thumbv7m-none-eabi`: the STM32F405 could do more,
 //! but nothing here counts in fractions, and interrupts are shorter if no unit for fractions is in
-//! use. The build fails if a panic is linked, or if the stack could become deeper than the linker's
-//! script allows.
+//! use. The build fails if a panic is linked, if the stack could become deeper than the linker's
+//! script allows, if less than a quarter of the flash is free, or if an image covers the settings.
 //!
 //! # Capacities
 //!
@@ -48,12 +48,23 @@
 //!
 //! # Flashing an STM32F405
 //!
-//! By an ST-Link on SWDIO, SWCLK, NRST and ground, with any one of:
+//! | sectors | from | content | file |
+//! |---|---|---|---|
+//! | 0 | `0x08000000` | vector table | `lifesign-dongle-stm32f405-vectors.bin` |
+//! | 3 and 4 | `0x0800c000` | settings | |
+//! | 5 to 11 | `0x08020000` | code | `lifesign-dongle-stm32f405-code.bin` |
+//!
+//! Always write both files of one build. By an ST-Link on SWDIO, SWCLK, NRST and ground, with any
+//! one of these three tools:
 //!
 //! ```text
-//! st-flash --reset write lifesign-dongle-stm32f405.bin 0x08000000
+//! st-flash write lifesign-dongle-stm32f405-code.bin 0x08020000
+//! st-flash --reset write lifesign-dongle-stm32f405-vectors.bin 0x08000000
+//!
 //! openocd -f interface/stlink.cfg -f target/stm32f4x.cfg \
-//!     -c "program lifesign-dongle-stm32f405.elf verify reset exit"
+//!     -c "program lifesign-dongle-stm32f405-code.bin verify 0x08020000" \
+//!     -c "program lifesign-dongle-stm32f405-vectors.bin verify reset exit 0x08000000"
+//!
 //! probe-rs run --chip STM32F405RG lifesign-dongle-stm32f405.elf
 //! ```
 //!
@@ -61,12 +72,16 @@
 //! hold BOOT0 high, press reset, then
 //!
 //! ```text
-//! dfu-util -a 0 -s 0x08000000:leave -D lifesign-dongle-stm32f405.bin
+//! dfu-util -a 0 -s 0x08020000 -D lifesign-dongle-stm32f405-code.bin
+//! dfu-util -a 0 -s 0x08000000:leave -D lifesign-dongle-stm32f405-vectors.bin
 //! ```
 //!
-//! and let BOOT0 go. The program takes sectors 0 to 2 and the settings sectors 3 and 4, so another
-//! version of the program leaves the settings alone. A mass erase does not. Keys lie in flash as
-//! they are: whoever can attach a programmer can read them, unless read-out protection is set.
+//! and let BOOT0 go. Unplug the reset lines first: between two commands the chip may start with
+//! half of each version.
+//!
+//! These commands leave the settings alone. A mass erase does not, nor does a tool that fills the
+//! gap in the `.elf` or `.hex` file. Keys lie in flash as they are: whoever can attach a programmer
+//! can read them, unless read-out protection is set.
 //!
 //! # Wiring
 //!

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Tries `stack` on short programs, as the objdump of GNU or LLVM shows them."""
+"""Tries `stack` on short programs, as the objdump of GNU or LLVM shows them, and on layouts."""
 
 import importlib.machinery
 import importlib.util
@@ -137,6 +137,25 @@ class Stack(unittest.TestCase):
             00000000 <endless>:
                0:\tpush\t{r4, lr}
             """, "endless: runs on behind its last instruction")
+
+
+class Flash(unittest.TestCase):
+    PLAIN = {"_flash_start": 0x1000, "_flash_len": 0x400}
+    WITH_STORE = PLAIN | {"_store_start": 0x1100, "_store_end": 0x1200}
+
+    def errors(self, symbols, *segments):
+        return list(stack.flash_errors(segments, symbols))
+
+    def test_a_quarter_must_be_free(self):
+        for symbols in self.PLAIN, self.WITH_STORE:
+            self.assertEqual(self.errors(symbols, (0x1000, 0x1100), (0x1200, 0x1300)), [])
+            self.assertEqual(self.errors(symbols, (0x1000, 0x1010), (0x1200, 0x1301)),
+                             ["only 255 B of flash are free, less than a quarter"])
+
+    def test_the_settings_must_be_left_out(self):
+        for start, end in (0x1000, 0x1101), (0x11ff, 0x1210), (0x1000, 0x1210), (0x1110, 0x1120):
+            self.assertEqual(self.errors(self.WITH_STORE, (start, end)),
+                             [f"{start:#x} to {end:#x} would overwrite the settings"])
 
 
 if __name__ == "__main__":

@@ -1,4 +1,4 @@
-//! The store in flash: the two sectors behind the program's three, 16 KiB of each.
+//! The store in flash: two sectors between the vector table and the code, 16 KiB of each.
 
 use lifesign_firmware::store::Area;
 
@@ -10,6 +10,10 @@ pub(in crate::board) const AREA_LEN: usize = 16 << 10;
 
 /// Sectors 3 and 4.
 const STORE: usize = 0x0800_c000;
+const _: () = assert!(
+    matches!(usize::from_str_radix(env!("STORE_START"), 10), Ok(STORE)),
+    "build.rs must keep the image out of these sectors"
+);
 const FIRST_SECTOR: u32 = 3;
 /// The store under the emulator.
 const EMULATED_STORE: usize = 0x2001_0000;
