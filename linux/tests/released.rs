@@ -1,10 +1,12 @@
-//! What the first release wrote, spoke and offered works with this program.
+//! What releases wrote, spoke and offered works with this program.
 
 #![expect(clippy::type_complexity, reason = "types are written out here")]
 #![expect(clippy::unwrap_used, reason = "what fails here is a test's failure")]
 
 #[path = "released/answers.rs"]
 mod answers;
+#[path = "released/cluster.rs"]
+mod cluster;
 #[path = "released/dongle.rs"]
 mod dongle;
 #[path = "released/items.rs"]
@@ -17,5 +19,7 @@ mod servers;
 mod stored;
 #[path = "released/types.rs"]
 mod types;
+#[path = "released/web.rs"]
+mod web;
 #[path = "released/wire.rs"]
 mod wire;

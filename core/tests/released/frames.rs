@@ -1,18 +1,20 @@
-//! Frames that the first release sent say today what they said then.
+//! Frames that releases sent say today what they said then.
 
 use std::fmt::Write;
 use std::fs;
 use std::path::PathBuf;
 
 use lifesign_core::decree::{Stamp, Told};
-use lifesign_core::frame::{self, Body, Echo, Flags, Header, Phase, Want};
+use lifesign_core::frame::{
+    self, Body, Echo, Flags, Frame, Header, Phase, Progress, SettingsMessage, Want,
+};
 use lifesign_core::node::{ClusterId, NodeId};
 use lifesign_core::seal::{KEY_LEN, Key, KeyId, Keyring};
 
-/// Returns the text of a file that the first release has left.
-fn kept(name: &str) -> String {
-    let folder = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("../tests/released/d77f294");
-    fs::read_to_string(folder.join(name)).unwrap()
+/// Returns the text of a file that a release has left.
+fn kept(release: &str, name: &str) -> String {
+    let folder = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("../tests/released");
+    fs::read_to_string(folder.join(release).join(name)).unwrap()
 }
 
 fn bytes(digits: &str) -> Vec<u8> {
@@ -26,6 +28,17 @@ fn list(word: &str, ids: impl Iterator<Item = u8>) -> String {
     if ids.is_empty() { String::new() } else { format!("{word}{}", ids.join(",")) }
 }
 
+const FLAGS: [(Flags, &str); 8] = [
+    (Flags::BOOTING, " booting"),
+    (Flags::STANDBY, " standby"),
+    (Flags::FAREWELL, " farewell"),
+    (Flags::IMPAIRED, " impaired"),
+    (Flags::WOKEN, " woken"),
+    (Flags::REMEMBERS, " remembers"),
+    (Flags::STEADY, " steady"),
+    (Flags::SPEAKS_2, " speaks-2"),
+];
+
 /// Returns what a frame says, one thing a line.
 fn said(header: &Header, body: &Body, told: Option<&Told>) -> String {
     let Header { class, link, sender, key, cluster, boot, sequence } = *header;
@@ -38,12 +51,7 @@ fn said(header: &Header, body: &Body, told: Option<&Told>) -> String {
         cluster.0,
         link.number()
     );
-    let flags = [
-        (Flags::BOOTING, " booting"),
-        (Flags::STANDBY, " standby"),
-        (Flags::FAREWELL, " farewell"),
-    ];
-    let flags = flags.iter().filter(|(flag, _)| body.flags.has(*flag)).map(|(_, word)| *word);
+    let flags = FLAGS.iter().filter(|(flag, _)| body.flags.has(*flag)).map(|(_, word)| *word);
     let digest = u32::from_le_bytes(body.digest);
     let _ = writeln!(
         text,
@@ -86,26 +94,67 @@ fn said(header: &Header, body: &Body, told: Option<&Told>) -> String {
     text
 }
 
-/// Returns the keys of the cluster `web`, which were being rotated.
-fn keyring() -> Keyring {
-    let file = kept("keys/rotating");
+/// Returns the line for what version 2 has added.
+fn said_of_settings(message: SettingsMessage) -> String {
+    let SettingsMessage { name, progress, epoch, next, lock, locked } = message;
+    let mut text = format!("name {:08x} epoch {epoch}", u32::from_le_bytes(name.0));
+    let steps = [
+        (Progress::ACCEPTED, " accepted"),
+        (Progress::NEW, " new"),
+        (Progress::INFORMED, " informed"),
+        (Progress::OUTSIDE, " outside"),
+    ];
+    text.extend(steps.iter().filter(|(step, _)| progress.has(*step)).map(|(_, word)| *word));
+    if let Some(next) = next {
+        let digest = u32::from_le_bytes(next.digest);
+        let _ = write!(text, " next {digest:08x} ballot {}", next.ballot.0);
+    }
+    if let Some((token, promise_ms)) = lock {
+        let _ = write!(text, " locks by token {} for {promise_ms} ms", token.0);
+    }
+    if let Some((to, token)) = locked {
+        let to = list(" for ", to.into_iter().map(NodeId::number));
+        let _ = write!(text, " locked{to} by token {}", token.0);
+    }
+    text
+}
+
+/// Returns the keys of the cluster `web` in a key file. The third one encrypts.
+fn keyring(file: &str, signer: KeyId) -> Keyring {
     let secrets = file.split('"').filter(|text| text.len() == 2 * KEY_LEN);
-    let keys = (1..).map(KeyId).zip(secrets.map(|secret| {
-        Key::new(bytes(secret).try_into().unwrap()).derive(b"lifesign heartbeat 1 web")
-    }));
-    Keyring::new(&keys.collect::<Vec<_>>(), KeyId(2)).unwrap()
+    let keys = secrets.zip([Key::new, Key::new, Key::encrypting]).map(|(secret, key)| {
+        key(bytes(secret).try_into().unwrap()).derive(b"lifesign heartbeat 1 web")
+    });
+    Keyring::new(&(1..).map(KeyId).zip(keys).collect::<Vec<_>>(), signer).unwrap()
 }
 
 #[test]
-fn frames_say_what_they_said() {
-    let file = kept("frames/heartbeats.txt");
+fn frames_say_what_they_said_and_are_written_alike() {
     let cluster = ClusterId(0xbd8c_22cc);
-    for block in file.trim_end().split("\n\n") {
-        let (digits, expected) = block.split_once('\n').unwrap();
-        let bytes = bytes(digits);
-        let (header, body, told): (_, Body, _) =
-            frame::decode_told(&bytes, cluster, &keyring()).unwrap();
-        assert_eq!(said(&header, &body, told.as_ref()).trim_end(), expected);
+    for (release, keys, count) in
+        [("d77f294", "keys/rotating", 31), ("d06d988", "keys/encrypting", 36)]
+    {
+        let (file, keys) = (kept(release, "frames/heartbeats.txt"), kept(release, keys));
+        for block in file.trim_end().split("\n\n") {
+            let (digits, expected) = block.split_once('\n').unwrap();
+            let bytes = bytes(digits);
+            let keys = keyring(&keys, frame::peek(&bytes).unwrap().key);
+            let Frame { header, body, settings, admin } =
+                frame::read(&bytes, cluster, &keys).unwrap();
+            let mut text = said(&header, &body, admin.as_ref());
+            text.extend(settings.map(said_of_settings));
+            assert_eq!(text.trim_end(), expected);
+            let mut buffer = [0; frame::MAX_FRAME_LEN];
+            let len = if let Some(settings) = &settings {
+                let tail = (settings, admin.as_ref());
+                frame::encode_2::<true, _, _, _>(&header, body, tail, &keys, &mut buffer).unwrap()
+            } else {
+                let read = frame::decode_told(&bytes, cluster, &keys);
+                assert_eq!(read, Ok((header, body.clone(), admin)));
+                frame::encode_told(&header, &body, admin.as_ref(), &keys, &mut buffer)
+            };
+            assert_eq!(buffer[..len], bytes, "{expected}");
+        }
+        assert_eq!(file.split("\n\n").count(), count, "{release}");
     }
-    assert_eq!(file.split("\n\n").count(), 31);
 }

@@ -1,6 +1,7 @@
 //! Scripts, hooks and programs at the control socket of then find what they look for.
 
 use std::collections::BTreeMap;
+use std::process::Command;
 
 use lifesign::control::{Request, Response};
 use lifesign::notice::{Kind, Notice};
@@ -10,7 +11,9 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
-use crate::kept::{self, answer, assert_kept, lifesign};
+use crate::kept::{
+    D06D988, D77F294, PROGRAM, RELEASES, Release, WEB_PROGRAM, assert_kept, lifesign, measured,
+};
 
 /// Reads `then` as a program of now does and writes it again: nothing may be lost or changed.
 fn assert_same<T: Serialize + DeserializeOwned>(then: &str) {
@@ -36,16 +39,18 @@ fn contains(now: &Value, then: &Value) -> bool {
 
 #[test]
 fn what_was_said_at_control_sockets_is_understood() {
-    for file in ["control", "control-quorum"] {
-        for line in kept::text(&format!("answers/{file}.txt")).lines() {
-            match line.split_at(2) {
-                ("> ", request) => assert_same::<Request>(request),
-                (_, response) => assert_answered(response),
+    for release in RELEASES {
+        for file in ["control", "control-quorum"] {
+            for line in release.text(&format!("answers/{file}.txt")).lines() {
+                match line.split_at(2) {
+                    ("> ", request) => assert_same::<Request>(request),
+                    (_, response) => assert_answered(response),
+                }
             }
         }
-    }
-    for event in kept::text("answers/watch.json").lines() {
-        assert_answered(event);
+        for event in release.text("answers/watch.json").lines() {
+            assert_answered(event);
+        }
     }
 }
 
@@ -57,48 +62,57 @@ fn assert_answered(then: &str) {
 
 #[test]
 fn reports_are_read_whole() {
-    for name in ["failures", "fenced", "reset", "dongle"] {
-        assert_same::<Report>(&kept::text(&format!("answers/status-{name}.json")));
+    for release in RELEASES {
+        for name in release.files("answers", "status-") {
+            let mut then = release.json(&format!("answers/{name}"));
+            // The command adds this to a report; `servers` looks for it there.
+            then.as_object_mut().unwrap().remove("summary");
+            let then = then.to_string();
+            if name == "status-quorum.json" {
+                assert_same::<WitnessReport>(&then);
+            } else {
+                assert_same::<Report>(&then);
+            }
+        }
     }
-    assert_same::<WitnessReport>(&kept::text("answers/status-quorum.json"));
 }
 
 #[test]
 fn the_demonstration_answers_with_every_field() {
-    let then = kept::json("answers/demo.json");
-    let scene = |scene: &&Value| scene["scene"] == "udp-service";
-    let then = then.as_array().unwrap().iter().find(scene).unwrap();
-    let now = answer(&["demo", "--json", "--scene", "udp-service"]);
-    assert_kept("demo", then, &now[0]);
+    let now = measured(&lifesign(&["demo", "--json", "--scene", "udp-service"]));
+    assert_eq!(now[0]["two_holders_ms"], 0.0, "{now}");
+    assert!(now[0]["outage_ms"].is_number(), "{now}");
+    for release in RELEASES {
+        let then = release.json("answers/demo.json");
+        let scene = |scene: &&Value| scene["scene"] == "udp-service";
+        assert_kept("demo", then.as_array().unwrap().iter().find(scene).unwrap(), &now[0]);
+    }
 }
 
 /// What stands in a file of `NAME=VALUE` lines.
-fn variables(file: &str) -> BTreeMap<String, String> {
-    let text = kept::text(&format!("hooks/{file}"));
+fn variables(release: Release, file: &str) -> BTreeMap<String, String> {
+    let text = release.text(&format!("hooks/{file}"));
     let pair = |line: &str| line.split_once('=').map(|(name, value)| (name.into(), value.into()));
     text.lines().filter_map(pair).collect()
 }
 
 #[test]
 fn hooks_find_every_variable() {
-    for (file, kind, subject) in [
-        ("alert-raised", Kind::Alert, ""),
-        ("group-acquire_service", Kind::Group, "GROUP"),
-        ("group-acquire_takeover", Kind::Group, "GROUP"),
-        ("group-release_service", Kind::Group, "GROUP"),
-        ("group-starting", Kind::Group, "GROUP"),
-        ("network-network_down", Kind::Network, "NETWORK"),
-        ("network-network_up", Kind::Network, "NETWORK"),
-        ("network-swap_adapter", Kind::Network, "NETWORK"),
-        ("peer-fenced", Kind::Peer, "PEER"),
-        ("peer-node_down", Kind::Peer, "PEER"),
-        ("peer-node_up", Kind::Peer, "PEER"),
-    ] {
-        let then = variables(file);
+    for release in RELEASES {
+        assert_variables(release, "alert", Kind::Alert);
+        assert_variables(release, "group", Kind::Group);
+        assert_variables(release, "network", Kind::Network);
+        assert_variables(release, "peer", Kind::Peer);
+    }
+}
+
+fn assert_variables(release: Release, event: &str, kind: Kind) {
+    for file in release.files("hooks", event) {
+        let then = variables(release, &file);
         let of = |name: &str| then.get(&format!("LIFESIGN_{name}")).cloned().unwrap_or_default();
         let notice = Notice {
             kind,
-            subject: of(subject),
+            subject: of(&event.to_uppercase()),
             hook: of("HOOK").leak(),
             adapter: of("ADAPTER"),
             state: of("STATE"),
@@ -121,12 +135,15 @@ fn hooks_find_every_variable() {
 /// Help is asked for last: what stands before it must have been understood by then.
 #[test]
 fn every_command_takes_every_flag() {
-    let commands = kept::text("commands.txt");
-    for line in commands.lines() {
-        let words: Vec<&str> = line.split(' ').chain(["--help"]).collect();
-        let said = lifesign(&words);
-        assert!(said.status.success(), "{line}:\n{}", String::from_utf8_lossy(&said.stderr));
-        assert!(String::from_utf8_lossy(&said.stdout).contains("Usage: "), "{line}");
+    for (release, count) in [(D77F294, 32), (D06D988, 41)] {
+        let commands = release.text("commands.txt");
+        for line in commands.lines() {
+            let web = line.strip_prefix("lifesign-web ");
+            let (program, words) = web.map_or((PROGRAM, line), |words| (WEB_PROGRAM, words));
+            let said = Command::new(program).args(words.split(' ')).arg("--help").output().unwrap();
+            assert!(said.status.success(), "{line}:\n{}", String::from_utf8_lossy(&said.stderr));
+            assert!(String::from_utf8_lossy(&said.stdout).contains("Usage: "), "{line}");
+        }
+        assert_eq!(commands.lines().count(), count);
     }
-    assert_eq!(commands.lines().count(), 32);
 }

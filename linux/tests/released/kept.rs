@@ -1,33 +1,88 @@
-//! What the first release has left, and how it is compared with what there is now.
+//! What releases have left, and how it is compared with what there is now.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Output, Stdio};
+use std::process::{Child, Command, Output, Stdio};
+use std::thread;
+use std::time::{Duration, Instant};
 
+use lifesign::settings::Settings;
+use lifesign::settings::key::KeyFile;
+use lifesign_core::seal::Keyring;
 use serde_json::Value;
 
 /// The program of now.
 pub(crate) const PROGRAM: &str = env!("CARGO_BIN_EXE_lifesign");
 
-/// Returns where the first release has left something.
-pub(crate) fn path(name: &str) -> PathBuf {
-    path_of("d77f294", name)
+/// Its web server.
+pub(crate) const WEB_PROGRAM: &str = env!("CARGO_BIN_EXE_lifesign-web");
+
+/// How long anything may take that must come.
+pub(crate) const TIMEOUT: Duration = Duration::from_secs(60);
+
+/// A release, by the name of its folder in `tests/released`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Release(&'static str);
+
+pub(crate) const D77F294: Release = Release("d77f294");
+pub(crate) const D06D988: Release = Release("d06d988");
+/// It has left a recording and nothing else.
+pub(crate) const RECORDING_2: Release = Release("5d38804");
+/// Those that have left files of every kind.
+pub(crate) const RELEASES: [Release; 2] = [D77F294, D06D988];
+
+impl Release {
+    pub(crate) fn path(self, name: &str) -> PathBuf {
+        Path::new(env!("CARGO_MANIFEST_DIR")).join("../tests/released").join(self.0).join(name)
+    }
+
+    pub(crate) fn text(self, name: &str) -> String {
+        let text = fs::read_to_string(self.path(name));
+        text.unwrap_or_else(|error| panic!("{}/{name}: {error}", self.0))
+    }
+
+    pub(crate) fn json(self, name: &str) -> Value {
+        serde_json::from_str(&self.text(name)).unwrap()
+    }
+
+    /// Returns the names in `folder` that begin with `prefix`; there is at least one.
+    pub(crate) fn files(self, folder: &str, prefix: &str) -> Vec<String> {
+        let entries = fs::read_dir(self.path(folder)).unwrap();
+        let names = entries.map(|entry| entry.unwrap().file_name().into_string().unwrap());
+        let mut names: Vec<String> = names.filter(|name| name.starts_with(prefix)).collect();
+        assert!(!names.is_empty(), "{}/{folder} has no {prefix}", self.0);
+        names.sort();
+        names
+    }
+
+    pub(crate) fn settings(self, name: &str) -> Settings {
+        Settings::load(&self.path(&format!("settings/{name}.toml"))).unwrap()
+    }
+
+    pub(crate) fn keyring(self, name: &str, cluster: &str) -> Keyring {
+        let text = self.text(&format!("keys/{name}"));
+        KeyFile::parse(Path::new(name), &text).unwrap().keyring(cluster).unwrap()
+    }
 }
 
-/// Returns where the release of this commit has left something.
-pub(crate) fn path_of(release: &str, name: &str) -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("../tests/released").join(release).join(name)
+/// Waits until `condition` holds. If it never does, `failure` says what was waited for.
+pub(crate) fn wait_until(mut condition: impl FnMut() -> bool, failure: impl Fn() -> String) {
+    let begun = Instant::now();
+    while !condition() {
+        assert!(begun.elapsed() < TIMEOUT, "{}", failure());
+        thread::sleep(Duration::from_millis(50));
+    }
 }
 
-/// Returns the text of a file that the first release has left.
-pub(crate) fn text(name: &str) -> String {
-    fs::read_to_string(path(name)).unwrap_or_else(|error| panic!("{name}: {error}"))
-}
+/// A process, which ends with its value.
+pub(crate) struct Running(pub(crate) Child);
 
-/// Returns the JSON of a file that the first release has left.
-pub(crate) fn json(name: &str) -> Value {
-    serde_json::from_str(&text(name)).unwrap()
+impl Drop for Running {
+    fn drop(&mut self) {
+        let _gone = self.0.kill();
+        let _gone = self.0.wait();
+    }
 }
 
 /// Returns the bytes that `digits` stand for.
@@ -46,6 +101,13 @@ pub(crate) fn answer(words: &[&str]) -> Value {
     let Output { status, stdout, stderr } = lifesign(words);
     assert!(status.success(), "{words:?}: {}", String::from_utf8_lossy(&stderr));
     serde_json::from_slice(&stdout).unwrap()
+}
+
+/// Returns the JSON of a command that measures. Its exit status also says how fast the machine was,
+/// so both verdicts are taken.
+pub(crate) fn measured(output: &Output) -> Value {
+    assert!(matches!(output.status.code(), Some(0 | 1)), "{output:?}");
+    serde_json::from_slice(&output.stdout).unwrap_or_else(|error| panic!("{error}: {output:?}"))
 }
 
 /// Demands that every field of `then` is in `now`, and has the same kind of value. A field that is
@@ -101,10 +163,10 @@ impl Folder {
         Self(folder)
     }
 
-    /// Copies what the first release has left, a file or a folder, for its owner alone.
-    pub(crate) fn copy(&self, from: &str, to: &str) -> PathBuf {
+    /// Copies what a release has left, a file or a folder, for its owner alone.
+    pub(crate) fn copy(&self, release: Release, from: &str, to: &str) -> PathBuf {
         let to = self.0.join(to);
-        copy(&path(from), &to);
+        copy(&release.path(from), &to);
         to
     }
 }

@@ -1,28 +1,27 @@
-//! What the first release put on networks beside its heartbeats is heard.
-
-use std::thread;
-use std::time::Duration;
+//! What releases put on networks beside their heartbeats is heard.
 
 use lifesign::connections::note;
 use lifesign::link::ether::{ETHERTYPE, EtherSpec};
 use lifesign::link::{Link, LinkSpec, Specification, Verdict};
 use lifesign::namespace::{self, Users, cable};
-use lifesign::settings::key::KeyFile;
+use lifesign::net::texts;
 use lifesign::settings::safety::cluster_id;
-use lifesign_core::frame::{self, Body, LinkClass};
+use lifesign_core::frame::{self, Frame, LinkClass};
 use lifesign_core::time::Instant;
+use serde_json::Value;
 
-use crate::kept;
+use crate::kept::{self, D06D988, D77F294, RELEASES, wait_until};
 
 #[test]
 fn a_note_of_connections_is_read() {
-    let keys = KeyFile::parse("key".as_ref(), &kept::text("keys/key")).unwrap();
-    let keys = note::keys(&keys.keyring("web").unwrap());
-    let bytes = kept::bytes(kept::text("frames/connections.txt").trim_end());
-    let (origin, connections) = note::decode(&bytes, cluster_id("web"), &keys).unwrap();
-    assert_eq!((origin.sender.number(), origin.number), (0, 1));
-    assert_eq!(connections.len(), 1);
-    assert_eq!(connections[0].service, "10.77.0.100:80".parse().unwrap());
+    for release in RELEASES {
+        let keys = note::keys(&release.keyring("key", "web"));
+        let bytes = kept::bytes(release.text("frames/connections.txt").trim_end());
+        let (origin, connections) = note::decode(&bytes, cluster_id("web"), &keys).unwrap();
+        assert_eq!((origin.sender.number(), origin.number), (0, 1));
+        assert_eq!(connections.len(), 1);
+        assert_eq!(connections[0].service, "10.77.0.100:80".parse().unwrap());
+    }
 }
 
 #[test]
@@ -38,22 +37,33 @@ fn a_heartbeat_over_ethernet_is_heard() {
     let kind = EtherSpec { adapter, cluster, ethertype: ETHERTYPE, vlan: None, broadcast: false };
     let spec = LinkSpec { name: "lan1".into(), kind: Specification::Ether(kind) };
     let mut link = Link::open(&spec).unwrap();
-    let sent = kept::bytes(kept::text("frames/ethernet.txt").trim_end());
-    let mut heard = Vec::new();
-    for _ in 0..500 {
-        cable::send("right", &sent).unwrap();
-        thread::sleep(Duration::from_millis(10));
-        link.receive(&mut [0; 1024], Instant::ZERO, &mut |bytes, _| {
-            heard = bytes.to_vec();
-            Verdict::Authentic
-        });
-        if !heard.is_empty() {
-            break;
-        }
+    for (release, wants) in [(D77F294, 3), (D06D988, 5)] {
+        let sent = kept::bytes(release.text("frames/ethernet.txt").trim_end());
+        let mut heard = Vec::new();
+        let is_heard = || {
+            cable::send("right", &sent).unwrap();
+            link.receive(&mut [0; 1024], Instant::ZERO, &mut |bytes, _| {
+                heard = bytes.to_vec();
+                Verdict::Authentic
+            });
+            !heard.is_empty() && sent.ends_with(&heard)
+        };
+        wait_until(is_heard, || format!("{release:?} is not heard"));
+        let Frame { header, body, .. }: Frame =
+            frame::read(&heard, cluster, &release.keyring("key", "web")).unwrap();
+        assert_eq!((header.class, header.link.number()), (LinkClass::Ether, 1));
+        assert_eq!((header.sender.number(), body.wants.len()), (0, wants));
     }
-    let keys = KeyFile::parse("key".as_ref(), &kept::text("keys/key")).unwrap();
-    let keys = keys.keyring("web").unwrap();
-    let (header, body): (_, Body) = frame::decode(&heard, cluster, &keys).unwrap();
-    assert_eq!((header.class, header.link.number()), (LinkClass::Ether, 1));
-    assert_eq!((header.sender.number(), body.wants.len()), (0, 3));
+}
+
+#[test]
+fn notes_of_settings_and_replicas_say_what_they_said() {
+    let keys = texts::keys(&D06D988.keyring("encrypting", "web"));
+    let notes = D06D988.text("frames/texts.txt");
+    for line in notes.lines() {
+        let (digits, then) = line.split_once(' ').unwrap();
+        let (_, now) = texts::decode(&kept::bytes(digits), cluster_id("web"), &keys).unwrap();
+        assert_eq!(serde_json::to_value(now).unwrap(), then.parse::<Value>().unwrap());
+    }
+    assert_eq!(notes.lines().count(), 21);
 }
