@@ -1,113 +1,176 @@
 //! Upgrades a running cluster from an earlier program to this one and back, one machine at a time,
-//! while a client asks for the address each millisecond.
+//! while a client asks for the address each millisecond. Outages are shown, and not judged.
 
 use std::fs;
-use std::os::unix::fs::PermissionsExt;
+use std::path::PathBuf;
 use std::process::Command;
 
 use lifesign::lab::client::Client;
 use lifesign::lab::namespace::Users;
-use lifesign_system_tests::trial::{Setup, Trial, pause};
+use lifesign_system_tests::trial::{Setup, Trial, WITNESS};
 
-use crate::{Outcome, Tool};
+use crate::{Outcome, Tool, millis, tell};
 
 const HELP: &str = "\
 usage: upgrades EARLIER [ROUNDS]
 
-  EARLIER   the program of an earlier release, built from its commit
-  ROUNDS    how often all machines go to this program and back (default 5)";
+  EARLIER   the program of the last release; tests/upgrade builds it and calls this
+  ROUNDS    how often all machines go to this program and back, first with the settings of
+            their files and then with agreed ones (default 5)";
 
 pub(crate) const TOOL: Tool =
     Tool { name: "upgrades", help: HELP, users: Some(Users::New), run: play };
 
-/// The machines, and which program runs on them.
+const SERVERS: [&str; 2] = ["alpha", "beta"];
+
+/// So long that a busy machine moves nothing by itself.
+const TIMING: &str =
+    "heartbeat = \"100ms\"\ndead = \"2s\"\npromise = \"3s\"\nsettle = \"1200ms\"\n";
+
+#[derive(Clone, Copy, Debug)]
+enum Program {
+    Earlier,
+    Present,
+}
+
+/// The machines, and what has happened to them.
 struct Field {
     trial: Trial,
     client: Client,
-    earlier: String,
+    earlier: PathBuf,
+    /// How often the servers have agreed on settings.
+    epoch: u64,
+    /// In milliseconds, for each replacement of a holder.
+    holder_outages: Vec<f64>,
+    other_outages: Vec<f64>,
 }
 
 fn play(words: &[String]) -> Outcome {
-    let earlier = words.first().ok_or("see upgrades --help")?;
-    let rounds: usize = words.get(1).map_or(Ok(5), |word| word.parse())?;
+    let earlier = fs::canonicalize(words.first().ok_or("see upgrades --help")?)?;
+    let rounds = words.get(1).map_or("5", String::as_str).parse::<std::num::NonZeroU32>()?;
     let program = std::env::current_exe()?.display().to_string();
-    let mut trial = Trial::build(&program, Setup::pair());
+    let setup = Setup::pair().with_spans(TIMING).with_longest_promise("3s");
+    let mut trial = Trial::build(&program, setup);
     let client = trial.client();
-    let earlier = fs::canonicalize(earlier)?.display().to_string();
-    let mut field = Field { trial, client, earlier };
-    for name in ["quorum", "alpha", "beta"] {
-        field.start(name, true)?;
+    let (holder_outages, other_outages) = (Vec::new(), Vec::new());
+    let mut field = Field { trial, client, earlier, epoch: 0, holder_outages, other_outages };
+    let witness = fs::read_to_string(field.path("witness.toml"))?;
+    field.trial.write("witness.toml", &witness.replace("dead = \"500ms\"", "dead = \"2s\""));
+    field.start(WITNESS, Program::Earlier)?;
+    for name in SERVERS {
+        fs::copy(field.trial.settings(), field.path(&format!("{name}.toml")))?;
+        fs::create_dir(field.path(name))?;
+        field.start(name, Program::Earlier)?;
     }
-    field.trial.await_ready();
-    let mut outages = Vec::new();
-    for round in 0..rounds {
-        for is_earlier in [false, true] {
-            let to = if is_earlier { "back" } else { "upgraded" };
-            let holder = field.trial.holder(0).ok_or("nobody holds the group")?;
-            let other = if holder == "alpha" { "beta" } else { "alpha" };
-            for name in ["quorum", other, &holder] {
-                let outage = field.replace(name, is_earlier)?;
-                let what = if name == holder { "which held the address" } else { "" };
-                println!("round {round}: {name} {to} {what}: {outage:.1} ms without an answer");
-                outages.push((outage, name == holder));
+    field.await_served();
+    for is_agreed in [false, true] {
+        for _ in 0..rounds.get() {
+            for program in [Program::Present, Program::Earlier] {
+                // So each program finds agreed settings that the other one has written.
+                if is_agreed {
+                    field.agree();
+                }
+                field.replace_all(program)?;
             }
         }
     }
-    for (what, of_holder) in [("holders", true), ("others", false)] {
-        let own = outages.iter().filter(|(_, is_holder)| *is_holder == of_holder);
-        let mut own: Vec<f64> = own.map(|(outage, _)| *outage).collect();
-        own.sort_by(f64::total_cmp);
-        let (median, most) = (own[own.len() / 2], own[own.len() - 1]);
-        println!("{} {what} replaced: median {median:.1} ms, most {most:.1} ms", own.len());
-    }
-    field.trial.expect_one_holder_at_most();
+    tell("holders replaced", &mut field.holder_outages);
+    tell("others replaced", &mut field.other_outages);
     println!("never two holders");
     Ok(())
 }
 
 impl Field {
-    /// Starts the earlier program or this one.
-    fn start(&mut self, name: &str, is_earlier: bool) -> Outcome {
-        let directory = self.trial.cluster().directory().to_owned();
-        if name == "quorum" && is_earlier {
-            let mut command = Command::new(&self.earlier);
-            command.arg("witness").arg(directory.join("witness.toml"));
-            command.arg("--control").arg(directory.join("quorum.control"));
-            return Ok(self.trial.cluster_mut().start(name, command)?);
-        }
-        let (earlier, words) = (&self.earlier, "\"$@\"");
-        let line = if is_earlier {
-            format!("shift; exec {earlier} {words}")
-        } else {
-            format!("exec {words}")
+    fn path(&self, name: &str) -> PathBuf {
+        self.trial.cluster().directory().join(name)
+    }
+
+    /// Starts `program` on a machine, and demands that it is this one which answers there.
+    fn start(&mut self, name: &str, program: Program) -> Outcome {
+        let file = match program {
+            Program::Earlier => self.earlier.clone(),
+            Program::Present => std::env::current_exe()?,
         };
-        let wrapper = directory.join(if is_earlier { "earlier" } else { "present" });
-        fs::write(&wrapper, format!("#!/bin/sh\n{line}\n"))?;
-        fs::set_permissions(&wrapper, fs::Permissions::from_mode(0o755))?;
-        self.trial.cluster_mut().set_wrapper(&wrapper);
-        self.trial.start(name);
+        let mut command = Command::new(&file);
+        if name == WITNESS {
+            command.arg("witness").arg(self.path("witness.toml"));
+        } else {
+            command.arg("run").arg(self.path(&format!("{name}.toml")));
+            command.args(["--node", name, "--state-dir"]).arg(self.path(name));
+        }
+        command.arg("--control").arg(self.trial.cluster().control(name));
+        self.trial.cluster_mut().start(name, command)?;
+        let mut release = None;
+        self.trial.await_that(&format!("{name} answers"), |trial| {
+            release = trial.status(name)["release"].as_str().map(str::to_owned);
+            release.is_some()
+        });
+        let is_present = release.as_deref() == Some(env!("CARGO_PKG_VERSION"));
+        assert_eq!(is_present, matches!(program, Program::Present), "{name} runs {release:?}");
+        let id = self.trial.cluster().daemon(name)?.id();
+        assert_eq!(fs::read_link(format!("/proc/{id}/exe"))?, file, "the program of {name}");
         Ok(())
     }
 
-    /// Ends the program of a machine in good order, starts the other one, and returns for how long
-    /// at most nobody answered meanwhile, in milliseconds.
-    fn replace(&mut self, name: &str, is_earlier: bool) -> Result<f64, Box<dyn std::error::Error>> {
-        let begun = self.trial.lab().now_us();
-        self.trial.stop(name);
-        self.start(name, is_earlier)?;
+    /// Waits until all take part with the same settings and the client is answered. Returns the
+    /// holder and the other server.
+    fn await_served(&self) -> [&'static str; 2] {
         // Only a voter that has waited after its start can stand in for another one.
-        pause(1500);
         self.trial.await_that("the quorum server makes promises", |trial| {
-            trial.status("quorum")["clusters"][0]["booting_ms"] == 0
+            trial.status(WITNESS)["clusters"][0]["booting_ms"] == 0
         });
         self.trial.await_ready();
-        let ended = self.trial.lab().now_us();
-        let micros = self.client.log().longest_outage_us(begun, ended);
-        if micros > 100_000 {
-            for name in ["alpha", "beta", "quorum"] {
-                println!("--- {name}\n{}", self.trial.cluster().journal(name));
-            }
+        for name in SERVERS {
+            self.trial.await_that(&format!("{name} has settings #{}", self.epoch), |trial| {
+                trial.status(name)["settings"]["epoch"].as_u64().unwrap_or(0) == self.epoch
+            });
         }
-        Ok(f64::from(u32::try_from(micros)?) / 1000.0)
+        let since = Some(self.trial.lab().now_us());
+        self.trial.await_that("the client is answered", |_| self.client.last_arrival_us() > since);
+        let mut holder = None;
+        self.trial.await_that("one server holds the address", |trial| {
+            holder = trial.holder(0).and_then(|name| SERVERS.iter().position(|it| *it == name));
+            holder.is_some()
+        });
+        let mut servers = SERVERS;
+        servers.rotate_left(holder.unwrap_or_default());
+        servers
+    }
+
+    /// Has the running programs agree on another timeout.
+    fn agree(&mut self) {
+        self.epoch += 1;
+        let timing = format!("[timing]\noffer = \"{}ms\"\n", 3000 + self.epoch);
+        let file = self.trial.write_changed("new.toml", "[timing]\n", &timing);
+        self.trial.order("alpha", &["apply", &file.to_string_lossy()]);
+        self.await_served();
+        for name in SERVERS {
+            let file = self.path(&format!("{name}/{name}.settings"));
+            self.trial.await_that(&format!("{name} has saved the settings"), |_| file.exists());
+        }
+    }
+
+    /// Restarts each machine with `program`, the holder last. The address may move only then, and
+    /// only once.
+    fn replace_all(&mut self, program: Program) -> Outcome {
+        let [holder, other] = self.await_served();
+        for name in [WITNESS, other, holder] {
+            let begun = self.trial.lab().now_us();
+            self.trial.stop(name);
+            self.start(name, program)?;
+            let next = if name == holder { other } else { holder };
+            assert_eq!(self.await_served()[0], next, "the holder after the restart of {name}");
+            let [first, last] = [holder, next].map(|name| self.trial.lab().index_of(name));
+            let seen = self.trial.seen_since(begun);
+            assert!(seen == [last] || seen == [first, last], "who answered, in order: {seen:?}");
+            self.trial.expect_one_holder_at_most();
+            let outage = self.client.log().longest_outage_us(begun, self.trial.lab().now_us());
+            let (outage, epoch) = (millis(outage), self.epoch);
+            println!("settings #{epoch}: {name} to {program:?}, {next} holds: {outage:.1} ms lost");
+            let outages =
+                if name == holder { &mut self.holder_outages } else { &mut self.other_outages };
+            outages.push(outage);
+        }
+        Ok(())
     }
 }
