@@ -1,8 +1,11 @@
 //! Mutants: lifesign with one safety rule taken out, so that it can be shown that a test notices.
 //!
 //! [`list`] names each rule and the text that carries it, [`judge`] builds a copy of the sources
-//! without that text and runs the tests on it. The program `mutants` does both for all.
+//! without that text and runs the tests on it. The program `mutants` does both for all, or for
+//! the [`fixed`] set and the breaks of the [`api`].
 
+pub mod api;
+pub mod fixed;
 pub mod judge;
 pub mod list;
 mod manifest;
@@ -39,8 +42,6 @@ pub struct Mutant {
     pub changes: &'static [Change],
     /// What is expected of the tests.
     pub fate: Fate,
-    /// Whether it belongs to the quick choice, one of each kind of rule.
-    pub quick: bool,
 }
 
 /// What is expected of the tests.
@@ -83,14 +84,7 @@ impl Change {
 
 /// Returns a mutant that some test is to catch.
 const fn caught(name: &'static str, rule: &'static str, changes: &'static [Change]) -> Mutant {
-    Mutant { name, rule, changes, fate: Fate::Caught, quick: false }
-}
-
-impl Mutant {
-    /// Returns the same mutant as one of the quick choice.
-    const fn quick(self) -> Self {
-        Self { quick: true, ..self }
-    }
+    Mutant { name, rule, changes, fate: Fate::Caught }
 }
 
 #[cfg(test)]

@@ -1,11 +1,15 @@
 //! Shows that for each safety rule there is a test that fails without it.
 //!
-//! `mutants [--jobs N] [--passed] [--quick | --only NAME...] [--list]`: builds lifesign without one
+//! `mutants [--jobs N] [--passed] [--only NAME...] [--list]`: builds lifesign without one
 //! rule after the other, and runs the core's tests, the scenarios, a bounded swarm and the small
 //! clusters that are tried in full on each, or the daemon's own tests where its sources are
 //! changed, up to the first that fails. N are tested at a time. Says which test that was, and after
 //! how many seconds of testing. Exits with 1 if a mutant survives that should not, if one is caught
 //! that is said to be covered, or if the unchanged sources fail, unless these have `passed` before.
+//!
+//! `mutants --fixed` plays the fixed set, and runs for each mutant only the test that it names.
+//! Exits with 1 unless each of those passes without its mutant and fails with it, and each planted
+//! break of a public item is found.
 #![allow(clippy::print_stdout, clippy::print_stderr, reason = "a program for the terminal")]
 
 use std::path::PathBuf;
@@ -15,8 +19,8 @@ use std::sync::{Mutex, PoisonError};
 use std::thread;
 use std::time::Instant;
 
-use lifesign_tests::mutant::judge::{Copied, JudgeError, Layer, Outcome};
-use lifesign_tests::mutant::{Fate, Mutant, list};
+use lifesign_tests::mutant::judge::{Build, Copied, JudgeError, Layer, Outcome};
+use lifesign_tests::mutant::{Fate, Mutant, api, fixed, list};
 
 /// How many seeds the swarm runs on each mutant.
 const SEEDS: u64 = 60;
@@ -24,6 +28,9 @@ const SEEDS: u64 = 60;
 fn main() -> ExitCode {
     let words: Vec<String> = std::env::args().skip(1).collect();
     let mut words: Vec<&str> = words.iter().map(String::as_str).collect();
+    if words == ["--fixed"] {
+        return exit_code(try_fixed());
+    }
     let jobs = match words.as_slice() {
         ["--jobs", number, ..] => number.parse().ok().filter(|jobs| (1..=16).contains(jobs)),
         _ => Some(1),
@@ -37,12 +44,11 @@ fn main() -> ExitCode {
     }
     let chosen: Vec<&Mutant> = match words.as_slice() {
         [] | ["--list"] => list::all().collect(),
-        ["--quick"] | ["--quick", "--list"] => list::all().filter(|it| it.quick).collect(),
         ["--only", names @ ..] => list::all().filter(|it| names.contains(&it.name)).collect(),
         _ => Vec::new(),
     };
     let Some(jobs) = jobs.filter(|_| !chosen.is_empty()) else {
-        eprintln!("usage: mutants [--jobs N] [--passed] [--quick | --only NAME...] [--list]");
+        eprintln!("usage: mutants --fixed | [--jobs N] [--passed] [--only NAME...] [--list]");
         return ExitCode::from(2);
     };
     if words.contains(&"--list") {
@@ -51,7 +57,11 @@ fn main() -> ExitCode {
         }
         return ExitCode::SUCCESS;
     }
-    match try_all(&chosen, jobs, has_passed) {
+    exit_code(try_all(&chosen, jobs, has_passed))
+}
+
+fn exit_code(verdict: Result<bool, JudgeError>) -> ExitCode {
+    match verdict {
         Ok(true) => ExitCode::SUCCESS,
         Ok(false) => ExitCode::FAILURE,
         Err(error) => {
@@ -61,14 +71,46 @@ fn main() -> ExitCode {
     }
 }
 
-/// Tries the unchanged sources, unless they have passed, and then each mutant, as many at a time as
-/// `jobs` says. Returns whether all went as expected.
-fn try_all(chosen: &[&Mutant], jobs: usize, has_passed: bool) -> Result<bool, JudgeError> {
+/// Copies the sources to `folder` in cargo's target directory.
+fn copy(folder: &str, build: Build) -> Result<Copied, JudgeError> {
     let sources = lifesign_tests::sources();
     let target =
         std::env::var_os("CARGO_TARGET_DIR").map_or_else(|| sources.join("target"), PathBuf::from);
+    Copied::new(&sources, &target.join(folder), SEEDS, build)
+}
+
+/// Plays the fixed set, and returns whether each mutant was killed by its test.
+fn try_fixed() -> Result<bool, JudgeError> {
+    let (begun, mut killed) = (Instant::now(), 0);
+    let copied = copy("mutants-fixed", Build::Unoptimised)?;
+    for kill in fixed::SET {
+        let since = Instant::now();
+        let result = kill.play(&copied);
+        print!("{:<36} {:>6.1} s ", kill.mutant.name, seconds(since));
+        match &result {
+            Ok(()) => println!("killed by {}", kill.test),
+            Err(error) => println!("NOT KILLED by {}: {error}", kill.test),
+        }
+        killed += usize::from(result.is_ok());
+    }
+    api::build_unchanged(&copied)?;
+    for planted in api::BREAKS {
+        let since = Instant::now();
+        let is_found = planted.is_found(&copied)?;
+        let verdict = if is_found { "killed" } else { "NOT KILLED" };
+        println!("{:<36} {:>6.1} s {verdict} by core/tests/api.rs", planted.name, seconds(since));
+        killed += usize::from(is_found);
+    }
+    let all = fixed::SET.len() + api::BREAKS.len();
+    println!("{killed} of {all} mutants killed, {:.0} s", seconds(begun));
+    Ok(killed == all)
+}
+
+/// Tries the unchanged sources, unless they have passed, and then each mutant, as many at a time as
+/// `jobs` says. Returns whether all went as expected.
+fn try_all(chosen: &[&Mutant], jobs: usize, has_passed: bool) -> Result<bool, JudgeError> {
     let begun = Instant::now();
-    let copied = Copied::new(&sources, &target.join("mutants"), SEEDS)?;
+    let copied = copy("mutants", Build::Optimised)?;
     if !has_passed {
         let unchanged = copied.judge_unchanged(chosen)?;
         println!("{:<36} {:<60} {:>6.1} s", "unchanged", told(&unchanged), seconds(begun));

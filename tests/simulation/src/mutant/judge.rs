@@ -9,7 +9,8 @@ use std::sync::{Mutex, PoisonError};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use super::manifest::{of_library, reduced};
+use super::fixed::TestResult;
+use super::manifest::reduced;
 use super::{Change, Mutant};
 use crate::scratch::Scratch;
 
@@ -79,6 +80,16 @@ impl fmt::Display for Layer {
     }
 }
 
+/// How the copy is built.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Build {
+    /// As the sources are: whole layers spend their time in the simulator.
+    Optimised,
+    /// Single tests spend theirs in the compiler.
+    Unoptimised,
+}
+
 /// How a judgement ended.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Outcome {
@@ -130,6 +141,9 @@ pub struct Copied {
     _lock: File,
 }
 
+/// What is not copied: large, or built for nothing.
+const LEFT_OUT: [&str; 3] = ["target", "tests/fuzz", "tests/simulation/src/bin"];
+
 /// A test that has not ended after this long never will.
 const PATIENCE: Duration = Duration::from_secs(240);
 
@@ -139,7 +153,7 @@ impl Copied {
     ///
     /// # Errors
     /// Says which file could not be read or written.
-    pub fn new(sources: &Path, place: &Path, seeds: u64) -> Result<Self, JudgeError> {
+    pub fn new(sources: &Path, place: &Path, seeds: u64, build: Build) -> Result<Self, JudgeError> {
         let (copy, target) = (place.join("copy"), place.join("target"));
         fs::create_dir_all(&target).map_err(io_at(&target))?;
         let lock = place.join("lock");
@@ -147,25 +161,9 @@ impl Copied {
         held.lock().map_err(io_at(&lock))?;
         let (sources, building, unchanged) = (sources.into(), Mutex::default(), Mutex::default());
         let copied = Self { sources, copy, target, seeds, building, unchanged, _lock: held };
-        copied.write("Cargo.toml", &reduced(&copied.read("Cargo.toml")?))?;
-        copied.write("Cargo.lock", &copied.read("Cargo.lock")?)?;
-        copied.write("core/Cargo.toml", &copied.read("core/Cargo.toml")?)?;
-        copied.write("firmware/Cargo.toml", &copied.read("firmware/Cargo.toml")?)?;
-        copied.write("firmware/build.rs", &copied.read("firmware/build.rs")?)?;
-        copied.copy_tree(Path::new("firmware/src"))?;
-        copied.write("linux/Cargo.toml", &of_library(&copied.read("linux/Cargo.toml")?))?;
-        let manifest = "tests/simulation/Cargo.toml";
-        copied.write(manifest, &copied.read(manifest)?)?;
-        // Tests of the daemon read its pages and units.
-        for tree in [
-            "core/src",
-            "linux/src",
-            "linux/docs",
-            "linux/systemd",
-            "tests/simulation/src",
-            "tests/simulation/tests",
-            "tests/plans",
-        ] {
+        copied.write("Cargo.toml", reduced(&copied.read("Cargo.toml")?, build))?;
+        copied.write("Cargo.lock", copied.read("Cargo.lock")?)?;
+        for tree in ["core", "firmware", "linux", "tests"] {
             copied.copy_tree(Path::new(tree))?;
         }
         Ok(copied)
@@ -192,18 +190,59 @@ impl Copied {
     /// # Errors
     /// As [`judge`](Self::judge).
     pub fn passes_unchanged(&self, layer: Layer, test: &str) -> Result<bool, JudgeError> {
+        // A run that hung or crashed names no test, and so there is none to ask.
+        Ok(matches!(self.test_unchanged(layer, test)?, TestResult::Passed | TestResult::Missing))
+    }
+
+    /// Runs one test on the unchanged copy.
+    pub(super) fn test_unchanged(
+        &self,
+        layer: Layer,
+        test: &str,
+    ) -> Result<TestResult, JudgeError> {
         let place = self.target.join(format!("unchanged-{layer}"));
         let mut built = self.unchanged.lock().unwrap_or_else(PoisonError::into_inner);
         if !built.contains(&layer) {
             fs::create_dir_all(&place).map_err(io_at(&place))?;
-            self.build_changed(layer, &[], &place)?;
+            self.build_changed(layer.targets(), &[], &place)?;
             built.push(layer);
         }
+        self.run_one(&place.join("program"), test)
+    }
+
+    /// Runs one test on the copy with `mutant`'s changes made.
+    pub(super) fn test_mutant(
+        &self,
+        mutant: &Mutant,
+        layer: Layer,
+        test: &str,
+    ) -> Result<TestResult, JudgeError> {
+        let scratch = Scratch::within(&self.target, "judge");
+        self.run_one(&self.build_changed(layer.targets(), mutant.changes, scratch.path())?, test)
+    }
+
+    /// Compiles the uses of the core's released items with `changes` made.
+    pub(super) fn build_api(&self, changes: &'static [Change]) -> Result<(), JudgeError> {
+        let scratch = Scratch::within(&self.target, "judge");
+        let targets = ["-p", "lifesign-core", "--test", "api"];
+        self.build_changed(&targets, changes, scratch.path()).map(drop)
+    }
+
+    fn run_one(&self, program: &Path, test: &str) -> Result<TestResult, JudgeError> {
         let scratch = Scratch::new("judge");
-        let program = place.join("program");
-        let mut command = self.command(&program, scratch.path());
-        let status = command.args(["--exact", test]).stdout(Stdio::null()).status();
-        Ok(status.map_err(io_at(&program))?.success())
+        let log = scratch.path().join("log");
+        let mut command = self.command(program, scratch.path());
+        command.args(["--exact", test, "--show-output"]).env_remove("RUST_TEST_NOCAPTURE");
+        let file = File::create(&log).map_err(io_at(&log))?;
+        command.stderr(file.try_clone().map_err(io_at(&log))?).stdout(file);
+        let (mut child, begun) = (command.spawn().map_err(io_at(program))?, Instant::now());
+        while child.try_wait().map_err(io_at(program))?.is_none() {
+            if begun.elapsed() > PATIENCE {
+                child.kill().map_err(io_at(program))?;
+            }
+            thread::sleep(Duration::from_millis(20));
+        }
+        Ok(TestResult::read(&String::from_utf8_lossy(&fs::read(&log).map_err(io_at(&log))?)))
     }
 
     /// Makes `changes` and runs the layers that know the files of `told`.
@@ -216,7 +255,7 @@ impl Copied {
         let mut spent = Duration::ZERO;
         let knows = |layer: &Layer| told.clone().any(|change| layer.knows(change.file));
         for layer in Layer::ALL.into_iter().filter(knows) {
-            let program = self.build_changed(layer, changes, scratch.path())?;
+            let program = self.build_changed(layer.targets(), changes, scratch.path())?;
             let begun = Instant::now();
             let failed = self.run(&program, layer)?;
             spent += begun.elapsed();
@@ -227,11 +266,11 @@ impl Copied {
         Ok(Outcome::Survived)
     }
 
-    /// Builds a layer with `changes`, puts the copy right again, and returns the program, which
+    /// Builds tests with `changes`, puts the copy right again, and returns the program, which
     /// stands in `place`.
     fn build_changed(
         &self,
-        layer: Layer,
+        targets: &[&str],
         changes: &'static [Change],
         place: &Path,
     ) -> Result<PathBuf, JudgeError> {
@@ -242,7 +281,7 @@ impl Copied {
         let built = changes
             .iter()
             .try_for_each(|change| self.change(change))
-            .and_then(|()| self.build(layer));
+            .and_then(|()| self.build(targets));
         before.iter().try_for_each(|(file, text)| self.write(file, text))?;
         let (built, program) = (built?, place.join("program"));
         fs::copy(&built, &program).map_err(io_at(&built))?;
@@ -260,15 +299,17 @@ impl Copied {
         fs::read_to_string(&path).map_err(io_at(&path))
     }
 
-    /// Builds a layer and returns its program.
-    fn build(&self, layer: Layer) -> Result<PathBuf, JudgeError> {
+    /// Builds tests and returns its program.
+    fn build(&self, targets: &[&str]) -> Result<PathBuf, JudgeError> {
         let cargo = std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into());
         let output = Command::new(cargo)
             .args(["test", "--offline", "--no-run", "--color", "never"])
-            .args(layer.targets())
+            .args(["--message-format", "short"])
+            .args(targets)
             .current_dir(&self.copy)
             .env("CARGO_TARGET_DIR", &self.target)
             .env("CARGO_PROFILE_DEV_DEBUG", "false")
+            .env("CARGO_INCREMENTAL", "1")
             .stdin(Stdio::null())
             .output()
             .map_err(|error| JudgeError::Io("run cargo".into(), error))?;
@@ -278,7 +319,10 @@ impl Copied {
             Some(self.copy.join(line.rsplit_once('(')?.1.strip_suffix(')')?))
         });
         program.filter(|_| output.status.success()).ok_or_else(|| {
-            let errors = words.lines().skip_while(|line| !line.starts_with("error")).take(20);
+            let errors = words
+                .lines()
+                .skip_while(|line| !line.starts_with("error") && !line.contains(": error"))
+                .take(20);
             JudgeError::Build(errors.collect::<Vec<_>>().join("\n"))
         })
     }
@@ -338,15 +382,14 @@ impl Copied {
         for entry in fs::read_dir(&path).map_err(io_at(&path))? {
             let entry = entry.map_err(io_at(&path))?;
             let inner = folder.join(entry.file_name());
-            // Programs would be built for nothing.
-            if inner.ends_with("src/bin") {
+            if LEFT_OUT.iter().any(|name| inner.ends_with(name)) {
                 continue;
             }
             if entry.path().is_dir() {
                 self.copy_tree(&inner)?;
             } else {
-                let name = inner.to_string_lossy();
-                self.write(&name, &self.read(&name)?)?;
+                let bytes = fs::read(entry.path()).map_err(io_at(&inner))?;
+                self.write(&inner.to_string_lossy(), bytes)?;
             }
         }
         Ok(())
@@ -358,9 +401,9 @@ impl Copied {
     }
 
     /// Writes a file of the copy, unless it is so already: what has not changed is not built again.
-    fn write(&self, file: &str, text: &str) -> Result<(), JudgeError> {
+    fn write(&self, file: &str, text: impl AsRef<[u8]>) -> Result<(), JudgeError> {
         let path = self.copy.join(file);
-        if fs::read_to_string(&path).is_ok_and(|present| present == text) {
+        if fs::read(&path).is_ok_and(|present| present == text.as_ref()) {
             return Ok(());
         }
         if let Some(folder) = path.parent() {

@@ -23,13 +23,24 @@ use super::Mutant;
 /// watchdog, to clients, to what leads them, to hardware addresses, to networks, to changes of the
 /// settings, and to replicas.
 pub fn all() -> impl Iterator<Item = &'static Mutant> {
-    let decisions = [frame::MUTANTS, voter::MUTANTS, authority::MUTANTS, place::MUTANTS];
-    let rest = [word::MUTANTS, dongle::MUTANTS, fence::MUTANTS, service::MUTANTS];
-    let last = [watchdog::MUTANTS, connection::MUTANTS, own::MUTANTS, mac::MUTANTS];
-    decisions
-        .into_iter()
-        .chain(rest)
-        .chain(last)
-        .chain([network::MUTANTS, change::MUTANTS, replica::MUTANTS])
-        .flatten()
+    KINDS.into_iter().flatten()
 }
+
+/// The mutants of each kind of rule.
+pub(super) const KINDS: [&[Mutant]; 15] = [
+    frame::MUTANTS,
+    voter::MUTANTS,
+    authority::MUTANTS,
+    place::MUTANTS,
+    word::MUTANTS,
+    dongle::MUTANTS,
+    fence::MUTANTS,
+    service::MUTANTS,
+    watchdog::MUTANTS,
+    connection::MUTANTS,
+    own::MUTANTS,
+    mac::MUTANTS,
+    network::MUTANTS,
+    change::MUTANTS,
+    replica::MUTANTS,
+];

@@ -20,8 +20,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
             find: "state.support.record(heard.from, sent);",
             replace: "state.support.record(heard.from, self.now);",
         }],
-    )
-    .quick(),
+    ),
     caught(
         "authority-too-long",
         "Authority ends at D and no heartbeat later.",
@@ -30,8 +29,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
             find: "let end = since + self.authority_span(group, since)?;",
             replace: "let end = since + self.authority_span(group, since)? + self.config.timing.heartbeat;",
         }],
-    )
-    .quick(),
+    ),
     caught(
         "authority-one-unit-too-long",
         "Authority is the longest that the inequality allows, and not a microsecond longer.",
@@ -86,8 +84,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
             find: "if !has_authority {",
             replace: "if !has_authority && false {",
         }],
-    )
-    .quick(),
+    ),
     caught(
         "goes-on-after-the-next-holder",
         "After a lapse a voter supports the holder only if it has supported nobody else since.",
@@ -250,8 +247,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
             find: "Role::Idle => return None,",
             replace: "Role::Idle | Role::Stopping(_) => return None,",
         }],
-    )
-    .quick(),
+    ),
     caught(
         "failed-stop-frees",
         "Only a confirmed stop frees a group.",
@@ -269,8 +265,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
             find: "if let Some(node) = self.dissenters(group).iter().next() {",
             replace: "if let Some(node) = self.dissenters(group).iter().find(|_| false) {",
         }],
-    )
-    .quick(),
+    ),
     caught(
         "other-settings",
         "A claim of a node with other settings is not supported.",
@@ -297,8 +292,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
             find: "let is_fenced = acknowledged == Some(super::Fenced { boot });",
             replace: "let is_fenced = acknowledged.is_some();",
         }],
-    )
-    .quick(),
+    ),
     caught(
         "better-claim-ignored",
         "Of two claims the worse one makes way.",

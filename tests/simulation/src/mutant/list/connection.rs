@@ -11,8 +11,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
             find: "        if now >= until {",
             replace: "        if now < until && until < now {",
         }],
-    )
-    .quick(),
+    ),
     caught(
         "connections-end-with-the-address-here",
         "A connection ends when its address has gone, and not before.",

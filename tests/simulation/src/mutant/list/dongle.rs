@@ -21,8 +21,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
             find: "Judged::Forged => self.alarm(port, What::Forged(port.number())),",
             replace: "Judged::Forged => self.forward(port, message),",
         }],
-    )
-    .quick(),
+    ),
     caught(
         "relayed-twice",
         "A frame is passed on once.",
@@ -31,8 +30,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
             find: "if !self.is_newest(&header) {",
             replace: "if false {",
         }],
-    )
-    .quick(),
+    ),
     caught(
         "old-starts-circle",
         "Frames of an old start are remembered beside those of a new one.",
@@ -101,8 +99,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
             find: "if peer.session().is_some() || arm.target == arm.id.asker {",
             replace: "if arm.target == arm.id.asker {",
         }],
-    )
-    .quick(),
+    ),
     caught(
         "reset-of-another-start",
         "A reset is for the start that it names.",
@@ -148,8 +145,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
             find: "if self.ended.is_some_and(|ended| now.since(ended) < self.distance) {",
             replace: "if false {",
         }],
-    )
-    .quick(),
+    ),
     caught(
         "pulse-unseen",
         "A pulse is acknowledged only if the line was seen to follow.",
@@ -219,8 +215,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
                 replace: "tokens.unwrap_or_default(), now - longest - longest),",
             },
         ],
-    )
-    .quick(),
+    ),
     caught(
         "dongle-forgets-longer-promises",
         "A dongle with new settings waits out the longer promises that it made under the old ones.",

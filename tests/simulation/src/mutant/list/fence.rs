@@ -11,8 +11,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
             find: "if !is_believed {",
             replace: "if !is_believed && answer != AgentAnswer::Failed {",
         }],
-    )
-    .quick(),
+    ),
     caught(
         "agent-unverified",
         "A server that was switched off is fenced when its agent, asked again, says that it is off.",

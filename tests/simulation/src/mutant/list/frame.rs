@@ -21,8 +21,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
             find: "if key.verify(message, tag) {",
             replace: "if key.verify(message, tag) || !tag.is_empty() {",
         }],
-    )
-    .quick(),
+    ),
     caught(
         "key-ignored",
         "A tag is judged by the key that the frame names.",
@@ -111,8 +110,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
             find: "is_some_and(|echo| self.sequence.sent(&echo).is_some());",
             replace: "is_none_or(|_| true);",
         }],
-    )
-    .quick(),
+    ),
     caught(
         "freshness-window",
         "An echo of the ninth last frame proves nothing.",
@@ -212,8 +210,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
             find: "self.leaving && self.groups.iter().all(|group| group.role == Role::Idle)",
             replace: "self.leaving",
         }],
-    )
-    .quick(),
+    ),
     caught(
         "copies-differ",
         "All copies of one number say the same; after any news a new number is taken.",

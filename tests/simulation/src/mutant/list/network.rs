@@ -14,8 +14,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
             find: "if self.others_meet || (is_unanswered && answered_elsewhere) {",
             replace: "if self.others_meet || answered_elsewhere || !is_several(self.others) {",
         }],
-    )
-    .quick(),
+    ),
     caught(
         "deaf-peer-makes-mute",
         "Where a third station answers, it is not this node's adapter that nobody hears.",

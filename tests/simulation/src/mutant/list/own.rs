@@ -11,8 +11,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
             find: "let is_older = other.token < own.token || other == own;",
             replace: "let is_older = true;",
         }],
-    )
-    .quick(),
+    ),
     caught(
         "name-taken-without-condition",
         "A name changes hands on the condition that its token is still what was read.",
@@ -57,8 +56,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
             find: "let mut first = route::withdraw(netlink, services).map(drop);",
             replace: "let mut first = route::withdraw(netlink, &[]).map(drop);",
         }],
-    )
-    .quick(),
+    ),
     caught(
         "route-of-the-frozen",
         "A route whose time is over goes also while the daemon does not get on.",
@@ -67,8 +65,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
             find: "let said = match self.take_down.withdraw(routes) {",
             replace: "let said = match self.take_down.withdraw(&[]) {",
         }],
-    )
-    .quick(),
+    ),
     caught(
         "route-to-nobody",
         "A route leads to an address that is on this machine.",

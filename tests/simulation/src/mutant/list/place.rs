@@ -13,8 +13,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
             find: "settings.with.filter(|leader| !self.is_kept(*leader))",
             replace: "settings.with.filter(|_| false)",
         }],
-    )
-    .quick(),
+    ),
     caught(
         "leader-stops-first",
         "What is let go in good order is stopped only when nothing that follows it is up.",
@@ -41,8 +40,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
             find: "before.or_else(|| self.occupant(group).map(Obstacle::Occupied))",
             replace: "before",
         }],
-    )
-    .quick(),
+    ),
     caught(
         "claims-where-it-cannot-start",
         "Where one that was to make way cannot be stopped, nobody claims what comes first.",

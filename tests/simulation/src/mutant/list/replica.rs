@@ -38,6 +38,5 @@ pub(super) const MUTANTS: &[Mutant] = &[
             find: "score.token == token",
             replace: "score.token <= token",
         }],
-    )
-    .quick(),
+    ),
 ];

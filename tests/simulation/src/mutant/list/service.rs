@@ -11,8 +11,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
             find: "if at == service && is_good && self.convention(at).is_verified() =>",
             replace: "if at == service && is_good && false =>",
         }],
-    )
-    .quick(),
+    ),
     caught(
         "stop-that-lies-believed",
         "What says after its stop that it runs has not stopped.",
@@ -75,8 +74,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
             find: "Some(restarts) if restarts.at.len() < restarts.most => {",
             replace: "Some(restarts) if restarts.at.len() < usize::MAX => {",
         }],
-    )
-    .quick(),
+    ),
     caught(
         "moves-not-shared",
         "The nodes share the moves that a group that fails everywhere may make.",

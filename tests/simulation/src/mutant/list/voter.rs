@@ -11,8 +11,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
             find: "ready: now + longest,",
             replace: "ready: now,",
         }],
-    )
-    .quick(),
+    ),
     caught(
         "longer-promises-forgotten",
         "A voter that starts with shorter promises waits out the longer ones of its earlier starts.",
@@ -21,8 +20,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
             find: "self.ready = self.ready.max(now + longest);",
             replace: "let _ = now + longest;",
         }],
-    )
-    .quick(),
+    ),
     caught(
         "promise-broken",
         "A promise that lives is given to nobody else.",
@@ -31,8 +29,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
             find: "filter(|promise| same.is_none() && !now.has_reached(promise.until))",
             replace: "filter(|_| false)",
         }],
-    )
-    .quick(),
+    ),
     caught(
         "promise-shortened",
         "A renewal never shortens a promise.",
@@ -117,8 +114,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
             find: "if claimed && !renewed && want.token <= slot.largest {",
             replace: "if false {",
         }],
-    )
-    .quick(),
+    ),
     caught(
         "token-forgotten",
         "After a restart a voter takes every token that may have been used for old.",
@@ -190,8 +186,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
             find: "core::cmp::Ordering::Equal => ModuleAnswer::Tie,",
             replace: "core::cmp::Ordering::Equal => ModuleAnswer::Have,",
         }],
-    )
-    .quick(),
+    ),
     caught(
         "tie-is-have",
         "A tie at the end of the chain is NO.",
@@ -216,8 +211,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
                 replace: "Some(usize::from(!favoured.contains(node)))",
             },
         ],
-    )
-    .quick(),
+    ),
     caught(
         "side-changed-early",
         "A witness changes sides only after its last promise to the other has run out.",

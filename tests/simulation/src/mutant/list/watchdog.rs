@@ -38,8 +38,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
             find: "        if over.is_none() {\n            device.feed()?;",
             replace: "        if over.is_none() || limit.is_some() {\n            device.feed()?;",
         }],
-    )
-    .quick(),
+    ),
     caught(
         "stop-tried-again-fed-anew",
         "A stop that is tried again has no more time than the first.",

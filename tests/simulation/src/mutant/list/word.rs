@@ -11,8 +11,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
             find: "} else if let Some(until) = self.maintenance_end(group) {",
             replace: "} else if let Some(until) = self.maintenance_end(group).filter(|_| false) {",
         }],
-    )
-    .quick(),
+    ),
     caught(
         "moves-in-maintenance",
         "A holder neither offers nor hands over a group that is in maintenance.",
@@ -37,8 +36,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
             find: "} else if self.is_disabled(group) {",
             replace: "} else if self.is_disabled(group) && group.number() > 31 {",
         }],
-    )
-    .quick(),
+    ),
     caught(
         "keeps-a-disabled-group",
         "Whoever holds a group that is disabled stops it.",
@@ -56,8 +54,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
             find: "self.weight() > known.weight()",
             replace: "self.weight() != known.weight()",
         }],
-    )
-    .quick(),
+    ),
     caught(
         "same-word-anew",
         "The deadline of a maintenance is fixed once, and not anew with every frame.",

@@ -1,0 +1,132 @@
+//! Breaking changes of public items, planted to show that the comparison with releases finds them.
+
+use super::Change;
+use super::judge::{Copied, JudgeError};
+
+/// A change with which the core still compiles, and a program that uses it does not.
+#[derive(Clone, Copy, Debug)]
+pub struct Break {
+    /// What is changed.
+    pub name: &'static str,
+    /// The number of the compiler's error.
+    code: u16,
+    changes: &'static [Change],
+}
+
+/// One of each kind.
+pub const BREAKS: &[Break] = &[
+    Break {
+        name: "item-removed",
+        code: 603,
+        changes: &[Change {
+            file: "core/src/watchdog.rs",
+            find: "pub fn overshoot(",
+            replace: "pub(crate) fn overshoot(",
+        }],
+    },
+    Break {
+        name: "parameter-type-changed",
+        code: 308,
+        changes: &[Change {
+            file: "core/src/watchdog.rs",
+            find: "reset_limit: Duration) -> Duration {",
+            replace: "reset_limit: u64) -> Duration {\n\
+                let reset_limit = Duration::from_micros(reset_limit);",
+        }],
+    },
+    Break {
+        name: "const-lost",
+        code: 15,
+        changes: &[Change {
+            file: "core/src/arrival.rs",
+            find: "pub const fn lateness(",
+            replace: "pub fn lateness(",
+        }],
+    },
+    Break {
+        name: "field-added",
+        code: 63,
+        changes: &[
+            Change {
+                file: "core/src/engine/frames.rs",
+                find: "pub len: usize,",
+                replace: "pub len: usize, pub more: u8,",
+            },
+            Change {
+                file: "core/src/engine/frames.rs",
+                find: "Transmit { link, len }",
+                replace: "Transmit { link, len, more: 0 }",
+            },
+        ],
+    },
+    Break {
+        name: "field-type-changed",
+        code: 308,
+        changes: &[
+            Change {
+                file: "core/src/engine/frames.rs",
+                find: "pub len: usize,",
+                replace: "pub len: u64,",
+            },
+            Change {
+                file: "core/src/engine/frames.rs",
+                find: "Transmit { link, len }",
+                replace: "Transmit { link, len: len as u64 }",
+            },
+        ],
+    },
+    Break {
+        name: "variant-added",
+        code: 4,
+        changes: &[Change {
+            file: "core/src/dongle.rs",
+            find: "pub enum Lock {",
+            replace: "pub enum Lock { More,",
+        }],
+    },
+    Break {
+        name: "trait-lost",
+        code: 277,
+        changes: &[Change {
+            file: "core/src/auth.rs",
+            find: "impl core::error::Error for KeyringError {}",
+            replace: "",
+        }],
+    },
+];
+
+/// Compiles the uses of released items with no break planted.
+///
+/// # Errors
+/// They do not compile, so that no error would prove anything.
+pub fn build_unchanged(copied: &Copied) -> Result<(), JudgeError> {
+    copied.build_api(&[])
+}
+
+impl Break {
+    /// Returns whether a use of a released item fails to compile with the expected error.
+    ///
+    /// # Errors
+    /// Something else has failed.
+    pub fn is_found(&self, copied: &Copied) -> Result<bool, JudgeError> {
+        let error = format!("error[E{:04}]", self.code);
+        let is_expected = |line: &str| line.contains("tests/released/") && line.contains(&error);
+        match copied.build_api(self.changes) {
+            Err(JudgeError::Build(output)) if output.lines().any(is_expected) => Ok(true),
+            other => other.map(|()| false),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_break_finds_its_text_exactly_once() {
+        for change in BREAKS.iter().flat_map(|planted| planted.changes) {
+            let source = std::fs::read_to_string(crate::sources().join(change.file)).unwrap();
+            assert_eq!(change.apply(&source).err(), None, "{change:?}");
+        }
+    }
+}

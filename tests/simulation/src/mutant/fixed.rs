@@ -1,0 +1,235 @@
+//! The fixed set: at least one mutant of each kind of rule, each with the test that kills it.
+
+use std::fmt;
+
+use super::judge::{Copied, JudgeError, Layer};
+use super::{Mutant, list};
+
+/// Those of the daemon come first: after a change of the core it would be built again.
+pub const SET: &[Kill] = &[
+    kill(
+        "stop-not-asked-about",
+        Layer::Shell,
+        "daemon::groups::lifecycle::tests::a_stop_that_lies_is_a_failed_one",
+    ),
+    kill(
+        "watchdog-fed-after-the-end",
+        Layer::Shell,
+        "process::watchdog::feeder::tests::\
+         when_the_time_is_over_it_bites_and_the_reason_is_known_before",
+    ),
+    kill(
+        "clients-told-without-authority",
+        Layer::Shell,
+        "net::connections::tickle::tests::nobody_is_told_once_authority_has_ended",
+    ),
+    kill(
+        "newer-name-taken",
+        Layer::Shell,
+        "process::agent::own::record::tests::only_a_larger_token_takes_a_name",
+    ),
+    kill(
+        "mac-without-lease-in-bpf",
+        Layer::Shell,
+        "net::address::bpf::tests::nothing_leaves_from_a_hardware_address_that_is_closed",
+    ),
+    kill(
+        "score-of-an-earlier-election",
+        Layer::Shell,
+        "daemon::replicas::election::tests::only_a_larger_score_for_this_election_is_ahead",
+    ),
+    kill(
+        "tag-unchecked",
+        Layer::Units,
+        "auth::tests::what_is_sealed_is_opened_by_its_own_key_alone_and_unchanged",
+    ),
+    kill(
+        "no-boot-wait",
+        Layer::Units,
+        "promise::tests::a_voter_that_has_just_started_promises_nothing",
+    ),
+    kill(
+        "promise-broken",
+        Layer::Units,
+        "promise::tests::a_promise_is_kept_to_its_last_microsecond",
+    ),
+    kill(
+        "old-word-wins",
+        Layer::Units,
+        "admin::tests::of_two_words_said_at_once_one_wins_everywhere",
+    ),
+    kill(
+        "reset-of-the-living",
+        Layer::Units,
+        "witness::tests::nobody_is_reset_who_is_alive_or_has_left_or_is_in_another_start",
+    ),
+    kill(
+        "agent-failed-counts",
+        Layer::Units,
+        "fence::tests::nothing_but_the_right_answer_is_believed",
+    ),
+    kill(
+        "adapter-blamed-in-doubt",
+        Layer::Units,
+        "network::tests::every_sight_has_the_verdict_of_the_table",
+    ),
+    kill(
+        "empty-disk-counts",
+        Layer::Units,
+        "change::tests::an_empty_disk_takes_part_only_where_no_change_was_ever_begun",
+    ),
+    kill("freshness-unchecked", Layer::Scenarios, "rules::frames_that_were_held_back_are_not_life"),
+    kill(
+        "half-is-have",
+        Layer::Scenarios,
+        "rules::in_an_even_split_without_a_witness_nobody_holds",
+    ),
+    kill("authority-never-ends", Layer::Scenarios, "rules::a_holder_that_nobody_answers_stops"),
+    kill("released-before-stopped", Layer::Scenarios, "rules::what_is_being_stopped_is_not_free"),
+    kill(
+        "follower-alone",
+        Layer::Scenarios,
+        "places::a_group_runs_where_the_one_runs_that_it_follows",
+    ),
+];
+
+/// A mutant, and the one test that must pass without it and fail with it.
+#[derive(Clone, Copy, Debug)]
+#[non_exhaustive]
+pub struct Kill {
+    /// The mutant.
+    pub mutant: &'static Mutant,
+    /// Where the test is.
+    pub layer: Layer,
+    /// Its full name.
+    pub test: &'static str,
+}
+
+/// Does not compile unless there is a mutant `name`.
+const fn kill(name: &str, layer: Layer, test: &'static str) -> Kill {
+    let mut kinds = list::KINDS.as_slice();
+    while let [kind, other_kinds @ ..] = kinds {
+        let mut mutants = *kind;
+        while let [mutant, others @ ..] = mutants {
+            if mutant.name.eq_ignore_ascii_case(name) {
+                return Kill { mutant, layer, test };
+            }
+            mutants = others;
+        }
+        kinds = other_kinds;
+    }
+    panic!("no mutant has this name")
+}
+
+impl Kill {
+    /// Runs the test without the mutant and with it.
+    ///
+    /// # Errors
+    /// Says why this is no kill.
+    pub fn play(&self, copied: &Copied) -> Result<(), NoKill> {
+        let Self { mutant, layer, test } = *self;
+        match copied.test_unchanged(layer, test).map_err(NoKill::Error)? {
+            TestResult::Passed => {}
+            other => return Err(NoKill::Unchanged(other)),
+        }
+        match copied.test_mutant(mutant, layer, test).map_err(NoKill::Error)? {
+            TestResult::Failed(_) => Ok(()),
+            other => Err(NoKill::Mutated(other)),
+        }
+    }
+}
+
+/// Why a test has not killed its mutant.
+#[derive(Debug)]
+#[non_exhaustive]
+pub enum NoKill {
+    /// It could not be built or started.
+    Error(JudgeError),
+    /// It did not pass on the unchanged sources.
+    Unchanged(TestResult),
+    /// It did not fail with the mutant.
+    Mutated(TestResult),
+}
+
+impl fmt::Display for NoKill {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Error(error) => error.fmt(formatter),
+            Self::Unchanged(result) => write!(formatter, "without the mutant the test {result}"),
+            Self::Mutated(result) => write!(formatter, "with the mutant the test {result}"),
+        }
+    }
+}
+
+impl std::error::Error for NoKill {}
+
+/// How one test ended.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum TestResult {
+    /// It ran and passed.
+    Passed,
+    /// It ran and failed, with this output.
+    Failed(String),
+    /// The machine lacks what it names here.
+    Skipped(String),
+    /// No test has the name, or it is ignored.
+    Missing,
+    /// Its program crashed, or was ended after the timeout.
+    Unfinished,
+}
+
+impl TestResult {
+    /// Reads the output of a program that was asked for one test. Only the last line counts: a test
+    /// that has run itself again in namespaces quotes that result, too.
+    pub(super) fn read(output: &str) -> Self {
+        if let Some((_, need)) = output.lines().find_map(|it| it.split_once("cannot run here: ")) {
+            return Self::Skipped(need.to_owned());
+        }
+        match output.trim_end().lines().last().and_then(|it| it.strip_prefix("test result: ")) {
+            Some(result) if result.starts_with("ok. 1 passed;") => Self::Passed,
+            Some(result) if result.starts_with("FAILED.") => Self::Failed(output.to_owned()),
+            Some(_) => Self::Missing,
+            None => Self::Unfinished,
+        }
+    }
+}
+
+impl fmt::Display for TestResult {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Passed => formatter.write_str("passes"),
+            Self::Failed(output) => write!(formatter, "fails:\n{output}"),
+            Self::Skipped(need) => write!(formatter, "is skipped: {need}"),
+            Self::Missing => formatter.write_str("does not exist"),
+            Self::Unfinished => formatter.write_str("crashes or never ends"),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_kind_of_rule_is_in_the_set() {
+        let is_fixed = |mutant: &Mutant| SET.iter().any(|kill| kill.mutant.name == mutant.name);
+        for kind in list::KINDS {
+            assert!(kind.iter().any(is_fixed), "none is of the kind of {}", kind[0].name);
+        }
+    }
+
+    #[test]
+    fn only_a_test_that_ran_has_passed_or_failed() {
+        let passed = "test result: ok. 1 passed; 0 failed; 0 ignored\n\n";
+        let failed = format!("{passed}test result: FAILED. 0 passed; 1 failed; 0 ignored\n\n");
+        assert_eq!(TestResult::read(passed), TestResult::Passed);
+        assert_eq!(TestResult::read(&failed), TestResult::Failed(failed.clone()));
+        assert_eq!(TestResult::read(&passed.replace('1', "0")), TestResult::Missing);
+        assert_eq!(TestResult::read("running 1 test\n"), TestResult::Unfinished);
+        for result in [passed, &failed] {
+            let output = format!("cannot run here: no nft\n{result}");
+            assert_eq!(TestResult::read(&output), TestResult::Skipped("no nft".to_owned()));
+        }
+    }
+}
