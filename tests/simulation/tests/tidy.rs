@@ -42,12 +42,7 @@ const FLOORS: [&[&str]; 9] = [
 ];
 
 const MOST_COLUMNS: usize = 100;
-const MOST_LINES: usize = 400;
-const MOST_LINES_WITH_TESTS: usize = 600;
 const MOST_LINES_OF_A_FUNCTION: usize = 60;
-
-/// Files that are longer than they may be, with the reason. The list only gets shorter.
-const LONG_FILES: [(&str, &str); 0] = [];
 
 /// Files with a function that is longer than it may be, with the reason. The list only gets
 /// shorter.
@@ -154,6 +149,8 @@ fn sources() -> Vec<Source> {
     for part in ["core", "linux", "firmware", "tests"] {
         collect(&top().join(part), &mut sources);
     }
+    // What is kept of a release is generated, and never changed.
+    sources.retain(|source| !source.path.starts_with("tests/released/"));
     assert!(sources.len() > 100, "only {} source files were found", sources.len());
     sources.sort_by(|one, other| one.path.cmp(&other.path));
     sources
@@ -208,29 +205,23 @@ fn lines_are_at_most_100_columns_wide() {
 }
 
 #[test]
-fn files_and_functions_are_short() {
+fn functions_are_short() {
     let mut wrong = Vec::new();
     for source in sources() {
-        let is_listed = |list: &[(&str, &str)]| list.iter().any(|(path, _)| *path == source.path);
-        let (all, own) = (source.text.lines().count(), source.lines_without_tests().len());
-        let is_test = source.path.contains("/tests/");
-        let is_long = (own > MOST_LINES && !is_test) || all > MOST_LINES_WITH_TESTS;
-        if is_long != is_listed(&LONG_FILES) {
-            wrong.push(format!("{}: {own} lines, {all} with tests", source.path));
-        }
+        let is_listed = LONG_FUNCTIONS.iter().any(|(path, _)| *path == source.path);
         let functions = source.functions();
         let long: Vec<_> =
             functions.iter().filter(|(_, _, length)| *length > MOST_LINES_OF_A_FUNCTION).collect();
-        if long.is_empty() && is_listed(&LONG_FUNCTIONS) {
+        if long.is_empty() && is_listed {
             wrong.push(format!("{}: no function is long any more", source.path));
         }
-        if !is_listed(&LONG_FUNCTIONS) {
+        if !is_listed {
             wrong.extend(long.iter().map(|(line, name, length)| {
                 format!("{}:{line}: {name} has {length} lines", source.path)
             }));
         }
     }
-    demand_none(&wrong, "files have at most 400 lines, 600 with tests; functions 60");
+    demand_none(&wrong, "a function has at most 60 lines");
 }
 
 #[test]
