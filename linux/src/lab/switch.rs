@@ -92,6 +92,8 @@ struct Shared {
     fabric: Fabric,
     repetitions: Vec<Repetition>,
     asking: bool,
+    /// When the last round began whose answers have all been read.
+    observed_us: u64,
     records: Vec<Record>,
     counters: Counters,
     /// Hardware addresses, and at which ports frames came in that have one as their source.
@@ -111,6 +113,7 @@ impl Switch {
             fabric: Fabric::new(networks, seed),
             repetitions: Vec::new(),
             asking: true,
+            observed_us: 0,
             records: vec![Record::default(); watched.len()],
             counters: Counters::default(),
             sources: Vec::new(),
@@ -198,11 +201,15 @@ impl Switch {
 
     /// Returns the servers seen to answer for the address with the index `watched` at `now_us`.
     ///
+    /// A server that was not asked is not silent: while the switch waits for a processor, its last
+    /// round counts.
+    ///
     /// # Panics
     /// For an index that was not given to [`start`](Self::start).
     #[must_use]
     pub fn holders(&self, watched: usize, now_us: u64) -> Vec<usize> {
-        self.lock().records[watched].all.holders(now_us)
+        let shared = self.lock();
+        shared.records[watched].all.holders(now_us.min(shared.observed_us))
     }
 
     /// Returns what the switch has done so far.

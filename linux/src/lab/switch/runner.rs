@@ -82,6 +82,8 @@ impl Runner {
         while !self.stop.load(Ordering::Relaxed) {
             let ready = self.epoll.wait(&mut events, EpollTimeout::NONE).unwrap_or(0);
             self.stopwatch.calibrate();
+            let asked_us = last_round_us;
+            let mut is_drained = (1..events.len()).contains(&ready);
             for event in &events[..ready] {
                 if event.data() == TIMER {
                     let now_us = self.stopwatch.now_us();
@@ -89,8 +91,11 @@ impl Runner {
                     self.send_due(now_us);
                     last_round_us = now_us;
                 } else if let Ok(port) = usize::try_from(event.data()) {
-                    self.serve(port, &mut frame);
+                    is_drained &= self.serve(port, &mut frame);
                 }
+            }
+            if is_drained {
+                self.lock().observed_us = asked_us;
             }
         }
     }
@@ -127,11 +132,13 @@ impl Runner {
         due.iter().for_each(|later| self.send(later.to, &later.bytes));
     }
 
-    /// Takes a batch of frames from `port` and passes them on.
-    fn serve(&mut self, port: usize, buffer: &mut [u8]) {
+    /// Takes a batch of frames from `port` and passes them on. Returns whether none is left.
+    fn serve(&mut self, port: usize, buffer: &mut [u8]) -> bool {
+        let mut is_drained = false;
         let mut repeated = Vec::new();
         for _ in 0..BATCH {
             let Some((len, arrived_us)) = self.receive(port, buffer) else {
+                is_drained = true;
                 break;
             };
             let (whole, frame) = (&buffer[..len], &buffer[sys::OFFLOAD_HEADER_LEN..len]);
@@ -154,6 +161,7 @@ impl Runner {
             out.iter().for_each(|to| self.send(to, whole));
         }
         self.later.append(&mut repeated);
+        is_drained
     }
 
     /// Returns the length of the next frame of `port` in `buffer` and when it arrived.
