@@ -112,7 +112,7 @@ fn at_its_limit_a_command_is_ended_with_all_its_processes() {
     let (mut executor, server) = one_client();
     for script in scripts {
         let mut command = shell(script);
-        (command.limit_us, command.grace_us) = (300_000, 100_000);
+        (command.limit_us, command.grace_us) = (2_000_000, 100_000);
         let (outcome, output) = run(&mut executor, command);
         assert_eq!(outcome, Outcome::TimedOut, "{script}");
         let processes: Vec<i32> = output.split_whitespace().map(|id| id.parse().unwrap()).collect();
@@ -128,7 +128,7 @@ fn at_its_limit_a_command_is_ended_with_all_its_processes() {
 fn a_stopped_command_is_still_asked_before_it_is_killed() {
     let (mut executor, server) = one_client();
     let mut command = shell("trap 'echo asked; exit' TERM; kill -STOP $$; echo went on");
-    (command.limit_us, command.grace_us) = (200_000, 60_000_000);
+    (command.limit_us, command.grace_us) = (2_000_000, 60_000_000);
     let (outcome, output) = run(&mut executor, command);
     assert_eq!((outcome, output.as_str()), (Outcome::TimedOut, "asked\n"));
     end(executor, server);

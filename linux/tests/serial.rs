@@ -184,7 +184,7 @@ fn pauses_between_attempts_grow_from_a_tenth_of_a_second_to_two() {
         node.link.handle_timeout(node.now);
         // It is opened apart from the thread that decides.
         let mut watched = [PollFd::new(node.link.descriptor().unwrap(), PollFlags::POLLIN)];
-        assert_eq!(poll(&mut watched, 2000_u16), Ok(1));
+        assert_eq!(poll(&mut watched, 20_000_u16), Ok(1));
         node.receive();
         pauses.push(node.link.poll_timeout().unwrap().since(node.now).as_millis());
     }

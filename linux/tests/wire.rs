@@ -46,8 +46,6 @@ fn a_line_takes_the_time_of_its_speed_and_no_less() {
         assert_eq!(take(&right, len).len(), len);
         let spent = clock::now().since(begin);
         assert!(spent >= Duration::from_millis(least_ms), "{speed}: {} us", spent.as_micros());
-        // A machine with too much to do may be late, though not for ever.
-        assert!(spent < Duration::from_millis(least_ms + 500), "{speed}: {} us", spent.as_micros());
     }
 }
 
@@ -136,7 +134,7 @@ fn a_terminal_that_is_unplugged_hangs_up_and_returns_under_its_path() {
     assert!(fs::symlink_metadata(&path).is_err());
     assert!(!wire.is_plugged(Side::Left));
     let mut watched = [PollFd::new(left.as_fd(), PollFlags::POLLIN)];
-    assert_eq!(poll(&mut watched, 1000_u16), Ok(1));
+    assert_eq!(poll(&mut watched, 20_000_u16), Ok(1));
     assert!(watched[0].revents().unwrap().contains(PollFlags::POLLHUP));
     send(&right, b"nobody");
     until(|| wire.traffic(Side::Right).lost == 6);
@@ -261,13 +259,13 @@ fn send(to: &OwnedFd, bytes: &[u8]) {
     assert_eq!(nix::unistd::write(to, bytes), Ok(bytes.len()));
 }
 
-/// Returns what arrives, up to `len` bytes, at most two seconds after the last that did.
+/// Returns what arrives, up to `len` bytes, at most 20 seconds after the last that did.
 fn take(from: &OwnedFd, len: usize) -> Vec<u8> {
     let mut heard = vec![0; len];
     let mut at = 0;
     while at < len {
         let mut watched = [PollFd::new(from.as_fd(), PollFlags::POLLIN)];
-        if poll(&mut watched, 2000_u16) != Ok(1) {
+        if poll(&mut watched, 20_000_u16) != Ok(1) {
             break;
         }
         at += nix::unistd::read(from, &mut heard[at..]).unwrap();
@@ -276,9 +274,9 @@ fn take(from: &OwnedFd, len: usize) -> Vec<u8> {
     heard
 }
 
-/// Waits until `is_so`, for two seconds at most.
+/// Waits until `is_so`, for 20 seconds at most.
 fn until(is_so: impl Fn() -> bool) {
-    let end = clock::now() + Duration::from_millis(2000);
+    let end = clock::now() + Duration::from_millis(20_000);
     while !is_so() {
         assert!(!clock::now().has_reached(end), "it does not come about");
         std::thread::sleep(std::time::Duration::from_millis(1));

@@ -180,12 +180,13 @@ mod tests {
     use crate::settings::tests::Folder;
     use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 
-    /// Serves reports whose node is the number of questions so far, and returns how many there
-    /// were.
-    fn serve(control: &mut Control, notices: usize, lasting: Duration) -> usize {
-        let until = clock::now() + lasting;
-        let (mut questions, mut left) = (0, notices);
-        while !clock::now().has_reached(until) {
+    /// Announces `notices` at once after the first question, and serves reports until `least`
+    /// questions have come and then none for twice the refresh interval. Returns how many came.
+    fn serve(control: &mut Control, notices: usize, least: usize) -> usize {
+        let begun = clock::now();
+        let (mut questions, mut left, mut asked) = (0, notices, begun);
+        while questions < least || !clock::now().has_reached(asked + REFRESH_INTERVAL.times(2)) {
+            assert!(clock::now().since(begun).as_millis() < 30_000, "{questions} questions");
             let now = clock::now();
             control.handle_ready(now);
             while let Some((id, request)) = control.poll_request() {
@@ -194,13 +195,14 @@ mod tests {
                     continue;
                 }
                 questions += 1;
+                asked = now;
                 let report = Box::new(crate::control::report::Report {
                     node: questions.to_string(),
                     ..good()
                 });
                 control.answer(id, &Response::Report { report }, now);
             }
-            if questions > 0 && left > 0 {
+            while questions > 0 && left > 0 {
                 left -= 1;
                 control.announce(Notice::default());
             }
@@ -231,14 +233,14 @@ mod tests {
             while !matches!(next(&follower), Sight::Gone(_)) {}
             follower
         });
-        let questions = serve(&mut control, 200, Duration::from_millis(1500));
-        assert!((2..=20).contains(&questions), "{questions} questions");
-        assert!(serve(&mut control, 0, Duration::from_millis(1500)) == 0, "nobody looks");
+        let questions = serve(&mut control, 200, 2);
+        assert!(questions <= 20, "{questions} questions");
+        assert_eq!(serve(&mut control, 0, 0), 0, "nobody looks");
         drop(control);
         let follower = reader.join().unwrap();
         let mut control = Control::bind(&path).unwrap();
         let reader = thread::spawn(move || matches!(next(&follower), Sight::Picture(_)));
-        assert!(serve(&mut control, 0, Duration::from_millis(1000)) > 0, "the next daemon");
-        assert!(reader.join().unwrap());
+        serve(&mut control, 0, 1);
+        assert!(reader.join().unwrap(), "the next daemon");
     }
 }

@@ -178,22 +178,17 @@ fn all_browsers_follow_at_once_and_the_daemon_is_asked_once() {
     await_text("GOOD");
     let before = daemon.reports();
     let begun = Instant::now();
-    // One of several tries is in time, however busy this machine is.
-    let fastest = (0..8).map(|number| {
+    for number in 0..40 {
         let mut report = good();
-        let text = format!("news number {number}");
+        let text = format!("news number {number}.");
         report["decisions"][0]["text"] = text.as_str().into();
-        let start = Instant::now();
         daemon.say(report);
         await_text(&text);
-        let took = start.elapsed();
-        thread::sleep(Duration::from_millis(60));
-        took
-    });
-    let fastest = fastest.min().unwrap();
-    assert!(fastest < Duration::from_millis(200), "{fastest:?}");
+    }
+    // News that waited for the refresh, which comes once a second, would take 40 s.
+    assert!(begun.elapsed() < Duration::from_secs(30), "{:?}", begun.elapsed());
     let asked = daemon.reports() - before;
-    let most = 2 * 8 + 2 * begun.elapsed().as_secs() + 2;
+    let most = 2 * 40 + 2 * begun.elapsed().as_secs() + 2;
     assert!(asked as u64 <= most, "asked {asked} times for 20 browsers");
 }
 

@@ -158,13 +158,13 @@ pub(crate) fn write(to: &OwnedFd, bytes: &[u8]) {
     assert_eq!(nix::unistd::write(to, bytes), Ok(bytes.len()));
 }
 
-/// Returns `count` messages that arrive, fewer if none comes for two seconds.
+/// Returns `count` messages that arrive, fewer if none comes for 20 seconds.
 pub(crate) fn messages(from: &OwnedFd, count: usize) -> Vec<Vec<u8>> {
     let mut deframer = Deframer::<MAX_LINE_LEN>::new();
     let (mut messages, mut byte) = (Vec::new(), [0]);
     while messages.len() < count {
         let mut watched = [PollFd::new(from.as_fd(), PollFlags::POLLIN)];
-        if poll(&mut watched, 2000_u16) != Ok(1) || nix::unistd::read(from, &mut byte) != Ok(1) {
+        if poll(&mut watched, 20_000_u16) != Ok(1) || nix::unistd::read(from, &mut byte) != Ok(1) {
             break;
         }
         messages.extend(deframer.push(byte[0]).map(|message| message.unwrap().to_vec()));

@@ -399,12 +399,12 @@ mod tests {
             return;
         };
         let (mut tables, addresses) = tables();
-        let soon = || now_us() + 60_000;
+        let soon = || now_us() + 2_000_000;
         assert_eq!(tables.renew(&addresses, soon()), Err(Error::Expired), "nothing was granted");
         tables.grant(&addresses, soon()).unwrap();
         tables.renew(&addresses, soon()).unwrap();
         tables.grant(&addresses, soon()).unwrap();
-        std::thread::sleep(Duration::from_millis(70));
+        std::thread::sleep(Duration::from_millis(2_010));
         assert_eq!(tables.renew(&addresses, soon()), Err(Error::Expired));
         assert_eq!(tables.renew(&addresses[..1], soon()), Err(Error::Expired));
         tables.grant(&addresses, soon()).unwrap();

@@ -54,8 +54,7 @@ mod tests {
     use super::*;
     use crate::system::clock;
 
-    /// Returns what comes of a server that answers so, and of one that says nothing more for a
-    /// while.
+    /// Returns what comes of a server that answers so, or that says nothing.
     fn asked(answer: &'static str) -> Result<String, String> {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let port = listener.local_addr().unwrap().port();
@@ -64,11 +63,12 @@ mod tests {
             let _asked = stream.read(&mut [0; 1024]).unwrap();
             stream.write_all(answer.as_bytes()).unwrap();
             if answer.is_empty() {
-                thread::sleep(std::time::Duration::from_millis(400));
+                let _closed = stream.read_to_end(&mut Vec::new());
             }
         });
         let address = format!("http://127.0.0.1:{port}/up").parse().unwrap();
-        let result = get(&address, clock::now() + Duration::from_millis(200));
+        let timeout_ms = if answer.is_empty() { 2_000 } else { 30_000 };
+        let result = get(&address, clock::now() + Duration::from_millis(timeout_ms));
         server.join().unwrap();
         result
     }

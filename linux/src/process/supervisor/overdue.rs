@@ -185,14 +185,14 @@ mod tests {
                 let mut overdue = Overdue::new(&post.ends, &groups, &mut take_down, &log);
                 listen(&post.socket, &mut overdue, &mut groups.clone(), &mut [])
             });
-            let mut end = clock::now() + AGAIN.times(3);
+            let mut end = clock::now() + IDLE.times(2);
             daemon.set_end(group, Some(end));
             assert!(daemon.set_up(group, Some(lifesign_core::group::Token(1))));
             // A daemon that gets on moves the end.
             for _ in 0..20 {
-                thread::sleep(std::time::Duration::from_millis(20));
+                thread::sleep(std::time::Duration::from_millis(200));
                 if clock::now() < end {
-                    end = clock::now() + AGAIN.times(3);
+                    end = clock::now() + IDLE.times(2);
                     daemon.set_end(group, Some(end));
                     assert_eq!(netlink.routes().unwrap(), routes);
                 }

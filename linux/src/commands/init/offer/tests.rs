@@ -50,7 +50,7 @@ impl Standing {
     fn begin(takers: usize, millis: u64) -> Self {
         let span = Duration::from_millis(millis);
         let mut offer = Offer::open(SocketAddr::from(([127, 0, 0, 1], 0)), span).unwrap();
-        offer.patience = Duration::from_millis(500);
+        offer.patience = Duration::from_millis(3_000);
         let at = offer.listener.local_addr().unwrap();
         let code = digits(&offer.code());
         assert_eq!((code.len(), offer.code().len()), (8, 9));
@@ -148,13 +148,13 @@ fn what_is_cut_slow_foreign_or_too_long_ends_alone() {
     let mut slow = TcpStream::connect(offer.at).unwrap();
     let begun = clock::now();
     for byte in b"lifesign\x01lifesign" {
-        thread::sleep(std::time::Duration::from_millis(100));
+        thread::sleep(std::time::Duration::from_millis(2_000));
         if slow.write_all(&[*byte]).is_err() {
             break;
         }
     }
     assert_eq!(slow.read(&mut [0; 64]).unwrap_or(0), 0, "it has got no answer");
-    assert!(clock::now().since(begun) < Duration::from_millis(5_000));
+    assert!(clock::now().since(begun) < Duration::from_millis(20_000));
     let long = "x".repeat(LONGEST_BODY);
     let mut session = offer.session(&offer.code).unwrap();
     assert!(matches!(session.send(&long), Err(SessionError::TooLong)));

@@ -129,7 +129,7 @@ fn an_address_whose_filter_somebody_flushed_ends_by_itself_when_nobody_renews_it
                 an_address_whose_filter_somebody_flushed_ends_by_itself_when_nobody_renews_it";
     let Some(_) = enter(name, Users::New).unwrap() else { return };
     let mut addresses = held();
-    let (begun, lease) = (clock::now(), Duration::from_millis(500));
+    let (begun, lease) = (clock::now(), Duration::from_millis(2_000));
     for group in [0, 1] {
         addresses.acquire(group, begun + lease, begun).unwrap();
     }
