@@ -21,14 +21,28 @@ use nix::sys::signal::{Signal, kill};
 use nix::sys::wait::{WaitStatus, waitpid};
 use nix::unistd::{dup, dup2_stderr};
 
+/// Answers like the usual harness with one test, so that runners of tests find and count it.
+#[expect(clippy::print_stdout, reason = "this is the harness")]
 fn main() {
-    // A listing of tests has nothing to run.
-    if std::env::args().any(|argument| argument == "--list") {
-        return;
+    let has = |option: &str| std::env::args().any(|argument| argument == option);
+    match (has("--list"), has("--ignored")) {
+        // The terse format, which cargo-nextest asks for, has no count.
+        (true, is_ignored) => {
+            if !is_ignored {
+                println!("forked_processes: test");
+            }
+            if !has("terse") {
+                println!("{} tests, 0 benchmarks", u8::from(!is_ignored));
+            }
+        }
+        (false, true) => {}
+        (false, false) => {
+            it_serves_until_its_last_client_is_gone();
+            it_ends_though_nobody_reads_its_lines();
+            a_copy_of_a_serial_device_that_is_closed_leaves_it_locked();
+            println!("test result: ok. 1 passed; 0 failed");
+        }
     }
-    it_serves_until_its_last_client_is_gone();
-    it_ends_though_nobody_reads_its_lines();
-    a_copy_of_a_serial_device_that_is_closed_leaves_it_locked();
 }
 
 fn it_serves_until_its_last_client_is_gone() {

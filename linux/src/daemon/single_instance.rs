@@ -209,7 +209,7 @@ const NAME: &str = "lifesign";
 
 #[cfg(test)]
 mod tests {
-    use std::process::{Command, Stdio};
+    use std::process::Stdio;
 
     use nix::sched::{CloneFlags, unshare};
 
@@ -271,7 +271,7 @@ mod tests {
             name = socket.socket(socket.AF_UNIX); name.bind('\\0lifesign'); name.listen()\n\
             if os.fork() == 0: time.sleep(4)\n\
             else: print(flush=True)";
-        let mut dead = Command::new("python3");
+        let mut dead = lifesign_test_runner::needs::command("python3");
         let mut dead = dead.args(["-c", script]).stdout(Stdio::piped()).spawn().unwrap();
         assert!(dead.wait().unwrap().success());
         let (claimed, told) = claim(60_000);

@@ -81,13 +81,13 @@ pub fn enter(test: &str, users: Users) -> Result<Option<String>, Error> {
         // for without end.
         prctl::set_pdeathsig(Signal::SIGKILL).map_err(|errno| Error::Start(errno.into()))?;
         if role == MAIN {
-            raise_loopback().map_err(Error::Start)?;
+            raise_loopback().map_err(start_error)?;
         }
         return Ok(Some(role));
     }
     let mut command = player(test, MAIN).map_err(Error::Start)?;
     isolate(&mut command, users);
-    let output = command.output().map_err(Error::Start)?;
+    let output = command.output().map_err(start_error)?;
     let mut said = String::from_utf8_lossy(&output.stdout).into_owned();
     said.push_str(&String::from_utf8_lossy(&output.stderr));
     // A name that no test has gives success with nothing tried.
@@ -96,6 +96,18 @@ pub fn enter(test: &str, users: Users) -> Result<Option<String>, Error> {
     } else {
         Err(Error::Failed { test: test.to_owned(), said })
     }
+}
+
+/// Marks a refusal of namespaces with the words by which `tests/run` counts a test as skipped.
+fn start_error(error: io::Error) -> Error {
+    use io::ErrorKind::{InvalidInput, PermissionDenied, StorageFull};
+    // By unshare(2): forbidden, limited to none, or not built into the kernel.
+    if !matches!(error.kind(), PermissionDenied | StorageFull | InvalidInput) {
+        return Error::Start(error);
+    }
+    let reason = "cannot run here: no user namespaces; allow them by the sysctl \
+        user.max_user_namespaces, on Ubuntu by kernel.apparmor_restrict_unprivileged_userns=0";
+    Error::Start(io::Error::new(error.kind(), reason))
 }
 
 /// Returns a command which runs `test` in `role`, in the caller's namespaces.
@@ -152,6 +164,7 @@ impl core::error::Error for Error {}
 #[cfg(test)]
 mod tests {
     use super::*;
+    use lifesign_test_runner::{CANNOT_RUN, needs};
     use std::fs;
 
     #[test]
@@ -183,6 +196,15 @@ mod tests {
     fn a_name_which_no_test_has_is_an_error() {
         let error = enter("lab::namespace::tests::nobody", Users::New).unwrap_err();
         assert!(matches!(error, Error::Failed { .. }), "{error}");
+    }
+
+    #[test]
+    fn only_a_refusal_of_namespaces_skips_a_test() {
+        let is_skip = |errno| {
+            let error = start_error(io::Error::from_raw_os_error(errno));
+            format!("{error:?}").contains(&[CANNOT_RUN, needs::NO_USER_NAMESPACES].concat())
+        };
+        assert_eq!([libc::EPERM, libc::ENOSPC, libc::ENOMEM].map(is_skip), [true, true, false]);
     }
 
     #[test]

@@ -62,6 +62,8 @@ mod subject;
 mod subnet_route;
 mod take_down;
 mod tcx;
+#[cfg(test)]
+mod under_test;
 mod upkeep;
 mod vmac;
 mod wire;

@@ -1,6 +1,5 @@
 //! Two network namespaces joined by a pair of adapters.
 
-use std::process::Command;
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::thread;
 
@@ -8,6 +7,7 @@ use lifesign::lab::namespace::{self, Users};
 use lifesign::net::link::failure::OpenError;
 use lifesign::net::link::{Link, LinkSpec, State};
 use lifesign_core::time::Instant;
+use lifesign_test_runner::needs;
 use nix::poll::{PollFd, PollFlags, poll};
 use nix::sched::{CloneFlags, unshare};
 
@@ -35,15 +35,14 @@ pub(crate) fn wait_until_sent(link: &mut Link, frame: &[u8]) {
 }
 
 pub(crate) fn run(command: &str) {
-    let words: Vec<_> = command.split(' ').collect();
-    let status = Command::new(words[0]).args(&words[1..]).status().unwrap();
+    let status = needs::command(command).status().unwrap();
     assert!(status.success(), "{command}");
 }
 
 /// Waits until an adapter sends: before that the kernel drops what it is given.
 fn await_up(adapter: &str) {
     for _ in 0..1000 {
-        let said = Command::new("ip").args(["link", "show", adapter]).output().unwrap();
+        let said = needs::command("ip").args(["link", "show", adapter]).output().unwrap();
         if String::from_utf8(said.stdout).unwrap().contains("state UP") {
             return;
         }

@@ -26,7 +26,6 @@ pub mod explore;
 pub mod fault;
 pub mod fuzz;
 pub mod mutant;
-pub mod needs;
 pub mod oracle;
 pub mod plan;
 pub mod random;
@@ -39,6 +38,8 @@ pub mod trace;
 pub mod world;
 
 use std::path::PathBuf;
+
+pub use lifesign_test_runner::needs;
 
 /// Returns the folder of the project's sources.
 #[must_use]

@@ -1,4 +1,4 @@
-//! Whatever tests start stands in the list of `tests/run`.
+//! Whatever tests start stands in `tests/packages`.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -87,7 +87,7 @@ fn programs_that_tests_start_are_listed() {
         let unknown = started(&text).into_iter().filter(|program| !listed.contains(program));
         missing.extend(unknown.map(|program| format!("{path}: {program}")));
     }
-    assert!(missing.is_empty(), "missing in the list of tests/run:\n{}", missing.join("\n"));
+    assert!(missing.is_empty(), "missing in tests/packages:\n{}", missing.join("\n"));
 }
 
 #[test]

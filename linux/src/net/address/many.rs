@@ -84,14 +84,13 @@ fn many_addresses_are_not_renewed_all_at_once() {
 fn each_address_costs_one_request_and_neighbours_are_listed_for_all_of_them() {
     let name = "net::address::many::\
                 each_address_costs_one_request_and_neighbours_are_listed_for_all_of_them";
-    let users = if Enforcer::Bpf.check().is_ok() { Users::Same } else { Users::New };
-    let Some(_) = enter(name, users).unwrap() else { return };
+    let Some(exact) = under_test::enter(name) else { return };
     // What kernels before 6.9 have; where it belongs to the whole machine, it stays as it is.
     let _ = std::fs::write("/proc/sys/net/core/optmem_max", "20480");
     let own = [("10.77.0.1", 16), ("fd00:77::1", 64)];
     let own = own.map(|(ip, prefix)| (ip.parse().unwrap(), prefix));
     cable::lay_silent("near", "far", &own).unwrap();
-    for enforcer in Enforcer::ALL.into_iter().filter(|enforcer| enforcer.check().is_ok()) {
+    for enforcer in [exact, Enforcer::ValidLifetime] {
         let [few, asked] = requests(2, enforcer);
         let [many, asked_by_many] = requests(MAX_ADDRESSES, enforcer);
         let more = i64::try_from(MAX_ADDRESSES).unwrap() - 2;

@@ -12,6 +12,7 @@ use super::super::{NetworkAdapters, ServiceAddress};
 use super::*;
 use crate::lab::namespace::elsewhere::Elsewhere;
 use crate::lab::namespace::{Users, cable, enter};
+use crate::net::address::under_test;
 use crate::system::clock;
 
 const SERVICES: [&str; 2] = ["10.77.0.100", "fd00:77::100"];
@@ -99,42 +100,31 @@ fn expect_silence(at: usize) {
     assert!(!(0..5).any(|_| is_answered(at)), "somebody answers over {:?}", CABLES[at]);
 }
 
-/// Returns the enforcers that can be tried here and are no last resort.
-fn enforcers() -> impl Iterator<Item = Enforcer> {
-    [Enforcer::Bpf, Enforcer::Nftables].into_iter().filter(|enforcer| enforcer.check().is_ok())
-}
-
-fn users() -> Users {
-    if Enforcer::Bpf.check().is_ok() { Users::Same } else { Users::New }
-}
-
 #[test]
 fn an_adapter_that_has_just_come_does_not_answer_for_another() {
     let name = "net::address::adapter_choice::tests::an_adapter_that_has_just_come_does_not_answer_for_another";
-    let Some(_) = enter(name, users()).unwrap() else { return };
-    for enforcer in enforcers() {
-        lay(0);
-        let mut addresses = open(enforcer);
-        acquire(&mut addresses);
-        for _ in 0..2 {
-            expect_answers(0);
-            let index = lay(1);
-            // Nothing has told the daemon yet, and nothing is prepared there.
-            expect_silence(1);
-            addresses.handle_readable(clock::now());
-            expect_silence(1);
-            take_seat(&mut addresses, 1);
-            assert_eq!(installed(), [index]);
-            expect_answers(1);
-            expect_silence(0);
-            take_seat(&mut addresses, 0);
-            cable::remove(CABLES[1].0).unwrap();
-            addresses.handle_readable(clock::now());
-        }
-        addresses.close().unwrap();
-        assert_eq!(addresses.counters().failures, 0, "{enforcer}");
-        cable::remove(CABLES[0].0).unwrap();
+    let Some(enforcer) = under_test::enter(name) else { return };
+    lay(0);
+    let mut addresses = open(enforcer);
+    acquire(&mut addresses);
+    for _ in 0..2 {
+        expect_answers(0);
+        let index = lay(1);
+        // Nothing has told the daemon yet, and nothing is prepared there.
+        expect_silence(1);
+        addresses.handle_readable(clock::now());
+        expect_silence(1);
+        take_seat(&mut addresses, 1);
+        assert_eq!(installed(), [index]);
+        expect_answers(1);
+        expect_silence(0);
+        take_seat(&mut addresses, 0);
+        cable::remove(CABLES[1].0).unwrap();
+        addresses.handle_readable(clock::now());
     }
+    addresses.close().unwrap();
+    assert_eq!(addresses.counters().failures, 0, "{enforcer}");
+    cable::remove(CABLES[0].0).unwrap();
 }
 
 #[test]
@@ -175,18 +165,16 @@ fn who_leaves_in_good_order_binds_no_address_to_adapters() {
 #[test]
 fn addresses_that_move_are_on_one_adapter_which_alone_answers() {
     let name = "net::address::adapter_choice::tests::addresses_that_move_are_on_one_adapter_which_alone_answers";
-    let Some(_) = enter(name, users()).unwrap() else { return };
+    let Some(enforcer) = under_test::enter(name) else { return };
     let indices = [lay(0), lay(1)];
-    for enforcer in enforcers() {
-        let mut addresses = open(enforcer);
-        for at in [0, 1, 0] {
-            take_seat(&mut addresses, at);
-            assert_eq!(installed(), [indices[at]], "{enforcer}");
-            expect_answers(at);
-            expect_silence(1 - at);
-        }
-        addresses.close().unwrap();
+    let mut addresses = open(enforcer);
+    for at in [0, 1, 0] {
+        take_seat(&mut addresses, at);
+        assert_eq!(installed(), [indices[at]], "{enforcer}");
+        expect_answers(at);
+        expect_silence(1 - at);
     }
+    addresses.close().unwrap();
 }
 
 #[test]

@@ -14,6 +14,7 @@ use super::*;
 use crate::lab::namespace::elsewhere::Elsewhere;
 use crate::lab::namespace::{Users, cable, enter};
 use crate::net::address::lease::{Enforcer, EnforcerChoice};
+use crate::net::address::under_test;
 use crate::system::clock;
 
 fn service(ip: &str) -> ServiceAddress {
@@ -58,9 +59,8 @@ fn lay() -> Elsewhere {
 fn addresses_come_and_go_while_the_others_of_their_group_lose_no_answer() {
     let name = "net::address::change::tests::\
                 addresses_come_and_go_while_the_others_of_their_group_lose_no_answer";
-    let users = if Enforcer::Bpf.check().is_ok() { Users::Same } else { Users::New };
-    let Some(_) = enter(name, users).unwrap() else { return };
-    for enforcer in Enforcer::ALL.into_iter().filter(|enforcer| enforcer.check().is_ok()) {
+    let Some(exact) = under_test::enter(name) else { return };
+    for enforcer in [exact, Enforcer::ValidLifetime] {
         let client = lay();
         let [stays, one, two] = ["10.77.0.100", "10.77.0.101", "10.77.0.102"].map(service);
         let first = vec![stays.clone(), one.clone()];
@@ -123,8 +123,7 @@ fn an_address_that_is_added_is_closed_even_if_somebody_installs_it() {
 #[test]
 fn an_address_of_a_link_is_held_on_several_adapters() {
     let name = "net::address::change::tests::an_address_of_a_link_is_held_on_several_adapters";
-    let users = if Enforcer::Bpf.check().is_ok() { Users::Same } else { Users::New };
-    let Some(_) = enter(name, users).unwrap() else { return };
+    let Some(exact) = under_test::enter(name) else { return };
     for adapters in [["near", "far"], ["near2", "far2"]] {
         cable::lay_silent(adapters[0], adapters[1], &[]).unwrap();
     }
@@ -139,7 +138,7 @@ fn an_address_of_a_link_is_held_on_several_adapters() {
         there.retain(|address| address.ip == both[0].ip);
         there.len()
     };
-    for enforcer in Enforcer::ALL.into_iter().filter(|enforcer| enforcer.check().is_ok()) {
+    for enforcer in [exact, Enforcer::ValidLifetime] {
         let groups = [both.clone(), vec![service("10.77.0.101")]];
         let mut addresses = Addresses::open(&groups, EnforcerChoice::Only(enforcer)).unwrap();
         acquire(&mut addresses);

@@ -1,9 +1,10 @@
 //! Lets a test kill its process at a chosen netlink request, and examine what the kernel has.
 
 use std::os::unix::process::ExitStatusExt;
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 use std::sync::atomic::{AtomicI64, Ordering};
 
+use lifesign_test_runner::needs;
 use nix::sys::signal::{Signal, raise};
 
 use super::Netlink;
@@ -43,8 +44,7 @@ pub(in crate::net::address) fn is_killed_at(name: &str, step: i64) -> bool {
 
 /// Runs a program, which succeeds, and returns what it says.
 pub(in crate::net::address) fn run(line: &str) -> String {
-    let words: Vec<&str> = line.split(' ').collect();
-    let output = Command::new(words[0]).args(&words[1..]).output().unwrap();
+    let output = needs::command(line).output().unwrap();
     assert!(output.status.success(), "{line}: {}", String::from_utf8_lossy(&output.stderr));
     String::from_utf8(output.stdout).unwrap()
 }

@@ -8,6 +8,7 @@ use std::os::fd::OwnedFd;
 use lifesign_core::network::Origin;
 use lifesign_core::node::ClusterId;
 use lifesign_core::time::Duration;
+use lifesign_test_runner::needs;
 use nix::sys::socket::SockProtocol;
 
 use super::super::lease::{Enforcer, EnforcerChoice};
@@ -229,7 +230,7 @@ fn an_adapter_that_keeps_its_mac_is_left_as_it_is() {
     let name = "net::address::vmac::tests::an_adapter_that_keeps_its_mac_is_left_as_it_is";
     let Some(_) = enter(name, Users::New).unwrap() else { return };
     let words = ["link", "add", "near", "type", "ifb"];
-    assert!(std::process::Command::new("ip").args(words).status().unwrap().success());
+    assert!(needs::command("ip").args(words).status().unwrap().success());
     cable::switch("near", true).unwrap();
     let mut netlink = Netlink::open().unwrap();
     let index = cable::index_of(&mut netlink, "near").unwrap();

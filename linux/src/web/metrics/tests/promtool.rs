@@ -3,9 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::Write;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 use std::{env, fs, process};
 
+use lifesign_test_runner::needs;
 use serde_json::Value;
 
 use super::{quorum_server, rendered, report};
@@ -38,14 +39,14 @@ fn monitoring() -> PathBuf {
 
 /// Runs `promtool` in a folder, and returns what it says. It must find everything good.
 fn promtool(folder: &Path, words: &[&str], input: &str) -> String {
-    let mut tool = Command::new("promtool")
+    let mut tool = needs::command("promtool")
         .args(words)
         .current_dir(folder)
         .stdin(Stdio::piped())
         .stdout(Stdio::piped())
         .stderr(Stdio::piped())
         .spawn()
-        .expect("promtool is missing, which Debian's package prometheus has");
+        .unwrap();
     // Whoever reads no input closes it.
     let _written = tool.stdin.take().unwrap().write_all(input.as_bytes());
     let output = tool.wait_with_output().unwrap();

@@ -1,0 +1,39 @@
+//! Why the tests could not be run.
+
+use std::path::{Path, PathBuf};
+use std::{fmt, io};
+
+#[derive(Debug)]
+pub(crate) enum Error {
+    Usage,
+    Io(PathBuf, io::Error),
+    Suite(PathBuf, toml::de::Error),
+    /// A test program that does not list its tests.
+    Listing(PathBuf),
+    /// A prefix in the suite that no test has.
+    Unmatched(String),
+    NoTests,
+}
+
+impl Error {
+    pub(crate) fn at(path: &Path) -> impl FnOnce(io::Error) -> Self {
+        move |error| Self::Io(path.to_owned(), error)
+    }
+}
+
+impl fmt::Display for Error {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Usage => {
+                f.write_str("usage: run-tests SUITE FOLDER quick|default|full [PART]...")
+            }
+            Self::Io(path, error) => write!(f, "{}: {error}", path.display()),
+            Self::Suite(path, error) => write!(f, "{}: {}", path.display(), error.message()),
+            Self::Listing(path) => write!(f, "{} does not answer --list", path.display()),
+            Self::Unmatched(prefix) => {
+                write!(f, "no test begins with '{prefix}'; correct it in tests/suite.toml")
+            }
+            Self::NoTests => f.write_str("no test is selected"),
+        }
+    }
+}

@@ -1,0 +1,75 @@
+//! Which tests run at which level, and with which enforcers. `tests/suite.toml` explains the lists.
+
+use std::fs;
+use std::path::Path;
+
+use serde::Deserialize;
+
+use crate::error::Error;
+use crate::job::{Enforcer, Job};
+use crate::listing::Test;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Level {
+    /// Only some packages are built.
+    Quick,
+    Default,
+    /// Every test, and a skip is a failure.
+    Full,
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub(crate) struct Suite {
+    full_only: Selection,
+    bpf: Selection,
+    bpf_only: Selection,
+    busy: Selection,
+}
+
+/// Tests by the prefixes of their paths.
+#[derive(Debug, Default, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+struct Selection {
+    tests: Vec<String>,
+    except: Vec<String>,
+}
+
+impl Selection {
+    fn has(&self, test: &Test) -> bool {
+        let matches = |prefix: &String| test.path.starts_with(prefix);
+        self.tests.iter().any(matches) && !self.except.iter().any(matches)
+    }
+}
+
+impl Suite {
+    pub(crate) fn load(path: &Path) -> Result<Self, Error> {
+        let text = fs::read_to_string(path).map_err(Error::at(path))?;
+        toml::from_str(&text).map_err(|error| Error::Suite(path.to_owned(), error))
+    }
+
+    /// Refuses a prefix that no test has: a renamed test must not change its level unnoticed.
+    pub(crate) fn check(&self, tests: &[Test]) -> Result<(), Error> {
+        let Self { full_only, bpf, bpf_only, busy } = self;
+        [full_only, bpf, bpf_only, busy]
+            .into_iter()
+            .flat_map(|selection| selection.tests.iter().chain(&selection.except))
+            .find(|prefix| !tests.iter().any(|test| test.path.starts_with(*prefix)))
+            .map_or(Ok(()), |prefix| Err(Error::Unmatched(prefix.clone())))
+    }
+
+    /// Returns the runs of a test at a level.
+    pub(crate) fn jobs<'t>(&self, test: &'t Test, level: Level) -> Vec<Job<'t>> {
+        let enforcers: &[_] = if level != Level::Full && self.full_only.has(test) {
+            &[]
+        } else if self.bpf_only.has(test) {
+            &[Some(Enforcer::Bpf)]
+        } else if self.bpf.has(test) {
+            &[Some(Enforcer::Nftables), Some(Enforcer::Bpf)]
+        } else {
+            &[None]
+        };
+        let is_busy = self.busy.has(test);
+        enforcers.iter().map(|&enforcer| Job { test, enforcer, is_busy }).collect()
+    }
+}
