@@ -10,6 +10,7 @@ use std::time::Duration;
 use std::{fs, thread};
 
 use lifesign::lab::namespace;
+use lifesign_tests::needs;
 
 use lifesign_tests::scratch::Scratch;
 
@@ -60,7 +61,7 @@ impl Software {
                     keys.concat(),
                 );
                 fs::write(folder.join("named.conf"), text).expect("settings");
-                let mut command = Command::new("/usr/sbin/named");
+                let mut command = needs::command("/usr/sbin/named");
                 command.args(["-g", "-n", "1", "-c"]).arg(folder.join("named.conf"));
                 command
             }
@@ -79,7 +80,7 @@ impl Software {
                     keys.concat(),
                 );
                 fs::write(folder.join("knot.conf"), text).expect("settings");
-                let mut command = Command::new("/usr/sbin/knotd");
+                let mut command = needs::command("/usr/sbin/knotd");
                 command.arg("-c").arg(folder.join("knot.conf"));
                 command
             }
@@ -157,7 +158,7 @@ impl Drop for NameServer {
 /// Asks the name server `ip` as any client does, and returns its answer, sorted, in one line.
 #[must_use]
 pub fn dig(ip: IpAddr, name: &str, kind: &str) -> String {
-    let mut command = Command::new("/usr/bin/dig");
+    let mut command = needs::command("/usr/bin/dig");
     command.args(["+short", "+time=1", "+tries=1", "+noall", "+answer", &format!("@{ip}")]);
     let output = command.args(["-q", name, "-t", kind]).output();
     let output = output.unwrap_or_else(|error| panic!("dig: {error}; install bind9-dnsutils"));

@@ -24,6 +24,7 @@ use lifesign::system::clock;
 use lifesign_core::auth::{Key, KeyId, Keyring};
 use lifesign_core::dongle::{Info, PortSettings, Provision, Reply, Request, Settings, What};
 use lifesign_core::node::{ClusterId, NodeId};
+use lifesign_tests::needs;
 use lifesign_tests::scratch::Scratch;
 
 pub use lifesign::net::link::serial::SPEED;
@@ -71,11 +72,12 @@ pub fn run(program: &str, board: Board, ports: usize, body: impl FnOnce(&mut Rig
     body(&mut rig);
 }
 
-/// Returns the firmware of `board`, or panics with what makes it.
+/// Returns the firmware of `board`, or skips the test and says what makes it.
 #[must_use]
 pub fn image(board: Board) -> PathBuf {
     let sources = Path::new(env!("CARGO_MANIFEST_DIR"));
-    emulator::image(board, &[sources.to_owned()]).unwrap_or_else(|missing| panic!("{missing}"))
+    emulator::image(board, &[sources.to_owned()])
+        .unwrap_or_else(|missing| needs::skip(&missing.to_string()))
 }
 
 impl Rig {
@@ -211,50 +213,10 @@ impl Rig {
         }
     }
 
-    /// Returns what comes of `body` when no byte and no frame was lost at any port for want of
-    /// time: where the machine is busy that may need another attempt.
-    pub fn undisturbed<T>(&mut self, body: impl FnMut(&mut Self) -> T) -> T {
-        let all: Vec<usize> = (0..self.wires.len()).collect();
-        self.undisturbed_at(&all, body)
-    }
-
-    /// As [`undisturbed`](Self::undisturbed), for some ports; the last of them can be asked.
-    pub fn undisturbed_at<T>(
-        &mut self,
-        ports: &[usize],
-        mut body: impl FnMut(&mut Self) -> T,
-    ) -> T {
-        for _ in 0..ATTEMPTS {
-            let before = self.lost_at(ports);
-            let came = body(self);
-            if self.lost_at(ports) == before {
-                return came;
-            }
-        }
-        panic!("QEMU is too slow for the lines, {ATTEMPTS} times");
-    }
-
-    /// Returns how much was lost at some ports so far: bytes that QEMU did not take when they
-    /// arrived, bytes that the firmware did not, and frames that newer ones replaced.
-    fn lost_at(&mut self, ports: &[usize]) -> u64 {
-        let last = ports.last().copied().unwrap_or_default();
-        let Reply::Info(info) = self.ask(last, &Request::Info) else { panic!("no info") };
-        let at_dongle = |port: &usize| {
-            let port = &info.ports[*port];
-            u64::from(port.overruns) + u64::from(port.lost)
-        };
-        self.overrun_at(ports) + ports.iter().map(at_dongle).sum::<u64>()
-    }
-
     /// Returns how many bytes QEMU did not take when they arrived, so far.
     #[must_use]
     pub fn overrun(&self) -> u64 {
-        let all: Vec<usize> = (0..self.wires.len()).collect();
-        self.overrun_at(&all)
-    }
-
-    fn overrun_at(&self, ports: &[usize]) -> u64 {
-        ports.iter().map(|&port| self.wires[port].traffic(Side::Left).overrun).sum()
+        self.wires.iter().map(|wire| wire.traffic(Side::Left).overrun).sum()
     }
 
     /// Returns the wire at a port; its left end is the speaker, its right end the dongle.
@@ -298,9 +260,6 @@ impl Drop for Rig {
         }
     }
 }
-
-/// How often something is tried that needs QEMU to keep up.
-const ATTEMPTS: u32 = 10;
 
 /// How long an answer is waited for before it is asked again.
 const ASK_AGAIN: lifesign_core::time::Duration = lifesign_core::time::Duration::from_millis(500);

@@ -7,9 +7,7 @@
 //! machines' kernels and the services' own records first, and the daemons last.
 //!
 //! A daemon that gets no processor can do nothing. So whatever must come is waited for anew after
-//! the machine has stood still, and a round that went wrong while it did is played again, on a
-//! fresh cluster. Never for what may not be at any time: two servers that answered at once, or a
-//! service that may run twice.
+//! the machine has stood still. No round is played twice.
 
 mod audit;
 mod fences;
@@ -29,14 +27,13 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use lifesign::system::clock;
 
-use self::gauge::Gauge;
 pub use self::kind::{Kind, Round};
 pub use self::measure::{Figures, Ratio};
 pub use self::scenery::Shape;
 pub use self::stage::Stage;
 
 /// Plays rounds one after the other on one cluster, and says after each what `told` is to know: the
-/// round, and what was odd about it, such as why it is played again; mostly nothing.
+/// round, and what was odd about it, such as a long wait; mostly nothing.
 ///
 /// # Errors
 /// Says what went wrong in which round, all that is known of it, and how to play it again.
@@ -47,54 +44,20 @@ pub fn play(
     mut told: impl FnMut(&Round, &str),
 ) -> Result<Figures, String> {
     let mut figures = Figures::default();
-    let mut ready = None;
+    let mut stage = caught(|| Stage::build(program, shape))
+        .map_err(|why| format!("the cluster does not start: {why}"))?;
     for round in rounds {
-        for attempt in 1.. {
-            let mut stage = match ready.take() {
-                Some(stage) => stage,
-                None => build(program, shape)?,
-            };
-            let begun_us = clock::now().as_micros();
-            drop(stage.fresh_journals());
-            match caught(|| stage.play(&round, &mut figures)) {
-                Ok(()) => {
-                    let took_us = clock::now().as_micros() - begun_us;
-                    let all = figures.rounds.entry(round.kind.word()).or_default();
-                    all.push(took_us as f64 / 1e6);
-                    told(&round, &std::mem::take(&mut stage.slow).join(", "));
-                    ready = Some(stage);
-                    break;
-                }
-                Err(why) => {
-                    let why = stage.demand_safety().err().unwrap_or(why);
-                    if attempt == ATTEMPTS || !stage.is_excused(begun_us) {
-                        return Err(failure(&mut stage, &round, begun_us, &why));
-                    }
-                    figures.again += 1;
-                    let first = why.lines().next().unwrap_or_default();
-                    told(&round, &format!("again, as the machine stood still: {first}"));
-                }
-            }
+        let begun_us = clock::now().as_micros();
+        drop(stage.fresh_journals());
+        let played = caught(|| stage.play(&round, &mut figures));
+        if let Err(why) = stage.demand_safety().and(played) {
+            return Err(failure(&mut stage, &round, begun_us, &why));
         }
+        let took_us = clock::now().as_micros() - begun_us;
+        figures.rounds.entry(round.kind.word()).or_default().push(took_us as f64 / 1e6);
+        told(&round, &std::mem::take(&mut stage.slow).join(", "));
     }
-    let outliers = figures.outliers();
-    if outliers.is_empty() { Ok(figures) } else { Err(outliers.join("\n")) }
-}
-
-/// How often a round is played on a machine that stands still again and again.
-const ATTEMPTS: u32 = 5;
-
-/// Builds the cluster, again if the machine stood still meanwhile.
-fn build(program: &str, shape: Shape) -> Result<Stage, String> {
-    let mut outcome = Err("never built".to_owned());
-    for _ in 0..ATTEMPTS {
-        let gauge = Gauge::start();
-        outcome = caught(|| Stage::build(program, shape));
-        if outcome.is_ok() || gauge.stalls(0).is_empty() {
-            break;
-        }
-    }
-    outcome.map_err(|why| format!("the cluster does not start: {why}"))
+    Ok(figures)
 }
 
 /// Returns all that is to be known of a round that went wrong.

@@ -17,31 +17,45 @@ use std::process::Command;
 
 use lifesign::lab::namespace::{self, Users};
 use lifesign::net::address::lease::Enforcer;
+use lifesign_tests::needs;
+use nix::mount::{MsFlags, mount};
+use nix::sched::{CloneFlags, unshare};
 
 pub use lifesign::lab::namespace::MAIN;
 
 /// Returns the role to play in fresh namespaces, or nothing where the test has been done there:
 /// [`MAIN`], or that of a [`player`].
 ///
+/// A daemon's choice there is the [`enforcer`] under test: `bpf` is refused in a user namespace.
+///
 /// # Panics
 /// Where the namespaces are refused, or the test failed in them.
 #[must_use]
 pub fn enter() -> Option<String> {
-    enter_with(Users::New)
+    let users = if enforcer() == Enforcer::Bpf { Users::Same } else { Users::New };
+    let role = namespace::enter(&name(), users).unwrap_or_else(|error| panic!("{error}"))?;
+    nix::unistd::alarm::set(TIMEOUT_SECONDS);
+    Some(role)
 }
 
-/// The same, where the machine's root calls it as root among the machine's users: these may use
-/// BPF.
+/// How long a test with daemons may take. Each of its waits has a shorter limit, which says more.
+const TIMEOUT_SECONDS: u32 = 500;
+
+/// Returns the enforcer under test. `tests/suite.toml` names the tests that run with each.
+#[must_use]
+pub fn enforcer() -> Enforcer {
+    if needs::is_bpf_under_test() { Enforcer::Bpf } else { Enforcer::Nftables }
+}
+
+/// Gives the calling thread, and the machines that it makes from here on, mounts of their own.
 ///
 /// # Panics
-/// As [`enter`].
-#[must_use]
-pub fn enter_as_root() -> Option<String> {
-    enter_with(if Enforcer::Bpf.check().is_ok() { Users::Same } else { Users::New })
-}
-
-fn enter_with(users: Users) -> Option<String> {
-    namespace::enter(&name(), users).unwrap_or_else(|error| panic!("{error}"))
+/// Outside of a sandbox, for an ordinary user.
+pub fn unshare_mounts() {
+    unshare(CloneFlags::CLONE_NEWNS).expect("a mount namespace");
+    // Without a user namespace, mounts would propagate to the host.
+    let flags = MsFlags::MS_REC | MsFlags::MS_PRIVATE;
+    mount(None::<&str>, "/", None::<&str>, flags, None::<&str>).expect("private mounts");
 }
 
 /// Returns a command which runs the calling test in `role`, in the caller's namespaces.

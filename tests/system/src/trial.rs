@@ -14,17 +14,21 @@ mod watchdog;
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
-use std::{fs, thread};
+use std::{env, fs, thread};
 
+use lifesign::commands::operate;
+use lifesign::control::protocol::Picture;
+use lifesign::control::summary::Summarised;
 use lifesign::lab::client::Client;
 use lifesign::lab::cluster::Cluster;
 use lifesign::lab::dongle::Dongle;
 use lifesign::lab::emulator::Board;
 use lifesign::lab::laboratory::Lab;
 use lifesign::lab::watchdog::Watchdog;
+use lifesign_test_runner::{ENFORCER, TWO_HOLDERS};
 use lifesign_tests::scratch::Scratch;
 use nix::sys::signal::Signal;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 pub use self::setup::Setup;
 use crate::sandbox;
@@ -255,7 +259,7 @@ impl Trial {
         let begun_us = self.lab().now_us();
         while !condition(self) {
             assert!(self.lab().now_us() - begun_us < PATIENCE_US, "waited for: {what}");
-            pause(10);
+            pause(20);
         }
     }
 
@@ -269,7 +273,7 @@ impl Trial {
         let begun_us = self.lab().now_us();
         while self.lab().now_us() - begun_us < milliseconds * 1_000 {
             assert!(condition(self), "should be so all the time: {what}");
-            pause(10);
+            pause(20);
         }
     }
 
@@ -284,11 +288,28 @@ impl Trial {
 
     /// Demands that no two servers answered for one address since the beginning.
     pub fn expect_one_holder_at_most(&self) {
-        for group in 0..self.setup.groups.len() {
-            let record = self.lab().switch().record(group);
-            let both_us = record.all.two_holders_us(0, u64::MAX);
-            assert_eq!(both_us, 0, "two servers answered for group {group}: {record:?}");
+        self.await_questions();
+        if let Some(evidence) = self.two_holders() {
+            panic!("{evidence}");
         }
+    }
+
+    /// Returns what was seen of the first address for which two servers answered.
+    fn two_holders(&self) -> Option<String> {
+        (0..self.setup.groups.len()).find_map(|group| {
+            let seen = self.lab().switch().record(group).all;
+            let has_two = seen.two_holders_us(0, u64::MAX) > 0;
+            has_two.then(|| format!("{TWO_HOLDERS} for group {group}: {:?}", seen.spans()))
+        })
+    }
+
+    /// Waits until the switch has asked every server anew, and has read the answers.
+    pub(crate) fn await_questions(&self) {
+        let switch = self.lab().switch();
+        switch.set_asking(true);
+        // One round may be under way, and answers are read beside the round after their own.
+        let goal = switch.counters().rounds + 4;
+        self.await_that("the switch asks", |_| switch.counters().rounds >= goal);
     }
 
     /// Returns who alone answers for a group and says that it holds it.
@@ -296,14 +317,24 @@ impl Trial {
     pub fn holder(&self, group: usize) -> Option<String> {
         let holders = self.lab().holders(group);
         let [holder] = holders[..] else { return None };
-        let status = self.cluster.status(holder)?;
+        let status = self.status(holder);
         (status["groups"][group]["role"] == "holding").then(|| holder.to_owned())
     }
 
     /// Returns what `status --json` says on `name`, or null while its daemon does not answer.
     #[must_use]
     pub fn status(&self, name: &str) -> Value {
-        self.cluster.status(name).unwrap_or_default()
+        // Tests ask all the time. To start the command for that would starve the daemons.
+        let status = match operate::status(&self.cluster.control(name)) {
+            Ok(Picture::Report(report)) => json!(Summarised::new(&report)),
+            Ok(Picture::Witness(report)) => json!(report),
+            Err(_) => Value::Null,
+        };
+        if let (Some(used), Ok(wanted)) = (status["enforcer"]["name"].as_str(), env::var(ENFORCER))
+        {
+            assert_eq!(used, wanted, "the enforcer of {name}: {}", status["enforcer"]);
+        }
+        status
     }
 
     /// Returns what `name` says of `peer`, or null.
@@ -379,12 +410,16 @@ impl Trial {
 impl Drop for Trial {
     #[expect(clippy::print_stderr, reason = "whoever looks for the reason needs the journals")]
     fn drop(&mut self) {
+        // Whatever has ended the test early, this counts more.
+        if let Some(evidence) = self.two_holders().filter(|_| thread::panicking()) {
+            eprintln!("{evidence}");
+        }
         for (name, _) in self.setup.members() {
             // A frozen daemon would keep its machine from ending.
             drop(self.cluster.signal(name, Signal::SIGCONT));
             if thread::panicking() {
                 eprintln!("--- {name}\n{}", self.cluster.journal(name));
-                eprintln!("{}", self.status(name));
+                eprintln!("{}", self.cluster.status(name).unwrap_or_default());
             }
         }
     }

@@ -19,141 +19,139 @@ use lifesign_core::network::Origin;
 use lifesign_core::time::{Duration, Instant};
 use lifesign_system_tests::holder::Holder;
 use lifesign_system_tests::sandbox::{self, MAIN};
+use lifesign_tests::needs;
 use nix::sys::signal::Signal;
 
 #[test]
 fn an_acquired_group_answers_until_it_is_released() {
-    let Some(_) = sandbox::enter_as_root() else { return };
-    for enforcer in enforcers() {
-        let world = World::build();
-        let mut addresses = open(enforcer);
-        world.expect_silence();
-        let taken = acquire(&mut addresses, 10_000);
-        world.expect_answers();
-        let mut renewals = Vec::new();
-        for _ in 0..200 {
-            let before = clock::now();
-            addresses.renew(0, before + Duration::from_millis(10_000), before).unwrap();
-            renewals.push(clock::now().since(before).as_micros());
-        }
-        renewals.sort_unstable();
+    let Some(_) = sandbox::enter() else { return };
+    let enforcer = sandbox::enforcer();
+    let world = World::build();
+    let mut addresses = open(enforcer);
+    world.expect_silence();
+    let taken = acquire(&mut addresses, 10_000);
+    world.expect_answers();
+    let mut renewals = Vec::new();
+    for _ in 0..200 {
         let before = clock::now();
-        addresses.release(0).unwrap();
-        let released = clock::now().since(before);
-        println!("{enforcer}: {taken:?}, renew {} us, release {released:?}", renewals[100]);
-        world.expect_silence();
-        assert!(addresses.renew(0, clock::now() + LONG, clock::now()).is_err());
-        assert!(installed().is_disjoint(&services()));
-        acquire(&mut addresses, 10_000);
-        world.expect_answers();
-        addresses.close().unwrap();
+        addresses.renew(0, before + Duration::from_millis(10_000), before).unwrap();
+        renewals.push(clock::now().since(before).as_micros());
     }
+    renewals.sort_unstable();
+    let before = clock::now();
+    addresses.release(0).unwrap();
+    let released = clock::now().since(before);
+    println!("{enforcer}: {taken:?}, renew {} us, release {released:?}", renewals[100]);
+    world.expect_silence();
+    assert!(addresses.renew(0, clock::now() + LONG, clock::now()).is_err());
+    assert!(installed().is_disjoint(&services()));
+    acquire(&mut addresses, 10_000);
+    world.expect_answers();
+    addresses.close().unwrap();
 }
 
 #[test]
 fn nobody_answers_after_the_deadline_that_nobody_moved() {
-    let Some(_) = sandbox::enter_as_root() else { return };
-    for enforcer in enforcers() {
-        let world = World::build();
-        let mut addresses = open(enforcer);
-        let deadline = clock::now() + LEASE;
-        addresses.acquire(0, deadline, clock::now()).unwrap();
-        world.expect_silence_from(deadline, enforcer);
-        let late = addresses.renew(0, clock::now() + LONG, clock::now());
-        assert_eq!(late, Err(Error::Expired), "{enforcer}");
-        world.expect_silence();
-    }
+    let Some(_) = sandbox::enter() else { return };
+    let enforcer = sandbox::enforcer();
+    let world = World::build();
+    let mut addresses = open(enforcer);
+    let deadline = clock::now() + LEASE;
+    addresses.acquire(0, deadline, clock::now()).unwrap();
+    world.expect_silence_from(deadline, enforcer);
+    let late = addresses.renew(0, clock::now() + LONG, clock::now());
+    assert_eq!(late, Err(Error::Expired), "{enforcer}");
+    world.expect_silence();
 }
 
 /// What a machine that was paused finds in its queues when it goes on. An answer to what was sent
 /// before says nothing of who has the address since.
 #[test]
 fn an_address_that_another_machine_announces_answers_again_by_newer_support_alone() {
-    let Some(_) = sandbox::enter_as_root() else { return };
-    if enforcers().contains(&Enforcer::Bpf) {
-        let (world, mut addresses) = (World::build(), open(Enforcer::Bpf));
-        addresses.know_authority(0, LONG);
-        let asked = clock::now();
-        addresses.acquire(0, asked + LONG, asked).unwrap();
-        world.expect_answers();
-        world.client.run(|| {
-            let mut other = open(Enforcer::ValidLifetime);
-            acquire(&mut other, 10_000);
-            other.close().unwrap();
-        });
-        world.expect_silence();
-        let later = asked + Duration::from_millis(1);
-        addresses.renew(0, later + LONG, clock::now()).unwrap();
-        addresses.acquire(0, later + LONG, clock::now()).unwrap();
-        world.expect_silence();
-        addresses.renew(0, clock::now() + LONG, clock::now()).unwrap();
-        world.expect_answers();
+    let Some(_) = sandbox::enter() else { return };
+    if sandbox::enforcer() != Enforcer::Bpf {
+        needs::skip("this is a test of bpf; run it as root with LIFESIGN_TEST_ENFORCER=bpf");
     }
+    let (world, mut addresses) = (World::build(), open(Enforcer::Bpf));
+    addresses.know_authority(0, LONG);
+    let asked = clock::now();
+    addresses.acquire(0, asked + LONG, asked).unwrap();
+    world.expect_answers();
+    world.client.run(|| {
+        let mut other = open(Enforcer::ValidLifetime);
+        acquire(&mut other, 10_000);
+        other.close().unwrap();
+    });
+    world.expect_silence();
+    let later = asked + Duration::from_millis(1);
+    addresses.renew(0, later + LONG, clock::now()).unwrap();
+    addresses.acquire(0, later + LONG, clock::now()).unwrap();
+    world.expect_silence();
+    addresses.renew(0, clock::now() + LONG, clock::now()).unwrap();
+    world.expect_answers();
 }
 
 #[test]
 fn nothing_leaves_after_the_deadline_either() {
-    let Some(_) = sandbox::enter_as_root() else { return };
-    for enforcer in enforcers() {
-        let world = World::build();
-        let mut addresses = open(enforcer);
+    let Some(_) = sandbox::enter() else { return };
+    let enforcer = sandbox::enforcer();
+    let world = World::build();
+    let mut addresses = open(enforcer);
+    acquire(&mut addresses, 600_000);
+    for (service, client) in [("10.77.0.100", "10.77.0.2"), ("fd00:77::100", "fd00:77::2")] {
+        let client: IpAddr = client.parse().unwrap();
+        let listener = world.client.run(move || UdpSocket::bind((client, 9)).unwrap());
+        let sender = UdpSocket::bind((service.parse::<IpAddr>().unwrap(), 0)).unwrap();
+        // The filter's refusal is an error of the sender, the program's is not.
+        let send = |text: &[u8]| drop(sender.send_to(text, (client, 9)));
+        let mut heard = [0; 8];
+        send(b"open");
+        assert_eq!(listener.recv(&mut heard).unwrap(), 4, "{enforcer}: {service}");
+        let now = clock::now();
+        let deadline = now + LEASE;
+        addresses.renew(0, deadline, now).unwrap();
+        sleep_until_silent(deadline, enforcer);
+        send(b"closed");
         acquire(&mut addresses, 600_000);
-        for (service, client) in [("10.77.0.100", "10.77.0.2"), ("fd00:77::100", "fd00:77::2")] {
-            let client: IpAddr = client.parse().unwrap();
-            let listener = world.client.run(move || UdpSocket::bind((client, 9)).unwrap());
-            let sender = UdpSocket::bind((service.parse::<IpAddr>().unwrap(), 0)).unwrap();
-            // The filter's refusal is an error of the sender, the program's is not.
-            let send = |text: &[u8]| drop(sender.send_to(text, (client, 9)));
-            let mut heard = [0; 8];
-            send(b"open");
-            assert_eq!(listener.recv(&mut heard).unwrap(), 4, "{enforcer}: {service}");
-            let now = clock::now();
-            let deadline = now + Duration::from_millis(50);
-            addresses.renew(0, deadline, now).unwrap();
-            sleep_until_silent(deadline, enforcer);
-            send(b"closed");
-            acquire(&mut addresses, 600_000);
-            send(b"again");
-            assert_eq!(listener.recv(&mut heard).unwrap(), 5, "{enforcer}: {service}");
-        }
+        send(b"again");
+        assert_eq!(listener.recv(&mut heard).unwrap(), 5, "{enforcer}: {service}");
     }
 }
 
 /// By the weak host model Linux answers for its addresses on every adapter.
 #[test]
 fn every_other_adapter_falls_silent_too() {
-    let Some(_) = sandbox::enter_as_root() else { return };
-    for enforcer in enforcers() {
-        // In the same subnet, in another one, and in another one after the lease began.
-        for (network, is_late) in [(77, false), (88, false), (88, true)] {
-            let world = World::build();
-            let lay = || world.lay_second(network);
-            if !is_late {
-                lay();
-            }
-            let mut addresses = open(enforcer);
-            if is_late {
-                lay();
-                attend(&mut addresses, Duration::from_millis(200));
-            }
-            let deadline = clock::now() + LEASE;
-            addresses.acquire(0, deadline, clock::now()).unwrap();
-            world.expect_answers_over("b1", enforcer);
-            sleep_until_silent(deadline, enforcer);
-            for _ in 0..3 {
-                let answer = world.probe_over("b1");
-                assert_eq!(answer, None, "{enforcer}: it answers over a1, network {network}");
-            }
-            addresses.close().unwrap();
-            cable::remove("a1").unwrap();
+    let Some(_) = sandbox::enter() else { return };
+    let enforcer = sandbox::enforcer();
+    // In the same subnet, in another one, and in another one after the lease began.
+    for (network, is_late) in [(77, false), (88, false), (88, true)] {
+        let world = World::build();
+        let lay = || world.lay_second(network);
+        if !is_late {
+            lay();
         }
+        let mut addresses = open(enforcer);
+        if is_late {
+            lay();
+            attend(&mut addresses, Duration::from_millis(200));
+        }
+        let deadline = clock::now() + LEASE;
+        addresses.acquire(0, deadline, clock::now()).unwrap();
+        world.expect_answers_over("b1", enforcer);
+        sleep_until_silent(deadline, enforcer);
+        for _ in 0..3 {
+            let answer = world.probe_over("b1");
+            assert_eq!(answer, None, "{enforcer}: it answers over a1, network {network}");
+        }
+        addresses.close().unwrap();
+        cable::remove("a1").unwrap();
     }
 }
 
 #[test]
 fn a_group_answers_by_the_adapter_where_it_sits_and_by_none_after_its_deadline() {
-    let Some(_) = sandbox::enter_as_root() else { return };
-    for enforcer in enforcers().into_iter().chain([Enforcer::ValidLifetime]) {
+    let Some(_) = sandbox::enter() else { return };
+    for enforcer in [sandbox::enforcer(), Enforcer::ValidLifetime] {
         let world = World::build();
         world.lay_second(77);
         let mut addresses = open_on_both(enforcer);
@@ -178,78 +176,74 @@ fn a_group_answers_by_the_adapter_where_it_sits_and_by_none_after_its_deadline()
 
 #[test]
 fn a_holder_that_is_killed_is_silent_in_time() {
-    let Some(role) = sandbox::enter_as_root() else { return };
+    let Some(role) = sandbox::enter() else { return };
     if role != MAIN {
         return hold(&role);
     }
-    for enforcer in enforcers() {
-        let world = World::build();
-        let mut holder = Holder::start(enforcer);
-        let deadline = holder.read_until(20);
-        holder.kill();
-        // What it had printed is an upper bound of what it had asked the kernel for.
-        let deadline = holder.read_rest().unwrap_or(deadline);
-        world.expect_silence_from(deadline, enforcer);
-        assert!(!installed().is_disjoint(&services()), "the addresses are still there");
-        let mut later = open(enforcer);
-        world.expect_silence();
-        let found: BTreeSet<_> = later.remove_leftovers().unwrap().into_iter().collect();
-        assert_eq!(found, services());
-        assert!(installed().is_disjoint(&services()));
-        later.close().unwrap();
-    }
+    let enforcer = sandbox::enforcer();
+    let world = World::build();
+    let mut holder = Holder::start(enforcer);
+    let deadline = holder.read_until(20);
+    holder.kill();
+    // What it had printed is an upper bound of what it had asked the kernel for.
+    let deadline = holder.read_rest().unwrap_or(deadline);
+    world.expect_silence_from(deadline, enforcer);
+    assert!(!installed().is_disjoint(&services()), "the addresses are still there");
+    let mut later = open(enforcer);
+    world.expect_silence();
+    let found: BTreeSet<_> = later.remove_leftovers().unwrap().into_iter().collect();
+    assert_eq!(found, services());
+    assert!(installed().is_disjoint(&services()));
+    later.close().unwrap();
 }
 
 #[test]
 fn a_holder_that_is_stopped_is_silent_in_time_and_stays_so_when_it_goes_on() {
-    let Some(role) = sandbox::enter_as_root() else { return };
+    let Some(role) = sandbox::enter() else { return };
     if role != MAIN {
         return hold(&role);
     }
-    for enforcer in enforcers() {
-        let world = World::build();
-        let mut holder = Holder::start(enforcer);
-        let deadline = holder.read_until(20);
-        holder.signal(Signal::SIGSTOP);
-        // It may have gone on until the signal reached it, by one lease at most.
-        let deadline = deadline.max(clock::now()) + LEASE;
-        world.expect_silence_from(deadline, enforcer);
-        holder.signal(Signal::SIGCONT);
-        // It was stopped before it asked for more, or between choosing a deadline and asking.
-        let words = holder.last_words();
-        let [ran_out, too_short] =
-            ["the lease ran out before it was renewed", "us of lease are left"];
-        assert!(words.contains(ran_out) || words.contains(too_short), "{words}");
-        world.expect_silence();
-    }
+    let enforcer = sandbox::enforcer();
+    let world = World::build();
+    let mut holder = Holder::start(enforcer);
+    let deadline = holder.read_until(20);
+    holder.signal(Signal::SIGSTOP);
+    // It may have gone on until the signal reached it, by one lease at most.
+    let deadline = deadline.max(clock::now()) + LEASE;
+    world.expect_silence_from(deadline, enforcer);
+    holder.signal(Signal::SIGCONT);
+    // It was stopped before it asked for more, or between choosing a deadline and asking.
+    let words = holder.last_words();
+    let [ran_out, too_short] = ["the lease ran out before it was renewed", "us of lease are left"];
+    assert!(words.contains(ran_out) || words.contains(too_short), "{words}");
+    world.expect_silence();
 }
 
 #[test]
 fn a_supervisor_takes_everything_down_at_once() {
-    let Some(_) = sandbox::enter_as_root() else { return };
-    for enforcer in enforcers() {
-        let world = World::build();
-        let mut addresses = open(enforcer);
-        let mut take_down = addresses.take_down().unwrap();
-        acquire(&mut addresses, 10_000);
-        world.expect_answers();
-        let before = clock::now();
-        assert_eq!(take_down.run().unwrap(), 2);
-        println!("{enforcer}: taken down within {:?}", clock::now().since(before));
-        world.expect_silence();
-        assert!(installed().is_disjoint(&services()));
-        assert_eq!(take_down.run().unwrap(), 0);
-    }
+    let Some(_) = sandbox::enter() else { return };
+    let enforcer = sandbox::enforcer();
+    let world = World::build();
+    let mut addresses = open(enforcer);
+    let mut take_down = addresses.take_down().unwrap();
+    acquire(&mut addresses, 10_000);
+    world.expect_answers();
+    let before = clock::now();
+    assert_eq!(take_down.run().unwrap(), 2);
+    println!("{enforcer}: taken down within {:?}", clock::now().since(before));
+    world.expect_silence();
+    assert!(installed().is_disjoint(&services()));
+    assert_eq!(take_down.run().unwrap(), 0);
 }
 
 #[test]
 fn a_foreign_claim_is_noticed_and_answered() {
-    let Some(_) = sandbox::enter_as_root() else { return };
+    let Some(_) = sandbox::enter() else { return };
     let world = World::build();
-    let mut addresses = open(Enforcer::Nftables);
+    let mut addresses = open(sandbox::enforcer());
     acquire(&mut addresses, 10_000);
     let mac = world.client.run(|| {
-        let mut other = open(Enforcer::Nftables);
+        let mut other = open(sandbox::enforcer());
         acquire(&mut other, 10_000);
         mac_of("b0")
     });
@@ -267,10 +261,10 @@ fn a_foreign_claim_is_noticed_and_answered() {
 
 #[test]
 fn a_probe_finds_the_holder_and_nobody_else() {
-    let Some(_) = sandbox::enter_as_root() else { return };
+    let Some(_) = sandbox::enter() else { return };
     let world = World::build();
     let mac = mac_of("a0");
-    let mut addresses = open(Enforcer::Nftables);
+    let mut addresses = open(sandbox::enforcer());
     assert_eq!(world.probe(), None);
     acquire(&mut addresses, 10_000);
     assert_eq!(world.probe(), Some(mac));
@@ -280,11 +274,11 @@ fn a_probe_finds_the_holder_and_nobody_else() {
 
 #[test]
 fn neighbours_that_answer_are_counted() {
-    let Some(_) = sandbox::enter_as_root() else { return };
+    let Some(_) = sandbox::enter() else { return };
     let world = World::build();
     // Who has asked a machine is in its table.
     assert!(world.ask([10, 77, 0, 1].into()) && world.ask("fd00:77::1".parse().unwrap()));
-    let mut addresses = open(Enforcer::Nftables);
+    let mut addresses = open(sandbox::enforcer());
     acquire(&mut addresses, 10_000);
     let mut told = BTreeSet::new();
     until(&mut addresses, |event| {
@@ -299,45 +293,44 @@ fn neighbours_that_answer_are_counted() {
 
 #[test]
 fn addresses_follow_their_adapter() {
-    let Some(_) = sandbox::enter_as_root() else { return };
-    for enforcer in enforcers() {
-        let world = World::build();
-        let mut addresses = open(enforcer);
-        acquire(&mut addresses, 10_000);
-        world.client.run(|| cable::switch("b0", false).unwrap());
-        until(&mut addresses, |event| matches!(event, AddressEvent::CarrierLost { .. }));
-        world.client.run(|| cable::switch("b0", true).unwrap());
-        until(&mut addresses, |event| matches!(event, AddressEvent::CarrierBack { .. }));
-        cable::rename("a0", "c0").unwrap();
-        let renamed = AddressEvent::Renamed { from: "a0".into(), to: "c0".into() };
-        until(&mut addresses, |event| event == renamed);
-        assert_eq!(addresses.adapter_of([10, 77, 0, 100].into()).unwrap().0, "c0");
-        cable::remove("c0").unwrap();
-        until(&mut addresses, |event| {
-            event == AddressEvent::AdapterLost { adapter: "c0".into(), groups: vec![0] }
-        });
-        let refused = addresses.acquire(0, clock::now() + LONG, clock::now());
-        assert!(matches!(refused, Err(Error::NoAdapter { .. })), "{refused:?}");
-        assert_eq!(addresses.adapter_of([10, 77, 0, 100].into()), None);
-        let world = World::build();
-        until(&mut addresses, |event| {
-            event == AddressEvent::AdapterBack { adapter: "a0".into(), groups: vec![0] }
-        });
-        world.expect_silence();
-        acquire(&mut addresses, 10_000);
-        world.expect_answers();
-        let deadline = clock::now() + LEASE;
-        addresses.renew(0, deadline, clock::now()).unwrap();
-        world.expect_silence_from(deadline, enforcer);
-        addresses.close().unwrap();
-    }
+    let Some(_) = sandbox::enter() else { return };
+    let enforcer = sandbox::enforcer();
+    let world = World::build();
+    let mut addresses = open(enforcer);
+    acquire(&mut addresses, 10_000);
+    world.client.run(|| cable::switch("b0", false).unwrap());
+    until(&mut addresses, |event| matches!(event, AddressEvent::CarrierLost { .. }));
+    world.client.run(|| cable::switch("b0", true).unwrap());
+    until(&mut addresses, |event| matches!(event, AddressEvent::CarrierBack { .. }));
+    cable::rename("a0", "c0").unwrap();
+    let renamed = AddressEvent::Renamed { from: "a0".into(), to: "c0".into() };
+    until(&mut addresses, |event| event == renamed);
+    assert_eq!(addresses.adapter_of([10, 77, 0, 100].into()).unwrap().0, "c0");
+    cable::remove("c0").unwrap();
+    until(&mut addresses, |event| {
+        event == AddressEvent::AdapterLost { adapter: "c0".into(), groups: vec![0] }
+    });
+    let refused = addresses.acquire(0, clock::now() + LONG, clock::now());
+    assert!(matches!(refused, Err(Error::NoAdapter { .. })), "{refused:?}");
+    assert_eq!(addresses.adapter_of([10, 77, 0, 100].into()), None);
+    let world = World::build();
+    until(&mut addresses, |event| {
+        event == AddressEvent::AdapterBack { adapter: "a0".into(), groups: vec![0] }
+    });
+    world.expect_silence();
+    acquire(&mut addresses, 10_000);
+    world.expect_answers();
+    let deadline = clock::now() + LEASE;
+    addresses.renew(0, deadline, clock::now()).unwrap();
+    world.expect_silence_from(deadline, enforcer);
+    addresses.close().unwrap();
 }
 
 #[test]
 fn an_address_that_someone_deletes_is_missed() {
-    let Some(_) = sandbox::enter_as_root() else { return };
+    let Some(_) = sandbox::enter() else { return };
     let world = World::build();
-    let mut addresses = open(Enforcer::Nftables);
+    let mut addresses = open(sandbox::enforcer());
     acquire(&mut addresses, 10_000);
     let mut netlink = Netlink::open().unwrap();
     let ip: IpAddr = [10, 77, 0, 100].into();
@@ -365,7 +358,7 @@ fn without_the_first_root_bpf_is_refused_with_its_reason() {
 
 #[test]
 fn the_lifetime_of_addresses_is_the_last_resort() {
-    let Some(_) = sandbox::enter_as_root() else { return };
+    let Some(_) = sandbox::enter() else { return };
     let world = World::build();
     let mut addresses = open(Enforcer::ValidLifetime);
     let short = addresses.acquire(0, clock::now() + Duration::from_millis(900), clock::now());
@@ -375,14 +368,6 @@ fn the_lifetime_of_addresses_is_the_last_resort() {
     world.expect_answers();
     world.expect_silence_from(deadline, Enforcer::ValidLifetime);
     assert!(installed().is_disjoint(&services()));
-}
-
-/// Returns the enforcers that can be tried here.
-fn enforcers() -> Vec<Enforcer> {
-    let exact = [Enforcer::Bpf, Enforcer::Nftables];
-    let found: Vec<_> = exact.into_iter().filter(|enforcer| enforcer.check().is_ok()).collect();
-    assert!(found.contains(&Enforcer::Nftables), "every user has nftables in a namespace");
-    found
 }
 
 fn group() -> Vec<ServiceAddress> {
@@ -448,7 +433,7 @@ fn attend(addresses: &mut Addresses, span: Duration) {
 
 /// Holds the group until it is refused, and prints each deadline before it asks for it.
 fn hold(enforcer: &str) {
-    let enforcer = enforcers().into_iter().find(|known| known.to_string() == enforcer).unwrap();
+    let enforcer = Enforcer::ALL.into_iter().find(|known| known.to_string() == enforcer).unwrap();
     let mut addresses = open(enforcer);
     let mut outcome = Ok(());
     let mut is_first = true;

@@ -15,6 +15,8 @@ use lifesign::lab::machine::Machine;
 use lifesign::net::address::netlink::{Installed, Netlink};
 use lifesign::system::clock;
 use lifesign_system_tests::sandbox;
+use lifesign_system_tests::trial::{self, Setup};
+use lifesign_test_runner::TWO_HOLDERS;
 
 use crate::PROGRAM;
 
@@ -118,12 +120,41 @@ fn one_holder_is_seen_and_two_are_counted() {
         assert_eq!(lab.two_holders_us(0, 0, begun_us), 0);
         change_address(lab.machine("beta"), true);
         await_that("both are seen", || lab.holders(0) == ["alpha", "beta"]);
-        pause(100);
+        await_that("the overlap grows", || lab.two_holders_us(0, begun_us, u64::MAX) >= 90_000);
         change_address(lab.machine("alpha"), false);
         await_that("beta alone is seen", || lab.holders(0) == ["beta"]);
         let lasted_us = lab.now_us() - begun_us;
         let both_us = lab.two_holders_us(0, begun_us, lab.now_us());
         assert!((90_000..=lasted_us).contains(&both_us), "{both_us} of {lasted_us}");
+    });
+}
+
+#[test]
+fn a_second_holder_that_shows_only_once_fails_its_trial() {
+    in_namespaces(|| {
+        let trial = || {
+            trial::run(PROGRAM, Setup::pair(), |trial| {
+                trial.begin();
+                // Its lease would keep the address silent.
+                trial.stop("beta");
+                change_address(trial.cluster_mut().lab_mut().machine("beta"), true);
+                trial.await_that("both answer", |trial| trial.lab().holders(0).len() == 2);
+                change_address(trial.cluster_mut().lab_mut().machine("beta"), false);
+                trial.await_holder("alpha");
+            });
+        };
+        let failure = std::panic::catch_unwind(trial).unwrap_err().downcast::<String>().unwrap();
+        assert!(failure.starts_with(TWO_HOLDERS), "{failure}");
+    });
+}
+
+#[test]
+fn a_holder_is_not_silent_at_a_time_for_which_the_switch_has_not_asked() {
+    in_namespaces(|| {
+        let mut lab = lab();
+        change_address(lab.machine("alpha"), true);
+        await_that("alpha is seen", || lab.holders(0) == ["alpha"]);
+        assert_eq!(lab.switch().holders(0, lab.now_us() + 60_000_000), [0]);
     });
 }
 
@@ -138,9 +169,8 @@ fn a_holder_behind_a_pulled_cable_is_seen_but_not_on_the_wire() {
         let begun_us = lab.now_us();
         change_address(lab.machine("beta"), true);
         await_that("both are seen", || lab.holders(0) == ["alpha", "beta"]);
-        pause(50);
+        await_that("the overlap grows", || lab.two_holders_us(0, begun_us, u64::MAX) >= 30_000);
         let record = lab.switch().record(0);
-        assert!(record.all.two_holders_us(begun_us, lab.now_us()) >= 30_000);
         assert_eq!(record.on_wire.two_holders_us(begun_us, lab.now_us()), 0);
     });
 }
@@ -181,12 +211,14 @@ fn a_service_that_stays_has_no_outage_but_the_period() {
         await_that("the client is answered", || client.last_arrival_us().is_some());
         pause(50);
         let begun_us = lab.now_us();
-        pause(300);
-        let outage_us = client.log().longest_outage_us(begun_us, lab.now_us());
+        let (_, before) = client.log().counts();
+        await_that("the client is answered on", || client.log().counts().1 > before + 3_000);
+        let lasted_us = lab.now_us() - begun_us;
+        let outage_us = client.log().longest_outage_us(begun_us, begun_us + lasted_us);
         // The machine of the tests may stop for a while; an outage of the service would not end.
-        assert!((PERIOD_US..100_000).contains(&outage_us), "{outage_us}");
+        assert!((PERIOD_US..lasted_us / 2).contains(&outage_us), "{outage_us} of {lasted_us}");
         assert_eq!(lab.holders(0), ["alpha"]);
-        assert!(lab.switch().counters().rounds > 100);
+        await_that("the switch asks on", || lab.switch().counters().rounds > 100);
     });
 }
 
@@ -264,8 +296,7 @@ fn an_address_of_version_6_is_watched_and_asked_as_well() {
         await_that("the client is answered", || client.last_arrival_us().is_some());
         change_address_to(lab.machine("beta"), service, 64, true);
         await_that("both are seen", || lab.holders(0) == ["alpha", "beta"]);
-        pause(30);
-        assert!(lab.two_holders_us(0, 0, lab.now_us()) > 0);
+        await_that("the overlap is counted", || lab.two_holders_us(0, 0, u64::MAX) > 0);
         change_address_to(lab.machine("alpha"), service, 64, false);
         await_that("beta alone is seen", || lab.holders(0) == ["beta"]);
     });

@@ -1,7 +1,5 @@
 //! Hardware addresses that move with groups: two servers and a client at a bridge that learns.
 
-#![expect(clippy::print_stdout, reason = "figures are shown")]
-
 use std::io::ErrorKind;
 use std::net::{IpAddr, SocketAddr, TcpStream};
 use std::thread;
@@ -25,196 +23,188 @@ const FRONT: &str = "ls-1a2b3c4d-00";
 
 #[test]
 fn clients_reach_a_group_at_its_mac_and_the_server_at_its_own() {
-    let Some(_) = sandbox::enter_as_root() else {
+    let Some(_) = sandbox::enter() else {
         return;
     };
-    for enforcer in enforcers() {
-        let world = World::build();
-        let own = world.own_mac("alpha");
-        let alpha = world.open("alpha", enforcer, MacOn::Macvlan);
-        assert!(!world.is_up("alpha"), "prepared, and switched off");
-        world.expect_silence();
-        let mut alpha = world.acquire("alpha", alpha, 600_000);
-        assert!(world.is_up("alpha"));
-        world.expect_answers();
-        for (ip, mac) in [("10.77.0.1", own), ("fd00:77::1", own)] {
-            assert!((0..20).any(|_| world.ask(ip)), "{ip}");
-            assert_eq!(world.learned(ip), Some(mac), "{enforcer}: {ip}");
-        }
-        for ip in SERVICES {
-            assert_eq!(world.learned(ip), Some(MAC), "{enforcer}: {ip}");
-        }
-        assert_eq!(world.bridge.port_of(MAC), Some(0));
-        assert_eq!(world.own_mac("alpha"), own);
-        // What the group says, it says from its address, answers to clients included.
-        let said: Vec<Passed> = world.bridge.take_passed();
-        let of_service = said.iter().filter(|frame| speaks(frame));
-        let mut sources: Vec<[u8; 6]> = of_service.map(|frame| frame.source).collect();
-        assert!(sources.len() > 4);
-        sources.dedup();
-        assert_eq!(sources, [MAC], "{enforcer}");
-        let foreign =
-            said.iter().find(|frame| frame.source == MAC && !speaks(frame) && !is_quiet(frame));
-        assert_eq!(foreign, None, "{enforcer}: the group's address says nothing else");
-        alpha = world.release("alpha", alpha);
-        assert!(!world.is_up("alpha"), "{enforcer}: switched off");
-        world.expect_silence();
-        world.close("alpha", alpha);
-        assert!(!world.has_front("alpha"));
-        let rules = world.bridge.run("alpha", "ip rule show");
-        assert!(!rules.contains("10.77.0.100"), "{rules}");
+    let enforcer = sandbox::enforcer();
+    let world = World::build();
+    let own = world.own_mac("alpha");
+    let alpha = world.open("alpha", enforcer, MacOn::Macvlan);
+    assert!(!world.is_up("alpha"), "prepared, and switched off");
+    world.expect_silence();
+    let mut alpha = world.acquire("alpha", alpha, 600_000);
+    assert!(world.is_up("alpha"));
+    world.expect_answers();
+    for (ip, mac) in [("10.77.0.1", own), ("fd00:77::1", own)] {
+        assert!((0..20).any(|_| world.ask(ip)), "{ip}");
+        assert_eq!(world.learned(ip), Some(mac), "{enforcer}: {ip}");
     }
+    for ip in SERVICES {
+        assert_eq!(world.learned(ip), Some(MAC), "{enforcer}: {ip}");
+    }
+    assert_eq!(world.bridge.port_of(MAC), Some(0));
+    assert_eq!(world.own_mac("alpha"), own);
+    // What the group says, it says from its address, answers to clients included.
+    let said: Vec<Passed> = world.bridge.take_passed();
+    let of_service = said.iter().filter(|frame| speaks(frame));
+    let mut sources: Vec<[u8; 6]> = of_service.map(|frame| frame.source).collect();
+    assert!(sources.len() > 4);
+    sources.dedup();
+    assert_eq!(sources, [MAC], "{enforcer}");
+    let foreign =
+        said.iter().find(|frame| frame.source == MAC && !speaks(frame) && !is_quiet(frame));
+    assert_eq!(foreign, None, "{enforcer}: the group's address says nothing else");
+    alpha = world.release("alpha", alpha);
+    assert!(!world.is_up("alpha"), "{enforcer}: switched off");
+    world.expect_silence();
+    world.close("alpha", alpha);
+    assert!(!world.has_front("alpha"));
+    let rules = world.bridge.run("alpha", "ip rule show");
+    assert!(!rules.contains("10.77.0.100"), "{rules}");
 }
 
 #[test]
 fn a_client_keeps_its_neighbour_when_the_group_moves() {
-    let Some(_) = sandbox::enter_as_root() else { return };
-    for enforcer in enforcers() {
-        for on in [MacOn::Macvlan, MacOn::Adapter] {
-            let world = World::build();
-            let own = ["alpha", "beta"].map(|name| world.own_mac(name));
-            let mut alpha = world.open("alpha", enforcer, on);
-            let mut beta = world.open("beta", enforcer, on);
-            alpha = world.acquire("alpha", alpha, 600_000);
+    let Some(_) = sandbox::enter() else { return };
+    let enforcer = sandbox::enforcer();
+    for on in [MacOn::Macvlan, MacOn::Adapter] {
+        let world = World::build();
+        let own = ["alpha", "beta"].map(|name| world.own_mac(name));
+        let mut alpha = world.open("alpha", enforcer, on);
+        let mut beta = world.open("beta", enforcer, on);
+        alpha = world.acquire("alpha", alpha, 600_000);
+        world.expect_answers();
+        let mut all = world.bridge.take_passed();
+        for (from, to, port) in [("alpha", "beta", 1), ("beta", "alpha", 0)] {
+            let began = if from == "alpha" {
+                alpha = world.release(from, alpha);
+                let began = clock::now();
+                beta = world.acquire(to, beta, 600_000);
+                began
+            } else {
+                beta = world.release(from, beta);
+                let began = clock::now();
+                alpha = world.acquire(to, alpha, 600_000);
+                began
+            };
+            let asked = clock::now();
+            while world.bridge.port_of(MAC) != Some(port) {
+                assert!(clock::now().since(asked) < LONG, "{on:?}: the bridge does not learn");
+            }
+            // It learns by the first frame from there.
+            let passed = world.bridge.take_passed();
+            let of_group = |frame: &&Passed| frame.source == MAC && frame.machine == port;
+            let learned = passed.iter().find(of_group).map(|frame| frame.at.since(began));
+            println!("{enforcer}, {on:?}: the bridge has learned {learned:?} after the call");
+            all.extend(passed);
+            for ip in SERVICES {
+                assert_eq!(world.learned(ip), Some(MAC), "before it has asked again");
+            }
             world.expect_answers();
-            let mut all = world.bridge.take_passed();
-            for (from, to, port) in [("alpha", "beta", 1), ("beta", "alpha", 0)] {
-                let began = if from == "alpha" {
-                    alpha = world.release(from, alpha);
-                    let began = clock::now();
-                    beta = world.acquire(to, beta, 600_000);
-                    began
-                } else {
-                    beta = world.release(from, beta);
-                    let began = clock::now();
-                    alpha = world.acquire(to, alpha, 600_000);
-                    began
-                };
-                let asked = clock::now();
-                while world.bridge.port_of(MAC) != Some(port) {
-                    assert!(clock::now().since(asked) < LONG, "{on:?}: the bridge does not learn");
-                }
-                // It learns by the first frame from there.
-                let passed = world.bridge.take_passed();
-                let of_group = |frame: &&Passed| frame.source == MAC && frame.machine == port;
-                let learned = passed.iter().find(of_group).map(|frame| frame.at.since(began));
-                println!("{enforcer}, {on:?}: the bridge has learned {learned:?} after the call");
-                all.extend(passed);
-                for ip in SERVICES {
-                    assert_eq!(world.learned(ip), Some(MAC), "before it has asked again");
-                }
-                world.expect_answers();
-            }
-            all.extend(world.bridge.take_passed());
-            expect_one_port_at_a_time(&all, enforcer);
-            // Linux takes no other word for a neighbour within a second.
-            thread::sleep(std::time::Duration::from_millis(1_200));
-            drop(world.release("alpha", alpha));
-            for ip in ["10.77.0.1", "fd00:77::1"] {
-                assert_eq!(world.learned(ip), Some(own[0]), "{on:?}: {ip}");
-            }
-            assert_eq!(["alpha", "beta"].map(|name| world.own_mac(name)), own, "{on:?}");
         }
+        all.extend(world.bridge.take_passed());
+        expect_one_port_at_a_time(&all, enforcer);
+        // Linux takes no other word for a neighbour within a second.
+        thread::sleep(std::time::Duration::from_millis(1_200));
+        drop(world.release("alpha", alpha));
+        for ip in ["10.77.0.1", "fd00:77::1"] {
+            assert_eq!(world.learned(ip), Some(own[0]), "{on:?}: {ip}");
+        }
+        assert_eq!(["alpha", "beta"].map(|name| world.own_mac(name)), own, "{on:?}");
     }
 }
 
 /// Whatever it is: ARP, multicast listeners, frames of programs, answers.
 #[test]
 fn no_frame_leaves_from_the_mac_after_the_deadline() {
-    let Some(_) = sandbox::enter_as_root() else { return };
-    for enforcer in enforcers() {
-        for on in [MacOn::Macvlan, MacOn::Adapter] {
-            let world = World::build();
-            let front = if on == MacOn::Macvlan { FRONT } else { "eth0" };
-            let alpha = world.open("alpha", enforcer, on);
-            let deadline = clock::now() + Duration::from_millis(1_500);
-            let alpha = world.acquire_until("alpha", alpha, deadline);
-            speak_in_every_way(&world, front);
-            wait_until(deadline + Duration::from_micros(enforcer.overshoot_us()));
-            thread::sleep(std::time::Duration::from_millis(20));
-            let before = world.bridge.take_passed();
-            let kinds = kinds_of(&before);
-            for kind in [0x0806, 0x86dd, 0x88b5] {
-                assert!(
-                    kinds.contains(&kind),
-                    "{enforcer}, {on:?}: {kind:#x} is not among {kinds:x?}"
-                );
-            }
-            speak_in_every_way(&world, front);
-            assert_eq!(kinds_of(&world.bridge.take_passed()), [0; 0], "{enforcer}, {on:?}");
-            drop(alpha);
+    let Some(_) = sandbox::enter() else { return };
+    let enforcer = sandbox::enforcer();
+    for on in [MacOn::Macvlan, MacOn::Adapter] {
+        let world = World::build();
+        let front = if on == MacOn::Macvlan { FRONT } else { "eth0" };
+        let alpha = world.open("alpha", enforcer, on);
+        let deadline = clock::now() + Duration::from_millis(1_500);
+        let alpha = world.acquire_until("alpha", alpha, deadline);
+        speak_in_every_way(&world, front);
+        wait_until(deadline + Duration::from_micros(enforcer.overshoot_us()));
+        thread::sleep(std::time::Duration::from_millis(20));
+        let before = world.bridge.take_passed();
+        let kinds = kinds_of(&before);
+        for kind in [0x0806, 0x86dd, 0x88b5] {
+            assert!(kinds.contains(&kind), "{enforcer}, {on:?}: {kind:#x} is not among {kinds:x?}");
         }
+        speak_in_every_way(&world, front);
+        assert_eq!(kinds_of(&world.bridge.take_passed()), [0; 0], "{enforcer}, {on:?}");
+        drop(alpha);
     }
 }
 
 #[test]
 fn what_a_killed_life_left_is_put_right_by_the_next_and_by_the_supervisor() {
-    let Some(_) = sandbox::enter_as_root() else { return };
-    for enforcer in enforcers() {
-        for on in [MacOn::Macvlan, MacOn::Adapter] {
-            let world = World::build();
-            let own = world.own_mac("alpha");
-            let alpha = world.open("alpha", enforcer, on);
-            // As after a kill: nothing of it is undone.
-            drop(world.acquire("alpha", alpha, 600_000));
-            world.expect_answers();
-            let alpha = world.open("alpha", enforcer, on);
-            world.expect_silence();
-            assert_eq!(world.own_mac("alpha"), own, "{enforcer}, {on:?}");
-            assert!(!world.is_up("alpha") || on == MacOn::Adapter);
-            let alpha = world.acquire("alpha", alpha, 600_000);
-            world.expect_answers();
-            let taken = world.bridge.on("alpha", move || {
-                let count = alpha.take_down().unwrap().run().unwrap();
-                (count, alpha)
-            });
-            assert_eq!(taken.0, 2);
-            world.expect_silence();
-            assert!(!world.has_front("alpha"), "{enforcer}");
-            assert_eq!(world.own_mac("alpha"), own, "{enforcer}, {on:?}");
-        }
+    let Some(_) = sandbox::enter() else { return };
+    let enforcer = sandbox::enforcer();
+    for on in [MacOn::Macvlan, MacOn::Adapter] {
+        let world = World::build();
+        let own = world.own_mac("alpha");
+        let alpha = world.open("alpha", enforcer, on);
+        // As after a kill: nothing of it is undone.
+        drop(world.acquire("alpha", alpha, 600_000));
+        world.expect_answers();
+        let alpha = world.open("alpha", enforcer, on);
+        world.expect_silence();
+        assert_eq!(world.own_mac("alpha"), own, "{enforcer}, {on:?}");
+        assert!(!world.is_up("alpha") || on == MacOn::Adapter);
+        let alpha = world.acquire("alpha", alpha, 600_000);
+        world.expect_answers();
+        let taken = world.bridge.on("alpha", move || {
+            let count = alpha.take_down().unwrap().run().unwrap();
+            (count, alpha)
+        });
+        assert_eq!(taken.0, 2);
+        world.expect_silence();
+        assert!(!world.has_front("alpha"), "{enforcer}");
+        assert_eq!(world.own_mac("alpha"), own, "{enforcer}, {on:?}");
     }
 }
 
 #[test]
 fn a_mac_follows_its_adapter() {
-    let Some(_) = sandbox::enter_as_root() else { return };
-    for enforcer in enforcers() {
-        for on in [MacOn::Macvlan, MacOn::Adapter] {
-            let world = World::build();
-            let alpha = world.open("alpha", enforcer, on);
-            let alpha = world.acquire("alpha", alpha, 600_000);
-            world.expect_answers();
-            // With another name the adapter is guarded as before.
-            for (from, to) in [("eth0", "lan"), ("lan", "eth0")] {
-                world.bridge.run("alpha", &format!("ip link set {from} name {to}"));
-            }
-            let alpha = world.settle("alpha", alpha);
-            world.expect_answers();
-            world.bridge.replace_adapter("alpha");
-            world.expect_silence();
-            let own = world.own_mac("alpha");
-            let alpha = world.settle("alpha", alpha);
-            let deadline = clock::now() + Duration::from_millis(1_500);
-            let alpha = world.acquire_until("alpha", alpha, deadline);
-            world.expect_answers();
-            assert_eq!(world.learned("10.77.0.100"), Some(MAC));
-            wait_until(deadline + Duration::from_micros(enforcer.overshoot_us()));
-            thread::sleep(std::time::Duration::from_millis(20));
-            let _ = world.bridge.take_passed();
-            speak_in_every_way(&world, if on == MacOn::Macvlan { FRONT } else { "eth0" });
-            assert_eq!(kinds_of(&world.bridge.take_passed()), [0; 0], "{enforcer}, {on:?}");
-            drop(world.release("alpha", alpha));
-            assert_eq!(world.own_mac("alpha"), own, "{enforcer}, {on:?}");
+    let Some(_) = sandbox::enter() else { return };
+    let enforcer = sandbox::enforcer();
+    for on in [MacOn::Macvlan, MacOn::Adapter] {
+        let world = World::build();
+        let alpha = world.open("alpha", enforcer, on);
+        let alpha = world.acquire("alpha", alpha, 600_000);
+        world.expect_answers();
+        // With another name the adapter is guarded as before.
+        for (from, to) in [("eth0", "lan"), ("lan", "eth0")] {
+            world.bridge.run("alpha", &format!("ip link set {from} name {to}"));
         }
+        let alpha = world.settle("alpha", alpha);
+        world.expect_answers();
+        world.bridge.replace_adapter("alpha");
+        world.expect_silence();
+        let own = world.own_mac("alpha");
+        let alpha = world.settle("alpha", alpha);
+        let deadline = clock::now() + Duration::from_millis(1_500);
+        let alpha = world.acquire_until("alpha", alpha, deadline);
+        world.expect_answers();
+        assert_eq!(world.learned("10.77.0.100"), Some(MAC));
+        wait_until(deadline + Duration::from_micros(enforcer.overshoot_us()));
+        thread::sleep(std::time::Duration::from_millis(20));
+        let _ = world.bridge.take_passed();
+        speak_in_every_way(&world, if on == MacOn::Macvlan { FRONT } else { "eth0" });
+        assert_eq!(kinds_of(&world.bridge.take_passed()), [0; 0], "{enforcer}, {on:?}");
+        drop(world.release("alpha", alpha));
+        assert_eq!(world.own_mac("alpha"), own, "{enforcer}, {on:?}");
     }
 }
 
 #[test]
 fn a_stranger_with_the_mac_is_noticed_before_and_while_it_is_held() {
-    let Some(_) = sandbox::enter_as_root() else { return };
+    let Some(_) = sandbox::enter() else { return };
     let world = World::build();
-    let alpha = world.open("alpha", Enforcer::Nftables, MacOn::Macvlan);
+    let alpha = world.open("alpha", sandbox::enforcer(), MacOn::Macvlan);
     let (alpha, events) = world.probe("alpha", alpha);
     assert_eq!(events, [AddressEvent::Free { group: 0 }]);
     world.bridge.run("client", &format!("ip link set eth0 address {}", written(MAC)));
@@ -246,10 +236,10 @@ fn a_stranger_with_the_mac_is_noticed_before_and_while_it_is_held() {
 
 #[test]
 fn what_comes_from_the_group_follows_the_routes_of_its_adapter() {
-    let Some(_) = sandbox::enter_as_root() else { return };
+    let Some(_) = sandbox::enter() else { return };
     let world = World::build();
     world.bridge.run("alpha", "ip route add default via 10.77.0.2");
-    let alpha = world.open("alpha", Enforcer::Nftables, MacOn::Macvlan);
+    let alpha = world.open("alpha", sandbox::enforcer(), MacOn::Macvlan);
     let mut alpha = world.acquire("alpha", alpha, 600_000);
     let way = |world: &World| {
         world.bridge.run("alpha", "ip route get 192.0.2.1 from 10.77.0.100").replace('\n', " ")
@@ -478,15 +468,6 @@ fn wait_until(end: Instant) {
     while !clock::now().has_reached(end) {
         thread::sleep(std::time::Duration::from_millis(1));
     }
-}
-
-/// Returns the enforcers that can be tried here.
-fn enforcers() -> Vec<Enforcer> {
-    let exact = [Enforcer::Bpf, Enforcer::Nftables];
-    let found: Vec<_> = exact.into_iter().filter(|enforcer| enforcer.check().is_ok()).collect();
-    assert!(found.contains(&Enforcer::Nftables), "every user has nftables in a namespace");
-    println!("with {found:?}");
-    found
 }
 
 /// Longer than anything here takes.

@@ -13,6 +13,7 @@ use lifesign::system::clock;
 use lifesign_system_tests::name_server::{KEYS, NameServer, Software, dig, port_of};
 use lifesign_system_tests::sandbox::{self, MAIN};
 use lifesign_system_tests::{doomed, figures};
+use lifesign_tests::needs;
 
 use crate::PROGRAM;
 
@@ -116,7 +117,7 @@ fn a_name_follows_its_holder_and_forgets_nothing() {
         assert!(!names.act("start", 41, "alpha").0, "an older holder comes back after a stop");
         names.expect_good("start", 43, "alpha");
         expect_seen("10.0.0.1", "", "token=43 node=alpha");
-        let mut dig = Command::new("/usr/bin/dig");
+        let mut dig = needs::command("/usr/bin/dig");
         let answer = dig.args(["@127.0.0.1", "+noall", "+answer", NAME]).output().unwrap();
         let ttl = String::from_utf8(answer.stdout).unwrap();
         assert_eq!(ttl.split_whitespace().nth(1), Some("5"), "{ttl}");

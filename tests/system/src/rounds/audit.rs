@@ -6,11 +6,11 @@ use std::fs;
 use std::net::IpAddr;
 
 use lifesign::lab::client::Client;
-use lifesign::lab::observer::SILENCE_US;
+use lifesign_test_runner::TWO_HOLDERS;
 use serde_json::Value;
 
 use super::scenery::{DISK, GROUPS, services_of};
-use super::stage::{Outcome, PATIENCE_US, Stage};
+use super::stage::{Outcome, Stage};
 use super::view::State;
 use crate::trial::pause;
 
@@ -78,32 +78,15 @@ impl Stage {
     }
 
     /// Returns who answers for the group to questions that are asked from here on.
-    pub(super) fn answering(&self, group: usize) -> Outcome<Vec<&'static str>> {
-        let begun_us = self.trial.lab().now_us();
-        loop {
-            let asked_us = self.trial.lab().now_us();
-            let rounds = || self.trial.lab().switch().counters().rounds;
-            let before = rounds();
-            while rounds() < before + 2 && self.trial.lab().now_us() - asked_us < SILENCE_US {
-                pause(1);
-            }
-            let holders = self.trial.lab().holders(group);
-            let named = |name: &&&str| holders.contains(*name);
-            let seen = self.shape.nodes().iter().filter(named).copied().collect();
-            // Whoever has answered since is still in sight, unless this thread or the switch's was
-            // kept from running.
-            if rounds() >= before + 2 && self.trial.lab().now_us() - asked_us < SILENCE_US {
-                return Ok(seen);
-            }
-            if self.trial.lab().now_us() - begun_us > PATIENCE_US {
-                return Err("the switch does not ask".to_owned());
-            }
-        }
+    fn answering(&self, group: usize) -> Vec<&'static str> {
+        self.trial.await_questions();
+        let holders = self.trial.lab().holders(group);
+        self.shape.nodes().iter().copied().filter(|name| holders.contains(name)).collect()
     }
 
     /// Returns who answers for a group by the switch, if that may be.
     fn audit_holder(&self, group: usize) -> Outcome<Option<&'static str>> {
-        let answering = self.answering(group)?;
+        let answering = self.answering(group);
         match (self.expected(), answering[..].as_ref()) {
             (Expected::One(able), [holder]) if able.contains(holder) => Ok(Some(*holder)),
             (Expected::Nobody, []) => Ok(None),
@@ -258,16 +241,10 @@ impl Stage {
 
     /// Says what ought never to be, if it was.
     pub(super) fn demand_safety(&mut self) -> Outcome {
-        let outcome = self.look_for_two();
-        self.is_broken |= outcome.is_err();
-        outcome
-    }
-
-    fn look_for_two(&mut self) -> Outcome {
         for (index, group) in GROUPS.iter().enumerate() {
             let both_us = self.trial.lab().two_holders_us(index, 0, u64::MAX);
             if both_us > 0 {
-                return Err(format!("two servers answered for {group} for {both_us} us"));
+                return Err(format!("{TWO_HOLDERS} for {group} for {both_us} us"));
             }
         }
         let text = fs::read_to_string(self.ledger_path()).unwrap_or_default();

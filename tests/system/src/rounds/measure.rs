@@ -45,8 +45,6 @@ pub struct Figures {
     pub bytes: Vec<Ratio>,
     /// How long each round took, in seconds, by its kind.
     pub rounds: BTreeMap<&'static str, Vec<f64>>,
-    /// How many rounds were played again, because the machine stood still while they were played.
-    pub again: u64,
 }
 
 impl Figures {
@@ -68,7 +66,7 @@ impl Figures {
                 text += &format!("    in parts of its bound of {bound:.0}: {parts:.2}\n");
             }
         }
-        text + &format!("played again because the machine stood still: {}\n", self.again)
+        text
     }
 
     /// Returns what is much larger than others of the same run, each a sentence.
@@ -83,6 +81,13 @@ impl Figures {
         self.measured().into_iter().filter_map(outlier).collect()
     }
 
+    /// Returns the failovers that took much longer than their bound, each a sentence.
+    #[must_use]
+    pub fn slow_failovers(&self) -> Vec<String> {
+        let slow = self.detection.iter().filter(|ratio| ratio.of() > MOST_OF_BOUND);
+        slow.map(|ratio| format!("a crash of the holder took {ratio}")).collect()
+    }
+
     fn measured(&self) -> [(&'static str, &'static str, &[Ratio]); 3] {
         [
             ("crash to first answer", "ms", &self.detection),
@@ -91,6 +96,10 @@ impl Figures {
         ]
     }
 }
+
+/// How much more than its bound a failover may take on a machine that does other things: the bound
+/// speaks of the clocks and the network, and not of processors.
+const MOST_OF_BOUND: f64 = 2.0;
 
 /// How much more than the median of its run anything may be.
 const MOST_OF_MEDIAN: f64 = 2.0;

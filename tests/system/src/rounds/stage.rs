@@ -32,8 +32,6 @@ pub struct Stage {
     pub(super) audited: Option<(u64, u64)>,
     /// What was waited for so long that somebody should look at it.
     pub(super) slow: Vec<String>,
-    /// Whether something was seen that may never be.
-    pub(super) is_broken: bool,
     loss_ppm: u32,
     /// Which addresses and routes each server had at the first audit.
     pub(super) hosts: BTreeMap<&'static str, String>,
@@ -45,7 +43,7 @@ pub(super) type Outcome<T = ()> = Result<T, String>;
 
 /// How long anything may take that must come, in microseconds, on a machine that does not stand
 /// still: longer than an alert stays that a peer comes and goes.
-pub(super) const PATIENCE_US: u64 = 75_000_000;
+const PATIENCE_US: u64 = 75_000_000;
 
 /// How long it may take in all, in microseconds.
 const MOST_PATIENCE_US: u64 = 5 * PATIENCE_US;
@@ -77,7 +75,6 @@ impl Stage {
             fences: Vec::new(),
             audited: None,
             slow: Vec::new(),
-            is_broken: false,
             loss_ppm: 0,
             hosts: BTreeMap::new(),
             read: BTreeMap::new(),

@@ -9,12 +9,6 @@ use super::stage::Stage;
 const LAST: usize = 24;
 
 impl Stage {
-    /// Returns whether what went wrong since a time may be the fault of the machine itself, which
-    /// stood still.
-    pub(super) fn is_excused(&self, since_us: u64) -> bool {
-        !self.is_broken && !self.gauge.stalls(since_us).is_empty()
-    }
-
     /// Returns what each member wrote since the last call.
     pub(super) fn fresh_journals(&mut self) -> String {
         let mut text = String::new();

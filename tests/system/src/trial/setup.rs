@@ -58,6 +58,13 @@ impl Setup {
         }
     }
 
+    /// Returns a [`pair`](Self::pair) whose promises outlast several commands on a busy machine.
+    #[must_use]
+    pub fn patient_pair() -> Self {
+        let spans = "heartbeat = \"100ms\"\ndead = \"3s\"\npromise = \"4s\"\nsettle = \"7s\"\n";
+        Self::pair().with_spans(spans).with_longest_promise("4s")
+    }
+
     /// Returns three servers without a quorum server.
     #[must_use]
     pub fn three() -> Self {

@@ -2,9 +2,9 @@
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
-use std::path::Path;
 
 use lifesign_system_tests::trial::{self, Setup, Trial};
+use lifesign_tests::needs;
 
 use crate::PROGRAM;
 
@@ -195,8 +195,9 @@ fn a_script_that_knows_no_status_is_told_once_and_not_monitored() {
     let service = "[[group.service]]\nname = \"plain\"\nagent = \"heartbeat:DIRECTORY/plain\"\n\
                    monitor_interval = \"200ms\"\n";
     trial::run(PROGRAM, Setup::pair().with_services(service), |trial| {
+        // Not its path, whose random letters may spell OK, which means that it runs.
         let script = "case $1 in\nstart) begin ;;\nstop) end ;;\n\
-                      *) echo \"Usage: $0 {start|stop}\"; exit 1 ;;\nesac\nexit 0\n";
+                      *) echo \"Usage: plain {start|stop}\"; exit 1 ;;\nesac\nexit 0\n";
         write_program(trial, "plain", &format!("{BEGIN}{script}"));
         trial.begin();
         trial.await_that("the alert", |trial| trial.has_alert("alpha", "it is not monitored"));
@@ -285,8 +286,7 @@ fn what_is_not_installed_does_not_keep_a_killed_daemon_from_its_farewell() {
 /// An agent of Debian, from its meta-data to its death.
 #[test]
 fn the_dummy_of_resource_agents_is_served() {
-    let dummy = Path::new("/usr/lib/ocf/resource.d/heartbeat/Dummy");
-    assert!(dummy.exists(), "{} is missing: install resource-agents", dummy.display());
+    needs::program("/usr/lib/ocf/resource.d/heartbeat/Dummy");
     let setup = Setup::pair().with_services(
         "[[group.service]]\nname = \"dummy\"\nagent = \"ocf:heartbeat:Dummy\"\n\
          parameters = { fake = \"x\" }\nmonitor_interval = \"200ms\"\n",

@@ -5,7 +5,6 @@ use std::path::PathBuf;
 
 use lifesign_system_tests::sandbox;
 use lifesign_system_tests::trial::{self, Setup, Trial, WITNESS};
-use nix::sched::{CloneFlags, unshare};
 
 use super::impaired::mount;
 use crate::PROGRAM;
@@ -154,8 +153,7 @@ fn of_two_files_at_once_one_is_refused() {
 #[test]
 fn a_file_for_which_one_disk_is_too_full_changes_no_server() {
     let Some(_) = sandbox::enter() else { return };
-    // Mounts of the test alone, which machines that are made from here on see too.
-    unshare(CloneFlags::CLONE_NEWNS).unwrap();
+    sandbox::unshare_mounts();
     let mut trial = Trial::build(PROGRAM, Setup::pair().with_group("mail", &["beta", "alpha"]));
     let both = fs::read_to_string(trial.settings()).unwrap();
     let one = without_group(&both, "mail");

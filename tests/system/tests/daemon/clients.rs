@@ -13,14 +13,14 @@ use crate::PROGRAM;
 
 /// A client that notes its starts and its end, and does as a file beside it says.
 const CLIENT: &str = "#!/bin/sh\nme=$1\ncd DIRECTORY || exit 1\n\
+    trap 'echo $LIFESIGN_NODE.$me end >>calls; exit 0' TERM\necho $$ >$LIFESIGN_NODE.$me.pid\n\
     echo $LIFESIGN_NODE.$me start >>calls\nid -u >$LIFESIGN_NODE.$me.user\n\
-    echo $$ >$LIFESIGN_NODE.$me.pid\n\
     case $(cat $me.does 2>/dev/null) in\n\
     dies) echo it is broken; exit 3 ;;\nno-more) exit 100 ;;\n\
     floods) while :; do echo flood flood flood; done ;;\n\
     leaves) sleep 1000 & echo $! >$LIFESIGN_NODE.$me.child; exit 0 ;;\n\
     deaf) trap '' TERM; while :; do sleep 0.1; done ;;\nesac\n\
-    trap 'echo $LIFESIGN_NODE.$me end >>calls; exit 0' TERM\nwhile :; do sleep 0.02; done\n";
+    while :; do sleep 0.02; done\n";
 
 /// Returns the settings of clients with these names.
 fn clients(names: &[&str], lines: &str) -> String {
@@ -78,7 +78,9 @@ fn clients_start_in_order_and_end_in_reverse_after_the_groups() {
         for name in ["one", "two"] {
             await_state(trial, name, "running");
         }
-        trial.await_that("both note their start", |trial| count(trial, "alpha.two start") == 1);
+        trial.await_that("both note their start", |trial| {
+            (count(trial, "alpha.one start"), count(trial, "alpha.two start")) == (1, 1)
+        });
         assert!(trial.ask("alpha", &["status"]).contains("client      one running for "));
         assert_eq!(trial.status("beta")["clients"], Value::Array(Vec::new()), "not on beta");
         let runs = trial.cluster().ask("alpha", &["status", "--json"]).unwrap();
@@ -183,7 +185,7 @@ fn a_client_runs_as_its_user_or_says_why_not() {
         await_state(trial, "none", "given up");
         let none = "client none: it is not started: this machine has no user \\\"no-such-user\\\"";
         assert!(trial.has_alert("alpha", none), "{}", trial.status("alpha"));
-        // In a user namespace with one user nobody can become another.
+        // A user namespace has no other user, and outside of one the script is root's alone.
         await_state(trial, "other", "given up");
         assert_eq!(count(trial, "alpha.other start"), 0);
         assert!(trial.has_alert("alpha", "client other: not started: "));

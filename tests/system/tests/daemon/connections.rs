@@ -3,7 +3,6 @@
 use std::io::{self, ErrorKind, Read};
 use std::net::{IpAddr, SocketAddr, TcpListener, TcpStream};
 use std::os::fd::{AsRawFd, OwnedFd};
-use std::process::Command;
 use std::sync::mpsc::{Receiver, channel};
 use std::thread;
 use std::time::Duration;
@@ -13,6 +12,7 @@ use lifesign::net::connections::{MOST_LISTED, destroy, list};
 use lifesign::system::clock;
 use lifesign_system_tests::trial::{self, Setup, Trial};
 use lifesign_system_tests::{figures, sandbox};
+use lifesign_tests::needs;
 use nix::sys::resource::{Resource, getrlimit, setrlimit};
 use nix::sys::socket::{
     AddressFamily, Backlog, SockFlag, SockType, SockaddrStorage, bind, connect, listen, socket,
@@ -27,12 +27,6 @@ const SIX: &str = "[fd00:77::100]:7000";
 /// That group.
 const SIX_GROUP: &str = "\n[[group]]\nname = \"six\"\naddresses = [\"fd00:77::100/64\"]\n\
     prefer = [\"alpha\", \"beta\"]\n";
-
-/// Two servers that stay what they are on a machine that stands still for seconds.
-fn patient() -> Setup {
-    let spans = "heartbeat = \"100ms\"\ndead = \"3s\"\npromise = \"4s\"\nsettle = \"7s\"\n";
-    Setup::pair().with_spans(spans).with_longest_promise("4s")
-}
 
 fn tried(setup: Setup, body: impl FnOnce(&mut Trial)) {
     trial::run(PROGRAM, setup, body);
@@ -135,7 +129,7 @@ fn a_client_that_waits_learns_at_once_that_its_server_is_another() {
 /// there: who has the address tells the client.
 #[test]
 fn after_an_orderly_move_clients_are_told_and_services_too() {
-    tried(patient().with_services(SIX_GROUP), |trial| {
+    tried(Setup::patient_pair().with_services(SIX_GROUP), |trial| {
         let clients = both_connected(trial);
         let mac = trial.mac_of("alpha", "eth0");
         let resets = |family: &str, saddr: &str| {
@@ -180,21 +174,16 @@ fn after_an_orderly_move_clients_are_told_and_services_too() {
 /// ended.
 #[test]
 fn clients_of_an_address_that_comes_back_are_told() {
-    tried(patient(), |trial| {
+    tried(Setup::patient_pair(), |trial| {
         trial.begin();
         trial.kill("beta");
-        // On a busy machine an address may come back too late.
-        let is_told = (0..5).any(|_| {
-            let client = Waiting::begin(trial, "alpha", SERVICE);
-            trial.order("alpha", &["disable", "www"]);
-            trial.order("alpha", &["enable", "www"]);
-            trial.await_holder("alpha");
-            (0..60).any(|_| {
-                trial::pause(50);
-                client.end().is_some_and(|(kind, _)| kind == ErrorKind::ConnectionReset)
-            })
+        let client = Waiting::begin(trial, "alpha", SERVICE);
+        trial.order("alpha", &["disable", "www"]);
+        trial.order("alpha", &["enable", "www"]);
+        trial.await_holder("alpha");
+        trial.await_that("the client is told", |_| {
+            client.end().is_some_and(|(kind, _)| kind == ErrorKind::ConnectionReset)
         });
-        assert!(is_told, "{}", trial.status("alpha"));
     });
 }
 
@@ -298,10 +287,12 @@ fn ten_thousand_connections_are_listed_and_ended() {
     let Some(_) = sandbox::enter() else { return };
     // Everybody may raise this limit up to the other one.
     let (_, most) = getrlimit(Resource::RLIMIT_NOFILE).expect("a limit");
-    assert!(most > 10_100, "10100 open files are wanted, and `ulimit -Hn` allows {most}");
+    if most <= 10_100 {
+        needs::skip(&format!("only {most} files may be open; raise 'ulimit -Hn' above 10100"));
+    }
     setrlimit(Resource::RLIMIT_NOFILE, 10_100, most).expect("a higher limit");
     let ip = |words: &str| {
-        let status = Command::new("ip").args(words.split(' ')).status();
+        let status = needs::command("ip").args(words.split(' ')).status();
         assert!(status.is_ok_and(|status| status.success()), "ip {words}");
     };
     ip("address add 10.9.0.1/32 dev lo");

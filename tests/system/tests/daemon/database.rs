@@ -13,10 +13,11 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::io;
 use std::os::unix::fs::PermissionsExt;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::Command;
 
 use lifesign_system_tests::trial::{self, Setup, Trial, pause};
+use lifesign_tests::needs;
 use nix::sys::signal::Signal;
 
 use self::client::{Connection, Writer};
@@ -49,23 +50,12 @@ const SPANS: &str = "heartbeat = \"100ms\"\ndead = \"2s\"\npromise = \"2400ms\"\
 const CONFIGURATION: &str = "listen_addresses = '*'\nshared_buffers = 16MB\n\
     max_connections = 20\ndynamic_shared_memory_type = mmap\n";
 
-/// Returns the folder of PostgreSQL's programs.
-fn programs() -> PathBuf {
-    let versions = fs::read_dir("/usr/lib/postgresql").into_iter().flatten().flatten();
-    let folders = versions.map(|entry| entry.path().join("bin"));
-    let newest = folders.filter(|folder| folder.join("postgres").exists()).max();
-    newest.expect("PostgreSQL is missing: install postgresql")
-}
-
 /// Runs `body` with a pair of which alpha serves a database with an empty table of rows.
 fn served(guard: &'static str, body: impl FnOnce(&mut Trial, &Watch)) {
-    for (program, package) in [
-        ("/usr/sbin/nginx", "nginx"),
-        ("/usr/lib/ocf/resource.d/heartbeat/pgsql", "resource-agents"),
-    ] {
-        assert!(fs::exists(program).unwrap(), "{program} is missing: install {package}");
-    }
-    let programs = programs();
+    needs::program("/usr/sbin/nginx");
+    needs::program("/usr/lib/ocf/resource.d/heartbeat/Dummy");
+    let mut programs = needs::program("/usr/lib/postgresql/*/bin/postgres");
+    programs.pop();
     let services = SERVICES.replace("PROGRAMS", &programs.display().to_string());
     let setup = Setup::pair().with_spans(SPANS).with_longest_promise("5s");
     let mut setup = setup.with_guard(guard).with_services(&services);

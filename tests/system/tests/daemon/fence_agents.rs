@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use lifesign::process::agent::fence::Kind;
 use lifesign::process::agent::metadata::Metadata;
 use lifesign_system_tests::trial::{self, Setup, Trial};
+use lifesign_tests::needs;
 use nix::sys::signal::Signal;
 
 use crate::PROGRAM;
@@ -289,6 +290,7 @@ fn a_plug_in_of_cluster_glue_resets_by_its_exit_status() {
 /// Debian's own agent for trials keeps the power of its server in a file.
 #[test]
 fn the_dummy_of_fence_agents_switches_off_and_tells() {
+    needs::program("/usr/sbin/fence_dummy");
     let lines = "[[node.fence]]\nagent = \"fence_dummy\"\naction = \"off\"\n\
         parameters = { type = \"file\", status_file = \"DIRECTORY/power\" }\n";
     served(lines, |trial| {
@@ -331,6 +333,8 @@ fn a_parameter_that_an_agent_does_not_know_is_refused_before_anything_starts() {
 /// Every agent that is installed, of which none may be marked so oddly that it cannot be used.
 #[test]
 fn whatever_is_installed_describes_itself() {
+    needs::program("/usr/sbin/fence_dummy");
+    needs::program("/usr/lib/stonith/plugins/external/ssh");
     let mut odd = Vec::new();
     let mut count = 0;
     let listed = |folder: &str| {

@@ -4,7 +4,6 @@ use std::process::Command;
 
 use lifesign_system_tests::sandbox;
 use lifesign_system_tests::trial::{self, Setup, Trial, WITNESS};
-use nix::sched::{CloneFlags, unshare};
 
 use crate::PROGRAM;
 
@@ -37,8 +36,7 @@ pub(super) fn mount(words: &str) {
 #[test]
 fn a_standby_whose_disk_is_read_only_starts_and_every_node_knows() {
     let Some(_) = sandbox::enter() else { return };
-    // Mounts of the test alone, which machines that are made from here on see too.
-    unshare(CloneFlags::CLONE_NEWNS).unwrap();
+    sandbox::unshare_mounts();
     let mut trial = Trial::build(PROGRAM, Setup::pair());
     // Where beta keeps its state.
     let disk = trial.cluster().directory().join("beta");

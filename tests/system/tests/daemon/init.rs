@@ -45,6 +45,7 @@ fn offer(trial: &mut Trial) -> String {
 
 #[test]
 fn two_servers_and_a_quorum_server_fetch_their_settings_and_survive_a_crash() {
+    needs::program("hostname");
     trial::run(PROGRAM, Setup::pair().with_second_link(), |trial| {
         let named = trial.cluster().directory().join("named");
         fs::write(&named, NAMED).unwrap();

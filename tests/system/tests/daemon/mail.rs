@@ -4,19 +4,20 @@
 use std::fs;
 use std::io::{self, BufRead, BufReader, Write};
 use std::net::{TcpListener, TcpStream};
-use std::os::unix::fs::PermissionsExt;
+use std::os::unix::fs::{PermissionsExt, symlink};
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::thread;
 use std::time::Duration;
 
 use lifesign_system_tests::trial::{self, Setup, WITNESS};
+use lifesign_tests::needs;
 
 use crate::PROGRAM;
 
 /// Gives the daemon an `/etc` in which msmtp is configured, and makes that the local mailer.
 const WRAPPER: &str = "#!/bin/sh\nset -e\n\
     [ -n \"$IS_OWN\" ] || IS_OWN=1 exec unshare --mount \"$0\" \"$@\"\n\
-    mount --bind DIRECTORY/etc /etc\nmount --bind /usr/bin/msmtp /usr/sbin/sendmail\nexec \"$@\"\n";
+    mount --bind DIRECTORY/etc /etc\nmount --bind DIRECTORY/sbin /usr/sbin\nexec \"$@\"\n";
 
 const MAILER: &str =
     "account default\nhost 10.77.0.9\nport 2525\nfrom lifesign@example.org\ntimeout 5\n";
@@ -94,13 +95,12 @@ fn converse(stream: &TcpStream, has_refused: &mut bool, taken: &Sender<Mail>) ->
 
 #[test]
 fn a_real_mailer_delivers_every_state_once_and_in_order() {
-    for (program, package) in [("/usr/bin/msmtp", "msmtp-mta"), ("/usr/sbin/sendmail", "msmtp-mta")]
-    {
-        assert!(fs::exists(program).unwrap(), "{program} is missing: install {package}");
-    }
+    let mailer = needs::program("/usr/bin/msmtp");
     let setup = Setup::pair().with_services(TARGET);
     trial::run(PROGRAM, setup, |trial| {
         let place = trial.cluster().directory().to_owned();
+        fs::create_dir(place.join("sbin")).unwrap();
+        symlink(mailer, place.join("sbin/sendmail")).unwrap();
         fs::create_dir(place.join("etc")).unwrap();
         fs::write(place.join("etc/msmtprc"), MAILER).unwrap();
         for name in ["passwd", "group"] {

@@ -39,7 +39,7 @@ fn await_installed(trial: &mut Trial, name: &str) {
 
 #[test]
 fn two_hundred_and_fifty_addresses_in_five_groups_are_checked_served_and_moved() {
-    trial::run(PROGRAM, Setup::pair().with_services(&text()), |trial| {
+    trial::run(PROGRAM, Setup::patient_pair().with_services(&text()), |trial| {
         let file = trial.settings().to_string_lossy().into_owned();
         let checked = trial.run_program(&["check", &file]);
         assert!(checked.status.success(), "{}", String::from_utf8_lossy(&checked.stdout));

@@ -85,8 +85,10 @@ fn a_hook_that_fails_twice_gets_everything_at_last_and_in_order() {
             assert!(environment.lines().any(|known| known == line), "{line}: {environment}");
         }
         trial.await_that("nothing is wrong any more", |trial| !trial.has_alert("alpha", "notify"));
+        trial.await_that("beta's hook was told", |trial| {
+            words(trial, "beta").contains(&"group holding www".to_owned())
+        });
         // What happens while the daemon ends is told as well.
-        trial.await_holder("beta");
         trial.stop("beta");
         assert_eq!(words(trial, "beta").last().unwrap(), "group idle www");
     });

@@ -3,6 +3,7 @@
 use std::fs;
 
 use lifesign_system_tests::trial::{self, Setup, Trial};
+use lifesign_tests::needs;
 
 use crate::PROGRAM;
 
@@ -14,6 +15,7 @@ fn read(trial: &Trial, name: &str) -> String {
 
 /// Runs `body` with three servers, of which alpha has the promoted replica.
 fn replicated(body: impl FnOnce(&mut Trial)) {
+    needs::program("ip");
     let commands = ["start", "stop", "monitor", "promote", "demote", "follow", "score"];
     let service = format!(
         "moves = 1000\n[[group.service]]\nname = \"db\"\npromotable = true\n\
@@ -105,6 +107,7 @@ fn what_cannot_be_demoted_is_stopped() {
 /// Runs `body` with two servers whose replicas are run by one of Debian's agents. In the `config`
 /// of each, `HERE` and `THERE` stand for the addresses of both, and `OWN` for its folder.
 fn by_agent(agent: &str, parameters: &str, config: &str, body: impl FnOnce(&mut Trial)) {
+    needs::program("/usr/lib/ocf/resource.d/heartbeat/Dummy");
     let service = format!(
         "[[group.service]]\nname = \"db\"\npromotable = true\nagent = \"ocf:heartbeat:{agent}\"\n\
          parameters = {{ config = \"DIRECTORY/local/config\"{parameters} }}\n"
@@ -150,6 +153,7 @@ fn await_said(trial: &mut Trial, machine: &str, command: &str, part: &str) {
 
 #[test]
 fn redis_keeps_its_keys_through_a_move_and_a_crash() {
+    needs::program("redis-server");
     let config = "dir OWN\nprotected-mode no\nrepl-diskless-sync-delay 0\n";
     by_agent("redis", ", user = \"root\", rundir = \"DIRECTORY/local\"", config, |trial| {
         let [first, second] = roles(trial);
@@ -168,6 +172,7 @@ fn redis_keeps_its_keys_through_a_move_and_a_crash() {
 
 #[test]
 fn a_firewall_knows_the_connections_of_the_one_before_it() {
+    needs::program("conntrackd");
     let config = "Sync {\nMode FTFW {\n}\nUDP {\nIPv4_address HERE\nIPv4_Destination_Address THERE\n\
         Port 3780\nInterface eth0\n}\n}\nGeneral {\nSystemd off\n\
         LogFile OWN/log\nLockFile OWN/lock\n\

@@ -36,8 +36,7 @@ fn served(software: Software, protocol: Protocol, body: impl FnOnce(&mut Trial, 
     });
 }
 
-/// Waits until the router leads to the service addresses over `server` alone, or nowhere. Where a
-/// busy machine has let go of them meanwhile, `server` is given them again.
+/// Waits until the router leads to the service addresses over `server` alone, or nowhere.
 fn await_ways(trial: &mut Trial, server: Option<&str>) {
     let mut seen = <[String; 2]>::default();
     for _ in 0..600 {
@@ -50,11 +49,6 @@ fn await_ways(trial: &mut Trial, server: Option<&str>) {
         };
         if seen.iter().all(leads) {
             return;
-        }
-        if let (Some(server), Some(holder)) = (server, trial.holder(0))
-            && holder != server
-        {
-            trial.order(server, &["takeover", "www"]);
         }
         trial::pause(50);
     }

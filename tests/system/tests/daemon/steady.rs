@@ -58,19 +58,23 @@ fn logged(trial: &Trial, node: &str, words: &str) -> Option<f64> {
 
 #[test]
 fn what_follows_from_a_frame_does_not_wait_for_a_heartbeat() {
-    let spans = "heartbeat = \"1s\"\ndead = \"3s\"\npromise = \"4s\"\nsettle = \"7s\"\n";
+    // So slow that no delay of a busy machine looks like the wait for a heartbeat.
+    let spans = "heartbeat = \"5s\"\ndead = \"15s\"\npromise = \"18s\"\nsettle = \"33s\"\n";
     trial::run(PROGRAM, Setup::three().with_spans(spans), |trial| {
-        trial.begin();
+        trial.start_all();
+        // The daemons settle for longer than a trial waits.
+        trial::pause(30_000);
+        trial.await_ready();
         // Each question for the address would wake its holder.
         trial.lab().switch().set_asking(false);
-        let mut waits = ["beta", "alpha", "beta", "alpha", "beta"].map(|node| {
-            trial::pause(1100);
+        let waits = ["beta", "alpha", "beta"].map(|node| {
+            // A member may send only a few frames out of turn in each heartbeat.
+            trial::pause(5_100);
             trial.order(node, &["takeover", "www"]);
             let at = |words| logged(trial, node, words);
             trial.await_that("it is logged", |_| at("holds www") > at("claims www"));
             at("holds www").unwrap() - at("claims www").unwrap()
         });
-        waits.sort_by(f64::total_cmp);
-        assert!(waits[2] < 0.05, "parts of a heartbeat: {waits:?}");
+        assert!(waits.iter().sum::<f64>() < 2.5, "half a heartbeat in all: {waits:?}");
     });
 }

@@ -37,6 +37,26 @@ fn talk(rig: &mut Rig, who: &[usize], rounds: u64, every_ms: u64) -> Vec<Vec<Hea
     heard
 }
 
+/// Has every one of `who` say a frame, `rounds` times, and returns what each heard in the end.
+///
+/// A round ends when all `listeners` have its frames, so a slow QEMU is never overrun.
+fn talk_in_step(rig: &mut Rig, who: &[usize], listeners: &[usize], rounds: u64) -> Vec<Vec<Heard>> {
+    let mut heard = vec![Vec::new(); rig.speakers.len()];
+    for _ in 0..rounds {
+        let said: Vec<u64> = who.iter().map(|&from| rig.speakers[from].say()).collect();
+        for (&from, number) in who.iter().zip(said) {
+            for &to in listeners.iter().filter(|to| **to != from) {
+                rig.await_that(&format!("{to} hears frame {number} of {from}"), |rig| {
+                    collect(rig, &mut heard);
+                    Speaker::numbers(&heard[to], &rig.speakers[from]).contains(&number)
+                });
+            }
+        }
+    }
+    await_quiet(rig, &mut heard);
+    heard
+}
+
 /// Adds what every speaker has heard to `heard`, and returns whether any of it was said by another
 /// speaker, and whether any by the dongle.
 fn collect(rig: &mut Rig, heard: &mut [Vec<Heard>]) -> (bool, bool) {
@@ -73,9 +93,11 @@ const STEP_MS: u64 = 50;
 /// Everybody hears every frame of everybody else once and in order, and none of its own.
 fn everybody_hears_everybody(rig: &mut Rig) {
     let all: Vec<usize> = (0..rig.speakers.len()).collect();
-    let (before, heard) = rig.undisturbed(|rig| {
-        let before: Vec<u64> = all.iter().map(|&at| next_number(rig, at)).collect();
-        (before, talk(rig, &all, ROUNDS, 100))
+    let before: Vec<u64> = all.iter().map(|&at| next_number(rig, at)).collect();
+    let mut heard = talk_in_step(rig, &all, &all, ROUNDS);
+    rig.await_that("the dongle itself speaks at every port", |rig| {
+        collect(rig, &mut heard);
+        heard.iter().all(|heard| heard.iter().filter(|frame| frame.node.is_witness()).count() > 2)
     });
     for &at in &all {
         for &from in &all {
@@ -85,8 +107,6 @@ fn everybody_hears_everybody(rig: &mut Rig) {
             let expected: Vec<u64> = (before[from]..before[from] + rounds).collect();
             assert_eq!(numbers, expected, "{at} hears {from}");
         }
-        let witness = heard[at].iter().filter(|frame| frame.node.is_witness()).count();
-        assert!(witness > 2, "the dongle itself speaks at {at}: {witness}");
     }
 }
 
@@ -225,11 +245,8 @@ fn garbage_at_full_rate_at_one_port_hurts_no_other() {
         await_path(rig, 1, 2);
         faults(rig, 0, Side::Left, Faults { is_drowned: true, ..Faults::default() });
         pause(200);
-        // The garbage itself may be more than QEMU takes in time; what is said must not.
-        let (first, heard) = rig.undisturbed_at(&[1, 2], |rig| {
-            let first = next_number(rig, 1);
-            (first, talk(rig, &[1], 40, 50))
-        });
+        let first = next_number(rig, 1);
+        let heard = talk_in_step(rig, &[1], &[0, 2], 40);
         let expected: Vec<u64> = (first..first + 40).collect();
         for to in [0, 2] {
             let numbers = Speaker::numbers(&heard[to], &rig.speakers[1]);
@@ -250,10 +267,8 @@ fn a_line_is_unplugged_and_plugged_in_again() {
         await_path(rig, 0, 1);
         for _ in 0..3 {
             rig.wire(2).unplug(Side::Right);
-            let (first, heard) = rig.undisturbed_at(&[0, 1], |rig| {
-                let first = next_number(rig, 0);
-                (first, talk(rig, &[0, 1], 10, 50))
-            });
+            let first = next_number(rig, 0);
+            let heard = talk_in_step(rig, &[0, 1], &[0, 1], 10);
             let numbers = Speaker::numbers(&heard[1], &rig.speakers[0]);
             assert!(numbers.ends_with(&(first..first + 10).collect::<Vec<_>>()), "{numbers:?}");
             assert_eq!(heard[2], [], "nothing comes through a line that is not there");
@@ -272,19 +287,12 @@ fn a_port_that_never_reads_loses_its_own_frames_alone() {
         faults(rig, 2, Side::Right, Faults { is_stalled: true, ..Faults::default() });
         // More than everything between the dongle and that speaker can hold.
         let first = [0, 1].map(|at| rig.speakers[at].say() + 1);
-        let (rounds, overrun) = (400, rig.overrun());
-        let mut heard = talk(rig, &[0, 1], rounds, 25);
-        // Where the machine is busy, QEMU itself may lose what a line brings.
-        let excused = rig.overrun() - overrun;
-        for (at, from) in [(1, 0), (0, 1)] {
-            let numbers = Speaker::numbers(&heard[at], &rig.speakers[from]);
-            let came = numbers.iter().filter(|number| **number >= first[from]).count() as u64;
-            assert!(came + excused >= rounds, "{came} of {rounds} from {from} to {at}");
-        }
+        let rounds = 400;
+        let mut heard = talk_in_step(rig, &[0, 1], &[0, 1], rounds);
         assert_eq!(heard[2], []);
         // The newest state comes first, not what is a minute old.
         rig.wire(2).heal();
-        heard = rig.undisturbed(|rig| talk(rig, &[0], 20, 50));
+        heard = talk_in_step(rig, &[0], &[1, 2], 20);
         let newest = Speaker::numbers(&heard[2], &rig.speakers[0]);
         let expected: Vec<u64> = (first[0] + rounds..=newest[newest.len() - 1]).collect();
         assert!(newest.ends_with(&expected[expected.len() - 20..]), "{newest:?}");

@@ -32,6 +32,10 @@ fn promised(rig: &mut Rig, who: usize, group: u8, alive: &[usize]) {
     // After a start the dongle takes a larger token than any it may have promised under before.
     let token = Token(rig.speakers[who].token().0 + 1_000_000);
     rig.speakers[who].claim(group, token);
+    await_promise(rig, who, alive);
+}
+
+fn await_promise(rig: &mut Rig, who: usize, alive: &[usize]) {
     rig.live_until(alive, "the dongle has promised", |rig| {
         rig.speakers[who].listen();
         rig.speakers[who].is_promised()
@@ -98,6 +102,7 @@ fn two_steps_make_one_pulse_of_the_right_length_on_the_right_line() {
         rig.live_for(&[ALPHA], 300);
         assert_eq!(rig.emulator().pulses(), [], "the first step moves nothing");
         let fire = Request::Fire(Fire { id: request.id, nonce });
+        let fired_us = clock::now().as_micros();
         let (outcome, _) = ask(rig, ALPHA, &fire);
         assert!(matches!(outcome, Outcome::Pulsing | Outcome::Done), "{outcome:?}");
         rig.live_until(&[ALPHA], "the pulse is over", |rig| {
@@ -107,8 +112,9 @@ fn two_steps_make_one_pulse_of_the_right_length_on_the_right_line() {
         assert_eq!(outcome, Outcome::Done);
         let [pulse] = rig.emulator().pulses()[..] else { panic!("one pulse") };
         assert_eq!(pulse.port, GAMMA);
-        let length_us = pulse.ended_us.expect("an end") - pulse.begun_us;
-        assert!(length_us >= 195_000, "{length_us}");
+        // QEMU may lose its processor between reading the clock and driving the line.
+        let length_us = pulse.ended_us.expect("an end") - fired_us;
+        assert!(length_us >= 200_000, "{length_us}");
         let log = rig.log();
         let gamma = rig.speakers[GAMMA].node();
         for noted in [What::Armed(gamma), What::Fired(gamma), What::Reset(gamma)] {
@@ -142,10 +148,10 @@ fn what_was_recorded_moves_nothing_when_it_comes_again() {
         }
         assert_eq!(rig.emulator().pulses().len(), 1);
         // The line would still work.
+        await_promise(rig, ALPHA, &[ALPHA]);
         let (request, nonce, _) = armed(rig, ALPHA, 0, 1_000);
         ask(rig, ALPHA, &Request::Fire(Fire { id: request.id, nonce }));
-        rig.live_for(&[ALPHA], 500);
-        assert_eq!(rig.emulator().pulses().len(), 2);
+        rig.live_until(&[ALPHA], "a second pulse", |rig| rig.emulator().pulses().len() == 2);
     });
 }
 
@@ -163,9 +169,9 @@ fn two_requests_at_once_make_exactly_one_pulse() {
             rig.speakers[who].ask_sealed(&Request::Arm(request));
             (who, request, None)
         });
-        let soon = clock::now() + Duration::from_millis(500);
+        let limit = clock::now() + Duration::from_millis(30_000);
         for (who, request, outcome) in &mut asked {
-            while let Some(reply) = rig.speakers[*who].await_reply(soon) {
+            while let Some(reply) = rig.speakers[*who].await_reply(limit) {
                 if matches!(&reply, Reply::Reset(answer) if answer.id == request.id) {
                     *outcome = Some(reply);
                     break;

@@ -27,7 +27,7 @@ struct Options {
 }
 
 pub(crate) const TOOL: Tool =
-    Tool { name: "rounds", help: HELP, users: Some(Users::New), run: play };
+    Tool { name: "rounds", help: HELP, users: Some(Users::Same), run: play };
 
 fn parse(words: &[String]) -> Option<Options> {
     let mut options = Options { rounds: 200, seed: 1, from: 0, shape: Shape::Three, kind: None };
@@ -67,6 +67,10 @@ fn play(words: &[String]) -> Outcome {
         );
     })?;
     print!("{}", figures.told());
+    let odd = [figures.slow_failovers(), figures.outliers()].concat();
+    if !odd.is_empty() {
+        return Err(odd.join("\n").into());
+    }
     println!(
         "{} rounds on {}, seed {}: all good, {} s",
         options.rounds,

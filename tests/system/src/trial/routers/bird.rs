@@ -2,7 +2,8 @@
 
 use std::fs;
 use std::path::Path;
-use std::process::Command;
+
+use lifesign_tests::needs;
 
 use super::{FAMILIES, Family, Protocol, Station, start_program, system};
 use crate::trial::Trial;
@@ -27,7 +28,7 @@ pub(super) fn start(
 ) {
     let file = folder.join("bird.conf");
     fs::write(&file, settings(station, protocol, has_bfd)).expect("settings");
-    let mut command = Command::new("/usr/sbin/bird");
+    let mut command = needs::command("/usr/sbin/bird");
     command.arg("-f").arg("-c").arg(file).arg("-s").arg(folder.join("bird.ctl"));
     start_program(trial, station, folder, command, "bird2");
 }

@@ -8,6 +8,8 @@ use std::os::unix::net::UnixStream;
 use std::path::Path;
 use std::process::Command;
 
+use lifesign_tests::needs;
+
 use super::{FAMILIES, Protocol, Station, start_program, system};
 use crate::trial::Trial;
 
@@ -35,7 +37,7 @@ pub(super) fn start(trial: &mut Trial, station: &Station, folder: &Path, protoco
 fn start_daemon(trial: &mut Trial, station: &Station, folder: &Path, name: &str, text: &str) {
     let file = folder.join(name).with_extension("conf");
     fs::write(&file, text).expect("settings");
-    let mut command = Command::new(Path::new("/usr/lib/frr").join(name));
+    let mut command = Command::new(needs::program("/usr/lib/frr/zebra").with_file_name(name));
     command.args(["-u", "root", "-g", "frrvty", "-P", "0", "--log", "stdout", "-f"]).arg(file);
     command.arg("-i").arg(folder.join(name).with_extension("pid"));
     command.arg("-z").arg(folder.join("zebra.api")).arg("--vty_socket").arg(folder);

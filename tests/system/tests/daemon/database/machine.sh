@@ -12,4 +12,6 @@ hostname "$5"
 case $5 in alpha) echo 10000 ;; *) echo 20000 ;; esac >/proc/sys/kernel/ns_last_pid
 mount --bind DIRECTORY/of-"$5" DIRECTORY/local
 mount --bind DIRECTORY/runuser /usr/sbin/runuser
+# Files stay root's, also where the agent could give them away: see runuser.sh.
+mount --bind /usr/bin/true /usr/bin/chown
 exec "$@"
