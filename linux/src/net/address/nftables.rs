@@ -297,9 +297,9 @@ impl Nftables {
         Ok(self.guard)
     }
 
-    /// Sends the batch and returns what the kernel made of it.
+    /// Sends the batch, unless it is empty, and returns what the kernel made of it.
     fn send(&mut self, what: &str) -> Result<(), Failure> {
-        let (bytes, first, last) = self.batch.finish();
+        let Some((bytes, first, last)) = self.batch.finish() else { return Ok(()) };
         let mut answered = false;
         let mut failure: Option<Failure> = None;
         let sent = self.netlink.exchange(bytes, |sequence, number| {

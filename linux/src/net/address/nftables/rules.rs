@@ -57,11 +57,18 @@ impl Batch {
         self.frame(BATCH_BEGIN);
     }
 
-    /// Ends the batch; returns its bytes and the numbers of its first and last message.
-    pub(super) fn finish(&mut self) -> (&[u8], u32, u32) {
+    /// Ends the batch; returns its bytes and the numbers of its first and last message, or nothing
+    /// if it has no change.
+    ///
+    /// The last change asks for the acknowledgement. Before Linux 6.10 the messages around a batch
+    /// get none, so an empty batch would never be answered.
+    pub(super) fn finish(&mut self) -> Option<(&[u8], u32, u32)> {
+        if self.sequence == self.first {
+            return None;
+        }
         self.writer.acknowledge();
         self.frame(BATCH_END);
-        (self.writer.finish(), self.first, self.sequence)
+        Some((self.writer.finish(), self.first, self.sequence))
     }
 
     /// Removes tables, whether or not they are there.
@@ -397,3 +404,34 @@ const ARP_TYPE: [u8; 2] = [8, 6];
 const FIRST_PRIORITY: i32 = -310;
 /// Behind both.
 const LAST_PRIORITY: i32 = 310;
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Returns the types of the messages that ask for an acknowledgement.
+    fn acknowledged(mut bytes: &[u8]) -> Vec<u16> {
+        let mut kinds = Vec::new();
+        while let Some(len) = bytes.first_chunk().copied().map(u32::from_ne_bytes) {
+            let [kind, flags] = [4, 6].map(|at| u16::from_ne_bytes([bytes[at], bytes[at + 1]]));
+            kinds.extend((i32::from(flags) & libc::NLM_F_ACK != 0).then_some(kind));
+            bytes = &bytes[len as usize..];
+        }
+        kinds
+    }
+
+    #[test]
+    fn no_batch_is_empty_and_only_a_change_is_acknowledged() {
+        let mut batch = Batch::new("test");
+        let mut delete = |subjects: &[Subject]| {
+            batch.begin();
+            batch.delete_live(subjects);
+            batch.finish().map(|(bytes, ..)| acknowledged(bytes))
+        };
+        let address = std::net::IpAddr::from([10, 77, 0, 100]).into();
+        let deletion = SUBSYSTEM << 8 | u16::from(DELETE_ELEMENT);
+        assert_eq!(delete(&[]), None);
+        assert_eq!(delete(&[address, Subject::Vacant]), Some(vec![deletion]));
+        assert_eq!(delete(&[Subject::Vacant]), None);
+    }
+}
