@@ -9,7 +9,7 @@ use lifesign_core::time::{Duration, Instant};
 
 use super::Daemon;
 use super::agreement::Known;
-use super::loading::{Order, Outcome};
+use super::loading::{Loaded, Order, Outcome};
 use super::node::Node;
 use super::startup::Options;
 use super::texts::Purpose;
@@ -347,25 +347,16 @@ impl Daemon {
         }
     }
 
-    /// Says what this server has found of a file that another one offers.
-    pub(super) fn handle_judged(&mut self, file: FileId, outcome: Outcome, now: Instant) {
-        let name = self.node.name();
-        let refusal = match outcome {
+    /// Returns why this server cannot take up a file that another one offers, if it cannot.
+    pub(super) fn cannot_take_offer(&self, file: &Loaded, now: Instant) -> Option<String> {
+        match self.agreement.numbered(&file.settings, (self.node.id, &self.node.name())) {
+            Ok(numbered) => self.cannot_take(&Known { numbered, source: file.source.clone() }, now),
             Err(why) => Some(why),
-            Ok(None) => None,
-            Ok(Some(loaded)) => match self.unknown_program(&loaded.settings) {
-                Some(program) => Some(format!(
-                    "{program} is not in its own file, and programs come from there alone: copy \
-                     the file there, and reload lifesign"
-                )),
-                None => match self.agreement.numbered(&loaded.settings, (self.node.id, &name)) {
-                    Ok(numbered) => {
-                        self.cannot_take(&Known { numbered, source: loaded.source }, now)
-                    }
-                    Err(why) => Some(why),
-                },
-            },
-        };
+        }
+    }
+
+    /// Says what this server has found of a file that another one offers.
+    pub(super) fn handle_judged(&mut self, file: FileId, refusal: Option<String>, now: Instant) {
         let answer = Message::answer(file, false, refusal.as_deref());
         // What was wrong may be mended when the file is offered again.
         self.apply.offer.take_if(|offer| offer.file == file && refusal.is_some());

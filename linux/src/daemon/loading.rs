@@ -1,10 +1,14 @@
 //! What the executor does with files of settings: it reads one and judges it as at a start, and
 //! installs one. It tries checks, too. All that may run agents and wait for disks, databases and
 //! networks, so the decision thread does not do it.
+//!
+//! Loading a file runs its agents. So a text from another server is only parsed at first, and is
+//! loaded once this server has accepted what it says.
 
 use std::path::PathBuf;
 
 use lifesign_core::group::Token;
+use lifesign_core::node::NodeId;
 use lifesign_core::time::Duration;
 use serde::{Deserialize, Serialize};
 
@@ -12,7 +16,7 @@ use super::companions::clients::{Users, find_users};
 use super::leaving::longest_end;
 use super::startup::{self, Options};
 use super::{StartError, preflight};
-use crate::process::agent::unit;
+use crate::process::agent::{Places, unit};
 use crate::process::probe::Try;
 use crate::settings::{LoadError, Settings, key};
 use crate::state::promises::LongestPromise;
@@ -21,7 +25,9 @@ use crate::system::persist;
 /// What is to be done.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) enum Order {
-    /// Read a file and judge it.
+    /// Parse a text. Nothing that it names is run, read or written.
+    Parse(Box<Options>),
+    /// Read a file and judge it, for which its agents are run.
     Load {
         /// What the command line has said, and the name of this node in any case.
         options: Box<Options>,
@@ -56,6 +62,7 @@ pub(super) type Outcome = Result<Option<Loaded>, String>;
 pub(super) fn work(order: &[u8]) -> Vec<u8> {
     let outcome = match postcard::from_bytes(order) {
         Ok(Order::Try(attempt)) => return written(&attempt.run()),
+        Ok(Order::Parse(options)) => parse(&options).map(Some).map_err(|error| line(&error)),
         Ok(Order::Load { options, overshoot, beside }) => load_beside(&options, overshoot, beside),
         Ok(Order::Install(path)) => persist::install(&path).map(|()| None),
         Err(error) => Err(error.to_string()),
@@ -69,9 +76,13 @@ fn written(outcome: &impl Serialize) -> Vec<u8> {
 
 /// Reads a file, and writes a good one `beside` another if it is to take its place.
 fn load_beside(options: &Options, overshoot: Duration, beside: Option<PathBuf>) -> Outcome {
-    let loaded = load(options, overshoot).map_err(|error| line(&error))?;
+    let mut loaded = load(options, overshoot).map_err(|error| line(&error))?;
     if let Some(path) = beside {
+        // It may never be installed. If it is, the reload that follows claims its units.
         persist::prepare(&path, loaded.source.as_bytes())?;
+    } else if let Some(me) = own_node(options, &loaded.settings) {
+        let settings = &loaded.settings;
+        loaded.advice.extend(unit::claim(settings, me, longest_end(settings)).err());
     }
     Ok(Some(loaded))
 }
@@ -90,23 +101,32 @@ pub(super) fn read_answer(said: &[u8]) -> (bool, String) {
     }
 }
 
+/// Returns what a text says, with the paths that its agents have on this machine.
+fn parse(options: &Options) -> Result<Loaded, StartError> {
+    let (mut settings, source) = startup::load(options)?;
+    Places::here().settle(&mut settings);
+    Ok(Loaded { settings, source, users: Users::default(), advice: Vec::new() })
+}
+
+fn own_node(options: &Options, settings: &Settings) -> Option<NodeId> {
+    settings.node(options.node.as_deref()?)
+}
+
 fn load(options: &Options, overshoot: Duration) -> Result<Loaded, StartError> {
     let (mut settings, source) = startup::load(options)?;
     key::load_for(&settings).map_err(startup::refused)?;
-    let Some(me) = options.node.as_deref().and_then(|name| settings.node(name)) else {
+    let Some(me) = own_node(options, &settings) else {
         // This server leaves the cluster with the file, and runs nothing of it.
         return Ok(Loaded { settings, source, users: Users::default(), advice: Vec::new() });
     };
     let path = options.file.to_string_lossy();
     let advice = preflight::prepare_agents(&mut settings, me, (&path, &source), None)?;
     settings.engine_config(me, overshoot).map_err(startup::refused)?;
-    let unclaimed = unit::claim(&settings, me, longest_end(&settings)).err();
     let users = find_users(&settings, me);
     // Before the daemon may make longer promises, the next start has to know of them.
     let longest = settings.timing.longest_promise;
     LongestPromise::open(&settings.state_dir, &settings.name_of(me), Token(1), longest)
         .map_err(StartError::Refused)?;
-    let advice = advice.into_iter().chain(unclaimed).collect();
     Ok(Loaded { settings, source, users, advice })
 }
 
@@ -115,5 +135,47 @@ fn line(error: &StartError) -> String {
     match error {
         StartError::Settings(LoadError::Wrong(mistakes)) => mistakes.summary(),
         error => error.to_string(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::fs;
+    use std::os::unix::fs::PermissionsExt;
+
+    use super::*;
+    use crate::settings::tests::{EXAMPLE, Folder, example};
+
+    fn parsed(text: String) -> Settings {
+        let node = Some("alpha".to_owned());
+        let options = Options { text: Some(text), node, ..Options::default() };
+        let said = work(&written(&Order::Parse(Box::new(options))));
+        read_outcome(&said).unwrap().unwrap().settings
+    }
+
+    #[test]
+    fn a_new_agent_is_found_without_running_it() {
+        let folder = Folder::new("parse");
+        let agent = folder.path.join("fence_mock");
+        fs::write(&agent, "#!/bin/sh\n: >$0.called\n").unwrap();
+        fs::set_permissions(&agent, fs::Permissions::from_mode(0o755)).unwrap();
+        let fence = format!("[[node.fence]]\nagent = \"{}\"\n", agent.display());
+        let text = EXAMPLE
+            .replace("guard = \"address\"", "guard = \"fence\"")
+            .replace("votes = 1\n", &fence);
+        let unknown = parsed(text + &fence).unknown_program([&example()].into_iter());
+        assert_eq!(unknown.unwrap(), "a fence agent of node beta");
+        assert!(!agent.with_extension("called").exists());
+    }
+
+    #[test]
+    fn an_agent_is_the_same_before_and_after_it_was_asked() {
+        let head = &EXAMPLE[..EXAMPLE.find("start = ").unwrap()];
+        let text = format!("{head}agent = \"ocf:own:db\"\npromotable = true\n");
+        let mut own = Settings::parse("test.toml", &text).unwrap();
+        Places::here().settle(&mut own);
+        // Its meta-data has no `notify`.
+        own.groups[0].services[0].replica.as_mut().unwrap().follow = None;
+        assert_eq!(parsed(text).unknown_program([&own].into_iter()), None);
     }
 }

@@ -9,7 +9,7 @@ use lifesign_core::time::{Duration, Instant};
 use super::Daemon;
 use super::agreement::Known;
 use super::jobs::Job;
-use super::loading::read_outcome;
+use super::loading::{Loaded, Order, Outcome, read_outcome};
 use super::startup::Options;
 use crate::net::connections::note::{Heard, NoteError, Origin};
 use crate::net::link::Verdict;
@@ -57,13 +57,22 @@ struct Fetch {
     due: Instant,
 }
 
+/// Why a text has come from another server.
+#[derive(Clone, Debug)]
+pub(super) enum Received {
+    /// It is in force, or about to be.
+    Settings(Box<Text>),
+    /// That server offers it.
+    Offer(FileId),
+}
+
 /// For what the executor reads a text.
 #[derive(Clone, Debug)]
 pub(super) enum Purpose {
-    /// It is in force, or about to be.
-    Settings(Box<Text>),
-    /// Another server offers it.
-    Judge(FileId),
+    /// It is only parsed, as this server has yet to accept it.
+    Parse(Received),
+    /// This server has accepted what it says, so its agents may be asked.
+    Load(Received),
     /// An administrator wants all servers to have it.
     Apply,
     /// A file is put into its place.
@@ -220,12 +229,12 @@ impl Daemon {
                 let text = postcard::from_bytes::<Text>(&bytes).ok();
                 if let Some(text) = text.filter(|text| text.digest == digest) {
                     let source = text.source.clone();
-                    self.load_text(Purpose::Settings(Box::new(text)), source, now);
+                    self.parse_text(Received::Settings(Box::new(text)), source, now);
                 }
             }
             What::File(file) => match String::from_utf8(bytes) {
                 Ok(source) if id_of(&source) == file => {
-                    self.load_text(Purpose::Judge(file), source, now);
+                    self.parse_text(Received::Offer(file), source, now);
                 }
                 // Somebody has sent something else.
                 Ok(_) | Err(_) => {}
@@ -233,12 +242,40 @@ impl Daemon {
         }
     }
 
-    fn load_text(&mut self, purpose: Purpose, source: String, now: Instant) {
-        let file = &self.reload.options.file;
-        let beside = matches!(purpose, Purpose::Judge(_)).then(|| file.clone());
+    fn parse_text(&mut self, received: Received, source: String, now: Instant) {
         let options = Options { text: Some(source), ..self.reload.options.clone() };
+        let order = postcard::to_extend(&Order::Parse(Box::new(options)), Vec::new());
+        self.submit_order(Purpose::Parse(received), order.unwrap_or_default(), now);
+    }
+
+    /// Has a parsed text loaded if this server accepts it. No other way leads from the network to
+    /// an agent.
+    fn handle_parsed(&mut self, received: Received, outcome: Outcome, now: Instant) {
+        let Ok(Some(parsed)) = outcome else { return self.handle_received(received, outcome, now) };
+        if let Some(why) = self.refusal(&received, &parsed, now) {
+            return self.handle_received(received, Err(why), now);
+        }
+        let file = &self.reload.options.file;
+        let beside = matches!(received, Received::Offer(_)).then(|| file.clone());
+        let options = Options { text: Some(parsed.source), ..self.reload.options.clone() };
         let order = self.load_order(options, beside);
-        self.submit_order(purpose, order, now);
+        self.submit_order(Purpose::Load(received), order, now);
+    }
+
+    /// Returns what this server tells its administrator if it does not accept a text.
+    fn refusal(&self, received: &Received, parsed: &Loaded, now: Instant) -> Option<String> {
+        match (received, self.unknown_program(&parsed.settings)) {
+            (Received::Offer(_), Some(program)) => Some(format!(
+                "{program} is not in its own file, and programs come from there alone: copy the \
+                 file there, and reload lifesign"
+            )),
+            (Received::Settings(_), Some(program)) => Some(format!(
+                "{program} is not in this server's own file, and programs come from there alone: \
+                 copy the file from another server, and reload lifesign"
+            )),
+            (Received::Offer(_), None) => self.cannot_take_offer(parsed, now),
+            (Received::Settings(text), None) => self.known(text, &parsed.settings).err(),
+        }
     }
 
     /// Has the executor do something with a file. If it is busy, others ask again.
@@ -264,44 +301,46 @@ impl Daemon {
         let Some((purpose, said)) = self.texts.loading.take() else { return };
         let outcome = read_outcome(&said);
         match purpose {
-            Purpose::Settings(text) => {
-                let result = match outcome {
-                    Ok(Some(loaded)) => self.use_settings(&text, &loaded.settings, now),
-                    Ok(None) => Ok(()),
-                    Err(why) => Err(why),
-                };
-                if let Err(why) = result {
+            Purpose::Parse(received) => self.handle_parsed(received, outcome, now),
+            Purpose::Load(received) => self.handle_received(received, outcome, now),
+            Purpose::Apply => self.handle_apply_loaded(outcome, now),
+            Purpose::Install => self.handle_installed(outcome.err(), now),
+        }
+    }
+
+    /// Goes on with a text from another server that was loaded or refused.
+    fn handle_received(&mut self, received: Received, outcome: Outcome, now: Instant) {
+        let loaded = outcome.and_then(|loaded| loaded.ok_or_else(|| "nothing was read".to_owned()));
+        match received {
+            Received::Settings(text) => {
+                let known = loaded.and_then(|loaded| self.known(&text, &loaded.settings));
+                if let Err(why) = known.and_then(|known| self.use_settings(known, now)) {
                     self.texts.rests_until = now + REST;
                     self.node.alert(format!("{UNUSABLE}: {why}"));
                 } else {
                     self.node.end_alerts(UNUSABLE);
                 }
             }
-            Purpose::Judge(file) => self.handle_judged(file, outcome, now),
-            Purpose::Apply => self.handle_apply_loaded(outcome, now),
-            Purpose::Install => self.handle_installed(outcome.err(), now),
+            Received::Offer(file) => {
+                // The cluster may have changed while the agents were asked.
+                let refusal = loaded.map_or_else(Some, |it| self.cannot_take_offer(&it, now));
+                self.handle_judged(file, refusal, now);
+            }
         }
     }
 
-    /// Goes on with settings in force, or about to be, that another server has sent.
-    fn use_settings(
-        &mut self,
-        text: &Text,
-        settings: &Settings,
-        now: Instant,
-    ) -> Result<(), String> {
-        if let Some(program) = self.unknown_program(settings) {
-            return Err(format!(
-                "{program} is not in this server's own file, and programs come from there alone: \
-                 copy the file from another server, and reload lifesign"
-            ));
-        }
+    /// Returns the settings of a text with its numbers, if they have the digest that it claims.
+    fn known(&self, text: &Text, settings: &Settings) -> Result<Known, String> {
         let name = self.node.name();
         let numbered = Numbered::new(settings, text.numbers.clone(), (self.node.id, &name));
         if Digest::from(numbered.digest.to_le_bytes()) != text.digest {
             return Err("its text is another one".to_owned());
         }
-        let known = Known { numbered, source: text.source.clone() };
+        Ok(Known { numbered, source: text.source.clone() })
+    }
+
+    /// Goes on with settings in force, or about to be, that another server has sent.
+    fn use_settings(&mut self, known: Known, now: Instant) -> Result<(), String> {
         if self.has_other_numbers(&known) {
             self.start_anew_with(known, now);
             return Ok(());
@@ -310,7 +349,7 @@ impl Daemon {
     }
 
     /// Returns a program that settings run and that no file of this server names.
-    pub(super) fn unknown_program(&self, settings: &Settings) -> Option<String> {
+    fn unknown_program(&self, settings: &Settings) -> Option<String> {
         let own = [Some(&self.node.settings), self.reload.file_settings()];
         let read = self.agreement.read.as_ref().map(|read| &read.numbered.settings);
         settings.unknown_program(own.into_iter().chain([read]).flatten())

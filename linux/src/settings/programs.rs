@@ -23,8 +23,14 @@ impl Settings {
         let mut all = BTreeMap::new();
         for (_, group) in self.groups() {
             for service in &group.services {
-                let Service { environment, start, stop, monitor, replica, .. } = service;
-                let program = format!("{:?}", (environment, start, stop, monitor, replica));
+                let Service { convention, environment, start, stop, monitor, .. } = service;
+                let mut replica = service.replica.clone();
+                // Only running an agent tells whether it has this action, and it is compared first.
+                if let Some(replica) = replica.as_mut().filter(|_| service.agent.is_some()) {
+                    replica.follow = None;
+                }
+                let commands = (start, stop, monitor, replica);
+                let program = format!("{:?}", (convention, environment, commands));
                 all.insert(program, format!("service {} of group {}", service.name, group.name));
             }
             let checks = group.ready.iter().map(ToString::to_string);

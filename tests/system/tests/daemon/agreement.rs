@@ -1,6 +1,7 @@
 //! Real servers that agree on other settings while they run.
 
 use std::fs;
+use std::os::unix::fs::PermissionsExt;
 use std::path::PathBuf;
 
 use lifesign_system_tests::sandbox;
@@ -116,6 +117,68 @@ fn one_command_brings_a_file_to_all_servers_or_to_none() {
             assert_eq!((file_of(trial, name), epoch(trial, name)), (both.clone(), 1));
         }
         assert_eq!(trial.ask("beta", &["settings"]).trim_end(), both.trim_end());
+    });
+}
+
+/// An OCF agent that notes each call beside itself.
+const NOTING_AGENT: &str = r#"#!/bin/sh
+echo "$1 $OCF_RESKEY_word" >>"$0.calls"
+[ "$1" = meta-data ] || exit 7
+echo '<resource-agent><parameters><parameter name="word"/></parameters><actions/></resource-agent>'
+"#;
+
+/// Only beta may hold the group with the agent, so every call is its own.
+#[test]
+fn a_server_runs_no_agent_of_a_file_that_it_has_not_accepted() {
+    trial::run(PROGRAM, Setup::pair().with_group("mail", &["beta"]), |trial| {
+        let root = trial.cluster().directory().join("ocf");
+        let agent = root.join("resource.d/trial/Note");
+        fs::create_dir_all(agent.parent().unwrap()).unwrap();
+        fs::write(&agent, NOTING_AGENT).unwrap();
+        fs::set_permissions(&agent, fs::Permissions::from_mode(0o755)).unwrap();
+        trial.cluster_mut().set_environment("OCF_ROOT", &root);
+        trial.cluster_mut().set_environment("HA_RSCTMP", &root);
+        let calls = || fs::read_to_string(agent.with_extension("calls")).unwrap_or_default();
+        let both = fs::read_to_string(trial.settings()).unwrap();
+        let with = |word: &str| {
+            format!(
+                "{both}[[group.service]]\nname = \"note\"\nagent = \"ocf:trial:Note\"\n\
+                 parameters = {{ word = \"{word}\" }}\n"
+            )
+        };
+        let beta = path(trial, "beta");
+        let expect_refusal = |trial: &Trial, word: &str| {
+            for options in [&["--dry-run"][..], &[]] {
+                let said = apply(trial, "alpha", &with(word), options);
+                assert!(said.contains("beta: service note of group mail is not in"), "{said}");
+                assert!(!calls().contains(word), "{options:?}: {}", calls());
+                assert!(!beta.with_extension("toml.new").exists());
+            }
+        };
+        start_apart(trial, &without_group(&both, "mail"));
+        expect_refusal(trial, "offered");
+
+        trial.stop("beta");
+        trial.await_that("alpha knows that beta has left", |trial| !trial.is_complete("alpha"));
+        let said = apply(trial, "alpha", &with("agreed"), &[]);
+        assert!(said.contains("in force as settings #1"), "{said}");
+        // The second start finds what the first one has stored.
+        for _ in 0..2 {
+            trial.start_with("beta", &beta);
+            trial.await_that("beta refuses what it has fetched", |trial| {
+                trial.has_alert("beta", "is not in this server's own file")
+            });
+            trial.stop("beta");
+            assert_eq!(calls(), "");
+        }
+
+        trial.write("beta.toml", &with("agreed"));
+        trial.start_with("beta", &beta);
+        trial.await_that("beta is back", |it| it.is_complete("alpha") && it.is_complete("beta"));
+        assert!(calls().contains("meta-data agreed"), "{}", calls());
+        expect_refusal(trial, "changed");
+        let said = apply(trial, "alpha", &with("agreed"), &["--dry-run"]);
+        assert!(said.contains("all living servers find the file good"), "{said}");
     });
 }
 
