@@ -15,6 +15,7 @@ const SHELL_TESTS: &[&str] = &[
     "net::address::bpf::",
     "net::address::change::",
     "net::address::lease::",
+    "net::address::nftables::rules::",
     "net::address::place::",
     "net::address::vmac::",
     "net::address::conflict_detection::",

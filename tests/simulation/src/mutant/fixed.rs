@@ -2,6 +2,8 @@
 
 use std::fmt;
 
+use lifesign_test_runner::CANNOT_RUN;
+
 use super::judge::{Copied, JudgeError, Layer};
 use super::{Mutant, list};
 
@@ -37,6 +39,16 @@ pub const SET: &[Kill] = &[
         "score-of-an-earlier-election",
         Layer::Shell,
         "daemon::replicas::election::tests::only_a_larger_score_for_this_election_is_ahead",
+    ),
+    kill(
+        "empty-batch-sent",
+        Layer::Shell,
+        "net::address::nftables::rules::tests::no_batch_is_empty_and_only_a_change_is_acknowledged",
+    ),
+    kill(
+        "agent-run-before-acceptance",
+        Layer::Shell,
+        "daemon::loading::tests::a_new_agent_is_found_without_running_it",
     ),
     kill(
         "tag-unchecked",
@@ -183,7 +195,7 @@ impl TestResult {
     /// Reads the output of a program that was asked for one test. Only the last line counts: a test
     /// that has run itself again in namespaces quotes that result, too.
     pub(super) fn read(output: &str) -> Self {
-        if let Some((_, need)) = output.lines().find_map(|it| it.split_once("cannot run here: ")) {
+        if let Some((_, need)) = output.lines().find_map(|it| it.split_once(CANNOT_RUN)) {
             return Self::Skipped(need.to_owned());
         }
         match output.trim_end().lines().last().and_then(|it| it.strip_prefix("test result: ")) {

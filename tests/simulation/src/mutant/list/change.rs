@@ -152,4 +152,23 @@ pub(super) const MUTANTS: &[Mutant] = &[
             replace: "",
         }],
     ),
+    caught(
+        "empty-batch-sent",
+        "No empty batch goes to nftables: before Linux 6.10 it is never answered.",
+        &[Change {
+            file: "linux/src/net/address/nftables/rules.rs",
+            find: "if self.sequence == self.first {",
+            replace: "if false {",
+        }],
+    ),
+    caught(
+        "agent-run-before-acceptance",
+        "A server runs no agent of a text that it has yet to accept.",
+        &[Change {
+            file: "linux/src/daemon/loading.rs",
+            find: "Places::here().settle(&mut settings);",
+            replace: "let me = own_node(options, &settings).unwrap();\n\
+                let _ = preflight::prepare_agents(&mut settings, me, (\"\", &source), None);",
+        }],
+    ),
 ];
