@@ -7,6 +7,10 @@
 //! waits, takes signals and removes the directory. The inner one does everything else and dies with
 //! the outer one, and so do its machines and daemons.
 
+mod runner;
+mod stalls;
+mod verdict;
+
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
@@ -19,9 +23,8 @@ use nix::unistd::mkdtemp;
 
 use super::machine;
 use super::namespace::{self, Users};
-use super::scene::{Outcome, Scene};
-use super::show::Show;
-use super::stage::{Arbiter, Family, Stage, StageError};
+use super::scene::Scene;
+use super::stage::{Arbiter, Family, StageError};
 
 /// What to demonstrate, and how.
 #[derive(Clone, Debug, Default)]
@@ -38,7 +41,8 @@ pub struct Options {
     pub scenes: Vec<String>,
 }
 
-/// Runs the demonstration and returns the exit status: 0 if every promise was kept, 1 if not.
+/// Runs the demonstration and returns the exit status: 1 if two servers answered, or a promise
+/// was missed that no stall of the machine explains, else 0.
 ///
 /// The inner process is started with the arguments of this process, and calls this once more.
 ///
@@ -124,21 +128,11 @@ fn attend(mut inner: Child, signals: &SigSet) -> io::Result<u8> {
 /// Is the inner process: sets the stage and plays the scenes.
 fn play(options: &Options, scenes: &[Scene]) -> Result<u8, DemoError> {
     let directory = settle_in().map_err(DemoError::Start)?;
-    let show = Show::for_standard_output(options.json);
-    let program = std::env::current_exe().map_err(DemoError::Start)?;
-    let stage = Stage::set(&program, &directory, show, options.arbiter, options.family);
-    let mut stage = stage.map_err(DemoError::Stage)?;
-    let mut outcomes = Vec::new();
-    for &scene in scenes {
-        let outcome = scene.play(&mut stage);
-        outcomes.push(outcome.map_err(|error| DemoError::Scene { scene, error })?);
+    let Some(journals) = runner::play(options, scenes, directory)? else { return Ok(0) };
+    if let Some(place) = std::env::var_os(JOURNALS) {
+        std::fs::write(place, journals).map_err(DemoError::Start)?;
     }
-    stage.show_mut().conclude(&outcomes);
-    let kept = outcomes.iter().all(|outcome: &Outcome| outcome.kept);
-    if !kept && let Some(place) = std::env::var_os(JOURNALS) {
-        std::fs::write(place, stage.journals()).map_err(DemoError::Start)?;
-    }
-    Ok(u8::from(!kept))
+    Ok(1)
 }
 
 /// Makes the inner process die with the outer one and gives it a directory in memory.

@@ -271,6 +271,14 @@ impl<W: Write> Screen<W> {
         Self { out, drawn: false }
     }
 
+    /// Writes a line that stays, in place of the last picture. The next one comes below it.
+    pub(super) fn note(&mut self, line: &str) -> io::Result<()> {
+        if std::mem::take(&mut self.drawn) {
+            write!(self.out, "\x1b[{HEIGHT}A\x1b[J")?;
+        }
+        writeln!(self.out, "{line}")
+    }
+
     /// Shows `picture` where the last one was.
     ///
     /// # Errors

@@ -12,9 +12,9 @@ use std::time::Duration;
 
 use nix::sys::signal::Signal;
 
-use self::observation::{Observation, Votes};
+use self::observation::{Observation, Outage, Votes};
 pub use self::outcome::Outcome;
-pub(super) use self::outcome::milliseconds;
+pub(super) use self::outcome::{Course, Played, Report, microseconds, milliseconds};
 use super::dongle::{Dongle, PULSE_MS};
 use super::stage::{Arbiter, Bounds, SERVERS, Stage};
 
@@ -112,6 +112,17 @@ impl Scene {
         }
     }
 
+    /// Returns the scene whose harm this one repairs.
+    pub(super) const fn repairs(self) -> Option<Self> {
+        match self {
+            Self::LinkHealed => Some(Self::LinkCut),
+            Self::WitnessBack => Some(Self::WitnessStopped),
+            Self::NetworksHealed => Some(Self::NetworksCut),
+            Self::LinesHealed => Some(Self::LinesCut),
+            _ => None,
+        }
+    }
+
     /// Returns the group whose holder is hurt: the first, or the one that needs fencing.
     const fn group(self) -> usize {
         match self {
@@ -171,14 +182,30 @@ impl Scene {
     /// # Errors
     /// What kept the scene from being played; a service that stays away is an outcome.
     pub fn play(self, stage: &mut Stage) -> io::Result<Outcome> {
+        let Played { outcome, .. } = self.measure(stage)?;
+        stage.report(&outcome.to_string());
+        Ok(outcome)
+    }
+
+    /// Leaves a fresh stage as this scene, which hurts no server in particular, has left another.
+    pub(super) fn restore(self, stage: &mut Stage) -> io::Result<()> {
+        let [one, other] = SERVERS;
+        stage.announce(&self.title(one, other));
+        self.harm(stage, one, other)?;
+        if stage.await_settled() { Ok(()) } else { Err(io::ErrorKind::TimedOut.into()) }
+    }
+
+    /// Plays the scene without saying what came of it.
+    pub(super) fn measure(self, stage: &mut Stage) -> io::Result<Played> {
         let group = self.group();
-        let holder = stage.holder(group).unwrap_or(SERVERS[0]);
+        let holder = stage.await_seen(|stage| stage.holder(group)).unwrap_or(SERVERS[0]);
         let other = Stage::other(holder);
         if self == Self::MachineFrozen {
             stage.await_line_rested();
         }
         if self == Self::TcpService && !stage.await_known_client(other) {
-            return Err(io::Error::other(format!("{other} heard of no client")));
+            let why = format!("{other} heard of no client");
+            return Err(io::Error::new(io::ErrorKind::TimedOut, why));
         }
         let begun_us = stage.now_us();
         stage.announce(&self.title(holder, other));
@@ -191,16 +218,20 @@ impl Scene {
             settled &= stage.await_ready();
         }
         let (judged_us, now_us) = stage.take_judged_us();
-        let outage_us = observation
-            .outage_us
-            .unwrap_or_else(|| stage.log(group).longest_outage_us(begun_us, now_us));
+        let outage = observation
+            .outage
+            .unwrap_or_else(|| Outage::longest(&stage.log(group), begun_us, now_us));
         let two_holders_us = stage.two_holders_us(judged_us, now_us);
         let bound_ms = self.bound_ms(stage.bounds(group));
         let is_well = settled && observation.is_expected;
-        let outcome = Outcome::new(self, [outage_us, two_holders_us], bound_ms, is_well)
+        let outcome = Outcome::new(self, [outage.length_us, two_holders_us], bound_ms, is_well)
             .with_observed(observation.told);
-        stage.report(&outcome.to_string());
-        Ok(outcome)
+        let course = match (settled, observation.is_expected) {
+            (true, true) => Course::AsPlanned,
+            (true, false) => Course::Unexpected,
+            (false, _) => Course::Unfinished,
+        };
+        Ok(Played { outcome, course, outage: outage.time })
     }
 
     /// Returns by whose votes the survivor of a crash holds, where a dongle should have one: at
@@ -288,7 +319,7 @@ impl Scene {
             Self::AdapterUnplugged | Self::AdapterSilent => {
                 let pulled = stage.pulled_adapter(holder).unwrap_or_default();
                 self.set_adapter(stage, (holder, pulled), true)?;
-                return Ok(stage.await_adapter(holder, pulled));
+                stage.await_adapter(holder, pulled);
             }
             Self::Switchover
             | Self::DaemonFrozen

@@ -2,8 +2,10 @@
 
 use std::io::{self, IsTerminal, Stdout, Write};
 
+use serde::Serialize;
+
 use super::picture::{Screen, View, draw};
-use super::scene::Outcome;
+use super::scene::{Outcome, Report};
 
 /// Where the demonstration writes.
 #[derive(Debug)]
@@ -36,6 +38,14 @@ impl Show {
         }
     }
 
+    /// Says one sentence that stays above the picture.
+    pub(super) fn note(&mut self, sentence: &str) {
+        match self {
+            Self::Picture(screen) => drop(screen.note(sentence)),
+            Self::Lines | Self::Json => self.say(sentence),
+        }
+    }
+
     /// Shows a picture where one can be shown.
     pub fn draw(&mut self, view: &View) {
         if let Self::Picture(screen) = self {
@@ -52,34 +62,55 @@ impl Show {
 
     /// Writes what was measured in all scenes.
     pub fn conclude(&mut self, outcomes: &[Outcome]) {
+        let report = |outcome| Report { outcome, judged: true, attempts: 1, stall_ms: 0.0 };
+        let reports: Vec<Report> = outcomes.iter().cloned().map(report).collect();
+        self.write_end(outcomes, &reports);
+    }
+
+    /// Writes what was measured in all scenes, and how the machine has stalled.
+    pub(super) fn conclude_reports(&self, reports: &[Report]) {
+        self.write_end(reports, reports);
+    }
+
+    fn write_end(&self, json: &[impl Serialize], reports: &[Report]) {
         match self {
-            Self::Json => match serde_json::to_string_pretty(outcomes) {
+            Self::Json => match serde_json::to_string_pretty(json) {
                 Ok(text) => write_out(&format!("{text}\n")),
                 Err(error) => write_out(&format!("{error}\n")),
             },
-            Self::Picture(_) | Self::Lines => write_out(&format!("\n{}", table(outcomes))),
+            Self::Picture(_) | Self::Lines => write_out(&format!("\n{}", table(reports))),
         }
     }
 }
 
-/// Returns the outcomes as a table.
-fn table(outcomes: &[Outcome]) -> String {
+/// Returns the reports as a table.
+fn table(reports: &[Report]) -> String {
     let mut text = format!(
         "{:<22} {:>14} {:>12} {:>12}  {}\n",
         "scene", "longest outage", "two holders", "promised", "kept"
     );
-    for outcome in outcomes {
+    for Report { outcome, judged, attempts, stall_ms } in reports {
+        let miss = if *judged { "NO" } else { "not judged" };
         text += &format!(
             "{:<22} {:>11.1} ms {:>9.1} ms {:>9.1} ms  {}\n",
             outcome.scene,
             outcome.outage_ms,
             outcome.two_holders_ms,
             outcome.bound_ms,
-            if outcome.kept { "yes" } else { "NO" },
+            if outcome.kept { "yes" } else { miss },
         );
         for told in &outcome.observed {
             text += &format!("    {told}\n");
         }
+        if *attempts > 1 {
+            text += &format!(
+                "    played {attempts} times: this machine stalled for up to {stall_ms:.1} ms\n"
+            );
+        }
+    }
+    if reports.iter().any(|report| !report.judged) {
+        text += "\nThis machine kept stalling, so some times could not be judged. Try again when it \
+                 is idle.\n";
     }
     text
 }
@@ -104,14 +135,22 @@ mod tests {
             kept,
             observed: if kept { vec!["a cat was seen".to_owned()] } else { Vec::new() },
         };
+        let report =
+            |outcome, judged, attempts| Report { outcome, judged, attempts, stall_ms: 9.0 };
+        let reports = [
+            report(outcome("switchover", true), true, 1),
+            report(outcome("server crashed", false), true, 1),
+            report(outcome("link cut", false), false, 3),
+        ];
         let expected = "scene                  longest outage  two holders     promised  kept
 switchover                     1.2 ms       0.0 ms      60.0 ms  yes
     a cat was seen
 server crashed                 1.2 ms       0.0 ms      60.0 ms  NO
+link cut                       1.2 ms       0.0 ms      60.0 ms  not judged
+    played 3 times: this machine stalled for up to 9.0 ms
+
+This machine kept stalling, so some times could not be judged. Try again when it is idle.
 ";
-        assert_eq!(
-            table(&[outcome("switchover", true), outcome("server crashed", false)]),
-            expected
-        );
+        assert_eq!(table(&reports), expected);
     }
 }

@@ -72,6 +72,18 @@ impl Stage {
         arbiter: Arbiter,
         family: Family,
     ) -> Result<Self, StageError> {
+        let mut stage = Self::build(program, directory, show, arbiter, family)?;
+        stage.start().map(|()| stage)
+    }
+
+    /// Does the part of [`set`](Self::set) that has no timeout: all but to start the daemons.
+    pub(super) fn build(
+        program: &Path,
+        directory: &Path,
+        show: Show,
+        arbiter: Arbiter,
+        family: Family,
+    ) -> Result<Self, StageError> {
         let mut lab = Lab::build(program, &arbiter.plan(family)).map_err(StageError::Lab)?;
         let services = arbiter.services(family);
         let mut clients = Vec::new();
@@ -118,8 +130,13 @@ impl Stage {
         if !is_realtime {
             stage.announce("no real-time priority here, so the spans are longer");
         }
-        stage.start_all().map_err(StageError::Start)?;
-        if stage.await_ready() { Ok(stage) } else { Err(StageError::NotReady(stage.last_words())) }
+        Ok(stage)
+    }
+
+    /// Starts every daemon, and waits until they are ready.
+    pub(super) fn start(&mut self) -> Result<(), StageError> {
+        self.start_all().map_err(StageError::Start)?;
+        if self.await_ready() { Ok(()) } else { Err(StageError::NotReady(self.last_words())) }
     }
 
     fn start_all(&mut self) -> io::Result<()> {
@@ -199,6 +216,17 @@ impl Stage {
         })
     }
 
+    /// Waits until `look` sees something, for at most [`PATIENCE_US`]: right after a stall, the
+    /// switch has seen nobody.
+    pub(super) fn await_seen<T>(&mut self, look: impl Fn(&Self) -> Option<T>) -> Option<T> {
+        let mut seen = None;
+        self.await_until(self.now_us() + PATIENCE_US, |stage| {
+            seen = look(stage);
+            seen.is_some()
+        });
+        seen
+    }
+
     /// Waits until `name` alone is seen to answer for a group, for at most [`PATIENCE_US`].
     pub fn await_holder(&mut self, group: usize, name: &str) {
         let end_us = self.now_us() + PATIENCE_US;
@@ -262,10 +290,13 @@ impl Stage {
     }
 
     /// Waits until a server answers by the adapter with the index `cable` and by no other, for at
-    /// most [`PATIENCE_US`].
+    /// most [`PATIENCE_US`], and no longer once the other server has the address.
     pub fn await_adapter(&mut self, name: &str, cable: usize) -> bool {
-        let end_us = self.now_us() + PATIENCE_US;
-        self.await_until(end_us, |stage| stage.adapter(name) == Some(cable))
+        let is_back = self.await_seen(|stage| {
+            let is_back = stage.adapter(name) == Some(cable);
+            (is_back || stage.holder(0) == Some(Self::other(name))).then_some(is_back)
+        });
+        is_back == Some(true)
     }
 
     /// Returns how many groups there are.

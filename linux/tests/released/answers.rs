@@ -7,6 +7,7 @@ use lifesign::control::{Request, Response};
 use lifesign::notice::{Kind, Notice};
 use lifesign::report::Report;
 use lifesign::report::witness::WitnessReport;
+use lifesign_test_runner::needs;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
@@ -79,6 +80,7 @@ fn reports_are_read_whole() {
 
 #[test]
 fn the_demonstration_answers_with_every_field() {
+    needs::user_namespaces();
     let now = measured(&lifesign(&["demo", "--json", "--scene", "udp-service"]));
     assert_eq!(now[0]["two_holders_ms"], 0.0, "{now}");
     assert!(now[0]["outage_ms"].is_number(), "{now}");

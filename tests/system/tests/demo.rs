@@ -1,11 +1,13 @@
 //! The demonstration as a user starts it: what it prints, and what it leaves behind.
 
 use std::fs;
+use std::io::{BufRead, BufReader};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::thread;
 use std::time::Duration;
 
+use lifesign_tests::needs;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use serde_json::Value;
@@ -17,6 +19,7 @@ pub(crate) struct Place(PathBuf);
 
 impl Place {
     pub(crate) fn new(name: &str) -> Self {
+        needs::user_namespaces();
         let path = std::env::temp_dir().join(format!("{name}-{}", std::process::id()));
         fs::create_dir_all(&path).unwrap();
         Self(path)
@@ -70,7 +73,7 @@ fn mentions(process: &Path, place: &Path) -> bool {
 }
 
 pub(crate) fn await_that(what: &str, mut condition: impl FnMut() -> bool) {
-    for _ in 0..4_000 {
+    for _ in 0..24_000 {
         if condition() {
             return;
         }
@@ -98,8 +101,57 @@ fn a_scene_in_json_is_an_array_of_one_outcome() {
     assert_eq!(outcome["two_holders_ms"], 0.0);
     assert!(outcome["outage_ms"].as_f64().unwrap() > 0.0);
     assert!(outcome["bound_ms"].as_f64().unwrap() > 0.0);
-    assert_eq!(outcome["kept"].as_bool().unwrap(), output.status.success());
+    assert!((1..=3).contains(&outcome["attempts"].as_u64().unwrap()));
+    assert!(outcome["stall_ms"].is_f64());
+    assert_eq!(passes(outcome), output.status.success());
     assert_eq!((place.entries(), place.processes()), (0, 0));
+}
+
+/// Returns whether a scene leaves the exit status at 0.
+fn passes(outcome: &Value) -> bool {
+    outcome["kept"].as_bool().unwrap() || !outcome["judged"].as_bool().unwrap()
+}
+
+/// Stops every process of a demonstration. The daemons go on last, so the client misses answers.
+fn stall(place: &Place) {
+    let is_demo = |process: &PathBuf| {
+        let words = fs::read_to_string(process.join("cmdline")).unwrap_or_default();
+        words.split('\0').any(|word| word == "demo")
+    };
+    let (demo, daemons): (Vec<_>, Vec<_>) = place.all().partition(is_demo);
+    let send = |processes: &[PathBuf], signal| {
+        for id in processes.iter().filter_map(|it| it.file_name()?.to_str()?.parse().ok()) {
+            let _ended = kill(Pid::from_raw(id), signal);
+        }
+    };
+    send(&demo, Signal::SIGSTOP);
+    send(&daemons, Signal::SIGSTOP);
+    thread::sleep(Duration::from_secs(4));
+    send(&demo, Signal::SIGCONT);
+    thread::sleep(Duration::from_secs(2));
+    send(&daemons, Signal::SIGCONT);
+}
+
+#[test]
+fn a_scene_that_a_stall_has_spoiled_is_played_again() {
+    let place = Place::new("stall");
+    // The longest scene, so that the stall falls into it.
+    let mut command = place.demo(&["--scene", "daemon-frozen"]);
+    let mut child = command.stdout(Stdio::piped()).spawn().unwrap();
+    let mut lines = BufReader::new(child.stdout.take().unwrap()).lines().map(Result::unwrap);
+    let title = "is frozen for five seconds";
+    assert!(lines.any(|line| line.ends_with(title)));
+    stall(&place);
+    let said = lines.collect::<Vec<_>>().join("\n");
+    let status = child.wait().unwrap();
+    let (first, later) = said.split_once("daemon-frozen is played again").expect(&said);
+    assert!(first.contains("two holders 0.0 ms: not judged\nthis machine stalled"), "{said}");
+    assert!(later.contains(title) && later.contains(" times: this machine stalled"), "{said}");
+    assert_eq!(later.matches("\ndaemon-frozen  ").count(), 1, "one row: {said}");
+    assert_eq!(later.matches(", two holders").count(), later.matches("holders 0.0 ms").count());
+    assert_eq!(status.success(), !later.contains("NOT KEPT"), "{said}");
+    await_that("no process is left", || place.processes() == 0);
+    assert_eq!(place.entries(), 0);
 }
 
 #[test]
@@ -144,8 +196,7 @@ fn scenes_play_in_ipv6_alone() {
     let datagrams = outcomes[0]["observed"][0].as_str().unwrap();
     let mut counts = datagrams.split(' ').filter_map(|word| word.parse::<usize>().ok());
     assert!(counts.next() < counts.next(), "no answer came: {datagrams}");
-    let kept = outcomes.iter().all(|outcome| outcome["kept"] == true);
-    assert_eq!(kept, output.status.success());
+    assert_eq!(outcomes.iter().all(passes), output.status.success());
     await_that("no process is left", || place.processes() == 0);
     assert_eq!(place.entries(), 0);
 }

@@ -1,10 +1,12 @@
 //! What is observed during a scene besides the outage.
 
+use std::ops::Range;
+
 use serde_json::Value;
 
 use super::Scene;
 use super::outcome::milliseconds;
-use crate::lab::client::PERIOD_US;
+use crate::lab::client::{Log, PERIOD_US};
 use crate::lab::dongle::{DONGLE, Dongle};
 use crate::lab::stage::{SERVERS, Stage};
 use crate::lab::traffic::Traffic;
@@ -17,7 +19,22 @@ pub(super) struct Observation {
     /// Whether the scene showed what it is for.
     pub(super) is_expected: bool,
     /// The outage, where another client than the one that always asks saw it.
-    pub(super) outage_us: Option<u64>,
+    pub(super) outage: Option<Outage>,
+}
+
+/// A time without an answer, in microseconds.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct Outage {
+    pub(super) time: Range<u64>,
+    /// Without the time in which the client itself was late.
+    pub(super) length_us: u64,
+}
+
+impl Outage {
+    pub(super) fn longest(log: &Log, from_us: u64, to_us: u64) -> Self {
+        let time = log.longest_outage(from_us, to_us);
+        Self { time, length_us: log.longest_outage_us(from_us, to_us) }
+    }
 }
 
 impl Observation {
@@ -32,7 +49,7 @@ impl Observation {
             Scene::AdapterUnplugged | Scene::AdapterSilent => {
                 Self::of_swap(stage, holder, begun_us)
             }
-            _ => Self { told: Vec::new(), is_expected: true, outage_us: None },
+            _ => Self { told: Vec::new(), is_expected: true, outage: None },
         }
     }
 
@@ -58,7 +75,7 @@ impl Observation {
         let alerts = status["alerts"].as_array().into_iter().flatten();
         let texts = alerts.filter_map(|alert| alert["text"].as_str());
         told.extend(texts.filter(|text| text.contains("redundancy")).map(str::to_owned));
-        Self { told, is_expected: !has_moved && heard == left, outage_us: None }
+        Self { told, is_expected: !has_moved && heard == left, outage: None }
     }
 
     /// The holder answers by another of its adapters, and the other server did not.
@@ -75,7 +92,7 @@ impl Observation {
             },
         );
         let is_expected = swapped_us.is_some() && !has_moved;
-        Self { told: vec![swapped, moved(other, has_moved)], is_expected, outage_us: None }
+        Self { told: vec![swapped, moved(other, has_moved)], is_expected, outage: None }
     }
 
     /// No more requests were lost than were sent during the outage.
@@ -84,17 +101,16 @@ impl Observation {
         // The last answers may still be on their way.
         let until_us = stage.now_us().saturating_sub(100 * PERIOD_US);
         let (sent, arrived) = log.counts_between(begun_us, until_us);
-        let outage_us = log.longest_outage_us(begun_us, until_us);
+        let outage = Outage::longest(&log, begun_us, until_us);
         let lost = sent.saturating_sub(arrived);
         let told = format!("{lost} of {sent} requests by UDP were lost");
         // One more may have been on its way at either end.
-        let outage = log.longest_outage(begun_us, until_us);
         let (asked, _) = log.counts_between(
-            outage.start.saturating_sub(PERIOD_US),
-            outage.end.saturating_add(PERIOD_US),
+            outage.time.start.saturating_sub(PERIOD_US),
+            outage.time.end.saturating_add(PERIOD_US),
         );
         let is_expected = arrived > 0 && lost <= asked;
-        Self { told: vec![told], is_expected, outage_us: Some(outage_us) }
+        Self { told: vec![told], is_expected, outage: Some(outage) }
     }
 
     /// The client that waits was told that its connection is gone, and has another.
@@ -102,7 +118,7 @@ impl Observation {
         let calls = stage.traffic().map(Traffic::calls).unwrap_or_default();
         let Some((told_us, greeted_us)) = calls.after(begun_us) else {
             let told = vec!["the client that waits still waits".to_owned()];
-            return Self { told, is_expected: false, outage_us: None };
+            return Self { told, is_expected: false, outage: None };
         };
         let other = Stage::other(holder);
         let since = |at_us: u64| milliseconds(at_us.saturating_sub(begun_us));
@@ -112,8 +128,9 @@ impl Observation {
             text += &format!(", {after:.1} ms after {other} answered");
         }
         let told = vec![text, format!("it was connected anew at {:.1} ms", since(greeted_us))];
-        let outage_us = greeted_us.saturating_sub(begun_us);
-        Self { told, is_expected: true, outage_us: Some(outage_us) }
+        let length_us = greeted_us.saturating_sub(begun_us);
+        let outage = Outage { time: begun_us..greeted_us, length_us };
+        Self { told, is_expected: true, outage: Some(outage) }
     }
 
     /// The dongle reset the holder, once, and nobody else, before the other server answered.
@@ -141,7 +158,7 @@ impl Observation {
         };
         let others = SERVERS.iter().filter(|name| **name != holder);
         let spared = others.map(|name| stage.pulses_since(name, begun_us)).all(|it| it.is_empty());
-        Self { told, is_expected: is_first && spared, outage_us: None }
+        Self { told, is_expected: is_first && spared, outage: None }
     }
 }
 
