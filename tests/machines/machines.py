@@ -1,95 +1,80 @@
-"""Emulated servers on a network of their own, with the test's side at 10.77.0.9."""
+"""Emulated servers, and what tests do with both of them."""
 
-import os
-import pathlib
+import base64
+import contextlib
+import json
 import re
-import shutil
 import signal
 import socket
 import subprocess
-import sys
 import tempfile
 import time
 
-TOP = pathlib.Path(__file__).resolve().parents[2]
-WORK = TOP / "target/machines"
+from host import LIMIT, WORK, demand, fail, run, tell, wait_until
+
 ETH_P_ALL = 3
-
-
-def run(command):
-    """Runs a command of this side, and returns what it prints."""
-    return subprocess.run(command.split(), check=True, stdout=subprocess.PIPE, text=True).stdout
-
-
-def enter_network():
-    """Goes on in namespaces of its own, which end with the test, and lays out the network."""
-    if "--inside" not in sys.argv:
-        for program in ["qemu-system-x86_64", "mke2fs", "ip", "ping", "unshare"]:
-            if not shutil.which(program):
-                sys.exit(f"no {program}: install qemu-system-x86, e2fsprogs, iproute2, "
-                         "iputils-ping and util-linux")
-        if os.geteuid() != 0:
-            sys.exit("run this as root: machines need a network")
-        own = ["unshare", "--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc"]
-        os.execvp(own[0], [*own, sys.executable, "-u", *sys.argv, "--inside"])
-    run("ip link set lo up")
-    # Without an address of its own, a bridge has another one with each machine.
-    run("ip link add lan address 52:54:00:77:00:09 type bridge mcast_snooping 0")
-    run("ip address add 10.77.0.9/24 dev lan")
-    run("ip link set lan up")
-
-
-def make_image(files):
-    """Makes a disk from the tree of `image` with these files besides, by their places in it."""
-    tree = WORK / "tree"
-    if not tree.exists():
-        sys.exit("run tests/machines/image first")
-    for place, content in files.items():
-        target = tree / place
-        target.parent.mkdir(parents=True, exist_ok=True)
-        target.write_bytes(content)
-        target.chmod(0o600)
-    disk = WORK / "disk"
-    disk.unlink(missing_ok=True)
-    run(f"mke2fs -q -t ext4 -O ^has_journal -d {tree} {disk} 800M")
+# Commands that print what lifesign has left on a machine.
+LEFTOVERS = {
+    "files": "find / /run /dev/shm /sys/fs/bpf -xdev -name '*lifesign*' -not -path '/root/*'",
+    "drop-in folders": "find /run/systemd/system -name '*.d'",
+    "units": "systemctl list-units --all --no-legend 'lifesign*'",
+    "nftables tables": "nft list tables",
+    "addresses": "ip -o address show to 10.77.0.96/27",
+    "processes": "ps -eo pid,comm,args | sed -n '/[l]ifesign/p'",
+}
 
 
 class Machine:
     """A server that is starting. What it writes to its disk is gone after its end."""
 
-    def __init__(self, name, number):
-        tap, console = f"tap{number}", WORK / f"{name}.socket"
-        console.unlink(missing_ok=True)
-        run(f"ip tuntap add mode tap {tap}")
-        run(f"ip link set {tap} master lan up")
-        kernel = ("root=/dev/nvme0n1 rw console=ttyS0 quiet net.ifnames=0 mitigations=off "
-                  f"systemd.hostname={name}")
-        self.name, self.tap = name, tap
+    def __init__(self, image, name, number):
+        self.name, self.tap, self.mac = name, f"tap{number}", f"52:54:00:77:00:0{number}"
+        run(f"ip tuntap add mode tap {self.tap}")
+        run(f"ip link set {self.tap} master lan up")
+        # The kernel's check of the timer fails if the host is busy at that moment.
+        kernel = ("rw console=ttyS0 quiet net.ifnames=0 mitigations=off no_timer_check "
+                  f"cryptomgr.notests modprobe.blacklist=cfg80211 systemd.hostname={name}")
         self.transcript = open(WORK / f"{name}.log", "wb", buffering=0)
+        self.console, far = socket.socketpair()
         self.process = subprocess.Popen([
-            "qemu-system-x86_64", "-accel", "tcg,thread=multi", "-cpu", "max", "-m", "512",
+            "qemu-system-x86_64", "-accel", "tcg", "-cpu", "qemu64,+rdrand", "-m", "512",
             "-nodefaults", "-display", "none", "-serial", f"file:{WORK / name}.kernel",
-            "-kernel", WORK / "vmlinuz", "-append", kernel,
-            "-drive", f"file={WORK / 'disk'},format=raw,if=none,id=disk,snapshot=on",
-            "-device", "nvme,drive=disk,serial=disk",
-            "-netdev", f"tap,id=lan,ifname={tap},script=no,downscript=no",
-            "-device", f"virtio-net-pci,netdev=lan,mac=52:54:00:77:00:0{number}",
-            "-chardev", f"socket,id=console,path={console},server=on,wait=off",
+            "-kernel", image / "vmlinuz", "-initrd", image / "initrd", "-append", kernel,
+            "-drive", f"file={WORK / 'disk'},format=raw,if=virtio,snapshot=on",
+            "-netdev", f"tap,id=lan,ifname={self.tap},script=no,downscript=no",
+            "-device", f"virtio-net-pci,netdev=lan,mac={self.mac},romfile=",
+            "-chardev", f"socket,id=console,fd={far.fileno()}",
             "-device", "virtio-serial-pci", "-device", "virtconsole,chardev=console",
-            "-monitor", "stdio"], stdin=subprocess.PIPE, stdout=subprocess.DEVNULL, bufsize=0)
-        while not console.exists():
-            if self.process.poll() is not None:
-                sys.exit(f"{name} does not start")
-            time.sleep(0.01)
-        connection = socket.socket(socket.AF_UNIX)
-        connection.connect(str(console))
-        self.console = connection.makefile("rwb", buffering=0)
+            "-monitor", "stdio"],
+            stdin=subprocess.PIPE, stdout=subprocess.DEVNULL, bufsize=0, pass_fds=[far.fileno()])
+        far.close()
+        self.console.settimeout(LIMIT)
+        self.output = self.console.makefile("rb")
+        # What it is busy with, if anything.
+        self.command = "boot"
+
+    def __repr__(self):
+        return self.name
+
+    def read_line(self):
+        try:
+            line = self.output.readline()
+        except OSError as error:
+            fail(f"{self.name}: '{self.command}': {error}")
+        demand(line, f"{self.name} is gone")
+        self.transcript.write(line)
+        return line.decode(errors="replace")
+
+    def read_until(self, beginning):
+        """Returns the next line of the running command that begins so."""
+        while not (line := self.read_line()).startswith(beginning):
+            demand(line[0] != "\4", f"{self.name}: '{self.command}' has not said '{beginning}'")
+        return line
 
     def wait_until_up(self):
-        """Waits until the machine has booted."""
-        while (line := self.console.readline()).strip() != b"ready":
-            if not line:
-                sys.exit(f"{self.name} is gone: see {WORK / self.name}.kernel")
+        """Waits until the machine has booted and has its address."""
+        self.read_until("ready")
+        self.run("until ip route | grep -q 10.77.0; do sleep 1; done")
 
     def pause(self, seconds, address):
         """Stops the machine and its clocks for a while. Returns when it sent from this IPv4 address
@@ -97,6 +82,7 @@ class Machine:
         self.process.stdin.write(b"stop\n")
         time.sleep(seconds)
         with socket.socket(socket.AF_PACKET, socket.SOCK_RAW, 0) as wire:
+            wire.settimeout(LIMIT)
             wire.bind((self.tap, ETH_P_ALL))
             self.process.stdin.write(b"cont\n")
             begin, times = time.monotonic(), []
@@ -106,20 +92,73 @@ class Machine:
                     times.append(1000 * (time.monotonic() - begin))
         return times
 
-    def run(self, command, status=0):
-        """Runs a command there, and returns what it prints. Another status ends the test."""
-        self.console.write(command.encode() + b"\n")
-        self.transcript.write(f"$ {command}\n".encode())
+    def start(self, command):
+        self.command = command
+        self.console.sendall(command.encode() + b"\n")
+        self.transcript.write(f"{time.strftime('%T')} $ {command}\n".encode())
+
+    def finish(self, status=0):
+        """Returns what the command that was started prints. Another status ends the test."""
         lines = []
-        while not (line := self.console.readline()).startswith(b"\4"):
-            if not line:
-                sys.exit(f"{self.name} is gone")
-            lines.append(line.decode(errors="replace"))
-            self.transcript.write(line)
-        text = "".join(lines).strip()
-        if status is not None and int(line[1:]) != status:
-            sys.exit(f"{self.name}: '{command}' has ended with {int(line[1:])}:\n{text}")
+        while not (line := self.read_line()).startswith("\4"):
+            lines.append(line)
+        text, command, self.command = "".join(lines).strip(), self.command, None
+        demand(status in [None, int(line[1:])],
+               f"{self.name}: '{command}' has ended with {int(line[1:])}:\n{text}")
         return text
+
+    def run(self, command, status=0):
+        self.start(command)
+        return self.finish(status)
+
+    def write(self, path, text):
+        self.run(f"echo {base64.b64encode(text.encode()).decode()} | base64 -d >{path}")
+
+
+@contextlib.contextmanager
+def pair(image):
+    """Boots alpha and beta. If the test fails, shows what lifesign has said on them."""
+    servers = [Machine(image, "alpha", 1), Machine(image, "beta", 2)]
+    try:
+        for server in servers:
+            server.wait_until_up()
+        tell("two servers are up")
+        yield servers
+    except SystemExit:
+        for server in [it for it in servers if not it.command]:
+            with contextlib.suppress(SystemExit):
+                said = server.run("lifesign status; journalctl -n 30 -u lifesign | cat", None)
+                print(f"--- {server.name}\n{said}", flush=True)
+        raise
+    finally:
+        (WORK / "disk").unlink()
+
+
+def run_on_all(servers, command, status=0):
+    """Runs a command on all servers at once, and returns what each prints."""
+    for server in servers:
+        server.start(command)
+    return [server.finish(status) for server in servers]
+
+
+def wait_until_good(servers):
+    wait_until("both servers say GOOD", lambda: all(
+        it.startswith("GOOD") for it in run_on_all(servers, "lifesign status", None)))
+
+
+def demand_enforcer(servers, name):
+    for said in run_on_all(servers, "lifesign status --json", None):
+        enforcer = json.loads(said)["enforcer"]
+        demand(enforcer["name"] == name, f"the enforcer is not {name}: {enforcer}")
+
+
+def purge(server):
+    """Purges the package, which must leave nothing."""
+    server.run("apt purge -qy lifesign")
+    journal = server.run("journalctl -n 30 -u lifesign -u lifesign-web | cat")
+    demand("timed out" not in journal, f"systemd had to end a unit on {server.name}:\n{journal}")
+    left = [f"{what}:\n{said}" for what, look in LEFTOVERS.items() if (said := server.run(look))]
+    demand(not left, "\n".join([f"a purge leaves on {server.name}", *left]))
 
 
 class Client:
@@ -138,6 +177,5 @@ class Client:
         self.answers.seek(0)
         text = self.answers.read()
         times = [float(it) for it in re.findall(r"^\[([\d.]+)\] \d+ bytes", text, re.MULTILINE)]
-        if len(times) < 2:
-            sys.exit(f"nobody has answered:\n{text}")
+        demand(len(times) >= 2, f"nobody has answered:\n{text}")
         return round(1000 * max(late - early for early, late in zip(times, times[1:])))
