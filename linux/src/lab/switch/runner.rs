@@ -1,6 +1,8 @@
 //! The switch's thread: frames in, frames out, and a round of questions each millisecond.
 
+use std::collections::VecDeque;
 use std::io::{self, IoSliceMut};
+use std::ops::Range;
 use std::os::fd::{AsFd, AsRawFd, OwnedFd};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -77,25 +79,29 @@ impl Runner {
         // Without real-time priority the switch serves as it can; the blind time shows how well.
         drop(sys::set_fifo_priority(PRIORITY));
         let mut frame = vec![0; BUFFER_LEN];
-        let mut events = [EpollEvent::empty(); 16];
+        let mut events = vec![EpollEvent::empty(); self.sockets.len() + 1];
         let mut last_round_us = self.stopwatch.now_us();
+        let mut unread = UnreadRounds::default();
         while !self.stop.load(Ordering::Relaxed) {
-            let ready = self.epoll.wait(&mut events, EpollTimeout::NONE).unwrap_or(0);
+            let mut read_us = self.stopwatch.now_us();
+            let Ok(ready) = self.epoll.wait(&mut events, EpollTimeout::NONE) else { continue };
             self.stopwatch.calibrate();
-            let asked_us = last_round_us;
-            let mut is_drained = (1..events.len()).contains(&ready);
             for event in &events[..ready] {
                 if event.data() == TIMER {
                     let now_us = self.stopwatch.now_us();
                     self.ask(now_us.saturating_sub(last_round_us));
+                    unread.0.push_back(now_us..self.stopwatch.now_us());
                     self.send_due(now_us);
                     last_round_us = now_us;
-                } else if let Ok(port) = usize::try_from(event.data()) {
-                    is_drained &= self.serve(port, &mut frame);
+                } else if let Ok(port) = usize::try_from(event.data())
+                    && let Some(backlog_us) = self.serve(port, &mut frame)
+                    && self.servers[port].is_some()
+                {
+                    read_us = read_us.min(backlog_us);
                 }
             }
-            if is_drained {
-                self.lock().observed_us = asked_us;
+            if let Some(begun_us) = unread.take_until(read_us) {
+                self.lock().observed_us = begun_us;
             }
         }
     }
@@ -132,15 +138,17 @@ impl Runner {
         due.iter().for_each(|later| self.send(later.to, &later.bytes));
     }
 
-    /// Takes a batch of frames from `port` and passes them on. Returns whether none is left.
-    fn serve(&mut self, port: usize, buffer: &mut [u8]) -> bool {
-        let mut is_drained = false;
+    /// Takes a batch of frames from `port` and passes them on. If more may wait, returns when the
+    /// last one of the batch arrived.
+    fn serve(&mut self, port: usize, buffer: &mut [u8]) -> Option<u64> {
+        let mut backlog_us = None;
         let mut repeated = Vec::new();
         for _ in 0..BATCH {
             let Some((len, arrived_us)) = self.receive(port, buffer) else {
-                is_drained = true;
+                backlog_us = None;
                 break;
             };
+            backlog_us = Some(arrived_us);
             let (whole, frame) = (&buffer[..len], &buffer[sys::OFFLOAD_HEADER_LEN..len]);
             self.note(port, frame, arrived_us);
             if let Some(reply) = question::asker_reply(frame) {
@@ -161,7 +169,7 @@ impl Runner {
             out.iter().for_each(|to| self.send(to, whole));
         }
         self.later.append(&mut repeated);
-        is_drained
+        backlog_us
     }
 
     /// Returns the length of the next frame of `port` in `buffer` and when it arrived.
@@ -266,6 +274,19 @@ fn with_offload_header(frame: &[u8]) -> Vec<u8> {
     [&[0; sys::OFFLOAD_HEADER_LEN], frame].concat()
 }
 
+/// The rounds of questions whose answers may still wait in a socket, each from its beginning to
+/// its end, in microseconds. On a busy machine some socket always has a backlog.
+#[derive(Debug, Default)]
+struct UnreadRounds(VecDeque<Range<u64>>);
+
+impl UnreadRounds {
+    /// Forgets the rounds that had ended by `read_us`, and returns when the last of them began.
+    fn take_until(&mut self, read_us: u64) -> Option<u64> {
+        let count = self.0.partition_point(|round| round.end <= read_us);
+        self.0.drain(..count).next_back().map(|round| round.start)
+    }
+}
+
 /// A frame that is sent later.
 #[derive(Debug)]
 struct Later {
@@ -278,6 +299,13 @@ struct Later {
 mod tests {
     use super::super::Server;
     use super::*;
+
+    #[test]
+    fn rounds_count_as_far_as_a_backlog_has_been_read() {
+        let mut unread = UnreadRounds([10..12, 20..22, 90..92].into());
+        let observed = [11, 50, 91, 92, 99].map(|read_us| unread.take_until(read_us));
+        assert_eq!(observed, [None, Some(20), None, Some(90), None]);
+    }
 
     #[test]
     fn a_round_of_questions_is_a_palindrome_over_the_servers_of_the_network() {
