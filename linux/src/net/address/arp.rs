@@ -81,13 +81,16 @@ pub(crate) fn read(bytes: &[u8]) -> Option<Heard> {
     })
 }
 
-/// Returns the kernel's filter: ARP whose sender or target is one of `addresses`, and whatever
+/// Returns the kernel's filter: ARP from one of `addresses`, replies to one of them, and whatever
 /// comes from one of `macs`.
+///
+/// A client's request is the kernel's business, and must not wake the decision thread.
 pub(crate) fn filter(addresses: &[Ipv4Addr], macs: &[Mac]) -> Vec<Operation> {
     let values: Vec<u32> = addresses.iter().copied().map(u32::from).collect();
     let mut filter = Vec::new();
     hear_from(&mut filter, macs);
     hear_any(&mut filter, 14 + 14, &values);
+    filter.extend([Operation::byte(14 + 7), Operation::equal(REPLY, 1, 0), Operation::end(false)]);
     hear_any(&mut filter, 14 + 24, &values);
     filter.push(Operation::end(false));
     filter
@@ -95,6 +98,8 @@ pub(crate) fn filter(addresses: &[Ipv4Addr], macs: &[Mac]) -> Vec<Operation> {
 
 /// The type of Ethernet frames with ARP.
 pub(crate) const ETHERTYPE: u16 = 0x0806;
+/// The operation code of a reply.
+const REPLY: u32 = 2;
 /// Everybody on the wire.
 const BROADCAST: Mac = [0xff; 6];
 
@@ -180,7 +185,9 @@ mod tests {
     #[test]
     fn the_filter_hears_our_addresses_alone() {
         let filter = filter(&[Ipv4Addr::new(10, 0, 0, 1), IP], &[[2; 6], [2, 0, 0, 0, 0, 9]]);
-        assert!(hears(&filter, &probe(MAC, IP)));
+        let reply = answer(MAC, NEIGHBOUR, [4; 6], IP);
+        assert!(hears(&filter, &reply));
+        assert!(!hears(&filter, &reply[..40]));
         assert!(hears(&filter, &question(MAC, IP, Some(MAC), NEIGHBOUR)));
         assert!(hears(&filter, &announcements(MAC, IP)[1]));
         assert!(!hears(&filter, &announcements(MAC, NEIGHBOUR)[0]));
@@ -188,6 +195,13 @@ mod tests {
             assert!(!hears(&filter, &announcements(near, NEIGHBOUR)[0]), "{near:x?}");
         }
         assert!(hears(&filter, &announcements([2, 0, 0, 0, 0, 9], NEIGHBOUR)[0]));
-        assert!(!hears(&filter, &probe(MAC, IP)[..40]));
+    }
+
+    #[test]
+    fn a_request_for_our_address_wakes_nobody() {
+        let filter = filter(&[IP], &[]);
+        assert!(!hears(&filter, &question(MAC, NEIGHBOUR, None, IP)));
+        assert!(!hears(&filter, &probe(MAC, IP)));
+        assert!(hears(&filter, &announcements(MAC, IP)[0]), "a request that claims it");
     }
 }

@@ -93,10 +93,11 @@ pub(crate) fn read(bytes: &[u8]) -> Option<Heard> {
     Some(Heard { mac, source, destination, target, is_advertisement })
 }
 
-/// Returns the kernel's filter: neighbour discovery about, or in answer to, one of `addresses`, and
-/// whatever comes from one of `macs`.
+/// Returns the kernel's filter: advertisements of or to one of `addresses`, probes for one of them,
+/// and whatever comes from one of `macs`.
 ///
-/// It compares the last four bytes, and [`read`]'s caller the rest.
+/// A client's solicitation must not wake the decision thread. The filter compares four bytes of
+/// each address, and [`read`]'s caller the rest.
 pub(crate) fn filter(addresses: &[Ipv6Addr], macs: &[Mac]) -> Vec<Operation> {
     let values: Vec<u32> = addresses
         .iter()
@@ -112,8 +113,11 @@ pub(crate) fn filter(addresses: &[Ipv6Addr], macs: &[Mac]) -> Vec<Operation> {
         Operation::equal(58, 1, 0),
         Operation::end(false),
         Operation::byte(14 + 40),
-        Operation::equal(135, 2, 0),
-        Operation::equal(136, 1, 0),
+        Operation::equal(136, 4, 0),
+        Operation::equal(135, 0, 2),
+        // The source of a probe is unspecified; that of a client does not begin with zeros.
+        Operation::word(14 + 8),
+        Operation::equal(0, 1, 0),
         Operation::end(false),
     ]);
     hear_any(&mut filter, 14 + 24 + 12, &values);
@@ -238,10 +242,10 @@ mod tests {
         assert!(hears(&filter, &announcement(MAC, ip(), false)));
         assert!(hears(&filter, &probe(MAC, ip())));
         assert!(!hears(&filter, &question(MAC, ip(), Some(MAC), neighbour())), "our own question");
-        assert!(
-            hears(&filter, &question(MAC, neighbour(), Some(MAC), ip())),
-            "its question, or answer"
-        );
+        assert!(!hears(&filter, &question(MAC, neighbour(), Some(MAC), ip())), "a client's");
+        let mut answer = question(MAC, neighbour(), Some(MAC), ip());
+        answer[54] = 136;
+        assert!(hears(&filter, &answer));
         assert!(!hears(&filter, &announcement(MAC, neighbour(), false)));
         let mut other = announcement(MAC, ip(), false);
         other[54] = 128;
