@@ -27,7 +27,8 @@ use lifesign::lab::laboratory::Lab;
 use lifesign::lab::watchdog::Watchdog;
 use lifesign_test_runner::{ENFORCER, TWO_HOLDERS};
 use lifesign_tests::scratch::Scratch;
-use nix::sys::signal::Signal;
+use nix::sys::signal::{Signal, kill};
+use nix::unistd::Pid;
 use serde_json::{Value, json};
 
 pub use self::setup::Setup;
@@ -189,6 +190,14 @@ impl Trial {
     /// Sends a signal to the daemon of `name` and to none of its children.
     pub fn signal(&self, name: &str, signal: Signal) {
         self.cluster.signal(name, signal).expect("a daemon that runs");
+    }
+
+    /// Sends a signal to the executor of `name`, the process that runs its commands.
+    pub fn signal_executor(&mut self, name: &str, signal: Signal) {
+        let ids = self.cluster.lab_mut().machine(name).process_ids().expect("processes");
+        let comm = |id: &i32| fs::read_to_string(format!("/proc/{id}/comm")).unwrap_or_default();
+        let executor = ids.into_iter().find(|id| comm(id).trim() == "lifesign-exec");
+        kill(Pid::from_raw(executor.expect("an executor")), signal).expect("a signal");
     }
 
     /// Kills the daemon of `name` and nothing else.
@@ -413,6 +422,12 @@ impl Drop for Trial {
         // Whatever has ended the test early, this counts more.
         if let Some(evidence) = self.two_holders().filter(|_| thread::panicking()) {
             eprintln!("{evidence}");
+        }
+        for group in (0..self.groups()).filter(|_| thread::panicking()) {
+            let seen = self.lab().switch().record(group).all;
+            let (now_us, last) = (self.lab().now_us(), seen.spans().last());
+            let holders = self.lab().holders(group);
+            eprintln!("group {group} at {now_us} us: {holders:?} answer; last seen: {last:?}");
         }
         for (name, _) in self.setup.members() {
             // A frozen daemon would keep its machine from ending.

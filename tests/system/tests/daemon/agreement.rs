@@ -1,11 +1,13 @@
 //! Real servers that agree on other settings while they run.
 
-use std::fs;
 use std::os::unix::fs::PermissionsExt;
 use std::path::PathBuf;
+use std::process::Command;
+use std::{fs, thread};
 
 use lifesign_system_tests::sandbox;
 use lifesign_system_tests::trial::{self, Setup, Trial, WITNESS};
+use nix::sys::signal::Signal;
 
 use super::impaired::mount;
 use crate::PROGRAM;
@@ -190,19 +192,27 @@ fn of_two_files_at_once_one_is_refused() {
         let both = fs::read_to_string(trial.settings()).unwrap();
         let (mail, www) = (without_group(&both, "www"), without_group(&both, "mail"));
         start_apart(trial, &both);
-        for (name, text) in [("first", &mail), ("second", &www)] {
-            trial.write(&format!("{name}.toml"), text);
-        }
-        let cluster = trial.cluster();
-        let said = std::thread::scope(|scope| {
-            let orders = [("alpha", "first"), ("beta", "second")].map(|(server, file)| {
-                let file = cluster.directory().join(format!("{file}.toml"));
-                scope.spawn(move || {
-                    let output = cluster.ask(server, &["apply", file.to_str().unwrap()]).unwrap();
-                    String::from_utf8([output.stdout, output.stderr].concat()).unwrap()
-                })
+        // Neither server gets its file read before both have taken the order.
+        let orders = [("alpha", "first", &mail), ("beta", "second", &www)];
+        let orders = orders.map(|(server, file, text)| {
+            trial.write(&format!("{file}.toml"), text);
+            trial.signal_executor(server, Signal::SIGSTOP);
+            let mut command = Command::new(PROGRAM);
+            command.arg("apply").arg(path(trial, file));
+            command.arg("--control").arg(trial.cluster().control(server));
+            let order = thread::spawn(move || command.output().unwrap());
+            trial.await_that("the order is taken", |trial| {
+                trial.status(server)["apply"]["stage"] == "reading"
             });
-            orders.map(|order| order.join().unwrap())
+            order
+        });
+        // The first by name goes on, also if the other one has a head start.
+        for server in ["beta", "alpha"] {
+            trial.signal_executor(server, Signal::SIGCONT);
+        }
+        let said = orders.map(|order| {
+            let output = order.join().unwrap();
+            String::from_utf8([output.stdout, output.stderr].concat()).unwrap()
         });
         assert!(said[0].contains("in force as settings #1"), "{said:?}");
         assert!(said[1].contains("alpha: it is just bringing another file"), "{said:?}");

@@ -4,8 +4,7 @@ use std::fs;
 use std::os::unix::fs::PermissionsExt;
 
 use lifesign_system_tests::trial::{self, Setup, Trial};
-use nix::sys::signal::{Signal, kill};
-use nix::unistd::Pid;
+use nix::sys::signal::Signal;
 
 use crate::PROGRAM;
 
@@ -211,16 +210,8 @@ fn what_does_not_stop_is_not_started_again_anywhere() {
     });
 }
 
-/// Kills the process of a machine that runs its commands.
-fn kill_executor_on(trial: &mut Trial, machine: &str) {
-    let ids = trial.cluster_mut().lab_mut().machine(machine).process_ids().unwrap();
-    let name = |id: &i32| fs::read_to_string(format!("/proc/{id}/comm")).unwrap_or_default();
-    let executor = ids.into_iter().find(|id| name(id).trim() == "lifesign-exec").unwrap();
-    kill(Pid::from_raw(executor), Signal::SIGKILL).unwrap();
-}
-
 fn kill_executor(trial: &mut Trial) {
-    kill_executor_on(trial, "alpha");
+    trial.signal_executor("alpha", Signal::SIGKILL);
     trial.await_that("it is told", |trial| trial.has_alert("alpha", "the executor is dead"));
 }
 
@@ -247,7 +238,7 @@ fn who_can_run_no_commands_any_more_leaves_them_to_the_supervisor() {
 #[test]
 fn a_quorum_server_without_its_executor_ends_to_be_started_again() {
     tried("", |trial| {
-        kill_executor_on(trial, trial::WITNESS);
+        trial.signal_executor(trial::WITNESS, Signal::SIGKILL);
         trial.await_that("it ends", |trial| !trial.cluster().is_running(trial::WITNESS));
         let said = trial.cluster().journal(trial::WITNESS);
         assert!(said.contains("the executor has ended"), "{said}");
