@@ -23,9 +23,6 @@ const SERVICES: &str = "[[group.service]]\nname = \"web\"\nstart = [\"/bin/true\
 fn served(body: impl FnOnce(&mut Trial)) {
     let setup = Setup::pair().with_services(SERVICES);
     trial::run(PROGRAM, setup, |trial| {
-        let folder = trial.cluster().directory().to_owned();
-        let (name, secret) = KEYS[0];
-        let _key = write_key(&folder, "dns.key", name, secret, 0o600);
         let _process = start_bind(trial);
         trial.begin();
         await_name(trial, "10.77.0.1 fd00::1");
@@ -33,8 +30,11 @@ fn served(body: impl FnOnce(&mut Trial)) {
     });
 }
 
-/// Starts a name server beside the quorum server, and returns the number of its process.
+/// Starts a name server beside the quorum server, gives the servers its key, and returns the
+/// number of its process.
 fn start_bind(trial: &mut Trial) -> i32 {
+    let (name, secret) = KEYS[0];
+    let _key = write_key(trial.cluster().directory(), "dns.key", name, secret, 0o600);
     let folder = trial.cluster().directory().join("bind");
     let mut command = Software::Bind.command(&folder, &[SERVER.parse().unwrap()]);
     command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
@@ -91,8 +91,8 @@ fn nothing_outlives_a_trial() {
     }
     let setup = Setup::pair().with_services(SERVICES);
     let mut trial = Trial::build(PROGRAM, setup);
-    trial.start_all();
     let mut processes = vec![start_bind(&mut trial)];
+    trial.start_all();
     for name in ["alpha", "beta", WITNESS] {
         let machine = trial.cluster_mut().lab_mut().machine(name);
         processes.extend(machine.process_ids().unwrap());
