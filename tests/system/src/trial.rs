@@ -104,8 +104,23 @@ impl Trial {
 
     /// Starts every daemon.
     pub fn start_all(&mut self) {
-        let names: Vec<&str> = self.setup.members().map(|(name, _)| name).collect();
-        names.into_iter().for_each(|name| self.start(name));
+        let settings = self.settings.clone();
+        self.start_all_with(&settings);
+    }
+
+    /// Starts every daemon, the servers with these settings.
+    ///
+    /// The first server runs before the others start. A server that is ready earlier takes the
+    /// groups whatever they prefer, so a busy machine would choose the first holder otherwise.
+    pub fn start_all_with(&mut self, settings: &Path) {
+        if self.setup.members().any(|(name, _)| name == WITNESS) {
+            self.start(WITNESS);
+        }
+        let nodes = self.setup.nodes.clone();
+        let (first, others) = nodes.split_first().expect("a server");
+        self.start_with(first, settings);
+        self.await_that("the first server runs", |trial| !trial.status(first).is_null());
+        others.iter().for_each(|name| self.start_with(name, settings));
     }
 
     /// Starts the real firmware in QEMU with a line to each server, and makes it the witness.

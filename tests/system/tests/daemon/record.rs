@@ -60,9 +60,7 @@ fn what_happened_comes_out_again() {
         let from = "quorum = [";
         let to = "record = \"1MiB\"\nquorum = [";
         let settings = trial.write_changed("recorded.toml", from, to);
-        trial.start(WITNESS);
-        trial.start_with("alpha", &settings);
-        trial.start_with("beta", &settings);
+        trial.start_all_with(&settings);
         trial.await_ready();
         let mut answers = vec![ask(trial, "alpha"), ask(trial, "beta")];
         trial.order("beta", &["takeover", "www"]);

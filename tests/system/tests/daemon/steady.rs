@@ -28,9 +28,7 @@ fn a_steady_cluster_sends_fewer_frames_and_replays_as_recorded() {
     trial::run(PROGRAM, Setup::pair().with_second_link(), |trial| {
         let settings =
             trial.write_changed("recorded.toml", "quorum = [", "record = \"1MiB\"\nquorum = [");
-        trial.start(WITNESS);
-        trial.start_with("alpha", &settings);
-        trial.start_with("beta", &settings);
+        trial.start_all_with(&settings);
         trial.await_ready();
         // To beta and to the witness on two links, and their answers, would be eight.
         // The witness still answers over both.
@@ -65,8 +63,6 @@ fn what_follows_from_a_frame_does_not_wait_for_a_heartbeat() {
         // The daemons settle for longer than a trial waits.
         trial::pause(30_000);
         trial.await_ready();
-        // Each question for the address would wake its holder.
-        trial.lab().switch().set_asking(false);
         let waits = ["beta", "alpha", "beta"].map(|node| {
             // A member may send only a few frames out of turn in each heartbeat.
             trial::pause(5_100);
