@@ -119,7 +119,7 @@ impl Trial {
         let nodes = self.setup.nodes.clone();
         let (first, others) = nodes.split_first().expect("a server");
         self.start_with(first, settings);
-        self.await_that("the first server runs", |trial| !trial.status(first).is_null());
+        self.await_running(first);
         others.iter().for_each(|name| self.start_with(name, settings));
     }
 
@@ -157,6 +157,8 @@ impl Trial {
         self.cluster.lab_mut().machine(name).boot().expect("a machine");
         self.tell_watchdogs(name);
         if name == WITNESS {
+            // As an init system does: one that was killed keeps its port until it has ended.
+            self.await_that("the last one has ended", |trial| !trial.cluster.is_running(name));
             let settings = self.witness_settings.clone();
             self.cluster.start_witness(name, &settings).expect("a quorum server");
         } else {
@@ -243,6 +245,11 @@ impl Trial {
     pub fn order(&self, name: &str, words: &[&str]) {
         let output = self.cluster.ask(name, words).expect("a command");
         assert!(output.status.success(), "{words:?} on {name}: {output:?}");
+    }
+
+    /// Waits until the daemon of `name` answers at its control socket.
+    pub fn await_running(&self, name: &str) {
+        self.await_that(&format!("{name} runs"), |trial| !trial.status(name).is_null());
     }
 
     /// Waits until every daemon hears every other, and every group is held by one of them.

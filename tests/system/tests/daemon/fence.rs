@@ -132,6 +132,7 @@ fn start(trial: &mut Trial) {
     let settings = trial.cluster().directory().join("fenced.toml");
     for name in ["alpha", "beta"] {
         trial.start_with(name, &settings);
+        trial.await_running(name);
     }
 }
 

@@ -55,6 +55,7 @@ fn a_directory_of_linux_ha_is_run_and_its_master_reclaims() {
         trial.start(WITNESS);
         for node in ["alpha", "beta"] {
             start(trial, node);
+            trial.await_running(node);
         }
         trial.await_ready();
         trial.await_holder("alpha");

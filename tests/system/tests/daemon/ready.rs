@@ -67,6 +67,7 @@ fn an_address_leaves_a_server_whose_program_was_killed() {
                 &format!("serves-{name}"),
             );
             trial.start_with(name, &file);
+            trial.await_running(name);
         }
         trial.await_holder("alpha");
         trial.await_that("beta is ready", |trial| is_ready(trial, "beta"));

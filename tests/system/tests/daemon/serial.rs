@@ -41,10 +41,7 @@ fn begin(trial: &mut Trial, top: &str) {
     let text = std::fs::read_to_string(patient).expect("the settings");
     trial.write("topped.toml", &format!("{top}{text}"));
     let settings = trial.cluster().directory().join("topped.toml");
-    for name in ["alpha", "beta"] {
-        trial.start_with(name, &settings);
-    }
-    trial.start(WITNESS);
+    trial.start_all_with(&settings);
     trial.await_ready();
     if trial.holder(0).as_deref() != Some("alpha") {
         trial.order("alpha", &["takeover", "www"]);

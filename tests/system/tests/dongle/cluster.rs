@@ -165,7 +165,7 @@ fn a_dead_server_is_reset_once_though_two_groups_wait_for_it() {
 #[test]
 fn without_its_device_a_daemon_goes_on_with_its_other_links() {
     with(Setup::with_dongle(&NODES), |trial| {
-        NODES.into_iter().for_each(|name| trial.start(name));
+        trial.start_all();
         trial.await_holder("alpha");
         trial.await_that("they hear each other", |trial| {
             trial.peer("alpha", "beta")["state"] == "alive"
@@ -186,7 +186,7 @@ fn with_a_dongle_of_another_cluster_a_daemon_goes_on_with_its_other_links() {
         let other = trial.write_changed("other.toml", "\"trial\"", "\"strange\"");
         let dongle = trial.start_new_dongle();
         trial.provision(&other);
-        NODES.into_iter().for_each(|name| trial.start(name));
+        trial.start_all();
         trial.await_holder("alpha");
         trial.await_that("they hear each other", |trial| {
             trial.peer("alpha", "beta")["state"] == "alive"
