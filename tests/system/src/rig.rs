@@ -151,10 +151,11 @@ impl Rig {
         let speaker = &mut self.speakers[port];
         loop {
             speaker.ask(request);
-            match speaker.await_reply(clock::now() + ASK_AGAIN) {
-                // News of an earlier request.
-                None | Some(Reply::Reset(_)) => {}
-                Some(reply) => return reply,
+            let until = clock::now() + ASK_AGAIN;
+            // A slow dongle may still answer an earlier request, or its repetition.
+            let mut replies = std::iter::from_fn(|| speaker.await_reply(until));
+            if let Some(reply) = replies.find(|reply| is_reply_to(request, reply)) {
+                return reply;
             }
             let passed = clock::now().since(begun).as_micros();
             assert!(passed < PATIENCE_US, "the dongle does not answer at port {port}");
@@ -261,8 +262,21 @@ impl Drop for Rig {
     }
 }
 
-/// How long an answer is waited for before it is asked again.
-const ASK_AGAIN: lifesign_core::time::Duration = lifesign_core::time::Duration::from_millis(500);
+/// Returns whether `reply` is of the kind that `request` gets.
+const fn is_reply_to(request: &Request, reply: &Reply) -> bool {
+    matches!(
+        (request, reply),
+        (Request::Info, Reply::Info(_))
+            | (Request::Log { .. }, Reply::Log(_))
+            | (Request::Echo { .. }, Reply::Echo { .. })
+            | (Request::Provision(_), Reply::Provisioned(_))
+            | (_, Reply::NotUnderstood)
+    )
+}
+
+/// How long an answer is waited for before it is asked again: longer than a busy machine delays
+/// one, as a dongle that has taken settings refuses them the second time.
+const ASK_AGAIN: lifesign_core::time::Duration = lifesign_core::time::Duration::from_millis(2_000);
 
 /// Lets time pass in which something might go wrong.
 pub fn pause(milliseconds: u64) {
