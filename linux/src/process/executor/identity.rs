@@ -63,11 +63,14 @@ impl core::error::Error for NoUser {}
 #[cfg(test)]
 mod tests {
     use super::*;
+    use lifesign_test_runner::needs;
 
     #[test]
     fn users_are_found_by_name() {
         assert_eq!(Identity::find("no-such-user"), Err(NoUser("no-such-user".to_owned())));
-        let own = User::from_uid(geteuid()).unwrap().unwrap();
+        let Some(own) = User::from_uid(geteuid()).unwrap() else {
+            needs::skip("this user ID has no name; add it with useradd");
+        };
         assert_eq!(Identity::find(&own.name), Ok(None), "{}", own.name);
         let other = if geteuid().is_root() { "nobody" } else { "root" };
         let found = Identity::find(other).unwrap().unwrap();
