@@ -71,14 +71,19 @@ pub fn is_bpf_under_test() -> bool {
         Ok("nftables") | Err(_) => return false,
         Ok(other) => panic!("{ENFORCER} is '{other}'; write bpf or nftables"),
     }
+    bpf();
+    true
+}
+
+/// Skips the calling test unless this process can load BPF programs.
+pub fn bpf() {
     let read = |path| fs::read_to_string(path).unwrap_or_default();
     if !is_host_root(&read("/proc/self/status"), &read("/proc/self/uid_map")) {
         skip("bpf needs root outside of a container; run the tests as root");
     }
-    if !has_tcx(&read("/proc/sys/kernel/osrelease")) {
-        skip("bpf needs Linux 6.6; run the tests on a newer kernel");
+    if !has_bpf(&read("/proc/sys/kernel/osrelease")) {
+        skip("bpf needs Linux 5.8; run the tests on a newer kernel");
     }
-    true
 }
 
 /// Returns each program of the list after its package.
@@ -109,8 +114,8 @@ fn is_host_root(status: &str, uid_map: &str) -> bool {
         && uid_map.split_whitespace().eq(["0", "0", "4294967295"])
 }
 
-fn has_tcx(release: &str) -> bool {
-    release.split(['.', '-']).map_while(|number| number.parse::<u32>().ok()).ge([6, 6])
+fn has_bpf(release: &str) -> bool {
+    release.split(['.', '-']).map_while(|number| number.parse::<u32>().ok()).ge([5, 8])
 }
 
 #[cfg(test)]
@@ -128,8 +133,8 @@ mod tests {
 
     #[test]
     fn kernel_releases_are_compared_as_numbers() {
-        let releases = ["5.15.0-91-generic", "6.1.0-59-amd64", "6.6.0", "6.12.4+deb13", "7.0.1"];
-        assert_eq!(releases.map(has_tcx), [false, false, true, true, true]);
+        let releases = ["4.19.0-27-amd64", "5.4.0-91-generic", "5.15.0", "6.12.4+deb13", "7.0.1"];
+        assert_eq!(releases.map(has_bpf), [false, false, true, true, true]);
     }
 
     #[test]
