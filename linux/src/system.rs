@@ -11,6 +11,7 @@
 //! | [`socket_pair`] | two connected sockets for two processes |
 //! | [`stopwatch`] | boot time beside the kernel's stamps on packets |
 //! | [`text`] | text for terminals: widths, tables, suggestions |
+//! | `worker` | a thread for system calls that may wait |
 //! | `sys` | every call without a safe wrapper; the only unsafe code |
 
 pub mod clock;
@@ -24,5 +25,6 @@ pub mod socket_pair;
 pub mod stopwatch;
 pub(crate) mod sys;
 pub mod text;
+pub(crate) mod worker;
 
 pub(crate) use self::error_text::error_text;

@@ -28,15 +28,22 @@ mod account;
 mod adapter_choice;
 mod adapter_set;
 pub(crate) mod arp;
+mod attachment;
 mod bpf;
+mod challenge;
 mod change;
 pub(crate) mod conflict_detection;
 mod due;
 pub mod error;
 pub mod event;
+mod footprint;
+mod guard;
 #[cfg(test)]
 mod handover;
+mod host;
 pub(crate) mod inquiry;
+mod interface;
+mod ipv4_settings;
 pub mod lease;
 pub mod mac;
 mod macvlan;
@@ -51,7 +58,9 @@ pub mod netlink;
 mod nftables;
 pub(crate) mod packet;
 mod place;
+mod programs;
 mod refresh;
+mod refresher;
 mod released;
 mod renewal;
 pub mod route;
@@ -61,7 +70,6 @@ mod source_routing;
 mod subject;
 mod subnet_route;
 mod take_down;
-mod tcx;
 #[cfg(test)]
 mod under_test;
 mod upkeep;
@@ -86,14 +94,14 @@ pub use self::take_down::TakeDown;
 use self::adapter_set::AdapterSet;
 use self::error::Error;
 use self::event::AddressEvent;
-use self::lease::{EnforcerChoice, Lease};
+use self::lease::{EnforcerChoice, Lease, Leftover};
 use self::monitor::Change;
-use self::netlink::{Adapter, Netlink};
+use self::netlink::{Adapter, Installed, Netlink};
 use self::nftables::arp_filter::ArpFilter;
+use self::refresher::Refresher;
 use self::slot::Slot;
 use self::source_routing::SourceRouting;
 use self::subject::Subject;
-use self::subnet_route::Subnet;
 use self::upkeep::Upkeep;
 use self::vmac::VirtualMacs;
 use self::wire::Wires;
@@ -111,8 +119,7 @@ pub struct Addresses {
     adapters: Vec<Adapter>,
     slots: Vec<Slot>,
     groups: Vec<Vec<usize>>,
-    /// The adapters on which the lease is in force: every Ethernet adapter, and those of the
-    /// addresses.
+    /// The adapters that may have service addresses, on which the lease is known to be in force.
     guarded: Vec<u32>,
     /// The hardware addresses of groups, where they may have some.
     vmacs: Option<VirtualMacs>,
@@ -125,8 +132,7 @@ pub struct Addresses {
     arp_filter: Option<ArpFilter>,
     /// What leads what speaks from the addresses.
     source_routing: SourceRouting,
-    /// The routes to the subnets of addresses that are installed, each with its adapter.
-    subnet_routes: Vec<(Subnet, u32)>,
+    refresher: Refresher,
     upkeep: Upkeep,
 }
 
@@ -162,16 +168,11 @@ impl Addresses {
         indices.extend(adapter_sets.iter().flat_map(|set| set.indices.iter().flatten()));
         indices.sort_unstable();
         indices.dedup();
-        let is_ethernet =
-            slots.iter().filter_map(|slot| slot.place.as_ref()).all(Place::is_ethernet);
-        let guarded = place::guarded(&indices, &adapters);
         let vmacs = macs.map(|plan| VirtualMacs::new(plan, slots.len()));
-        let subject = |(at, slot): (usize, &Slot)| {
-            if slot.subject == at { slot.subject(macs) } else { Subject::Vacant }
-        };
-        let mut subjects: Vec<Subject> = slots.iter().enumerate().map(subject).collect();
+        let mut subjects: Vec<Subject> = slots.iter().map(|slot| slot.subject(macs)).collect();
         subjects.extend(vmacs.iter().flat_map(VirtualMacs::macs).map(Subject::Mac));
-        let lease = Lease::open(&subjects, &guarded, is_ethernet, choice)?;
+        let lease = Lease::open(&subjects, &leftovers(&slots, &installed), &indices, choice)?;
+        let refresher = Refresher::new(lease.enforcer(), members.len())?;
         let mut addresses = Self {
             netlink,
             lease,
@@ -179,14 +180,14 @@ impl Addresses {
             adapters,
             slots,
             groups: members,
-            guarded,
+            guarded: indices.clone(),
             vmacs,
             events: VecDeque::new(),
             counters: Counters::default(),
             adapter_sets,
             arp_filter: None,
             source_routing: SourceRouting::new(macs),
-            subnet_routes: Vec::new(),
+            refresher,
             upkeep: Upkeep::default(),
         };
         addresses.hear_routes()?;
@@ -195,6 +196,7 @@ impl Addresses {
             addresses.wires.connect(index, &services, &asked, &macs)?;
         }
         addresses.keep_own_macs();
+        addresses.note_host(&installed);
         addresses.find_adapters();
         Ok(addresses)
     }
@@ -237,6 +239,8 @@ impl Addresses {
         let is_held =
             members.iter().any(|at| self.slots.get(*at).is_some_and(|it| it.is_installed));
         let start = clock::now();
+        self.start_threads()?;
+        self.locate(group)?;
         self.lease.grant(&self.leased(group)?, deadline.as_micros(), now.as_micros())?;
         let leased = clock::now();
         if let Err(error) = self.raise(group).and_then(|()| self.route_by_source(group)) {
@@ -250,7 +254,9 @@ impl Addresses {
                 return Err(error);
             }
         }
+        self.refresher.follow(group, deadline);
         self.keep_subnet_routes();
+        self.end_challenges(&members);
         let installed = clock::now();
         let routers = self.routers_among(&members);
         if !is_held {
@@ -285,23 +291,39 @@ impl Addresses {
         // Before the kernel takes leave of anybody in the name of the addresses.
         let switched = self.switch_off(group);
         let closed = self.lease.revoke(&self.leased(group)?);
-        let mut services = Vec::new();
-        for slot in &members {
-            if let Some(slot) = self.slots.get_mut(*slot) {
-                slot.fall_silent();
-                services.push(slot.service.ip);
-            }
-        }
-        let deleted = take_down::delete_all(&mut self.netlink, &services);
+        let deleted = self.uninstall(&members);
         self.wires.leave(group);
         self.keep_subnet_routes();
         let put_back = self.put_back(group);
-        let installed = self.netlink.addresses()?;
-        if let Some(left) = installed.iter().find(|address| services.contains(&address.ip)) {
-            return Err(deleted.err().unwrap_or(Error::NotGone { ip: left.ip }));
-        }
+        deleted?;
+        let vacated = self.lease.vacate(&self.leased(group)?);
         let unled = self.unlead(group);
-        closed.and(switched).and(put_back).and(unled)
+        closed.and(vacated).and(switched).and(put_back).and(unled)
+    }
+
+    /// Deletes the addresses in `slots`, and looks whether they are gone.
+    fn uninstall(&mut self, slots: &[usize]) -> Result<(), Error> {
+        let mut services = Vec::new();
+        for slot in slots {
+            if let Some(slot) = self.slots.get_mut(*slot) {
+                services.push(slot.footprint());
+                slot.fall_silent();
+                slot.challenger = None;
+            }
+        }
+        let is_ours = |address: &Installed| services.iter().any(|it| it.covers(address));
+        self.refresher.forget(|life| is_ours(&life.address));
+        let deleted = take_down::delete_all(&mut self.netlink, &services);
+        match self.netlink.addresses()?.into_iter().find(is_ours) {
+            Some(left) => Err(deleted.err().unwrap_or(Error::NotGone { ip: left.ip })),
+            None => Ok(()),
+        }
+    }
+
+    /// Starts the threads that make the requests which may wait. That is left until they are
+    /// needed, since a process may be forked after [`open_on`](Self::open_on).
+    fn start_threads(&mut self) -> Result<(), Error> {
+        self.lease.start_thread().and_then(|()| self.refresher.start())
     }
 
     /// Takes in everything that the descriptor of [`AsFd`](std::os::fd::AsFd) tells of.
@@ -310,7 +332,7 @@ impl Addresses {
     /// the descriptor readable as well, as often as they like.
     pub fn handle_readable(&mut self, now: Instant) -> bool {
         let (mut is_news, mut is_stale) = (false, false);
-        let (mut is_suspect, mut has_moved) = (false, false);
+        let (mut is_suspect, mut has_moved, mut is_touched) = (false, false, false);
         for change in self.wires.changes(&mut self.counters.failures) {
             is_news = true;
             match change {
@@ -319,7 +341,7 @@ impl Addresses {
                         self.source_routing.lose(adapter.index);
                     }
                     is_suspect |= self.slots.iter().any(|slot| slot.lacks_front(&adapter));
-                    has_moved = true;
+                    has_moved |= self.is_seat(adapter.index);
                     is_stale |= self.handle_adapter(adapter);
                 }
                 Change::AdapterGone(adapter) => {
@@ -328,21 +350,26 @@ impl Addresses {
                     self.handle_adapter_gone(adapter.index);
                 }
                 Change::Address(address) => {
-                    is_stale |= self.is_incomplete() || !self.guarded.contains(&address.index);
+                    is_stale |= self.is_awaited_subnet(address);
+                    is_touched |= self.is_touched_by(address, true);
                 }
                 Change::AddressGone(address) => {
                     is_suspect |= self.slots.iter().any(|slot| slot.is_at(address));
-                    has_moved = true;
+                    has_moved |= self.is_seat(address.index);
+                    is_touched |= self.is_touched_by(address, false);
                 }
                 Change::Routes => self.source_routing.note_change(now),
                 Change::Lost => {
                     self.source_routing.note_change(now);
-                    (is_stale, is_suspect) = (true, true);
+                    (is_stale, is_suspect, is_touched) = (true, true, true);
                 }
             }
         }
         if is_stale {
             self.look_for_adapters();
+        }
+        if is_touched {
+            self.counters.failures += u64::from(self.look_at_host().is_err());
         }
         if is_suspect {
             self.upkeep.suspect(now);
@@ -355,8 +382,22 @@ impl Addresses {
         is_news
     }
 
+    /// Whether an address is held on an adapter.
+    fn is_seat(&self, index: u32) -> bool {
+        self.slots.iter().any(|slot| slot.is_installed && slot.seat_index() == Some(index))
+    }
+
     /// Returns the next event.
     pub fn poll_event(&mut self) -> Option<AddressEvent> {
         self.events.pop_front()
     }
+}
+
+/// Returns the addresses among those `installed` that an earlier life has left.
+fn leftovers(slots: &[Slot], installed: &[Installed]) -> Vec<Leftover> {
+    let left = |slot: &Slot| {
+        let address = installed.iter().find(|address| slot.footprint().covers(address))?;
+        Some(Leftover { place: slot.subject, interface: address.index })
+    };
+    slots.iter().filter_map(left).collect()
 }

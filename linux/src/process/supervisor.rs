@@ -233,6 +233,7 @@ fn watch(post: &Post, tools: &mut Tools, log: &Logger) {
         farewell::bid(&tools.links, &heard.farewells);
     }
     let took = clock::now().since(began);
+    let is_taken = taken.is_ok();
     match (taken, is_stopped) {
         (Ok(count), true) => log.write(
             Level::Error,
@@ -253,6 +254,9 @@ fn watch(post: &Post, tools: &mut Tools, log: &Logger) {
     }
     if let Some(feeding) = &tools.feeding {
         release(feeding, &running);
+    }
+    if is_taken && let Err(error) = tools.take_down.remove_lease() {
+        log.write(Level::Error, format_args!("{error}: the next start removes the kernel lease"));
     }
 }
 

@@ -69,10 +69,7 @@ fn nobody_answers_after_the_deadline_that_nobody_moved() {
 #[test]
 fn an_address_that_another_machine_announces_answers_again_by_newer_support_alone() {
     let Some(_) = sandbox::enter() else { return };
-    if sandbox::enforcer() != Enforcer::Bpf {
-        needs::skip("this is a test of bpf; run it as root with LIFESIGN_TEST_ENFORCER=bpf");
-    }
-    let (world, mut addresses) = (World::build(), open(Enforcer::Bpf));
+    let (world, mut addresses) = (World::build(), open(sandbox::enforcer()));
     addresses.know_authority(0, LONG);
     let asked = clock::now();
     addresses.acquire(0, asked + LONG, asked).unwrap();
@@ -82,13 +79,30 @@ fn an_address_that_another_machine_announces_answers_again_by_newer_support_alon
         acquire(&mut other, 10_000);
         other.close().unwrap();
     });
+    // Programs need no daemon for it.
+    if addresses.enforcer() != Enforcer::Bpf {
+        attend(&mut addresses, Duration::from_millis(200));
+    }
     world.expect_silence();
     let later = asked + Duration::from_millis(1);
+    attend(&mut addresses, Duration::from_millis(200));
+    world
+        .client
+        .run(|| ip("neighbour replace 10.77.0.100 lladdr 02:00:00:00:00:09 nud stale dev b0"));
+    let unsent = addresses.counters().frames_unsent;
     addresses.renew(0, later + LONG, clock::now()).unwrap();
     addresses.acquire(0, later + LONG, clock::now()).unwrap();
+    attend(&mut addresses, Duration::from_millis(200));
+    let known = world.client.run(|| ip("neighbour show 10.77.0.100"));
+    assert!(known.contains("02:00:00:00:00:09"), "it has announced: {known}");
+    world.client.run(|| ip("neighbour flush all"));
+    assert_eq!(addresses.counters().frames_unsent, unsent, "it has tried to");
+    let is_conflict = |event| matches!(event, AddressEvent::Conflict { .. });
+    assert!(!std::iter::from_fn(|| addresses.poll_event()).any(is_conflict), "it may be a peer");
     world.expect_silence();
     addresses.renew(0, clock::now() + LONG, clock::now()).unwrap();
     world.expect_answers();
+    until(&mut addresses, is_conflict);
 }
 
 #[test]
@@ -400,6 +414,12 @@ fn acquire(addresses: &mut Addresses, milliseconds: u64) -> lifesign::net::addre
 
 fn installed() -> BTreeSet<IpAddr> {
     Netlink::open().unwrap().addresses().unwrap().into_iter().map(|known| known.ip).collect()
+}
+
+fn ip(words: &str) -> String {
+    let output = needs::command(&format!("ip {words}")).output().unwrap();
+    assert!(output.status.success(), "{output:?}");
+    String::from_utf8(output.stdout).unwrap()
 }
 
 fn mac_of(adapter: &str) -> [u8; 6] {

@@ -59,6 +59,14 @@ impl Groups {
             AddressEvent::AdapterUnusable { adapter, reason } => {
                 node.alert(format!("adapter {adapter} cannot be used: {reason}"));
             }
+            AddressEvent::Unguarded { interface, reason } => {
+                node.alert(format!("{}{reason}", unguarded(&interface)));
+            }
+            AddressEvent::Guarded { interface } => node.end_alerts(&unguarded(&interface)),
+            AddressEvent::StrayDeleted { group, ip } => {
+                let name = node.group_name(group);
+                say_seldom(format!("{name}: deleted {ip}, which somebody added here"), node, now);
+            }
             AddressEvent::Renamed { from, to } => self.handle_rename(&from, &to, node),
             AddressEvent::NeighboursLearned { group, ip, learned } => {
                 tell_learned(group, ip, learned, node);
@@ -75,7 +83,7 @@ impl Groups {
     pub(in crate::daemon) fn look_at_adapters(&mut self, node: &mut Node) {
         let addresses = &self.addresses;
         for ((at, known), group) in node.settings.groups.iter().enumerate().zip(&mut self.all) {
-            let idle = known.addresses.iter().filter_map(|it| addresses.adapter_of(it.ip));
+            let idle = known.addresses.iter().filter_map(|it| addresses.adapter_of_service(it));
             let idle = idle.filter(|(_, has_carrier)| !has_carrier);
             group.without_carrier = idle.map(|(name, _)| name.to_owned()).collect();
             group.without_carrier.dedup();
@@ -84,7 +92,8 @@ impl Groups {
             }
             if !addresses.is_placed(at) {
                 let absent = known.addresses.iter();
-                let absent = absent.filter(|it| addresses.adapter_of(it.ip).is_none()).map(wanted);
+                let absent =
+                    absent.filter(|it| addresses.adapter_of_service(it).is_none()).map(wanted);
                 let mut absent: Vec<String> = absent.collect();
                 absent.dedup();
                 let text =
@@ -98,7 +107,7 @@ impl Groups {
     pub(in crate::daemon) fn lacking(&self, id: GroupId, settings: &Settings) -> Option<String> {
         let known = settings.groups.get(id.index())?;
         let mut addresses = known.addresses.iter();
-        let absent = addresses.find(|it| self.addresses.adapter_of(it.ip).is_none());
+        let absent = addresses.find(|it| self.addresses.adapter_of_service(it).is_none());
         let idle = || self.all.get(id.index())?.without_carrier.first();
         match absent {
             Some(ServiceAddress { ip, prefix, adapter }) if adapter.is_empty() => {
@@ -112,10 +121,7 @@ impl Groups {
     /// Takes the addresses of a group again after `what` has happened; says so once a minute.
     fn take_again(&mut self, group: usize, what: &str, node: &mut Node, now: Instant) {
         let text = format!("{}: {what}; taking it again", node.group_name(group));
-        let is_known = |(at, known): (Instant, &str)| known == text && now.since(at) < SAID_AGAIN;
-        if !node.journal.decisions().any(is_known) {
-            node.decided(text);
-        }
+        say_seldom(text, node, now);
         if let Some(id) = GroupId::at(group) {
             self.restore(id, node, now);
         }
@@ -171,6 +177,19 @@ impl Groups {
     fn is_answering(&self, id: GroupId) -> bool {
         self.all.get(id.index()).is_some_and(|group| group.lifecycle.has_addresses())
     }
+}
+
+/// Says what may happen again and again, once a minute.
+fn say_seldom(text: String, node: &mut Node, now: Instant) {
+    let is_known = |(at, known): (Instant, &str)| known == text && now.since(at) < SAID_AGAIN;
+    if !node.journal.decisions().any(is_known) {
+        node.decided(text);
+    }
+}
+
+/// Returns how the alert begins that the lease is not in force on an interface.
+fn unguarded(interface: &str) -> String {
+    format!("the kernel lease does not cover {interface}: ")
 }
 
 /// Returns which adapter an address needs, in words.

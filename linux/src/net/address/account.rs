@@ -6,12 +6,13 @@ use std::os::fd::{AsFd, BorrowedFd};
 use lifesign_core::time::Duration;
 
 use super::error::Error;
+use super::footprint::Footprint;
 use super::lease::{Enforcer, EnforcerChoice, Refusal};
 use super::netlink::Netlink;
 use super::nftables::arp_filter::ArpFilter;
 use super::subnet_route::{self, Subnet};
 use super::take_down::delete_all;
-use super::{Addresses, MacPlan, ServiceAddress, TakeDown, source_routing, vmac};
+use super::{Addresses, MacPlan, ServiceAddress, Slot, TakeDown, source_routing, vmac};
 
 /// How long each step of taking a group's addresses took.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -63,8 +64,10 @@ impl Addresses {
     /// # Errors
     /// [`Error::Call`]
     pub fn remove_leftovers(&mut self) -> Result<Vec<IpAddr>, Error> {
-        let services = self.services();
+        let mut services = self.footprints();
+        services.extend(self.slots.iter().map(Slot::footprint));
         let deleted = delete_all(&mut self.netlink, &services)?;
+        self.lease.vacate_all()?;
         let subnets = self.subnets();
         subnet_route::clear(&mut self.netlink, &subnets)?;
         source_routing::clear(&mut self.netlink, self.source_routing.mark())?;
@@ -72,8 +75,6 @@ impl Addresses {
     }
 
     /// Takes the lease's rules out of the kernel, for a daemon that leaves in good order.
-    ///
-    /// Without this they stay, closed, so that nobody else can answer for the addresses here.
     ///
     /// # Errors
     /// As [`release`](Self::release), which is done for every group first.
@@ -87,7 +88,7 @@ impl Addresses {
         vmac::clear(&mut self.netlink, self.source_routing.mark())?;
         source_routing::clear(&mut self.netlink, self.source_routing.mark())?;
         self.arp_filter.as_mut().map_or(Ok(()), ArpFilter::remove)?;
-        self.lease.remove(&self.guarded)
+        self.lease.remove()
     }
 
     /// Returns what another process needs to take everything down after this one was killed.
@@ -97,8 +98,12 @@ impl Addresses {
     pub fn take_down(&self) -> Result<TakeDown, Error> {
         let (netlink, closer, mark) =
             (Netlink::open()?, self.lease.closer()?, self.source_routing.mark());
-        let whereto = (self.services(), self.subnets());
+        let whereto = (self.footprints(), self.subnets());
         Ok(TakeDown::new(netlink, closer, whereto, mark, self.ignoring()))
+    }
+
+    fn footprints(&self) -> Vec<Footprint> {
+        self.slots.iter().map(|slot| Footprint::anywhere(&slot.service)).collect()
     }
 
     fn subnets(&self) -> Vec<Subnet> {
@@ -137,7 +142,18 @@ impl Addresses {
     /// Returns the adapter of an address: its name and whether it has a carrier.
     #[must_use]
     pub fn adapter_of(&self, ip: IpAddr) -> Option<(&str, bool)> {
-        let index = self.slots.iter().find(|slot| slot.service.ip == ip)?.index()?;
+        self.adapter_of_slot(self.slots.iter().find(|slot| slot.service.ip == ip)?)
+    }
+
+    /// Does so for an address that may be on several adapters, as link-local ones are.
+    pub(crate) fn adapter_of_service(&self, service: &ServiceAddress) -> Option<(&str, bool)> {
+        let same = self.slots.iter().find(|slot| slot.service == *service);
+        // On a network with several adapters a slot names the one that was chosen.
+        same.map_or_else(|| self.adapter_of(service.ip), |slot| self.adapter_of_slot(slot))
+    }
+
+    fn adapter_of_slot(&self, slot: &Slot) -> Option<(&str, bool)> {
+        let index = slot.index()?;
         let adapter = self.adapters.iter().find(|adapter| adapter.index == index)?;
         Some((&adapter.name, adapter.carrier))
     }

@@ -21,7 +21,7 @@ use super::event::AddressEvent;
 use super::netlink::{Adapter, Installed};
 use super::nftables::arp_filter::ArpFilter;
 use super::place::Place;
-use super::{Addresses, Slot, ndp};
+use super::{Addresses, Slot, ndp, take_down};
 
 /// How an adapter of a network is.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -91,14 +91,15 @@ impl Addresses {
             {
                 continue;
             }
-            let (ip, group) = (there.service.ip, there.group);
+            let (footprint, held, group) = (there.footprint(), there.installed(), there.group);
             if there.is_installed {
                 moved.push(group);
                 // Nothing is said from its hardware address there, whatever comes next.
                 self.switch_off(group)?;
             }
-            for address in installed.iter().filter(|address| address.ip == ip) {
-                self.delete_if_there(*address)?;
+            self.refresher.forget(|life| life.address == held);
+            for address in installed.iter().filter(|address| footprint.covers(address)) {
+                self.delete_if_there(*address, &installed)?;
             }
             let place = index.and_then(|index| self.place_at(index));
             if let Some(there) = self.slots.get_mut(slot) {
@@ -139,8 +140,8 @@ impl Addresses {
     }
 
     /// Deletes an address; what is gone with its adapter needs no deleting.
-    fn delete_if_there(&mut self, address: Installed) -> Result<(), Error> {
-        match self.netlink.delete_address(address) {
+    fn delete_if_there(&mut self, address: Installed, all: &[Installed]) -> Result<(), Error> {
+        match take_down::delete(&mut self.netlink, address, all) {
             Err(error) => {
                 let left = self.netlink.addresses()?;
                 if left.contains(&address) { Err(error) } else { Ok(()) }
@@ -215,9 +216,9 @@ impl Addresses {
             self.note_routers();
         }
         for adapter in found {
-            let (index, is_ethernet) = (adapter.index, adapter.mac.is_some());
+            let index = adapter.index;
             let is_new = !self.wires.has(index);
-            let outcome = match self.guard(index, is_ethernet) {
+            let outcome = match self.guard(index) {
                 Ok(()) if is_new => self
                     .wires
                     .connect(index, &services, &self.asked_on(index), &macs)

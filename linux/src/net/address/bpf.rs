@@ -1,298 +1,327 @@
-//! The kernel lease as a BPF program: it lets a frame pass or drops it, by deadlines in shared
+//! The kernel lease as BPF programs: they let a packet pass or drop it, by records in shared
 //! memory.
 //!
-//! [`program`] returns the instructions for one direction as plain values, so tests run them in an
-//! interpreter on frames made by hand. [`tcx`](super::tcx) loads them into the kernel.
+//! [`program`] returns the instructions as plain values, so tests run them in an interpreter on
+//! packets made by hand. [`programs`](super::programs) loads them into the kernel. They count from
+//! the network header, so the same ones serve Ethernet, tunnels and loopback.
 //!
-//! | frame | arriving: closed when this is a service address | leaving |
-//! |-------|---------------------------------|---------|
-//! | IPv4, IPv6 | destination | source |
-//! | ARP | target, unless it is the sender too (an announcement of another node) | sender |
-//! | neighbour discovery | target of a solicitation | target of an advertisement |
+//! An address is *closed* once `CLOCK_BOOTTIME` has reached its deadline. Then this is dropped:
 //!
-//! An address that another machine announces, by ARP or by neighbour discovery, is closed at once:
-//! its word becomes the time of that. So a machine that was paused, whose clocks stood still, falls
-//! silent when it comes to what has arrived meanwhile.
-//! [`word::extend`] tells when it is opened again.
+//! | packet | when |
+//! |---|---|
+//! | arriving IP to the address | while it may be installed, unless it is for another MAC address |
+//! | leaving IP from it | unless it is in transit, or the address is there for direct routing |
+//! | leaving ARP or advertisement of it | the same, unless it is known to be gone (proxy ARP) |
+//! | leaving frame from a closed MAC address | unless it is in transit |
 //!
-//! The hardware address of a group is judged first, by the source of whatever leaves. Of addresses
-//! in such a group ARP leaves from that hardware address alone, and is dropped where it does not.
+//! A packet is *in transit* if it had that source when it arrived, and did not get it here by NAT.
+//! The ingress program stamps such packets in `tc_index`. Other people's filters may overwrite the
+//! stamp, so it notes the interface too: what came in by that one and leaves by another passes.
 //!
-//! A frame that touches an address passes while `CLOCK_BOOTTIME` is before the deadline of the
-//! address, and is dropped from then on. Every other frame passes on to the next program, as do
-//! frames too short to have the fields, which the kernel's own stack drops.
+//! An address that another machine announces on its interface, by ARP or by neighbour discovery, is
+//! closed at once: its deadline becomes the time of that. So a machine that was paused, whose
+//! clocks stood still, falls silent when it comes to what has arrived meanwhile. [`word::extend`]
+//! tells when it is opened again.
+//!
+//! ARP for an address of a group with a MAC address leaves from that MAC address alone.
+//!
+//! Every other packet passes on to the next program, as do packets too short to have the fields,
+//! which the kernel's own stack drops.
 
 mod assembler;
+mod search;
 pub(super) mod word;
 
-use std::net::{IpAddr, Ipv6Addr};
-
-use super::mac::Mac;
 use super::subject::Subject;
 
 pub(super) use self::assembler::Instruction;
 use self::assembler::{
-    Assembler, BUFFER, CALL, CALL_BOOT_TIME, CONTEXT, DEADLINE, EXIT, FRAME, JUMP, JUMP_EQUAL,
-    JUMP_EQUAL_REGISTER, JUMP_LESS_REGISTER, JUMP_NOT_EQUAL, JUMP_NOT_EQUAL_32,
-    JUMP_NOT_EQUAL_REGISTER, KEY, KEY_LOW, LOAD_BYTE, LOAD_CONSTANT, LOAD_DOUBLE, LOAD_HALF,
-    LOAD_WORD, Label, MARK_MAP_VALUE, MOVE, MOVE_IMMEDIATE, OR, OWN, SHIFT_LEFT, STORE_DOUBLE,
+    Assembler, BUFFER, CALL, CALL_BOOT_TIME, CONTEXT, FRAME, JUMP_EQUAL, JUMP_EQUAL_REGISTER,
+    JUMP_LESS_REGISTER, JUMP_NOT_EQUAL, JUMP_NOT_EQUAL_REGISTER, JUMP_NOT_LESS_REGISTER, KEY,
+    LOAD_BYTE, LOAD_DOUBLE, LOAD_WORD, Label, MOVE, MOVE_IMMEDIATE, PACKET_ARRIVED_ON,
+    PACKET_INTERFACE, PACKET_PROTOCOL, PACKET_TC_INDEX, PACKET_TYPE, PASS, RECORD, STORE_DOUBLE,
+    STORE_WORD,
 };
+use self::word::{ARRIVALS, Field, OWN_MACS};
 
-/// Which way frames go.
+/// Where a program runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Direction {
-    /// From the adapter.
+pub(crate) enum Role {
+    /// On what comes from an interface.
     Ingress,
-    /// To the adapter.
+    /// On what goes to an interface.
     Egress,
+    /// On what comes from an interface that has no egress hook. Nothing could drop the answers, so
+    /// ARP requests and neighbour solicitations are dropped like packets to the address.
+    IngressOnly,
 }
 
-impl Direction {
-    /// Both, in the order in which they are attached.
-    pub(crate) const ALL: [Self; 2] = [Self::Ingress, Self::Egress];
+impl Role {
+    pub(crate) const ALL: [Self; 3] = [Self::Ingress, Self::Egress, Self::IngressOnly];
 }
 
-/// Returns the program for `direction` where `subjects[n]` answers until word `n` of the map.
-///
-/// `map` is the descriptor of the map; the words are nanoseconds of `CLOCK_BOOTTIME`. Behind them
-/// stand the hardware addresses of this machine, in [`OWN_MACS`] words of [`word::of_mac`].
-pub(crate) fn program(direction: Direction, subjects: &[Subject], map: u32) -> Vec<Instruction> {
-    let mut assembler = Assembler::default();
-    if subjects.iter().any(|subject| *subject != Subject::Vacant) {
-        assembler.direction(direction, subjects, map);
+/// Returns the program in which `subjects[n]` is judged by record `n` of the map with the
+/// descriptor `map`.
+pub(crate) fn program(role: Role, subjects: &[Subject], map: u32) -> Vec<Instruction> {
+    let mut writer = ProgramWriter { code: Assembler::new(), role, subjects, map };
+    writer.code.emit(MOVE, CONTEXT, 1, 0, 0);
+    // The kernel refuses instructions that nothing reaches, so each part needs its subjects.
+    if subjects.iter().any(Subject::is_mac) {
+        writer.judge_mac();
     }
-    // Without subjects this is all, as the kernel refuses instructions that nothing reaches.
-    assembler.pass();
-    assembler.link()
+    if writer.ipv4().next().is_some() {
+        writer.for_protocol(libc::ETH_P_IP, ProgramWriter::judge_ipv4);
+        writer.for_protocol(libc::ETH_P_ARP, ProgramWriter::judge_arp);
+    }
+    if writer.ipv6().next().is_some() {
+        writer.for_protocol(libc::ETH_P_IPV6, ProgramWriter::judge_ipv6);
+    }
+    writer.code.place(PASS);
+    writer.code.exit(VERDICT_NEXT);
+    writer.code.link()
 }
 
-impl Assembler {
-    /// Writes the whole program.
-    fn direction(&mut self, direction: Direction, subjects: &[Subject], map: u32) {
-        let ingress = direction == Direction::Ingress;
-        self.emit(MOVE, CONTEXT, 1, 0, 0);
-        if !ingress && subjects.iter().any(Subject::is_mac) {
-            self.judge_source(subjects, map);
+/// A program that is being written.
+#[derive(Debug)]
+struct ProgramWriter<'a> {
+    code: Assembler,
+    role: Role,
+    subjects: &'a [Subject],
+    map: u32,
+}
+
+impl ProgramWriter<'_> {
+    /// Writes a part that decides on all packets of one protocol.
+    fn for_protocol(&mut self, protocol: i32, write: fn(&mut Self)) {
+        let [_, _, high, low] = protocol.to_be_bytes();
+        let other = self.code.label();
+        self.code.emit(LOAD_WORD, 1, CONTEXT, PACKET_PROTOCOL, 0);
+        self.code.jump(JUMP_NOT_EQUAL, 1, u16::from_ne_bytes([high, low]).into(), other);
+        write(self);
+        self.code.place(other);
+    }
+
+    fn judge_mac(&mut self) {
+        let payload = self.code.label();
+        self.find_mac(payload);
+        if self.role == Role::Egress {
+            self.go_if_open(payload);
+            self.go_if_from_arrival(payload);
+            self.code.exit(VERDICT_DROP);
+        } else {
+            self.note_arrival();
         }
-        self.load_bytes(ETHERTYPE, 2, BUFFER);
-        self.emit(LOAD_HALF, KEY, FRAME, BUFFER, 0);
-        for (kind, label) in
-            [(0x0800_u16, Label::Ipv4), (0x0806, Label::Arp), (0x86dd, Label::Ipv6)]
-        {
-            let immediate = u32::from(u16::from_ne_bytes(kind.to_be_bytes()));
-            self.jump(JUMP_EQUAL, KEY, immediate, label);
+        self.code.place(payload);
+    }
+
+    fn judge_ipv4(&mut self) {
+        self.code.load_network(IPV4_ADDRESSES, 8);
+        if self.role == Role::Egress {
+            self.find_ipv4(0, PASS);
+            return self.judge_sent();
         }
-        self.jump(JUMP, 0, 0, Label::Pass);
-        self.judge_arp(ingress, subjects, map);
-        self.place(Label::Ipv4);
-        self.load_bytes(if ingress { IPV4_DESTINATION } else { IPV4_SOURCE }, 4, BUFFER);
-        self.emit(LOAD_WORD, KEY, FRAME, BUFFER, 0);
-        self.match_ipv4(subjects, map, false, Label::Judge);
-        self.jump(JUMP, 0, 0, Label::Pass);
-        self.judge_ipv6(ingress, subjects, map);
-        self.place(Label::Judge);
+        let destination = self.code.label();
+        self.find_ipv4(0, destination);
+        self.stamp();
+        self.code.place(destination);
+        self.find_ipv4(4, PASS);
+        self.judge_received();
+    }
+
+    fn judge_arp(&mut self) {
+        self.code.load_network(ARP_SENDER, 4);
+        if self.role == Role::Egress {
+            self.drop_arp_from_other_macs();
+            self.find_ipv4(0, PASS);
+            return self.judge_advertised();
+        }
+        let request = self.code.label();
+        self.find_ipv4(0, request);
+        self.stamp();
+        self.close_for_others();
+        self.code.place(request);
+        if self.role == Role::Ingress {
+            return self.code.go(PASS);
+        }
+        self.code.load_network(ARP_TARGET, 4);
+        self.find_ipv4(0, PASS);
+        self.judge_received();
+    }
+
+    fn judge_ipv6(&mut self) {
+        let discovery = self.code.label();
+        self.code.load_network(0, IPV6_HEADER_LEN);
+        if self.role == Role::Egress {
+            self.find_ipv6(IPV6_SOURCE, discovery);
+            self.judge_sent();
+        } else {
+            let destination = self.code.label();
+            self.find_ipv6(IPV6_SOURCE, destination);
+            self.stamp();
+            self.code.place(destination);
+            self.find_ipv6(IPV6_DESTINATION, discovery);
+            self.judge_received();
+        }
+        self.code.place(discovery);
+        self.judge_discovery();
+    }
+
+    /// Decides on IPv6 whose header is loaded, and has no service address that counts.
+    fn judge_discovery(&mut self) {
+        self.code.emit(LOAD_BYTE, 1, FRAME, BUFFER + IPV6_NEXT_HEADER, 0);
+        self.code.jump(JUMP_NOT_EQUAL, 1, ICMPV6, PASS);
+        self.code.load_network(IPV6_HEADER_LEN, DISCOVERY_LEN);
+        self.code.emit(LOAD_BYTE, 1, FRAME, BUFFER, 0);
+        if self.role == Role::IngressOnly {
+            let other = self.code.label();
+            self.code.jump(JUMP_NOT_EQUAL, 1, NEIGHBOUR_SOLICITATION, other);
+            self.find_ipv6(DISCOVERY_TARGET, PASS);
+            self.judge_received();
+            self.code.place(other);
+        }
+        self.code.jump(JUMP_NOT_EQUAL, 1, NEIGHBOUR_ADVERTISEMENT, PASS);
+        self.find_ipv6(DISCOVERY_TARGET, PASS);
+        if self.role == Role::Egress {
+            return self.judge_advertised();
+        }
+        self.stamp();
+        self.close_for_others();
+    }
+
+    /// Decides on a packet to the address that was found.
+    fn judge_received(&mut self) {
+        self.code.emit(LOAD_WORD, 1, CONTEXT, PACKET_TYPE, 0);
+        self.code.jump(JUMP_EQUAL, 1, libc::PACKET_OTHERHOST.into(), PASS);
+        self.go_if_open(PASS);
+        self.load(1, Field::Installed);
+        self.code.jump_register(JUMP_NOT_LESS_REGISTER, 0, 1, PASS);
+        self.code.exit(VERDICT_DROP);
+    }
+
+    /// Decides on a packet from the address that was found.
+    fn judge_sent(&mut self) {
+        let drop = self.code.label();
+        self.go_if_open(PASS);
+        self.code.emit(LOAD_WORD, 1, CONTEXT, PACKET_TC_INDEX, 0);
+        self.code.jump(JUMP_EQUAL, 1, STAMP, PASS);
+        self.go_if_from_arrival(PASS);
+        self.load(1, Field::DirectRouting);
+        self.code.jump(JUMP_EQUAL, 1, 0, drop);
+        self.load(1, Field::Installed);
+        self.code.jump_register(JUMP_NOT_LESS_REGISTER, 0, 1, PASS);
+        self.code.place(drop);
+        self.code.exit(VERDICT_DROP);
+    }
+
+    /// Decides on a packet that says where the address is that was found.
+    fn judge_advertised(&mut self) {
+        self.load(1, Field::Installed);
+        self.code.jump(JUMP_EQUAL, 1, 0, PASS);
+        self.judge_sent();
+    }
+
+    /// Jumps while the lease is open; else goes on with the time in register 0.
+    fn go_if_open(&mut self, to: Label) {
         // A word is read in one piece, so a deadline that moves meanwhile is the old or the new.
-        self.emit(LOAD_DOUBLE, KEY, DEADLINE, 0, 0);
-        self.emit(CALL, 0, 0, 0, CALL_BOOT_TIME);
-        self.jump_register(JUMP_LESS_REGISTER, 0, KEY, Label::Pass);
-        self.place(Label::Drop);
-        self.emit(MOVE_IMMEDIATE, 0, 0, 0, VERDICT_DROP);
-        self.emit(EXIT, 0, 0, 0, 0);
+        // It is read first: an announcement that closes it then is earlier than the time.
+        self.load(KEY, Field::Deadline);
+        self.code.emit(CALL, 0, 0, 0, CALL_BOOT_TIME);
+        self.code.jump_register(JUMP_LESS_REGISTER, 0, KEY, to);
     }
 
-    /// Writes what becomes of ARP.
-    fn judge_arp(&mut self, ingress: bool, subjects: &[Subject], map: u32) {
-        self.place(Label::Arp);
-        self.load_bytes(ARP_SENDER, 4, BUFFER);
-        self.emit(LOAD_WORD, KEY, FRAME, BUFFER, 0);
-        if ingress {
-            if subjects.iter().any(|subject| matches!(subject, Subject::Ip(IpAddr::V4(_), _))) {
-                self.match_ipv4(subjects, map, false, Label::ArpClaim);
-                self.jump(JUMP, 0, 0, Label::ArpTarget);
-                self.place(Label::ArpClaim);
-                self.close_for_others(subjects.len(), map, Label::ArpTarget);
-                self.place(Label::ArpTarget);
-                self.load_bytes(ARP_SENDER, 4, BUFFER);
-                self.emit(LOAD_WORD, KEY, FRAME, BUFFER, 0);
-            }
-            self.emit(MOVE, KEY_LOW, KEY, 0, 0);
-            self.load_bytes(ARP_TARGET, 4, BUFFER);
-            self.emit(LOAD_WORD, KEY, FRAME, BUFFER, 0);
-            self.jump_register(JUMP_EQUAL_REGISTER, KEY, KEY_LOW, Label::Pass);
-        }
-        self.match_ipv4(subjects, map, !ingress, Label::Judge);
-        self.jump(JUMP, 0, 0, Label::Pass);
+    /// Jumps if the packet came by another interface on which packets from the subject arrive.
+    fn go_if_from_arrival(&mut self, to: Label) {
+        let no = self.code.label();
+        self.code.emit(LOAD_WORD, 1, CONTEXT, PACKET_ARRIVED_ON, 0);
+        self.code.jump(JUMP_EQUAL, 1, 0, no);
+        self.code.emit(LOAD_WORD, 2, CONTEXT, PACKET_INTERFACE, 0);
+        self.code.jump_register(JUMP_EQUAL_REGISTER, 1, 2, no);
+        self.go_if_arrival(to);
+        self.code.place(no);
     }
 
-    /// Writes what becomes of IPv6, and of neighbour discovery.
-    fn judge_ipv6(&mut self, ingress: bool, subjects: &[Subject], map: u32) {
-        self.place(Label::Ipv6);
-        self.load_ipv6(if ingress { IPV6_DESTINATION } else { IPV6_SOURCE });
-        self.match_ipv6(subjects, map, Label::Judge);
-        self.load_bytes(IPV6_NEXT_HEADER, 1, BUFFER);
-        self.emit(LOAD_BYTE, KEY, FRAME, BUFFER, 0);
-        self.jump(JUMP_NOT_EQUAL, KEY, ICMPV6, Label::Pass);
-        self.load_bytes(ICMPV6_KIND, 1, BUFFER);
-        self.emit(LOAD_BYTE, KEY, FRAME, BUFFER, 0);
-        let kind = if ingress { NEIGHBOUR_SOLICITATION } else { NEIGHBOUR_ADVERTISEMENT };
-        let has_ipv6 = subjects.iter().any(|it| matches!(it, Subject::Ip(IpAddr::V6(_), _)));
-        if ingress && has_ipv6 {
-            self.jump(JUMP_EQUAL, KEY, NEIGHBOUR_ADVERTISEMENT, Label::Advertised);
-        }
-        self.jump(JUMP_NOT_EQUAL, KEY, kind, Label::Pass);
-        self.load_ipv6(NEIGHBOUR_TARGET);
-        self.match_ipv6(subjects, map, Label::Judge);
-        self.jump(JUMP, 0, 0, Label::Pass);
-        if ingress && has_ipv6 {
-            self.place(Label::Advertised);
-            self.load_ipv6(NEIGHBOUR_TARGET);
-            self.match_ipv6(subjects, map, Label::Ipv6Claim);
-            self.jump(JUMP, 0, 0, Label::Pass);
-            self.place(Label::Ipv6Claim);
-            self.close_for_others(subjects.len(), map, Label::Pass);
-            self.jump(JUMP, 0, 0, Label::Pass);
+    /// Jumps if packets from the subject arrive on the interface in register 1.
+    fn go_if_arrival(&mut self, to: Label) {
+        for at in 0..ARRIVALS {
+            self.code.emit(LOAD_DOUBLE, 2, RECORD, arrival(at), 0);
+            self.code.jump_register(JUMP_EQUAL_REGISTER, 1, 2, to);
         }
     }
 
-    /// Writes the end which lets a frame pass.
-    fn pass(&mut self) {
-        self.place(Label::Pass);
-        self.emit(MOVE_IMMEDIATE, 0, 0, 0, VERDICT_NEXT);
-        self.emit(EXIT, 0, 0, 0, 0);
+    /// Stamps a packet that arrives with the address that was found as its source.
+    fn stamp(&mut self) {
+        self.code.emit(MOVE_IMMEDIATE, 1, 0, 0, STAMP);
+        self.code.emit(STORE_WORD, CONTEXT, 1, PACKET_TC_INDEX, 0);
+        self.note_arrival();
     }
 
-    /// Closes the address whose word is at hand, unless the frame comes from this machine by
-    /// another adapter; goes on, or to `next`. The hardware addresses of this machine are behind
-    /// `slots`.
-    fn close_for_others(&mut self, slots: usize, map: u32, next: Label) {
-        self.load_source();
-        self.emit(LOAD_WORD, KEY, FRAME, BUFFER, 0);
-        self.emit(LOAD_HALF, KEY_LOW, FRAME, BUFFER + 4, 0);
-        self.emit(SHIFT_LEFT, KEY_LOW, 0, 0, 32);
-        self.emit(OR, KEY, KEY_LOW, 0, 0);
-        self.emit(LOAD_CONSTANT, OWN, MARK_MAP_VALUE, 0, map);
-        self.emit(0, 0, 0, 0, u32::try_from(slots * 8).unwrap_or(u32::MAX));
+    /// Notes the packet's interface in place of the oldest one, unless it is known.
+    fn note_arrival(&mut self) {
+        let known = self.code.label();
+        self.code.emit(LOAD_WORD, 1, CONTEXT, PACKET_INTERFACE, 0);
+        self.go_if_arrival(known);
+        for at in (1..ARRIVALS).rev() {
+            self.code.emit(LOAD_DOUBLE, 2, RECORD, arrival(at - 1), 0);
+            self.code.emit(STORE_DOUBLE, RECORD, 2, arrival(at), 0);
+        }
+        self.code.emit(STORE_DOUBLE, RECORD, 1, arrival(0), 0);
+        self.code.place(known);
+    }
+
+    /// Closes the address that was found, if another machine speaks for it on its interface. The
+    /// packet passes.
+    fn close_for_others(&mut self) {
+        let home = self.code.label();
+        self.code.emit(LOAD_WORD, 1, CONTEXT, PACKET_INTERFACE, 0);
+        self.load(2, Field::Base);
+        self.code.jump_register(JUMP_EQUAL_REGISTER, 1, 2, home);
+        self.load(2, Field::Seat);
+        self.code.jump_register(JUMP_NOT_EQUAL_REGISTER, 1, 2, PASS);
+        self.code.place(home);
+        self.load_source_mac();
+        self.code.load_pointer(2, self.map, 0);
         for at in (0..OWN_MACS).filter_map(|at| i16::try_from(at * 8).ok()) {
-            self.emit(LOAD_DOUBLE, 1, OWN, at, 0);
-            self.jump_register(JUMP_EQUAL_REGISTER, KEY, 1, next);
+            self.code.emit(LOAD_DOUBLE, 1, 2, at, 0);
+            self.code.jump_register(JUMP_EQUAL_REGISTER, KEY, 1, PASS);
         }
-        self.emit(CALL, 0, 0, 0, CALL_BOOT_TIME);
-        self.emit(STORE_DOUBLE, DEADLINE, 0, 0, 0);
+        self.code.emit(CALL, 0, 0, 0, CALL_BOOT_TIME);
+        self.code.emit(STORE_DOUBLE, RECORD, 0, Field::Deadline.offset(), 0);
+        self.code.go(PASS);
     }
 
-    /// Drops a frame whose source is a hardware address that is closed; goes on otherwise.
-    fn judge_source(&mut self, subjects: &[Subject], map: u32) {
-        self.load_source();
-        self.emit(LOAD_WORD, KEY, FRAME, BUFFER, 0);
-        self.emit(LOAD_HALF, KEY_LOW, FRAME, BUFFER + 4, 0);
-        for (slot, subject) in subjects.iter().enumerate() {
-            if let Subject::Mac(mac) = subject {
-                let [high, low] = parts(*mac);
-                self.emit(JUMP_NOT_EQUAL_32, KEY, 0, 4, high);
-                self.emit(JUMP_NOT_EQUAL, KEY_LOW, 0, 3, low);
-                self.load_slot(slot, map);
-                self.jump(JUMP, 0, 0, Label::JudgeMac);
-            }
-        }
-        self.jump(JUMP, 0, 0, Label::Payload);
-        self.place(Label::JudgeMac);
-        self.emit(LOAD_DOUBLE, KEY, DEADLINE, 0, 0);
-        self.emit(CALL, 0, 0, 0, CALL_BOOT_TIME);
-        self.jump_register(JUMP_LESS_REGISTER, 0, KEY, Label::Payload);
-        self.jump(JUMP, 0, 0, Label::Drop);
-        self.place(Label::Payload);
-    }
-
-    /// Goes to `found` with the word of the IPv4 address that the key is; goes on where it is none.
-    /// Where `from_source`, the frame must come from the hardware address of the address's group,
-    /// if that has one.
-    fn match_ipv4(&mut self, subjects: &[Subject], map: u32, from_source: bool, found: Label) {
-        for (slot, subject) in subjects.iter().enumerate() {
-            if let Subject::Ip(IpAddr::V4(address), mac) = subject {
-                let immediate = u32::from_ne_bytes(address.octets());
-                let branch = self.code.len();
-                // Compared in 32 bits: a key is never sign-extended, and the constant would be.
-                self.emit(JUMP_NOT_EQUAL_32, KEY, 0, 0, immediate);
-                if let Some(mac) = mac.filter(|_| from_source) {
-                    let [high, low] = parts(mac);
-                    self.load_source();
-                    self.emit(LOAD_WORD, KEY, FRAME, BUFFER, 0);
-                    self.jump(JUMP_NOT_EQUAL_32, KEY, high, Label::Drop);
-                    self.emit(LOAD_HALF, KEY, FRAME, BUFFER + 4, 0);
-                    self.jump(JUMP_NOT_EQUAL, KEY, low, Label::Drop);
-                }
-                self.load_slot(slot, map);
-                self.jump(JUMP, 0, 0, found);
-                let distance = self.code.len() - branch - 1;
-                if let Some(instruction) = self.code.get_mut(branch) {
-                    instruction.offset = i16::try_from(distance).unwrap_or(-1);
-                }
-            }
-        }
-    }
-
-    /// Copies the source of the frame.
-    fn load_source(&mut self) {
-        self.load_bytes(SOURCE, 6, BUFFER);
-    }
-
-    /// Goes to `found` with the word of the IPv6 address that both keys are; goes on where it is
-    /// none.
-    fn match_ipv6(&mut self, subjects: &[Subject], map: u32, found: Label) {
-        for (slot, subject) in subjects.iter().enumerate() {
-            if let Subject::Ip(IpAddr::V6(address), _) = subject {
-                let [high, low] = halves(*address);
-                self.load_constant(high);
-                self.emit(JUMP_NOT_EQUAL_REGISTER, KEY, DEADLINE, 6, 0);
-                self.load_constant(low);
-                self.emit(JUMP_NOT_EQUAL_REGISTER, KEY_LOW, DEADLINE, 3, 0);
-                self.load_slot(slot, map);
-                self.jump(JUMP, 0, 0, found);
-            }
-        }
-    }
-
-    /// Copies the IPv6 address at `offset` of the frame into both keys.
-    fn load_ipv6(&mut self, offset: u32) {
-        self.load_bytes(offset, 16, BUFFER);
-        self.emit(LOAD_DOUBLE, KEY, FRAME, BUFFER, 0);
-        self.emit(LOAD_DOUBLE, KEY_LOW, FRAME, BUFFER + 8, 0);
+    /// Loads a word of the record that was found.
+    fn load(&mut self, register: u8, field: Field) {
+        self.code.emit(LOAD_DOUBLE, register, RECORD, field.offset(), 0);
     }
 }
 
-/// Returns an address as two words in the order in which memory has them.
-fn halves(address: Ipv6Addr) -> [u64; 2] {
-    let [a, b, c, d, e, f, g, h, rest @ ..] = address.octets();
-    [u64::from_ne_bytes([a, b, c, d, e, f, g, h]), u64::from_ne_bytes(rest)]
+/// Returns where in a record one of the interfaces is on which packets have arrived.
+const fn arrival(at: u8) -> i16 {
+    Field::Arrivals.offset() + at as i16 * 8
 }
 
-/// Returns the first four bytes of a hardware address and the last two, as memory has them.
-fn parts(mac: Mac) -> [u32; 2] {
-    let [a, b, c, d, e, f] = mac;
-    [u32::from_ne_bytes([a, b, c, d]), u16::from_ne_bytes([e, f]).into()]
-}
+/// The verdict that lets the next program decide, and delivers the packet after the last.
+const VERDICT_NEXT: u32 = u32::MAX;
+/// The verdict that drops the packet.
+const VERDICT_DROP: u32 = 2;
+/// The `tc_index` of packets that arrived with a service address as their source.
+const STAMP: u32 = 0x4c53;
 
-/// How many hardware addresses of this machine the programs know.
-pub(crate) const OWN_MACS: usize = 32;
-/// The verdict that lets the next program decide, and delivers the frame after the last.
-pub(crate) const VERDICT_NEXT: u32 = u32::MAX;
-/// The verdict that drops the frame.
-pub(crate) const VERDICT_DROP: u32 = 2;
-
-const SOURCE: u32 = 6;
-const ETHERTYPE: u32 = 12;
-const ARP_SENDER: u32 = 14 + 14;
-const ARP_TARGET: u32 = 14 + 24;
-const IPV4_SOURCE: u32 = 14 + 12;
-const IPV4_DESTINATION: u32 = 14 + 16;
-const IPV6_NEXT_HEADER: u32 = 14 + 6;
-const IPV6_SOURCE: u32 = 14 + 8;
-const IPV6_DESTINATION: u32 = 14 + 24;
-const ICMPV6_KIND: u32 = 14 + 40;
-const NEIGHBOUR_TARGET: u32 = 14 + 48;
+const ARP_SENDER: u32 = 14;
+const ARP_TARGET: u32 = 24;
+/// The source, which the destination follows.
+const IPV4_ADDRESSES: u32 = 12;
+const IPV6_HEADER_LEN: u32 = 40;
+const IPV6_NEXT_HEADER: i16 = 6;
+const IPV6_SOURCE: i16 = 8;
+const IPV6_DESTINATION: i16 = 24;
+const DISCOVERY_LEN: u32 = 24;
+const DISCOVERY_TARGET: i16 = 8;
 const ICMPV6: u32 = 58;
 const NEIGHBOUR_SOLICITATION: u32 = 135;
 const NEIGHBOUR_ADVERTISEMENT: u32 = 136;
 
+#[cfg(test)]
+mod interpreter;
 #[cfg(test)]
 mod tests;

@@ -3,9 +3,9 @@
 use super::adapter_set::AdapterSet;
 use super::error::Error;
 use super::place::Place;
-use super::slot::{self, Slot};
+use super::slot::Slot;
 use super::subject::Subject;
-use super::{Addresses, MAX_ADDRESSES, ServiceAddress, take_down};
+use super::{Addresses, MAX_ADDRESSES, ServiceAddress};
 
 impl Addresses {
     /// Gives up the addresses of `group` that are not among `services`, and adds those that are
@@ -46,34 +46,24 @@ impl Addresses {
                 self.add(group, service)?;
             }
         }
-        if is_new { self.hear_of_all() } else { Ok(()) }
+        if is_new { self.hear_of_all().and_then(|()| self.look_at_host()) } else { Ok(()) }
     }
 
-    /// Gives up the address in a slot, and the slot with it. Where it was on another adapter too,
-    /// it is gone from there until the group is acquired again.
+    /// Gives up the address in a slot, and the slot with it.
     fn remove(&mut self, at: usize) -> Result<(), Error> {
-        let Some(slot) = self.slots.get(at) else { return Ok(()) };
-        let (ip, place) = (slot.service.ip, slot.subject);
-        self.slots.iter_mut().filter(|slot| slot.subject == place).for_each(Slot::fall_silent);
+        let Some(place) = self.slots.get(at).map(|slot| slot.subject) else { return Ok(()) };
         self.lease.revoke(&[place])?;
-        let deleted = take_down::delete_all(&mut self.netlink, &[ip]);
-        if self.netlink.addresses()?.iter().any(|address| address.ip == ip) {
-            return Err(deleted.err().unwrap_or(Error::NotGone { ip }));
-        }
+        self.uninstall(&[at])?;
         self.slots.remove(at);
-        if !self.slots.iter().any(|slot| slot.subject == place) {
-            // Only what is gone may be without a lease.
-            self.lease.replace(place, Subject::Vacant, &self.guarded)?;
-        }
         self.count_members();
         self.keep_subnet_routes();
-        deleted.map(drop)
+        // Only what is gone may be without a lease.
+        self.lease.replace(place, Subject::Vacant, &self.guarded)
     }
 
     /// Adds an address to a group, closed.
     fn add(&mut self, group: usize, service: &ServiceAddress) -> Result<(), Error> {
-        let shared = slot::shared_place(&self.slots, group, service.ip);
-        let place = shared.unwrap_or_else(|| self.lease.vacancy());
+        let place = self.lease.vacancy();
         let mut slot = Slot::new(service.clone(), group, place);
         let installed = self.netlink.addresses()?;
         let mut services = self.services();
@@ -82,9 +72,7 @@ impl Addresses {
         slot.place = Place::find(service, &self.adapters, &installed, is_service);
         let sibling = self.slots.iter().find(|other| other.group == group);
         slot.refresh = sibling.map(|other| other.refresh.clone()).unwrap_or_default();
-        if shared.is_none() {
-            self.lease.replace(place, Subject::from(service.ip), &self.guarded)?;
-        }
+        self.lease.replace(place, Subject::from(service.ip), &self.guarded)?;
         self.slots.push(slot);
         self.count_members();
         Ok(())
@@ -98,7 +86,7 @@ impl Addresses {
         places.sort_unstable_by_key(|place| place.index);
         places.dedup_by_key(|place| place.index);
         for place in places {
-            self.guard(place.index, place.is_ethernet())?;
+            self.guard(place.index)?;
             let asked = self.asked_on(place.index);
             self.wires.connect(place.index, &services, &asked, &macs)?;
         }

@@ -13,18 +13,24 @@ impl Addresses {
     /// addresses with many neighbours do not keep the caller from its peers.
     pub fn handle_timeout(&mut self, now: Instant) {
         let now_us = now.as_micros();
+        self.counters.failures += u64::from(self.start_threads().is_err());
+        while let Some(event) = self.lease.poll_event() {
+            self.tell(event);
+        }
         self.follow_routes(now);
         self.keep_up(now);
         let (begun, mut neighbourhood) = (clock::now(), Neighbourhood::default());
         for at in 0..self.slots.len() {
-            let Some(slot) = self.slots.get_mut(at) else { continue };
+            let Some(slot) = self.slots.get_mut(at).filter(|it| it.challenger.is_none()) else {
+                continue;
+            };
             if std::mem::take(&mut slot.is_to_ask) {
                 let kernel = (&mut self.netlink, &self.wires);
                 slot.ask(&mut neighbourhood, kernel, now_us, &mut self.counters);
             }
             let (unsent, outcome) = slot.speak(&self.wires, now_us);
             self.counters.frames_unsent += unsent;
-            self.handle_outcome(at, outcome);
+            self.handle_outcome(at, outcome, now);
             if clock::now().since(begun) >= MOMENT {
                 break;
             }
@@ -37,7 +43,8 @@ impl Addresses {
         let due = |slot: &Slot| {
             if slot.is_to_ask { Some(0) } else { slot.detection.poll_timeout() }
         };
-        let slots = self.slots.iter().filter_map(due).min().map(Instant::from_micros);
+        let unchallenged = self.slots.iter().filter(|slot| slot.challenger.is_none());
+        let slots = unchallenged.filter_map(due).min().map(Instant::from_micros);
         slots.into_iter().chain(self.source_routing.due()).chain(self.upkeep_due()).min()
     }
 
@@ -57,7 +64,9 @@ impl Slot {
     /// Sends what is due; returns how many frames the adapter did not take. Where there are no
     /// Ethernet frames, as on loopback, there are no neighbours, and the times pass in silence.
     pub(super) fn speak(&mut self, wires: &Wires, now_us: u64) -> (u64, Option<Outcome>) {
-        let Some(index) = self.seat_index() else { return (0, None) };
+        let Some(index) = self.seat_index().filter(|_| self.challenger.is_none()) else {
+            return (0, None);
+        };
         let mac = self.choose_adapter().map(|(_, mac)| mac);
         let ip = self.service.ip;
         // Between the wake-up and here this process may have been stopped.

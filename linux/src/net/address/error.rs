@@ -48,6 +48,26 @@ pub enum Error {
     Stalled,
     /// An adapter of a service address does not carry Ethernet frames.
     NotEthernet,
+    /// The kernel does not take BPF programs from this process.
+    #[non_exhaustive]
+    NoBpf {
+        /// The kernel's reason.
+        errno: Errno,
+    },
+    /// The kernel has neither tcx nor `cls_bpf` on `clsact`.
+    NoClsact,
+    /// Somebody else's traffic control filter has the priority that the lease needs.
+    #[non_exhaustive]
+    ForeignFilter {
+        /// The interface.
+        interface: String,
+    },
+    /// Somebody else's `ingress` qdisc is where the lease needs `clsact`.
+    #[non_exhaustive]
+    ForeignQdisc {
+        /// The interface.
+        interface: String,
+    },
     /// This enforcer cannot silence the hardware address of a group.
     NoMacLease,
     /// The addresses of a group with a hardware address are on several adapters.
@@ -118,6 +138,26 @@ impl fmt::Display for Error {
             }
             Self::Stalled => write!(f, "the machine paused whenever the lease was extended"),
             Self::NotEthernet => write!(f, "an adapter does not carry Ethernet frames"),
+            Self::NoBpf { errno } => write!(
+                f,
+                "load a BPF program: {}; that needs Linux 5.8 and root outside of containers, or \
+                 else use enforcer = \"nftables\"",
+                errno.desc()
+            ),
+            Self::NoClsact => f.write_str(
+                "this kernel cannot attach BPF programs; install its modules sch_ingress and \
+                 cls_bpf, or use enforcer = \"nftables\"",
+            ),
+            Self::ForeignFilter { interface } => write!(
+                f,
+                "{interface} has a traffic control filter with priority 1, which the lease needs; \
+                 give that filter another priority, or use enforcer = \"nftables\""
+            ),
+            Self::ForeignQdisc { interface } => write!(
+                f,
+                "{interface} has an ingress qdisc, and the lease needs clsact in its place; move \
+                 the filters to a clsact qdisc, or use enforcer = \"nftables\""
+            ),
             Self::NoMacLease => write!(f, "it cannot silence the hardware address of a group"),
             Self::Apart { ip } => write!(
                 f,

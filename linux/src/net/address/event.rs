@@ -1,15 +1,15 @@
 //! Events of service addresses and their adapters, and what leads to them.
 
-use std::net::{IpAddr, Ipv4Addr};
+use std::net::IpAddr;
 
 use lifesign_core::time::Instant;
 
+use super::adapter_set::AdapterSet;
 use super::conflict_detection::{Outcome, subjects};
 use super::neighbour_questions::Learned;
 use super::netlink::{Adapter, Installed};
-use super::place::{self, Place, ServiceAddress};
-use super::routing::bits;
-use super::{Addresses, Error, MAX_ADDRESSES, Slot};
+use super::place::{Place, ServiceAddress, same_subnet};
+use super::{Addresses, Error, MAX_ADDRESSES};
 use crate::system::clock;
 
 /// News about a service address or its adapter.
@@ -36,6 +36,28 @@ pub enum AddressEvent {
         adapter: String,
         /// Why.
         reason: Error,
+    },
+    /// The lease cannot be put in force on an interface that has no service addresses.
+    #[non_exhaustive]
+    Unguarded {
+        /// Its name.
+        interface: String,
+        /// Why.
+        reason: Error,
+    },
+    /// That is over: the lease is in force there, or the interface has gone.
+    #[non_exhaustive]
+    Guarded {
+        /// Its name.
+        interface: String,
+    },
+    /// Somebody else has installed an address that is not held here, and it has been deleted.
+    #[non_exhaustive]
+    StrayDeleted {
+        /// Its group.
+        group: usize,
+        /// The address.
+        ip: IpAddr,
     },
     /// An adapter has another name; its addresses stay.
     Renamed {
@@ -109,17 +131,17 @@ impl Addresses {
         let groups = self.groups_on(adapter.index);
         let Some(known) = self.adapters.iter_mut().find(|known| known.index == adapter.index)
         else {
+            let is_awaited = self.is_awaited(&adapter.name);
             self.adapters.push(adapter);
             self.keep_own_macs();
-            return true;
+            return is_awaited;
         };
         let before = std::mem::replace(known, adapter.clone());
         if before.mac != adapter.mac {
             self.keep_own_macs();
         }
-        if before.name != adapter.name && self.guarded.contains(&adapter.index) {
-            // Some kernels guard an adapter by its name.
-            let outcome = self.guard(adapter.index, adapter.mac.is_some());
+        if before.name != adapter.name {
+            let outcome = self.follow_name(adapter.index);
             self.counters.failures += u64::from(outcome.is_err());
         }
         if !groups.is_empty() {
@@ -148,8 +170,33 @@ impl Addresses {
             }
             return false;
         }
-        // A name that one of ours waits for, or a subnet, may be here.
-        before.name != adapter.name || self.is_incomplete()
+        self.is_awaited(&adapter.name)
+    }
+
+    /// Whether an address or a network waits for an adapter of this name.
+    fn is_awaited(&self, name: &str) -> bool {
+        let lacks = |set: &AdapterSet| {
+            let mut adapters = set.plan.adapters.iter().zip(&set.indices);
+            adapters.any(|(known, index)| known == name && index.is_none())
+        };
+        self.slots.iter().any(|slot| slot.place.is_none() && slot.service.adapter == name)
+            || self.adapter_sets.iter().any(lacks)
+    }
+
+    /// Whether an address waits for an adapter in the subnet of this one.
+    pub(super) fn is_awaited_subnet(&self, own: Installed) -> bool {
+        let mut homeless = self.slots.iter().filter(|slot| slot.place.is_none());
+        homeless.any(|slot| same_subnet(own.ip, slot.service.ip, own.prefix))
+    }
+
+    /// Has the tables follow an adapter that they know by its name.
+    fn follow_name(&mut self, index: u32) -> Result<(), Error> {
+        for slot in self.slots.iter().filter(|it| it.is_installed && it.seat_index() == Some(index))
+        {
+            self.lease.locate(slot.subject, slot.index().unwrap_or(index), index);
+        }
+        self.arp_filter.as_mut().map_or(Ok(()), |filter| filter.rename(index))?;
+        if self.guarded.contains(&index) { self.lease.guard_adapter(index) } else { Ok(()) }
     }
 
     /// Forgets an adapter that went.
@@ -161,6 +208,9 @@ impl Addresses {
         self.forget_front(index);
         let gone = self.adapters.extract_if(.., |adapter| adapter.index == index).last();
         self.keep_own_macs();
+        if !groups.is_empty() {
+            self.refresher.forget(|life| life.address.index == index);
+        }
         for slot in self.slots.iter_mut().filter(|slot| slot.index() == Some(index)) {
             slot.fall_silent();
             slot.place = None;
@@ -203,18 +253,15 @@ impl Addresses {
             self.use_adapter(&place, &services);
         }
         self.find_adapters();
-        for index in place::ethernet(&self.adapters) {
-            if !self.guarded.contains(&index) && self.guard(index, true).is_err() {
-                self.counters.failures += 1;
-            }
-        }
+        self.note_host(&installed);
     }
 
-    /// Puts the lease in force on an adapter.
-    pub(super) fn guard(&mut self, index: u32, is_ethernet: bool) -> Result<(), Error> {
-        self.lease.guard_adapter(index, is_ethernet)?;
+    /// Puts the lease in force on an adapter that is to have service addresses.
+    pub(super) fn guard(&mut self, index: u32) -> Result<(), Error> {
         if !self.guarded.contains(&index) {
+            self.lease.guard_adapter(index)?;
             self.guarded.push(index);
+            self.keep_own_macs();
         }
         Ok(())
     }
@@ -223,7 +270,7 @@ impl Addresses {
     fn use_adapter(&mut self, place: &Place, services: &[IpAddr]) {
         let macs = self.group_macs();
         let outcome = self
-            .guard(place.index, place.is_ethernet())
+            .guard(place.index)
             .and_then(|()| {
                 let asked = self.asked_on(place.index);
                 self.wires.connect(place.index, services, &asked, &macs)
@@ -250,6 +297,8 @@ impl Addresses {
         let mut removed = Vec::new();
         for slot in self.slots.iter_mut().filter(|slot| slot.is_installed) {
             if !installed.iter().any(|address| slot.is_at(*address)) {
+                let gone = slot.installed();
+                self.refresher.forget(|life| life.address == gone);
                 slot.fall_silent();
                 // One of a group is enough: the group is acquired anew as a whole.
                 if removed.last().is_none_or(|(group, _)| *group != slot.group) {
@@ -286,16 +335,19 @@ impl Addresses {
             }
         });
         for (at, outcome) in outcomes {
-            self.handle_outcome(at, Some(outcome));
+            self.handle_outcome(at, Some(outcome), now);
         }
         source_routing.into_iter().for_each(|(index, mac)| self.handle_source(index, mac, now));
     }
 
     /// Makes an event of what came of frames or time.
-    pub(super) fn handle_outcome(&mut self, at: usize, outcome: Option<Outcome>) {
+    pub(super) fn handle_outcome(&mut self, at: usize, outcome: Option<Outcome>, now: Instant) {
         let (Some(slot), Some(outcome)) = (self.slots.get(at), outcome) else { return };
         let (group, ip) = (slot.group, slot.service.ip);
         match outcome {
+            Outcome::Conflict(mac) if slot.is_installed => {
+                self.challenge((&[at], &[slot.subject]), mac, now);
+            }
             Outcome::Conflict(mac) => {
                 // One address in use is enough to know.
                 for slot in self.slots.iter_mut().filter(|slot| slot.group == group) {
@@ -339,11 +391,6 @@ impl Addresses {
         self.slots.iter().all(|slot| slot.group != group || slot.place.is_some())
     }
 
-    /// Whether an address has no adapter now.
-    pub(super) fn is_incomplete(&self) -> bool {
-        self.slots.iter().any(|slot| slot.place.is_none())
-    }
-
     /// Returns every service address.
     pub(super) fn services(&self) -> Vec<IpAddr> {
         self.slots.iter().map(|slot| slot.service.ip).collect()
@@ -359,21 +406,6 @@ impl Addresses {
         let slot = self.slots.get(slot).ok_or(Error::NoGroup { group: slot })?;
         let ServiceAddress { ip, adapter, .. } = &slot.service;
         slot.place.clone().ok_or_else(|| Error::NoAdapter { ip: *ip, adapter: adapter.clone() })
-    }
-
-    /// Returns the address in a slot as it is while it is held.
-    pub(super) fn installed_at(&self, slot: usize) -> Installed {
-        let status = self.slots.get(slot).and_then(Slot::seat_index);
-        self.installed_of(slot, status.unwrap_or(0))
-    }
-
-    /// Returns the address in a slot as it is on adapter `index`.
-    pub(super) fn installed_of(&self, slot: usize, index: u32) -> Installed {
-        let service = self.slots.get(slot).map(|slot| (slot.service.ip, slot.service.prefix));
-        let (ip, prefix) = service.unwrap_or((IpAddr::V4(Ipv4Addr::UNSPECIFIED), 32));
-        // On loopback no host has a subnet, and some routing daemons announce only wider prefixes.
-        let is_loopback = self.adapters.iter().any(|it| it.index == index && it.loopback);
-        Installed { index, ip, prefix: if is_loopback { prefix } else { bits(ip) } }
     }
 }
 

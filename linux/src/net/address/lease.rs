@@ -1,10 +1,11 @@
 //! The kernel lease: a service address answers until a deadline that the kernel itself enforces.
+//! `docs/safety.md` has the contract that every enforcer keeps.
 //!
 //! Three enforcers do it, by decreasing exactness:
 //!
 //! | enforcer | needs | overshoot |
 //! |----------|-------|-----------|
-//! | [`Bpf`](Enforcer::Bpf) | root of the first user namespace, Linux 6.6, Ethernet | frames in flight |
+//! | [`Bpf`](Enforcer::Bpf) | root of the first user namespace, Linux 5.8 | frames in flight |
 //! | [`Nftables`](Enforcer::Nftables) | `CAP_NET_ADMIN` over the network namespace | two ticks |
 //! | [`ValidLifetime`](Enforcer::ValidLifetime) | the same | a second |
 //!
@@ -15,26 +16,28 @@
 //! open and refuses one whose deadline has passed, so a renewal that comes late opens nothing. What
 //! the kernel holds stays when every process is killed, and runs out there.
 //!
+//! A closed address is silent. Once it is known to be deleted its place is *vacated*, and what is
+//! on its way to the holder passes. Where nobody says so, that follows when its lifetime is over.
+//!
 //! The hardware address of a group has a lease too: no frame leaves from it while that is closed,
 //! whatever it carries. `valid_lft` cannot do that.
-//!
-//! Every Ethernet adapter is guarded, and each that comes later, since Linux answers ARP for its
-//! addresses on all of them.
 
+mod closer;
+#[cfg(test)]
+mod contract;
 mod enforcer;
+mod mechanism;
 mod places;
 
-use std::net::IpAddr;
-use std::sync::Arc;
-
-use nix::errno::Errno;
-
+use self::mechanism::Mechanism;
+use super::bpf::word::Field;
 use super::error::Error;
+use super::event::AddressEvent;
 use super::mac::Mac;
-use super::nftables::Nftables;
-use super::subject::Subject;
-use super::tcx::Programs;
+use super::nftables::Extension;
+use super::subject::{InterfaceName, Subject};
 
+pub(crate) use self::closer::Closer;
 pub(crate) use self::places::PLACES;
 
 pub use self::enforcer::{Enforcer, EnforcerChoice, Refusal};
@@ -58,29 +61,31 @@ struct Term {
     written_us: u64,
     /// For how long support for it is good, from when it was asked for; zero is not known.
     span_us: u64,
+    /// By when the kernel has been told to delete the address; zero where it is not installed.
+    installed_us: u64,
+    /// Until when nftables keeps it closed.
+    closed_us: u64,
+    /// When another machine has announced it, unless newer support has come since.
+    challenged_us: Option<u64>,
 }
 
-/// An enforcer at work.
-#[derive(Debug)]
-enum Mechanism {
-    Bpf(Arc<Programs>),
-    Nftables(Nftables),
-    ValidLifetime,
+/// An address that an earlier life has left installed.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Leftover {
+    pub(crate) place: usize,
+    pub(crate) interface: u32,
 }
 
 impl Lease {
-    /// Puts the chosen enforcer in place for `subjects`, on `adapters` by number, all closed.
-    ///
-    /// `is_ethernet` tells whether all of them carry Ethernet frames.
-    ///
-    /// What an earlier life left is replaced.
+    /// Puts the chosen enforcer in place for `subjects`, all closed, instead of that of an earlier
+    /// life. Service addresses may be on the interfaces `home`.
     ///
     /// # Errors
     /// [`Error::NoEnforcer`] with every reason.
     pub(crate) fn open(
         subjects: &[Subject],
-        adapters: &[u32],
-        is_ethernet: bool,
+        left: &[Leftover],
+        home: &[u32],
         choice: EnforcerChoice,
     ) -> Result<Self, Error> {
         let mut refusals = Vec::new();
@@ -88,12 +93,7 @@ impl Lease {
             if matches!(choice, EnforcerChoice::Only(only) if only != enforcer) {
                 continue;
             }
-            let outcome = if enforcer == Enforcer::Bpf && !is_ethernet {
-                Err(Error::NotEthernet)
-            } else {
-                Mechanism::start(enforcer, subjects, adapters)
-            };
-            match outcome {
+            match Mechanism::start(enforcer, subjects, left, home) {
                 Ok(mechanism) => {
                     let terms = vec![Term::default(); subjects.len()];
                     return Ok(Self { mechanism, subjects: subjects.to_vec(), terms, refusals });
@@ -106,16 +106,51 @@ impl Lease {
         Err(Error::NoEnforcer { refusals: each.collect::<Vec<_>>().join("; ") })
     }
 
-    /// Guards an adapter that came.
+    /// Starts the thread that the enforcer needs, if it has not been started.
+    pub(crate) fn start_thread(&mut self) -> Result<(), Error> {
+        match &mut self.mechanism {
+            Mechanism::Bpf(_, guard) => guard.start(),
+            Mechanism::Nftables(_) | Mechanism::ValidLifetime => Ok(()),
+        }
+    }
+
+    /// Returns news of an interface on which the lease is not in force, or is so again.
+    pub(crate) fn poll_event(&self) -> Option<AddressEvent> {
+        match &self.mechanism {
+            Mechanism::Bpf(_, guard) => guard.poll_event(),
+            Mechanism::Nftables(_) | Mechanism::ValidLifetime => None,
+        }
+    }
+
+    /// Puts the lease in force on an adapter that is to have service addresses.
     ///
     /// # Errors
-    /// [`Error::Call`], [`Error::NotEthernet`]: no address may be installed there.
-    pub(crate) fn guard_adapter(&mut self, index: u32, is_ethernet: bool) -> Result<(), Error> {
+    /// Why no address may be installed there.
+    pub(crate) fn guard_adapter(&mut self, index: u32) -> Result<(), Error> {
         match &mut self.mechanism {
-            Mechanism::Bpf(_) if !is_ethernet => Err(Error::NotEthernet),
-            Mechanism::Bpf(programs) => programs.attach(index),
+            Mechanism::Bpf(_, guard) => guard.make_home(index),
             Mechanism::Nftables(tables) => tables.guard(index),
             Mechanism::ValidLifetime => Ok(()),
+        }
+    }
+
+    /// Puts the lease in force on a macvlan. For nftables it is so on the adapter below.
+    pub(crate) fn guard_macvlan(&self, index: u32) -> Result<(), Error> {
+        match &self.mechanism {
+            Mechanism::Bpf(_, guard) => guard.make_home(index),
+            Mechanism::Nftables(_) | Mechanism::ValidLifetime => Ok(()),
+        }
+    }
+
+    /// Takes in that the address in `slot` is to be on interface `seat`, which is `base` or a
+    /// macvlan on that. A grant has to follow.
+    pub(crate) fn locate(&mut self, slot: usize, base: u32, seat: u32) {
+        if let Some(Subject::LinkLocal(_, name)) = self.subjects.get_mut(slot) {
+            *name = InterfaceName::of(seat);
+        }
+        if let Mechanism::Bpf(records, _) = &self.mechanism {
+            records.set(slot, Field::Base, base.into());
+            records.set(slot, Field::Seat, seat.into());
         }
     }
 
@@ -152,19 +187,36 @@ impl Lease {
 
     /// Takes in for how long support for the addresses `slots` is good, from when it was asked for.
     pub(crate) fn know_span(&mut self, slots: &[usize], span_us: u64) {
-        for slot in slots {
-            if let Some(term) = self.terms.get_mut(*slot) {
-                term.span_us = span_us;
-            }
-        }
+        self.change_terms(slots, |term| term.span_us = span_us);
     }
 
     /// Takes in the hardware addresses of this machine: who announces an address from one of them
     /// is no other machine.
     pub(crate) fn know_own(&self, macs: impl Iterator<Item = Mac>) {
-        if let Mechanism::Bpf(programs) = &self.mechanism {
-            programs.know_own(macs);
+        if let Mechanism::Bpf(records, _) = &self.mechanism {
+            records.know_own(macs);
         }
+    }
+
+    /// Takes in whether the administrator has the address in `slot` on loopback.
+    pub(crate) fn know_direct_routing(&self, slot: usize, is_there: bool) {
+        if let Mechanism::Bpf(records, _) = &self.mechanism {
+            records.set(slot, Field::DirectRouting, is_there.into());
+        }
+    }
+
+    /// Closes `slots`, which another machine has announced, until support comes that was asked for
+    /// after `now_us`. Nothing happens where the age of support is not known.
+    pub(crate) fn challenge(&mut self, slots: &[usize], now_us: u64) -> Result<(), Error> {
+        let is_timed = |slot: &usize| self.terms.get(*slot).is_some_and(|term| term.span_us != 0);
+        let slots: Vec<usize> = slots.iter().copied().filter(is_timed).collect();
+        self.change_terms(&slots, |term| term.challenged_us = Some(now_us));
+        self.mechanism.close(&slots, &self.subjects_of(&slots))
+    }
+
+    /// Returns whether the address in `slot` waits for such support.
+    pub(crate) fn is_challenged(&self, slot: usize) -> bool {
+        self.terms.get(slot).is_some_and(|term| term.challenged_us.is_some())
     }
 
     /// Closes the addresses `slots` at once.
@@ -172,13 +224,19 @@ impl Lease {
     /// # Errors
     /// [`Error::Call`]: they stay open until their deadline, which nobody moves.
     pub(crate) fn revoke(&mut self, slots: &[usize]) -> Result<(), Error> {
-        for slot in slots {
-            if let Some(term) = self.terms.get_mut(*slot) {
-                term.until_us = 0;
-            }
-        }
-        let subjects = self.subjects_of(slots);
-        self.mechanism.close(slots, &subjects)
+        self.change_terms(slots, |term| term.until_us = 0);
+        self.mechanism.close(slots, &self.subjects_of(slots))
+    }
+
+    /// Takes in that the addresses `slots`, which are closed, have been seen to be deleted.
+    pub(crate) fn vacate(&mut self, slots: &[usize]) -> Result<(), Error> {
+        self.change_terms(slots, |term| *term = Term { span_us: term.span_us, ..Term::default() });
+        self.mechanism.vacate(slots, &self.subjects_of(slots))
+    }
+
+    /// Does so for all addresses.
+    pub(crate) fn vacate_all(&mut self) -> Result<(), Error> {
+        self.mechanism.vacate_all()
     }
 
     /// Takes the enforcer away: every address that is installed answers without end.
@@ -187,31 +245,18 @@ impl Lease {
     ///
     /// # Errors
     /// [`Error::Call`]
-    pub(crate) fn remove(&mut self, adapters: &[u32]) -> Result<(), Error> {
+    pub(crate) fn remove(&mut self) -> Result<(), Error> {
         match &mut self.mechanism {
-            Mechanism::Bpf(_) => adapters.iter().try_for_each(|index| Programs::detach(*index)),
+            Mechanism::Bpf(_, guard) => guard.remove(),
             Mechanism::Nftables(tables) => tables.remove(),
             Mechanism::ValidLifetime => Ok(()),
         }
     }
 
-    /// Returns another hold on the same lease, good for closing, that a forked process may use.
-    ///
-    /// # Errors
-    /// [`Error::Call`] where no further socket can be opened.
-    pub(crate) fn closer(&self) -> Result<Closer, Error> {
-        let mechanism = match &self.mechanism {
-            Mechanism::Bpf(programs) => Mechanism::Bpf(Arc::clone(programs)),
-            Mechanism::Nftables(_) => Mechanism::Nftables(Nftables::join()?),
-            Mechanism::ValidLifetime => Mechanism::ValidLifetime,
-        };
-        Ok(Closer { mechanism, subjects: self.subjects.clone() })
-    }
-
     /// Returns the enforcer at work.
     pub(crate) const fn enforcer(&self) -> Enforcer {
         match self.mechanism {
-            Mechanism::Bpf(_) => Enforcer::Bpf,
+            Mechanism::Bpf(..) => Enforcer::Bpf,
             Mechanism::Nftables(_) => Enforcer::Nftables,
             Mechanism::ValidLifetime => Enforcer::ValidLifetime,
         }
@@ -222,32 +267,13 @@ impl Lease {
         &self.refusals
     }
 
-    /// Returns the lifetime with which an address is installed, in seconds, if it has an end.
-    ///
-    /// Where that is the lease, it is not longer than the lease. Where a packet filter is, it is a
-    /// little longer: whoever flushes the tables of a machine whose daemon hangs opens the address
-    /// only for so long.
-    pub(crate) fn lifetime_s(&self, deadline_us: u64, now_us: u64) -> Option<u32> {
-        match self.mechanism {
-            Mechanism::ValidLifetime => {
-                let seconds = deadline_us.saturating_sub(now_us) / SECOND_US;
-                Some(u32::try_from(seconds).unwrap_or(u32::MAX - 1))
-            }
-            Mechanism::Nftables(_) => {
-                let seconds = deadline_us.saturating_sub(now_us).div_ceil(SECOND_US) + BEYOND_S;
-                Some(u32::try_from(seconds).unwrap_or(u32::MAX - 1))
-            }
-            Mechanism::Bpf(_) => None,
-        }
-    }
-
     /// Opens or extends.
     fn extend(
         &mut self,
         slots: &[usize],
         deadline_us: u64,
         now_us: u64,
-        only_open: bool,
+        mut only_open: bool,
     ) -> Result<(), Error> {
         let remaining_us = deadline_us.saturating_sub(now_us);
         let least_us = self.enforcer().least_us();
@@ -255,30 +281,93 @@ impl Lease {
             self.revoke(slots)?;
             return Err(Error::TooShort { remaining_us, least_us });
         }
+        let (mut open, mut waiting) = (Vec::with_capacity(slots.len()), Vec::new());
+        for slot in slots {
+            let Some(term) = self.terms.get_mut(*slot) else { continue };
+            term.installed_us = term.installed_us.max(deadline_us.saturating_add(OUTLIVES_US));
+            let asked_us = deadline_us.saturating_sub(term.span_us);
+            if term.challenged_us.take_if(|since_us| *since_us < asked_us).is_some() {
+                only_open = false;
+            }
+            if term.challenged_us.is_none() { &mut open } else { &mut waiting }.push(*slot);
+        }
+        let outcome = self
+            .keep_closed(&waiting)
+            .and_then(|()| self.open_until(&open, deadline_us, now_us, only_open));
+        let until_us = if outcome.is_ok() { deadline_us } else { 0 };
+        self.change_terms(slots, |term| term.until_us = until_us);
+        outcome
+    }
+
+    fn open_until(
+        &mut self,
+        slots: &[usize],
+        deadline_us: u64,
+        now_us: u64,
+        only_open: bool,
+    ) -> Result<(), Error> {
+        let (closed_until_us, is_closed_longer) = self.close_longer(slots);
+        let to = Extension { deadline_us, closed_until_us, is_closed_longer };
         let subjects = self.subjects_of(slots);
-        let outcome = match &mut self.mechanism {
-            Mechanism::Bpf(programs) => {
+        match &mut self.mechanism {
+            Mechanism::Bpf(records, _) => {
                 for slot in slots {
                     let Some(term) = self.terms.get_mut(*slot) else { continue };
+                    records.set_time(*slot, Field::Installed, term.installed_us);
                     term.written_us = if now_us < term.until_us {
-                        programs.extend(*slot, term.written_us, (deadline_us, term.span_us))
+                        records.extend(*slot, term.written_us, (deadline_us, term.span_us))
                     } else {
-                        programs.set(*slot, deadline_us);
+                        records.set_time(*slot, Field::Deadline, deadline_us);
                         deadline_us
                     };
                 }
                 Ok(())
             }
-            Mechanism::Nftables(tables) if only_open => tables.renew(&subjects, deadline_us),
-            Mechanism::Nftables(tables) => tables.grant(&subjects, deadline_us),
+            Mechanism::Nftables(_) if slots.is_empty() => Ok(()),
+            Mechanism::Nftables(tables) if only_open => tables.renew(&subjects, to),
+            Mechanism::Nftables(tables) => tables.grant(&subjects, to),
             Mechanism::ValidLifetime => Ok(()),
-        };
-        for slot in slots {
-            if let Some(term) = self.terms.get_mut(*slot) {
-                term.until_us = if outcome.is_ok() { deadline_us } else { 0 };
+        }
+    }
+
+    /// Keeps addresses closed that wait for support, while their lifetime goes on growing.
+    fn keep_closed(&mut self, slots: &[usize]) -> Result<(), Error> {
+        let ((until_us, _), subjects) = (self.close_longer(slots), self.subjects_of(slots));
+        match &mut self.mechanism {
+            Mechanism::Bpf(records, _) => {
+                for (slot, term) in slots.iter().filter_map(|at| Some((*at, self.terms.get(*at)?)))
+                {
+                    records.set_time(slot, Field::Installed, term.installed_us);
+                }
+                Ok(())
+            }
+            Mechanism::Nftables(tables) => tables.keep_closed(&subjects, until_us),
+            Mechanism::ValidLifetime => Ok(()),
+        }
+    }
+
+    /// Returns until when nftables is to keep `slots` closed, and whether that has moved. It moves
+    /// in steps, so that most renewals leave it alone.
+    fn close_longer(&mut self, slots: &[usize]) -> (u64, bool) {
+        let terms = || slots.iter().filter_map(|slot| self.terms.get(*slot));
+        let installed_us = terms().map(|term| term.installed_us).max().unwrap_or(0);
+        let needed_us = installed_us.saturating_add(DELETED_WITHIN_US);
+        match terms().map(|term| term.closed_us).min() {
+            Some(closed_us) if closed_us >= needed_us => (closed_us, false),
+            _ => {
+                let closed_us = needed_us.saturating_add(STEP_US);
+                self.change_terms(slots, |term| term.closed_us = closed_us);
+                (closed_us, true)
             }
         }
-        outcome
+    }
+
+    fn change_terms(&mut self, slots: &[usize], change: impl Fn(&mut Term)) {
+        for slot in slots {
+            if let Some(term) = self.terms.get_mut(*slot) {
+                change(term);
+            }
+        }
     }
 
     /// Returns what is in `slots`.
@@ -287,88 +376,32 @@ impl Lease {
     }
 }
 
-/// A hold on a lease that can only close it.
-#[derive(Debug)]
-pub(crate) struct Closer {
-    mechanism: Mechanism,
-    subjects: Vec<Subject>,
-}
-
-impl Closer {
-    /// Closes these service addresses from now on, and the same hardware addresses as before.
-    pub(crate) fn change(&mut self, services: &[IpAddr]) {
-        self.subjects.retain(Subject::is_mac);
-        self.subjects.extend(services.iter().copied().map(Subject::from));
-    }
-
-    /// Closes every address at once.
+impl Enforcer {
+    /// Returns the lifetime with which an address is installed, in seconds.
     ///
-    /// # Errors
-    /// [`Error::Call`]
-    pub(crate) fn close(&mut self) -> Result<(), Error> {
-        // Others may have come to places that were free.
-        let slots: Vec<usize> = (0..PLACES).collect();
-        self.mechanism.close(&slots, &self.subjects)
-    }
-}
-
-impl Mechanism {
-    /// Puts an enforcer in place and removes what another one left.
-    fn start(enforcer: Enforcer, subjects: &[Subject], adapters: &[u32]) -> Result<Self, Error> {
-        match enforcer {
-            Enforcer::Bpf => {
-                let programs = Programs::load(subjects)?;
-                adapters.iter().try_for_each(|index| programs.attach(*index))?;
-                // Tables of an earlier life would stay closed for ever; mostly there are none.
-                let _ = Nftables::join().and_then(|mut tables| tables.remove());
-                Ok(Self::Bpf(Arc::new(programs)))
+    /// Where that is the lease, it is not longer than the lease. Else it is the second line, and a
+    /// little longer: whoever removes the programs or tables of a machine whose daemon hangs opens
+    /// the address only for so long.
+    pub(super) fn lifetime_s(self, deadline_us: u64, now_us: u64) -> u32 {
+        let seconds = match self {
+            Self::ValidLifetime => deadline_us.saturating_sub(now_us) / SECOND_US,
+            Self::Bpf | Self::Nftables => {
+                deadline_us.saturating_sub(now_us).div_ceil(SECOND_US) + BEYOND_S
             }
-            Enforcer::Nftables => {
-                let tables = Nftables::open(subjects, adapters)?;
-                clear_programs(adapters);
-                Ok(Self::Nftables(tables))
-            }
-            Enforcer::ValidLifetime if subjects.iter().any(Subject::is_mac) => {
-                Err(Error::NoMacLease)
-            }
-            Enforcer::ValidLifetime => {
-                clear_programs(adapters);
-                let _ = Nftables::join().and_then(|mut tables| tables.remove());
-                Ok(Self::ValidLifetime)
-            }
-        }
-    }
-
-    /// Closes subjects, given by place and by value.
-    fn close(&mut self, slots: &[usize], subjects: &[Subject]) -> Result<(), Error> {
-        match self {
-            Self::Bpf(programs) => {
-                slots.iter().for_each(|slot| programs.set(*slot, 0));
-                Ok(())
-            }
-            Self::Nftables(tables) => match tables.revoke(subjects) {
-                // Somebody flushed the tables. So nothing is left to close, and only deleting the
-                // address silences it.
-                Err(error) if error.is(Errno::ENOENT) => Ok(()),
-                outcome => outcome,
-            },
-            // Deleting the address is what closes it.
-            Self::ValidLifetime => Ok(()),
-        }
-    }
-}
-
-/// Removes programs of an earlier life; who may not, finds none that it could have left.
-fn clear_programs(adapters: &[u32]) {
-    for index in adapters {
-        let _ = Programs::detach(*index);
+        };
+        u32::try_from(seconds).unwrap_or(u32::MAX - 1)
     }
 }
 
 /// A second in microseconds: what the kernel counts lifetimes of addresses in.
 pub(super) const SECOND_US: u64 = 1_000_000;
-/// For how many seconds more than its lease an address lives that a packet filter silences.
+/// For how many whole seconds more than its lease an address lives that a packet filter silences.
 const BEYOND_S: u64 = 2;
+/// The most by which its lifetime is longer than its lease.
+const OUTLIVES_US: u64 = (BEYOND_S + 1) * SECOND_US;
+/// The kernel looks at lifetimes once a second at most; as much again is for a busy machine.
+const DELETED_WITHIN_US: u64 = 2 * SECOND_US;
+const STEP_US: u64 = SECOND_US / 4;
 
 #[cfg(test)]
 mod tests {

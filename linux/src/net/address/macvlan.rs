@@ -125,21 +125,8 @@ impl Netlink {
         self.request(|| format!("note {name} on adapter {index}"))
     }
 
-    /// Sets which questions an adapter leaves unanswered: `arp_ignore` of the kernel.
-    ///
-    /// # Errors
-    /// [`Error::Call`] or [`Error::NoAnswer`].
-    pub fn set_arp_ignore(&mut self, index: u32, value: u32) -> Result<(), Error> {
-        self.change(index).nest(libc::IFLA_AF_SPEC, |inside| {
-            inside.nest(u16::try_from(libc::AF_INET).unwrap_or(0), |inside| {
-                inside.nest(INET_CONF, |inside| inside.attribute(ARP_IGNORE, &value.to_ne_bytes()));
-            });
-        });
-        self.request(|| format!("set arp_ignore of adapter {index}"))
-    }
-
     /// Begins a change of an adapter's attributes.
-    fn change(&mut self, index: u32) -> &mut Writer {
+    pub(super) fn change(&mut self, index: u32) -> &mut Writer {
         let writer = self.begin(libc::RTM_SETLINK, 0);
         writer.put(&header(index, 0)[..12]);
         writer.put(&[0; 4]);
@@ -194,10 +181,6 @@ const MACVLAN: &str = "macvlan";
 /// The attribute with how adapters upon one adapter reach each other, and that they do so at once.
 const MODE: u16 = 1;
 const MODE_BRIDGE: u32 = 4;
-/// The settings of IPv4 on an adapter.
-const INET_CONF: u16 = 1;
-/// Which of them says what questions of ARP are left unanswered.
-const ARP_IGNORE: u16 = 19;
 /// A family as an attribute.
 const IPV6: u16 = 10;
 /// The attribute with how an adapter gives itself addresses of IPv6: not at all.

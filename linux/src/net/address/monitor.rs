@@ -27,12 +27,7 @@ impl Monitor {
     /// [`Error::Call`] where the kernel has no netlink or no memory.
     pub fn open() -> Result<Self, Error> {
         let groups = libc::RTMGRP_LINK | libc::RTMGRP_IPV4_IFADDR | libc::RTMGRP_IPV6_IFADDR;
-        let socket = connect(SockProtocol::NetlinkRoute, groups.unsigned_abs())?;
-        // A larger buffer only makes losses rarer, and each is made good by listing anew.
-        let larger = 1 << 20;
-        if socket::setsockopt(&socket, sockopt::RcvBufForce, &larger).is_err() {
-            let _ = socket::setsockopt(&socket, sockopt::RcvBuf, &larger);
-        }
+        let socket = subscribe(groups)?;
         Ok(Self { socket, buffer: vec![0; BUFFER_LEN] })
     }
 
@@ -88,6 +83,17 @@ impl Monitor {
         }
         Ok(true)
     }
+}
+
+/// Returns a socket that hears the events of the routing `groups`.
+pub(super) fn subscribe(groups: libc::c_int) -> Result<OwnedFd, Error> {
+    let socket = connect(SockProtocol::NetlinkRoute, groups.unsigned_abs())?;
+    // Room for the events of a thousand interfaces. Each loss is made good by listing anew.
+    let larger = 1 << 23;
+    if socket::setsockopt(&socket, sockopt::RcvBufForce, &larger).is_err() {
+        let _ = socket::setsockopt(&socket, sockopt::RcvBuf, &larger);
+    }
+    Ok(socket)
 }
 
 impl AsFd for Monitor {

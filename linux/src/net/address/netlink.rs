@@ -18,9 +18,11 @@ use super::error::Error;
 use super::message::{DONE, Message, Messages, Writer};
 use crate::system::sys;
 
-use self::listed::{ADAPTER_HEADER_LEN, ADDRESS_HEADER_LEN, is_permanent, read_neighbour};
+pub(super) use self::listed::{
+    ADAPTER_HEADER_LEN, NEIGHBOUR_HEADER_LEN, read_adapter, read_address, read_ip,
+};
+use self::listed::{ADDRESS_HEADER_LEN, is_permanent, read_neighbour};
 pub use self::listed::{Adapter, Installed, Neighbour};
-pub(super) use self::listed::{NEIGHBOUR_HEADER_LEN, read_adapter, read_address, read_ip};
 
 /// A connection to the kernel's routing tables.
 #[derive(Debug)]
@@ -76,13 +78,12 @@ impl Netlink {
     pub(super) fn add_service_address(
         &mut self,
         address: Installed,
-        lifetime_s: Option<u32>,
+        lifetime_s: u32,
     ) -> Result<(), Error> {
-        let valid = lifetime_s.unwrap_or(FOR_EVER);
-        let preferred = if address.ip.is_ipv6() { 0 } else { valid };
+        let preferred = if address.ip.is_ipv6() { 0 } else { lifetime_s };
         // Some routing daemons announce what is on loopback only if it has a route.
         let features = if address.index == LOOPBACK { 0 } else { libc::IFA_F_NOPREFIXROUTE };
-        self.put_new_address(address, features, (preferred, valid))
+        self.put_new_address(address, features, (preferred, lifetime_s))
     }
 
     /// Installs an address with the seconds for which it is preferred, and valid.
@@ -160,6 +161,12 @@ impl Netlink {
         self.writer.clear();
         self.writer.begin(kind, request_flags(flags), self.sequence);
         &mut self.writer
+    }
+
+    /// Returns how many requests have been begun.
+    #[cfg(test)]
+    pub(super) const fn sequence(&self) -> u32 {
+        self.sequence
     }
 
     /// Returns what writes the request that has been begun.

@@ -26,20 +26,25 @@
 //! them.
 
 pub(crate) mod arp_filter;
+mod batch;
 mod expression;
 mod rules;
+#[cfg(test)]
+mod saved;
 mod set;
+
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 use nix::errno::Errno;
 use nix::net::if_::if_indextoname;
 use nix::sys::socket::SockProtocol;
 use nix::time::{ClockId, clock_getres};
 
-use self::rules::{Batch, DELETE_ELEMENT, NEW_ELEMENT};
-use self::set::Family;
+use self::batch::Batch;
+use self::set::{Family, Standing, on_loopback};
 use super::error::Error;
 use super::netlink::Netlink;
-use super::subject::Subject;
+use super::subject::{InterfaceName, Subject};
 use crate::system::clock;
 
 /// The tables of the lease, and the connection by which they are changed.
@@ -55,17 +60,30 @@ pub(crate) struct Nftables {
     chains: u32,
 }
 
+/// Until when addresses answer, and until when they stay closed after that.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Extension {
+    pub(crate) deadline_us: u64,
+    pub(crate) closed_until_us: u64,
+    /// Whether `closed_until_us` has moved since the last time.
+    pub(crate) is_closed_longer: bool,
+}
+
 impl Nftables {
-    /// Puts the tables in place for `subjects`, all closed, instead of those of an earlier life;
-    /// hardware addresses are closed on `adapters`.
+    /// Puts the tables in place for `subjects` instead of those of an earlier life, which has left
+    /// the addresses `left` installed. Those are closed, and hardware addresses on `adapters`.
     ///
     /// # Errors
     /// [`Error::Call`]: not permitted; or a family or expression that the kernel lacks.
-    pub(crate) fn open(subjects: &[Subject], adapters: &[u32]) -> Result<Self, Error> {
+    pub(crate) fn open(
+        subjects: &[Subject],
+        left: &[Subject],
+        adapters: &[u32],
+    ) -> Result<Self, Error> {
         let mut tables = Self::connect(NAME)?;
         tables.subjects = subjects.to_vec();
         tables.adapters = adapters.iter().map(|index| (*index, String::new())).collect();
-        tables.install()?;
+        tables.install(left)?;
         if !tables.has_macs() {
             tables.remove_macs();
         }
@@ -117,51 +135,97 @@ impl Nftables {
         Ok(Self { netlink, batch: Batch::new(table), guard: 0, subjects, adapters, chains: 0 })
     }
 
-    /// Lets `addresses` answer until `deadline_us`, whether or not they do so already.
+    /// Lets `subjects` answer, whether or not they do so already.
     ///
     /// # Errors
     /// [`Error::TooShort`], [`Error::Call`]; all of them are closed or as before then.
-    pub(crate) fn grant(&mut self, subjects: &[Subject], deadline_us: u64) -> Result<(), Error> {
-        self.extend(subjects, deadline_us, false)
+    pub(crate) fn grant(&mut self, subjects: &[Subject], to: Extension) -> Result<(), Error> {
+        self.extend(subjects, to, false)
     }
 
-    /// Lets `addresses`, which must answer still, answer until `deadline_us`.
+    /// Lets `subjects`, which must answer still, answer for longer.
     ///
     /// # Errors
     /// [`Error::Expired`] where one of them answers no more; [`Error::TooShort`]; [`Error::Call`].
-    pub(crate) fn renew(&mut self, subjects: &[Subject], deadline_us: u64) -> Result<(), Error> {
-        self.extend(subjects, deadline_us, true)
+    pub(crate) fn renew(&mut self, subjects: &[Subject], to: Extension) -> Result<(), Error> {
+        self.extend(subjects, to, true)
     }
 
-    /// Closes `addresses` at once, whether or not they are open.
+    /// Closes `subjects` at once, whether or not they are open.
     ///
     /// # Errors
     /// [`Error::Call`]
     pub(crate) fn revoke(&mut self, subjects: &[Subject]) -> Result<(), Error> {
         self.batch.begin();
-        // Deleting needs an element, and adding one that is there changes nothing.
-        self.batch.add_live(subjects, SHORTEST_MS);
-        self.batch.delete_live(subjects);
-        self.send("close the lease").map_err(|failure| failure.error)
+        self.batch.discard(Standing::Live, subjects);
+        self.change("close the lease")
     }
 
-    /// Closes `after`, and has nothing to say about `before` any more, which is closed.
+    /// Keeps `subjects` closed until `until_us`, whenever they are not open.
+    ///
+    /// # Errors
+    /// [`Error::Call`]
+    pub(crate) fn keep_closed(&mut self, subjects: &[Subject], until_us: u64) -> Result<(), Error> {
+        self.batch.begin();
+        let timeout_ms = until_us.saturating_sub(now_us()) / 1000;
+        self.batch.put(Standing::Own, subjects, timeout_ms);
+        self.batch.put(Standing::Own, &on_loopback(subjects), timeout_ms);
+        self.change("keep the lease closed")
+    }
+
+    /// Takes in that addresses are not installed any more.
+    ///
+    /// # Errors
+    /// [`Error::Call`]
+    pub(crate) fn vacate(&mut self, subjects: &[Subject]) -> Result<(), Error> {
+        self.batch.begin();
+        self.batch.discard(Standing::Own, subjects);
+        self.batch.discard(Standing::Own, &on_loopback(subjects));
+        self.change("end the lease")
+    }
+
+    /// Closes whatever is open, by a connection that does not know the subjects.
+    ///
+    /// # Errors
+    /// [`Error::Call`]
+    pub(crate) fn revoke_all(&mut self, has_macs: bool) -> Result<(), Error> {
+        self.batch.begin();
+        self.batch.flush(Standing::Live, &KINDS_OF_ADDRESSES);
+        self.batch.flush(Standing::Live, has_macs.then_some(Subject::Mac([0; 6])).as_slice());
+        self.change("close the lease")
+    }
+
+    /// Takes in that no address is installed any more, likewise.
+    ///
+    /// # Errors
+    /// [`Error::Call`]
+    pub(crate) fn vacate_all(&mut self) -> Result<(), Error> {
+        self.batch.begin();
+        self.batch.flush(Standing::Own, &KINDS_OF_ADDRESSES);
+        self.change("end the lease")
+    }
+
+    /// Knows `after` in place of `before`, which is not installed.
     ///
     /// # Errors
     /// [`Error::Call`]: all is as it was.
     pub(crate) fn replace(&mut self, before: Subject, after: Subject) -> Result<(), Error> {
         self.batch.begin();
-        for (message, subject) in [(DELETE_ELEMENT, before), (NEW_ELEMENT, after)] {
-            self.batch.elements(message, set::own, &[subject], None);
-        }
-        match self.send("change what the lease is about").map_err(|failure| failure.error) {
-            // Somebody flushed the tables. The next renewal brings them back, for all subjects.
-            Err(error) if !error.is(Errno::ENOENT) => return Err(error),
-            Ok(()) | Err(_) => {}
-        }
+        self.batch.add(Standing::Known, &[before], None);
+        self.batch.delete(Standing::Known, &[before]);
+        self.batch.add(Standing::Known, &[after], None);
+        self.change("change what the lease is about")?;
         self.subjects.retain(|subject| *subject != before);
-        self.subjects.extend(Some(after).filter(|subject| *subject != Subject::Vacant));
+        self.subjects.extend(Some(after).filter(|it| matches!(it, Subject::Ip(..))));
         Ok(())
+    }
+
+    /// Removes the tables if they are there, and changes nothing otherwise.
+    ///
+    /// # Errors
+    /// [`Error::Call`]
+    pub(crate) fn remove_if_there(&mut self) -> Result<(), Error> {
+        if self.has_table(Family::Inet)? { self.remove() } else { Ok(()) }
     }
 
     /// Removes the tables: every address answers that is installed.
@@ -184,9 +248,9 @@ impl Nftables {
 
     /// Returns whether the table of a family is there.
     fn has_table(&mut self, family: Family) -> Result<bool, Error> {
-        let writer = self.netlink.begin(rules::GET_TABLE, 0);
+        let writer = self.netlink.begin(batch::GET_TABLE, 0);
         writer.put(&[family as u8, 0, 0, 0]);
-        writer.text(rules::TABLE_NAME, self.batch.table);
+        writer.text(batch::TABLE_NAME, self.batch.table);
         match self.netlink.request(|| "look for a table of packet filters".to_owned()) {
             Err(error) if error.is(Errno::ENOENT) => Ok(false),
             outcome => outcome.map(|()| true),
@@ -208,8 +272,8 @@ impl Nftables {
         }
     }
 
-    /// Replaces the tables by closed ones.
-    fn install(&mut self) -> Result<(), Error> {
+    /// Replaces the tables by ones in which the addresses `left` are closed.
+    fn install(&mut self, left: &[Subject]) -> Result<(), Error> {
         let mut outcome = Ok(());
         // Without the lookup of local addresses, what is translated to other machines stays open.
         let has_macs = self.has_macs();
@@ -218,6 +282,7 @@ impl Nftables {
             self.batch.begin();
             self.batch.remove_tables(families);
             self.batch.add_tables(families, &self.subjects, local_lookup);
+            self.batch.add(Standing::Own, left, Some(LEFT_MS));
             let mut adapters = std::mem::take(&mut self.adapters);
             for (index, name) in adapters.iter_mut().filter(|_| has_macs) {
                 *name = name_of(*index);
@@ -236,11 +301,15 @@ impl Nftables {
     fn extend(
         &mut self,
         subjects: &[Subject],
-        deadline_us: u64,
+        to: Extension,
         only_open: bool,
     ) -> Result<(), Error> {
+        let (deadline_us, local) = (to.deadline_us, on_loopback(subjects));
         let tick_ms = tick_us().div_ceil(1000);
         let mut only_open = only_open;
+        if to.is_closed_longer || !only_open {
+            self.keep_closed(subjects, to.closed_until_us)?;
+        }
         for _ in 0..ATTEMPTS {
             let (raised_us, into_us) = clock::tick_us();
             let is_late = into_us * 2 > tick_ms * 1000;
@@ -249,7 +318,8 @@ impl Nftables {
                 // Someone flushed every table of this machine, and so nothing is closed. Whoever
                 // renews has the authority to hold, so what comes back is opened.
                 Err(error) if error.is(Errno::ENOENT) => {
-                    self.install()?;
+                    self.install(&[])?;
+                    self.keep_closed(subjects, to.closed_until_us)?;
                     only_open = false;
                     continue;
                 }
@@ -264,11 +334,13 @@ impl Nftables {
             }
             self.batch.begin();
             self.batch.delete_guard(guard);
-            if !only_open {
-                self.batch.add_live(subjects, timeout_ms);
+            if only_open {
+                self.batch.delete(Standing::Live, subjects);
+                self.batch.add(Standing::Live, subjects, Some(timeout_ms));
+            } else {
+                self.batch.put(Standing::Live, subjects, timeout_ms);
             }
-            self.batch.delete_live(subjects);
-            self.batch.add_live(subjects, timeout_ms);
+            self.batch.put(Standing::Live, &local, timeout_ms);
             let (begun_us, _) = clock::tick_us();
             if begun_us.saturating_sub(raised_us) >= guard_ms * 1000 {
                 continue;
@@ -295,6 +367,15 @@ impl Nftables {
         self.batch.add_guard(self.guard, guard_ms);
         self.send("raise the lease's guard").map_err(|failure| failure.error)?;
         Ok(self.guard)
+    }
+
+    /// Sends a batch that takes something out of the sets.
+    fn change(&mut self, what: &str) -> Result<(), Error> {
+        match self.send(what).map_err(|failure| failure.error) {
+            // Somebody flushed the tables, so it is out. The next renewal brings them back.
+            Err(error) if error.is(Errno::ENOENT) => Ok(()),
+            outcome => outcome,
+        }
     }
 
     /// Sends the batch, unless it is empty, and returns what the kernel made of it.
@@ -372,13 +453,17 @@ const ATTEMPTS: usize = 8;
 const SHARE: u64 = 16;
 /// The longest that a guard lives unless a tick is longer, in milliseconds.
 const MOST_GUARD_MS: u64 = 50;
-/// A timeout for elements that are deleted in the batch which adds them.
-const SHORTEST_MS: u64 = 1;
+/// For how long an address stays closed that an earlier life has left: the next step deletes it.
+const LEFT_MS: u64 = 3_600_000;
+/// An address for each set of addresses.
+const KINDS_OF_ADDRESSES: [Subject; 3] = [
+    Subject::Ip(IpAddr::V4(Ipv4Addr::UNSPECIFIED), None),
+    Subject::Ip(IpAddr::V6(Ipv6Addr::UNSPECIFIED), None),
+    Subject::LinkLocal(Ipv6Addr::UNSPECIFIED, InterfaceName([0; libc::IFNAMSIZ])),
+];
 
 #[cfg(test)]
 mod tests {
-    use std::net::IpAddr;
-
     use super::*;
     use crate::lab::namespace::{Users, cable, enter};
     use std::time::Duration;
@@ -389,7 +474,12 @@ mod tests {
         let addresses = ADDRESSES.iter().map(|text| text.parse::<IpAddr>().unwrap().into());
         let mac = [2, 0, 0, 0, 0, 7];
         let subjects: Vec<Subject> = addresses.chain([Subject::Mac(mac)]).collect();
-        (Nftables::open(&subjects, &[1]).unwrap(), subjects)
+        (Nftables::open(&subjects, &[], &[1]).unwrap(), subjects)
+    }
+
+    fn within(span_us: u64) -> Extension {
+        let deadline_us = now_us() + span_us;
+        Extension { deadline_us, closed_until_us: deadline_us + 5_000_000, is_closed_longer: true }
     }
 
     #[test]
@@ -399,7 +489,7 @@ mod tests {
             return;
         };
         let (mut tables, addresses) = tables();
-        let soon = || now_us() + 2_000_000;
+        let soon = || within(2_000_000);
         assert_eq!(tables.renew(&addresses, soon()), Err(Error::Expired), "nothing was granted");
         tables.grant(&addresses, soon()).unwrap();
         tables.renew(&addresses, soon()).unwrap();
@@ -421,7 +511,7 @@ mod tests {
             return;
         };
         let (mut earlier, addresses) = tables();
-        let later = now_us() + 60_000_000;
+        let later = within(60_000_000);
         earlier.grant(&addresses, later).unwrap();
         let (mut tables, _) = tables();
         assert_eq!(earlier.renew(&addresses, later), Err(Error::Expired));
@@ -431,7 +521,7 @@ mod tests {
         assert_eq!(tables.renew(&addresses, later), Err(Error::Expired));
         tables.remove().unwrap();
         tables.remove().unwrap();
-        assert!(joined.revoke(&addresses).unwrap_err().is(Errno::ENOENT));
+        assert_eq!(joined.has_table(Family::Inet), Ok(false));
     }
 
     #[test]
@@ -442,7 +532,7 @@ mod tests {
             return;
         };
         let (mut tables, addresses) = tables();
-        let later = now_us() + 60_000_000;
+        let later = within(60_000_000);
         tables.grant(&addresses, later).unwrap();
         Nftables::join().unwrap().remove().unwrap();
         tables.renew(&addresses, later).unwrap();
@@ -458,10 +548,10 @@ mod tests {
             return;
         };
         let (mut tables, addresses) = tables();
-        tables.grant(&addresses, now_us() + 60_000_000).unwrap();
-        let outcome = tables.renew(&addresses, now_us());
+        tables.grant(&addresses, within(60_000_000)).unwrap();
+        let outcome = tables.renew(&addresses, within(0));
         assert!(matches!(outcome, Err(Error::TooShort { .. })), "{outcome:?}");
-        assert_eq!(tables.renew(&addresses, now_us() + 60_000_000), Err(Error::Expired));
+        assert_eq!(tables.renew(&addresses, within(60_000_000)), Err(Error::Expired));
     }
 
     #[test]
@@ -496,9 +586,9 @@ mod tests {
             indices.push(cable::index_of(&mut netlink, &near).unwrap());
         }
         let subjects = Subject::most([2, 0, 0, 0, 0, 7]);
-        let mut tables = Nftables::open(&subjects, &indices).unwrap();
-        tables.grant(&subjects, now_us() + 60_000_000).unwrap();
-        tables.renew(&subjects, now_us() + 60_000_000).unwrap();
+        let mut tables = Nftables::open(&subjects, &[], &indices).unwrap();
+        tables.grant(&subjects, within(60_000_000)).unwrap();
+        tables.renew(&subjects, within(60_000_000)).unwrap();
         tables.revoke(&subjects).unwrap();
     }
 
@@ -509,10 +599,10 @@ mod tests {
             return;
         };
         let (mut tables, addresses) = tables();
-        tables.grant(&addresses, now_us() + 60_000_000).unwrap();
+        tables.grant(&addresses, within(60_000_000)).unwrap();
         Nftables::check().unwrap();
-        tables.renew(&addresses, now_us() + 60_000_000).unwrap();
+        tables.renew(&addresses, within(60_000_000)).unwrap();
         let mut checked = Nftables::connect("lifesign_check").unwrap();
-        assert!(checked.revoke(&addresses).unwrap_err().is(Errno::ENOENT));
+        assert_eq!(checked.has_table(Family::Inet), Ok(false));
     }
 }

@@ -82,25 +82,6 @@ fn covers(
     })
 }
 
-/// Returns the adapters on which the lease must be in force: `own`, which have service addresses,
-/// and every Ethernet adapter, each once.
-///
-/// By the weak host model the kernel answers ARP for its addresses on any adapter, whatever subnet
-/// that adapter is in.
-pub(crate) fn guarded(own: &[u32], adapters: &[Adapter]) -> Vec<u32> {
-    let mut indices = ethernet(adapters);
-    indices.extend(own);
-    indices.sort_unstable();
-    indices.dedup();
-    indices
-}
-
-/// Returns every adapter that carries Ethernet frames to other machines.
-pub(crate) fn ethernet(adapters: &[Adapter]) -> Vec<u32> {
-    let is_ethernet = |adapter: &&Adapter| adapter.mac.is_some() && !adapter.loopback;
-    adapters.iter().filter(is_ethernet).map(|adapter| adapter.index).collect()
-}
-
 /// Whether the first `prefix` bits of both addresses are the same.
 pub(crate) fn same_subnet(a: IpAddr, b: IpAddr, prefix: u8) -> bool {
     match (a, b) {
@@ -160,14 +141,6 @@ mod tests {
     #[test]
     fn a_leftover_service_address_does_not_find_its_adapter() {
         assert_eq!(find(&service("10.3.0.100", ""), &[installed(2, "10.3.0.100", 24)]), None);
-    }
-
-    #[test]
-    fn every_ethernet_adapter_is_guarded_and_those_with_addresses() {
-        let mut adapters = [adapter(1, "lo"), adapter(2, "eth0"), adapter(3, "eth1")];
-        adapters[0].loopback = true;
-        assert_eq!(guarded(&[2], &adapters), [2, 3]);
-        assert_eq!(guarded(&[1], &adapters), [1, 2, 3]);
     }
 
     #[test]

@@ -2,9 +2,11 @@
 
 use std::net::IpAddr;
 
-use lifesign_core::time::{Duration, Instant};
+use lifesign_core::time::Instant;
 
 use super::conflict_detection::ConflictDetection;
+use super::footprint::Footprint;
+use super::mac::Mac;
 use super::netlink::{Adapter, Installed};
 use super::place::Place;
 use super::subject::Subject;
@@ -23,8 +25,12 @@ pub(super) struct Slot {
     /// The adapter and the hardware address of its group, while that is raised.
     pub(super) vmac: Option<(u32, [u8; 6])>,
     pub(super) is_installed: bool,
-    /// When the kernel deletes it unless it is renewed, where it does that.
-    pub(super) ends: Option<Instant>,
+    /// When its lease ends, while it is installed.
+    pub(super) deadline: Instant,
+    /// Whether the host has an address of its own in the subnet, or has had one.
+    pub(super) has_host_address: bool,
+    /// The machine that has spoken for it, while it waits for newer support.
+    pub(super) challenger: Option<Mac>,
     /// Whether neighbours are to be asked at the next opportunity.
     pub(super) is_to_ask: bool,
     pub(super) detection: ConflictDetection,
@@ -36,7 +42,7 @@ impl Slot {
         let detection = ConflictDetection::new(service.ip);
         let (is_installed, is_to_ask) = (false, false);
         let refresh = Vec::new();
-        let (place, vmac, ends) = (None, None, None);
+        let (place, vmac) = (None, None);
         Self {
             service,
             group,
@@ -45,7 +51,9 @@ impl Slot {
             place,
             vmac,
             is_installed,
-            ends,
+            deadline: Instant::ZERO,
+            has_host_address: false,
+            challenger: None,
             is_to_ask,
             detection,
         }
@@ -54,7 +62,7 @@ impl Slot {
     /// Returns what its lease is about; `macs` has the hardware address of its group.
     pub(super) fn subject(&self, macs: Option<&MacPlan>) -> Subject {
         let mac = macs.and_then(|plan| plan.groups.get(self.group).copied()?);
-        Subject::Ip(self.service.ip, mac.map(|mac| mac.address))
+        Subject::of(self.service.ip, mac.map(|mac| mac.address))
     }
 
     /// Notes that the address is not held.
@@ -77,14 +85,12 @@ impl Slot {
         self.is_installed && self.vmac.is_some_and(is_missing)
     }
 
-    /// Whether the kernel would delete it soon after `deadline`.
-    pub(super) fn ends_soon(&self, deadline: Instant) -> bool {
-        self.ends.is_some_and(|ends| ends < deadline + LEAST_BEYOND)
-    }
-
-    /// Returns when the kernel would delete it, if it may get a longer life already.
-    pub(super) fn ends_rather_soon(&self, deadline: Instant) -> Option<Instant> {
-        self.ends.filter(|ends| *ends < deadline + EARLY_BEYOND)
+    /// Returns which of the kernel's addresses are this one.
+    pub(super) fn footprint(&self) -> Footprint {
+        match self.index().zip(self.seat_index()) {
+            Some((base, seat)) => Footprint::on(&self.service, [base, seat]),
+            None => Footprint::on(&self.service, [0; 2]),
+        }
     }
 
     /// Whether it is installed as `address`.
@@ -101,23 +107,8 @@ pub(super) fn all(groups: &[Vec<ServiceAddress>]) -> (Vec<Slot>, Vec<Vec<usize>>
     for (group, services) in groups.iter().enumerate() {
         members.push((slots.len()..slots.len() + services.len()).collect());
         for service in services {
-            let shared = shared_place(&slots, group, service.ip);
-            slots.push(Slot::new(service.clone(), group, shared.unwrap_or(slots.len())));
+            slots.push(Slot::new(service.clone(), group, slots.len()));
         }
     }
     (slots, members)
 }
-
-/// Returns the place in the lease that an address has already: one of a link may be on several
-/// adapters, and the lease closes it on all of them.
-pub(super) fn shared_place(slots: &[Slot], group: usize, ip: IpAddr) -> Option<usize> {
-    let other = slots.iter().find(|slot| slot.group == group && slot.service.ip == ip);
-    other.map(|slot| slot.subject)
-}
-
-/// How long an address must outlive its lease: the kernel may delete it a quarter of a second
-/// early.
-const LEAST_BEYOND: Duration = Duration::from_millis(1000);
-/// From when on some addresses get a longer life, and how many at a time.
-const EARLY_BEYOND: Duration = Duration::from_millis(1750);
-pub(super) const MOST_EARLY: usize = 16;

@@ -1,11 +1,10 @@
 //! A route to the subnet of each service address, behind all others.
 //!
-//! Service addresses stand in the kernel alone, as /32 and /128. So none of them ever is the
-//! primary address of a subnet: those of the host stay whatever happens to one of ours, and the
-//! other way round. The way to the subnet comes with the host's own address. Where the host has
-//! none there, or loses it while its network is restarted, the route here still leads to clients.
+//! Service addresses stand in the kernel without such a route, and [mostly](super::host) alone, as
+//! /32 and /128. The way to the subnet comes with the host's own address. Where the host has none
+//! there, or loses it while its network is restarted, the route here still leads to clients.
 //!
-//! Addresses on loopback are outside of this: there they keep the prefix of the settings.
+//! Addresses on loopback are outside of this: there they have the kernel's route.
 //!
 //! Its protocol is that of the kernel's own routes to subnets, which network managers and routing
 //! daemons leave alone, and its metric tells it from those.
@@ -77,7 +76,8 @@ impl Addresses {
             let route = subnets.first().copied().zip(index);
             wanted.extend(route.filter(|route| !wanted.contains(route)));
         }
-        for (subnet, index) in self.subnet_routes.extract_if(.., |it| !wanted.contains(it)) {
+        let before = self.refresher.keep_routes(wanted.clone());
+        for (subnet, index) in before.into_iter().filter(|route| !wanted.contains(route)) {
             let gone = self.netlink.delete_subnet_route(subnet, index);
             self.counters.failures += u64::from(gone.is_err());
         }
@@ -86,13 +86,12 @@ impl Addresses {
             let is_down = added.as_ref().is_err_and(|error| error.is(Errno::ENETDOWN));
             self.counters.failures += u64::from(added.is_err() && !is_down);
         }
-        self.subnet_routes = wanted;
     }
 }
 
 impl Netlink {
     /// Adds the route to a subnet by an adapter, if it is not there.
-    fn add_subnet_route(&mut self, subnet: Subnet, index: u32) -> Result<(), Error> {
+    pub(super) fn add_subnet_route(&mut self, subnet: Subnet, index: u32) -> Result<(), Error> {
         match self.put_subnet_route(
             subnet,
             (index, METRIC),

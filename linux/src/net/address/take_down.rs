@@ -3,10 +3,14 @@
 use std::net::IpAddr;
 
 use super::error::Error;
+use super::footprint::Footprint;
+use super::ipv4_settings::Ipv4Setting;
 use super::lease::Closer;
 use super::mac::Mark;
 use super::neighbour::forget_unanswered;
-use super::netlink::Netlink;
+use super::netlink::{Installed, Netlink};
+use super::nftables::arp_filter::ArpFilter;
+use super::place::same_subnet;
 use super::subnet_route::{self, Subnet};
 use super::{ServiceAddress, route, source_routing, vmac};
 
@@ -19,7 +23,7 @@ use super::{ServiceAddress, route, source_routing, vmac};
 pub struct TakeDown {
     netlink: Netlink,
     closer: Closer,
-    services: Vec<IpAddr>,
+    services: Vec<Footprint>,
     subnets: Vec<Subnet>,
     /// By what adapters and routing tables are known.
     mark: Mark,
@@ -32,7 +36,7 @@ impl TakeDown {
     pub(super) fn new(
         netlink: Netlink,
         closer: Closer,
-        (services, subnets): (Vec<IpAddr>, Vec<Subnet>),
+        (services, subnets): (Vec<Footprint>, Vec<Subnet>),
         mark: Mark,
         ignoring: Vec<(u32, u32)>,
     ) -> Self {
@@ -42,9 +46,8 @@ impl TakeDown {
     /// Takes down `services` from now on, and no others; see
     /// [`Addresses::change`](super::Addresses::change).
     pub fn change(&mut self, services: &[ServiceAddress]) {
-        self.services = services.iter().map(|service| service.ip).collect();
+        self.services = services.iter().map(Footprint::anywhere).collect();
         self.subnets = Subnet::all(services.iter());
-        self.closer.change(&self.services);
     }
 
     /// Withdraws the routes to `services`, and nothing else; returns how many there were.
@@ -77,28 +80,67 @@ impl TakeDown {
             .and(undone)
             .and_then(|()| deleted.and_then(|addresses| cleared.map(|_| addresses.len())))
     }
+
+    /// Takes the lease out of the kernel, after [`run`](Self::run) has succeeded. That takes tens
+    /// of milliseconds for each interface.
+    ///
+    /// # Errors
+    /// [`Error::Call`]
+    pub(crate) fn remove_lease(&mut self) -> Result<(), Error> {
+        // A kernel without nftables has no such table.
+        let _ = ArpFilter::open(Vec::new());
+        self.closer.remove()
+    }
 }
 
-/// Withdraws the routes to `services`, deletes those which are installed on any adapter, and
-/// returns them.
-pub(crate) fn delete_all(netlink: &mut Netlink, services: &[IpAddr]) -> Result<Vec<IpAddr>, Error> {
+/// Withdraws the routes to `services`, deletes those which are installed, and returns them.
+pub(crate) fn delete_all(
+    netlink: &mut Netlink,
+    services: &[Footprint],
+) -> Result<Vec<IpAddr>, Error> {
     let (mut deleted, mut adapters) = (Vec::new(), Vec::new());
-    let mut first = route::withdraw(netlink, services).map(drop);
-    for address in netlink.addresses()? {
-        if services.contains(&address.ip) {
-            let outcome = netlink.delete_address(address);
-            if outcome.is_ok() {
-                subnet_route::forget_loopback(netlink, address);
-                deleted.push(address.ip);
-                adapters.push(address.index);
-            }
-            first = first.and(outcome);
+    let ips: Vec<IpAddr> = services.iter().map(|service| service.ip).collect();
+    let mut first = route::withdraw(netlink, &ips).map(drop);
+    let is_ours = |address: &Installed| services.iter().any(|service| service.covers(address));
+    let (ours, others): (Vec<_>, Vec<_>) = netlink.addresses()?.into_iter().partition(is_ours);
+    // Secondary addresses are listed last, and would go with their primary one.
+    for address in ours.into_iter().rev() {
+        let outcome = delete(netlink, address, &others);
+        if outcome.is_ok() {
+            subnet_route::forget_loopback(netlink, address);
+            deleted.push(address.ip);
+            adapters.push(address.index);
         }
+        first = first.and(outcome);
     }
+    deleted.reverse();
     adapters.dedup();
     for index in adapters {
         let outcome = forget_unanswered(netlink, index);
         first = first.and(outcome);
     }
     first.map(|()| deleted)
+}
+
+/// Deletes an address and none of the `others`: the kernel deletes the secondary IPv4 addresses of
+/// a subnet with the primary one, unless it is told to promote them.
+pub(super) fn delete(
+    netlink: &mut Netlink,
+    address: Installed,
+    others: &[Installed],
+) -> Result<(), Error> {
+    let Installed { index, ip, prefix } = address;
+    let is_sibling = |other: &Installed| {
+        (other.index, other.prefix) == (index, prefix)
+            && other.ip != ip
+            && same_subnet(other.ip, ip, prefix)
+    };
+    let setting = Ipv4Setting::PromoteSecondaries;
+    if ip.is_ipv6() || !others.iter().any(is_sibling) || netlink.ipv4_setting(index, setting)? != 0
+    {
+        return netlink.delete_address(address);
+    }
+    netlink.set_ipv4(index, setting, 1)?;
+    let deleted = netlink.delete_address(address);
+    deleted.and(netlink.set_ipv4(index, setting, 0))
 }

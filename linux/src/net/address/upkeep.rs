@@ -8,9 +8,10 @@
 //! | rules and tables of [`source_routing`](super::source_routing) | the kernel tells | 200 ms |
 //! | who may answer ARP, on networks of several adapters | it is looked for | up to [`LOOK_EVERY`] |
 //!
-//! The packet filter of the lease comes back with the next renewal. What is put back again and
-//! again, because another program takes it away again and again, comes back after a pause that
-//! becomes twice as long each time, up to [`LONGEST_PAUSE`].
+//! The tables of the lease come back with the next renewal, its programs by the
+//! [`guard`](super::guard). What is put back again and again, because another program takes it
+//! away again and again, comes back after a pause that becomes twice as long each time, up to
+//! [`LONGEST_PAUSE`].
 
 use lifesign_core::time::{Duration, Instant};
 
@@ -67,9 +68,11 @@ impl Addresses {
             self.upkeep.look = None;
         } else if self.upkeep.look.is_none_or(|look| now.has_reached(look)) {
             self.upkeep.look = Some(now + LOOK_EVERY);
-            self.keep_subnet_routes();
+            self.refresher.look_at_routes();
+            self.counters.failures += self.refresher.take_failures();
             self.keep_source_routes(now);
             self.keep_arp_rules();
+            self.keep_macvlans_loose();
         }
     }
 
@@ -100,8 +103,21 @@ impl Addresses {
     pub(super) fn keep_own_macs(&self) {
         let is_shared = self.adapter_sets.iter().any(AdapterSet::is_shared);
         let moving = if is_shared { Vec::new() } else { self.group_macs() };
-        let own = self.adapters.iter().filter_map(|adapter| adapter.mac);
+        // The lease has no room for those of all containers.
+        let (home, others): (Vec<_>, Vec<_>) =
+            self.adapters.iter().partition(|it| self.guarded.contains(&it.index));
+        let own = home.into_iter().chain(others).filter_map(|adapter| adapter.mac);
         self.lease.know_own(own.filter(|mac| !moving.contains(mac)));
+    }
+
+    /// Sets the reverse path filter of macvlans again: udev applies the host's to new interfaces.
+    fn keep_macvlans_loose(&mut self) {
+        let seats = self.slots.iter().filter_map(|slot| slot.vmac).map(|(index, _)| index);
+        let mut macvlans: Vec<u32> = seats.filter(|index| self.is_front(*index)).collect();
+        macvlans.dedup();
+        for index in macvlans {
+            self.counters.failures += u64::from(self.loosen_reverse_path(index).is_err());
+        }
     }
 
     /// Has ARP answered on networks of several adapters as it was set.

@@ -21,6 +21,7 @@ use super::adapter_set::AdapterSet;
 use super::arp::Mac;
 use super::error::Error;
 use super::event::AddressEvent;
+use super::ipv4_settings::Ipv4Setting;
 use super::mac::{GroupMac, MacOn, Mark};
 use super::place::Place;
 use super::{Addresses, MacPlan, Slot};
@@ -174,6 +175,7 @@ impl Addresses {
         let own = self.slots.iter().filter(|slot| slot.group == group);
         let services: Vec<_> = own.map(|slot| slot.service.ip).collect();
         self.wires.connect(index, &services, &[], &[])?;
+        self.lease.guard_macvlan(index)?;
         self.let_speak(index)
     }
 
@@ -212,12 +214,24 @@ impl Addresses {
         Ok(())
     }
 
+    /// Tells the lease on which interfaces the addresses of `group` are going to be.
+    pub(super) fn locate(&mut self, group: usize) -> Result<(), Error> {
+        self.prepare_front(group)?;
+        let vmac = self.vmacs.as_ref().and_then(|vmacs| vmacs.of(group));
+        for slot in self.slots.iter().filter(|slot| slot.group == group) {
+            let Some(base) = slot.index() else { continue };
+            let front = vmac.iter().flat_map(|it| &it.made).find(|(_, on)| *on == base);
+            self.lease.locate(slot.subject, base, front.map_or(base, |(front, _)| *front));
+        }
+        Ok(())
+    }
+
     /// Raises the hardware address of `group`, if it has one.
     ///
-    /// Its lease is open; frames leave from it as soon as this returns.
+    /// It is [located](Self::locate) and its lease is open; frames leave from it as soon as this
+    /// returns.
     pub(super) fn raise(&mut self, group: usize) -> Result<(), Error> {
         let Some(base) = self.base_of(group)? else { return Ok(()) };
-        self.prepare_front(group)?;
         let Some(vmacs) = &mut self.vmacs else { return Ok(()) };
         let mark = vmacs.mark;
         let Some(vmac) = vmacs.of_mut(group) else { return Ok(()) };
@@ -243,6 +257,7 @@ impl Addresses {
                     self.forget_front(index);
                 }
                 outcome?;
+                self.loosen_reverse_path(index)?;
                 index
             }
             (MacOn::Macvlan, None) => return Err(Error::NoGroup { group }),
@@ -256,6 +271,13 @@ impl Addresses {
             slot.vmac = Some((index, mac.address));
         }
         Ok(())
+    }
+
+    /// Makes the reverse path filter of a macvlan loose. The routes to clients lead by the adapter
+    /// below, so a strict one drops all that they send through this host. The kernel takes the
+    /// larger of this value and that of `all`, so switching it off would not do.
+    pub(super) fn loosen_reverse_path(&mut self, index: u32) -> Result<(), Error> {
+        self.netlink.set_ipv4(index, Ipv4Setting::ReversePathFilter, LOOSE)
     }
 
     /// Switches off the adapters of `group`'s hardware address, if it has any: nothing is said from
@@ -302,12 +324,13 @@ impl Addresses {
             for slot in self.slots.iter_mut().filter(|slot| slot.group == group) {
                 slot.detection.stop_probing();
             }
+            self.tell(AddressEvent::MacConflict { group, mac });
         } else if vmac.is_raised && is_sent_here() && now.has_reached(vmac.tell_from) {
             vmac.tell_from = now + TELL_AGAIN;
-        } else {
-            return;
+            if let (Ok(slots), Ok(places)) = (self.members(group), self.leased(group)) {
+                self.challenge((&slots, &places), mac, now);
+            }
         }
-        self.tell(AddressEvent::MacConflict { group, mac });
     }
 
     /// Whether an adapter is one that was made for a group.
@@ -326,10 +349,7 @@ impl Addresses {
     /// Returns the places of a group's addresses in the lease.
     pub(super) fn places(&self, group: usize) -> Result<Vec<usize>, Error> {
         let slots = self.members(group)?.into_iter().filter_map(|slot| self.slots.get(slot));
-        let mut places: Vec<usize> = slots.map(|slot| slot.subject).collect();
-        places.sort_unstable();
-        places.dedup();
-        Ok(places)
+        Ok(slots.map(|slot| slot.subject).collect())
     }
 
     /// Returns the places of a group's addresses, and of its hardware address, in the lease.
@@ -355,8 +375,8 @@ impl Addresses {
             let place = self.place_of(slot)?;
             match &base {
                 Some(base) if base.index != place.index => {
-                    let ip = self.installed_of(slot, place.index).ip;
-                    return Err(Error::Apart { ip });
+                    let slot = self.slots.get(slot).ok_or(Error::NoGroup { group })?;
+                    return Err(Error::Apart { ip: slot.service.ip });
                 }
                 Some(_) => {}
                 None => base = Some(place),
@@ -385,6 +405,8 @@ impl Slot {
     }
 }
 
+/// What `rp_filter` is where any route to the source will do.
+const LOOSE: u32 = 2;
 /// How long frames of the holder before may still be on their way.
 const SETTLE: Duration = Duration::from_millis(1000);
 /// How often it is told that another machine sends from the hardware address of a group.

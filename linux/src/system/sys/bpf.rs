@@ -29,11 +29,11 @@ pub(crate) fn descriptor_number(descriptor: &OwnedFd) -> u32 {
     descriptor.as_raw_fd().cast_unsigned()
 }
 
-/// Loads instructions as a program for the tcx hook `hook`.
+/// Loads instructions as a program for tcx and for `cls_bpf`.
 ///
 /// # Errors
 /// EPERM where not allowed; EINVAL or EACCES where the kernel's check of the program refuses it.
-pub(crate) fn load(name: &CStr, instructions: &[u8], hook: u32) -> Result<OwnedFd, Errno> {
+pub(crate) fn load(name: &CStr, instructions: &[u8]) -> Result<OwnedFd, Errno> {
     let mut attributes = ProgramLoad {
         kind: 3,
         count: u32::try_from(instructions.len() / 8).map_err(|_| Errno::E2BIG)?,
@@ -43,8 +43,6 @@ pub(crate) fn load(name: &CStr, instructions: &[u8], hook: u32) -> Result<OwnedF
         version: 0,
         flags: 0,
         name: text(name),
-        adapter: 0,
-        hook,
     };
     // SAFETY: the attributes are those of PROG_LOAD; the kernel reads `count` instructions and a
     // text with its zero, which both outlive the call.
@@ -157,8 +155,6 @@ struct ProgramLoad {
     version: u32,
     flags: u32,
     name: [u8; 16],
-    adapter: u32,
-    hook: u32,
 }
 
 /// Attributes of `PROG_ATTACH` and `PROG_DETACH`.

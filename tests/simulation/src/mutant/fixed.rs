@@ -36,6 +36,11 @@ pub const SET: &[Kill] = &[
         "net::address::bpf::tests::nothing_leaves_from_a_hardware_address_that_is_closed",
     ),
     kill(
+        "nat-answers-on-a-standby",
+        Layer::Shell,
+        "net::address::lease::contract::without_authority_the_host_is_silent_on_every_way_in",
+    ),
+    kill(
         "score-of-an-earlier-election",
         Layer::Shell,
         "daemon::replicas::election::tests::only_a_larger_score_for_this_election_is_ahead",
@@ -43,7 +48,7 @@ pub const SET: &[Kill] = &[
     kill(
         "empty-batch-sent",
         Layer::Shell,
-        "net::address::nftables::rules::tests::no_batch_is_empty_and_only_a_change_is_acknowledged",
+        "net::address::nftables::batch::tests::no_batch_is_empty_and_only_a_change_is_acknowledged",
     ),
     kill(
         "agent-run-before-acceptance",

@@ -6,6 +6,7 @@ mod connection;
 mod dongle;
 mod fence;
 mod frame;
+mod lease;
 mod mac;
 mod network;
 mod own;
@@ -20,14 +21,14 @@ use super::Mutant;
 
 /// Returns all mutants, in the order in which the rules are met: from the bytes of a frame to the
 /// end of authority, to the operator's word, and from there to the dongle, to services, to the
-/// watchdog, to clients, to what leads them, to hardware addresses, to networks, to changes of the
-/// settings, and to replicas.
+/// watchdog, to clients, to what leads them, to the kernel lease, to hardware addresses, to
+/// networks, to changes of the settings, and to replicas.
 pub fn all() -> impl Iterator<Item = &'static Mutant> {
     KINDS.into_iter().flatten()
 }
 
 /// The mutants of each kind of rule.
-pub(super) const KINDS: [&[Mutant]; 15] = [
+pub(super) const KINDS: [&[Mutant]; 16] = [
     frame::MUTANTS,
     voter::MUTANTS,
     authority::MUTANTS,
@@ -39,6 +40,7 @@ pub(super) const KINDS: [&[Mutant]; 15] = [
     watchdog::MUTANTS,
     connection::MUTANTS,
     own::MUTANTS,
+    lease::MUTANTS,
     mac::MUTANTS,
     network::MUTANTS,
     change::MUTANTS,

@@ -1,116 +1,82 @@
 //! The programs as the kernel would run them, on frames made by hand.
 
-use super::assembler::{ADD_IMMEDIATE, CALL_LOAD_BYTES};
+use std::net::{IpAddr, Ipv6Addr};
+
+use super::interpreter::{MAP, Packet, run};
 use super::*;
 
-const MAP: u32 = 77;
 const FIRST: [u8; 4] = [10, 77, 0, 100];
 const HIGH: [u8; 4] = [200, 255, 3, 129];
 const SIX: &str = "fd00::100";
+/// The interface of the addresses, and two others.
+const LAN: u32 = 2;
+const GUEST: u32 = 3;
+const TUNNEL: u32 = 4;
+const NOW: u64 = 999;
 
-/// Runs the program on `frame` at `now` and returns its verdict; no hardware address is this
-/// machine's.
-fn run(program: &[Instruction], frame: &[u8], deadlines: &[u64], now: u64) -> u32 {
-    run_with(program, frame, &mut [deadlines, &[0; OWN_MACS]].concat(), now)
+/// A host on which every subject is installed on [`LAN`] and closed.
+struct Host {
+    subjects: Vec<Subject>,
+    words: Vec<u64>,
 }
 
-/// Does so with all words of the map, which the program may change.
-fn run_with(program: &[Instruction], frame: &[u8], words: &mut [u64], now: u64) -> u32 {
-    let mut register = [0_u64; 11];
-    let mut stack = [0_u8; 512];
-    let mut at = 0;
-    for _ in 0..10_000 {
-        let i = program[at];
-        let (target, source) = (usize::from(i.target), usize::from(i.source));
-        let wide = i64::from(i.immediate.cast_signed()).cast_unsigned();
-        at += 1;
-        let mut jump = |taken: bool| {
-            if taken {
-                at = at.checked_add_signed(i.offset.into()).unwrap();
-            }
-        };
-        let place = |offset: i16| usize::try_from(512 + i64::from(offset)).unwrap();
-        match i.code {
-            MOVE => register[target] = register[source],
-            MOVE_IMMEDIATE => register[target] = wide,
-            ADD_IMMEDIATE => register[target] = register[target].wrapping_add(wide),
-            LOAD_BYTE => register[target] = stack[place(i.offset)].into(),
-            LOAD_HALF => {
-                let bytes = stack[place(i.offset)..].first_chunk().unwrap();
-                register[target] = u16::from_ne_bytes(*bytes).into();
-            }
-            LOAD_WORD => {
-                let bytes = stack[place(i.offset)..].first_chunk().unwrap();
-                register[target] = u32::from_ne_bytes(*bytes).into();
-            }
-            LOAD_DOUBLE if i.source == FRAME => {
-                let bytes = stack[place(i.offset)..].first_chunk().unwrap();
-                register[target] = u64::from_ne_bytes(*bytes);
-            }
-            LOAD_DOUBLE => {
-                assert_eq!(register[source] >> 32, u64::from(MAP), "reads a map it was given");
-                let place = register[source].wrapping_add_signed(i.offset.into());
-                register[target] = words[usize::try_from(place & 0xffff_ffff).unwrap() / 8];
-            }
-            LOAD_CONSTANT if i.source == MARK_MAP_VALUE => {
-                register[target] = u64::from(i.immediate) << 32 | u64::from(program[at].immediate);
-                at += 1;
-            }
-            LOAD_CONSTANT => {
-                register[target] = u64::from(program[at].immediate) << 32 | u64::from(i.immediate);
-                at += 1;
-            }
-            STORE_DOUBLE => {
-                assert_eq!(register[target] >> 32, u64::from(MAP), "writes a map it was given");
-                let slot = usize::try_from(register[target] & 0xffff_ffff).unwrap() / 8;
-                words[slot] = register[source];
-            }
-            SHIFT_LEFT => register[target] <<= i.immediate,
-            OR => register[target] |= register[source],
-            JUMP => jump(true),
-            JUMP_EQUAL => jump(register[target] == wide),
-            JUMP_NOT_EQUAL => jump(register[target] != wide),
-            JUMP_NOT_EQUAL_32 => jump(register[target] & 0xffff_ffff != u64::from(i.immediate)),
-            JUMP_EQUAL_REGISTER => jump(register[target] == register[source]),
-            JUMP_NOT_EQUAL_REGISTER => jump(register[target] != register[source]),
-            JUMP_LESS_REGISTER => jump(register[target] < register[source]),
-            CALL if i.immediate == CALL_BOOT_TIME => register[0] = now,
-            CALL if i.immediate == CALL_LOAD_BYTES => {
-                let number = |at: usize| usize::try_from(register[at]).unwrap();
-                let (from, len) = (number(2), number(4));
-                let to = number(3).wrapping_add(512);
-                register[0] = match frame.get(from..from + len) {
-                    Some(bytes) => {
-                        stack[to..to + len].copy_from_slice(bytes);
-                        0
-                    }
-                    None => (-14_i64).cast_unsigned(),
-                };
-                // The kernel forgets these over a call, so a program that reads them is wrong.
-                register[1..6].fill(0xdead_beef_dead_beef);
-            }
-            EXIT => return u32::try_from(register[0] & 0xffff_ffff).unwrap(),
-            code => panic!("instruction {code:#x}"),
+impl Host {
+    fn of(subjects: &[Subject]) -> Self {
+        let words = vec![0; Field::Deadline.of(subjects.len())];
+        let mut host = Self { subjects: subjects.to_vec(), words };
+        for place in 0..subjects.len() {
+            host.set(place, Field::Installed, 5000).set(place, Field::Base, LAN.into());
+        }
+        host
+    }
+
+    fn new() -> Self {
+        Self::of(&[FIRST.into(), SIX.parse::<IpAddr>().unwrap(), HIGH.into()].map(Subject::from))
+    }
+
+    fn set(&mut self, place: usize, field: Field, value: u64) -> &mut Self {
+        self.words[field.of(place)] = value;
+        self
+    }
+
+    fn passes(&mut self, role: Role, packet: &mut Packet) -> bool {
+        match run(&program(role, &self.subjects, MAP), packet, &mut self.words, NOW) {
+            VERDICT_NEXT => true,
+            VERDICT_DROP => false,
+            other => panic!("verdict {other}"),
         }
     }
-    panic!("does not end");
+
+    /// Whether a frame passes that comes by one interface and leaves, as `sent`, by another.
+    fn forwards(&mut self, [came, sent]: [&[u8]; 2], [from, to]: [u32; 2], keeps: bool) -> bool {
+        let mut came = Packet { interface: from, ..packet(came) };
+        self.passes(Ingress, &mut came) && {
+            let tc_index = if keeps { came.tc_index } else { 0 };
+            let mut sent = Packet { arrived_on: from, interface: to, tc_index, ..packet(sent) };
+            self.passes(Egress, &mut sent)
+        }
+    }
 }
 
-/// Whether the frame passes with only `live` open until 1000, at time 999.
-fn passes(direction: Direction, frame: &[u8], live: &[usize]) -> bool {
-    let addresses: [IpAddr; 3] = [FIRST.into(), SIX.parse().unwrap(), HIGH.into()];
-    let program = program(direction, &addresses.map(Subject::from), MAP);
-    let mut deadlines = [0; 3];
-    for slot in live {
-        deadlines[*slot] = 1000;
-    }
-    let closed = run(&program, frame, &[0; 3], 999);
-    assert_eq!(run(&program, frame, &deadlines, 1000), closed, "closed at the deadline");
-    match run(&program, frame, &deadlines, 999) {
-        VERDICT_NEXT => true,
-        VERDICT_DROP => false,
-        other => panic!("verdict {other}"),
-    }
+fn packet(frame: &[u8]) -> Packet {
+    let protocol = frame.get(12..14).map_or(0, |kind| u16::from_be_bytes([kind[0], kind[1]]));
+    Packet { bytes: frame.to_vec(), network: 14, protocol, interface: LAN, ..Packet::default() }
+}
+
+/// Whether the frame passes with only `live` open for one more nanosecond.
+fn passes(role: Role, frame: &[u8], live: &[usize]) -> bool {
+    let until = |deadline, mut packet| {
+        let mut host = Host::new();
+        live.iter().for_each(|place| _ = host.set(*place, Field::Deadline, deadline));
+        host.passes(role, &mut packet)
+    };
+    assert_eq!(until(NOW, packet(frame)), until(0, packet(frame)), "closed at the deadline");
+    let verdict = until(NOW + 1, packet(frame));
+    let in_fragments = frame.len().saturating_sub(14);
+    assert_eq!(until(NOW + 1, Packet { in_fragments, ..packet(frame) }), verdict, "in fragments");
+    let bytes = frame.get(14..).unwrap_or_default().to_vec();
+    assert_eq!(until(NOW + 1, Packet { bytes, network: 0, ..packet(frame) }), verdict, "bare IP");
+    verdict
 }
 
 fn ethernet(kind: u16, payload: &[u8]) -> Vec<u8> {
@@ -149,7 +115,7 @@ fn neighbour(kind: u8, target: &str) -> Vec<u8> {
     ipv6("fe80::1", "ff02::1:ff00:100", 58, &payload)
 }
 
-use Direction::{Egress, Ingress};
+use Role::{Egress, Ingress, IngressOnly};
 
 const OTHER: [u8; 4] = [10, 77, 0, 9];
 
@@ -175,10 +141,11 @@ fn ipv4_from_a_service_address_leaves_only_while_it_is_live() {
 }
 
 #[test]
-fn arp_questions_and_probes_are_unheard_while_closed() {
+fn without_an_egress_hook_arp_questions_and_probes_are_unheard_while_closed() {
     for frame in [arp(1, OTHER, FIRST), arp(1, [0; 4], FIRST), arp(2, OTHER, FIRST)] {
-        assert!(!passes(Ingress, &frame, &[]));
-        assert!(passes(Ingress, &frame, &[0]));
+        assert!(!passes(IngressOnly, &frame, &[]));
+        assert!(passes(IngressOnly, &frame, &[0]));
+        assert!(passes(Ingress, &frame, &[]), "a guest may ask for the holder elsewhere");
         assert!(passes(Egress, &frame, &[]), "we may ask, and probe");
     }
 }
@@ -196,17 +163,18 @@ fn arp_answers_and_announcements_leave_only_while_live() {
 
 #[test]
 fn an_address_that_another_machine_announces_is_closed_at_once() {
-    let subjects: Vec<Subject> =
-        [FIRST.into(), SIX.parse::<IpAddr>().unwrap(), HIGH.into()].map(Subject::from).to_vec();
-    let program = program(Ingress, &subjects, MAP);
     let stranger = [2, 0, 0, 0, 0, 9];
     let own = [2, 0xff, 0xff, 0xff, 0xff, 0xff];
-    let after = |frame: Vec<u8>, source| {
-        let mut words = [&[1000; 3], &[0; OWN_MACS - 1][..], &[word::of_mac(own)]].concat();
-        let verdict = run_with(&program, &from(source, frame), &mut words, 999);
-        assert_eq!(verdict, VERDICT_NEXT, "it is heard");
-        [words[0], words[1], words[2]]
+    let after_on = |interface, frame: Vec<u8>, source| {
+        let mut host = Host::new();
+        host.words[OWN_MACS - 1] = word::of_mac(own);
+        (0..3).for_each(|place| _ = host.set(place, Field::Deadline, 1000));
+        let mut packet = Packet { interface, ..packet(&from(source, frame)) };
+        assert!(host.passes(Ingress, &mut packet), "it is heard");
+        [0, 1, 2].map(|place| host.words[Field::Deadline.of(place)])
     };
+    let after = |frame, source| after_on(LAN, frame, source);
+    assert_eq!(after_on(TUNNEL, neighbour(136, SIX), stranger), [1000; 3], "on another network");
     for operation in [1, 2] {
         assert_eq!(after(arp(operation, FIRST, FIRST), stranger), [999, 1000, 1000]);
         assert_eq!(after(arp(operation, HIGH, OTHER), stranger), [1000, 1000, 999]);
@@ -240,19 +208,19 @@ fn addresses_which_share_half_are_told_apart() {
 #[test]
 fn neighbour_discovery_is_silent_while_closed() {
     let (asked, told) = (neighbour(135, SIX), neighbour(136, SIX));
-    assert!(!passes(Ingress, &asked, &[]) && passes(Ingress, &asked, &[1]));
+    assert!(!passes(IngressOnly, &asked, &[]) && passes(IngressOnly, &asked, &[1]));
     assert!(!passes(Egress, &told, &[]) && passes(Egress, &told, &[1]));
     assert!(passes(Egress, &asked, &[]), "we may ask who has it");
     assert!(passes(Ingress, &told, &[]), "another holder's is heard");
-    assert!(passes(Ingress, &neighbour(135, "fd00::9"), &[]));
-    assert!(passes(Ingress, &neighbour(128, SIX), &[]), "an echo has no target");
+    assert!(passes(IngressOnly, &neighbour(135, "fd00::9"), &[]));
+    assert!(passes(IngressOnly, &neighbour(128, SIX), &[]), "an echo has no target");
 }
 
 #[test]
 fn frames_cut_short_and_other_traffic_pass() {
     let whole = [ipv4(OTHER, FIRST), arp(1, OTHER, FIRST), ipv6("::1", SIX, 17, &[])];
     for frame in whole {
-        let dropped_from = (0..=frame.len()).find(|len| !passes(Ingress, &frame[..*len], &[]));
+        let dropped_from = (0..=frame.len()).find(|len| !passes(IngressOnly, &frame[..*len], &[]));
         assert!(dropped_from.is_some_and(|len| len > 33), "{dropped_from:?}");
     }
     for kind in [0x88cc, 0x8100, 0x88a8, 0x0008] {
@@ -274,12 +242,69 @@ fn the_bytes_of_an_instruction_are_those_of_the_kernel() {
 
 #[test]
 fn the_longest_program_is_within_reach_of_every_jump() {
-    let last = |n: u16| IpAddr::from([1, 2, 3, 4, 5, 6, 7, n]).into();
-    let addresses: Vec<Subject> = (0..64).map(last).collect();
-    let program = program(Ingress, &addresses, MAP);
-    assert!(program.iter().all(|i| i.offset >= 0 || i.code & 7 != 5), "no jump goes back");
-    let frame = ipv6("::1", "1:2:3:4:5:6:7:3f", 17, &[]);
-    assert_eq!(run(&program, &frame, &[0; 64], 1), VERDICT_DROP);
+    let last = |n: u16| IpAddr::from([0xfe80, 2, 3, 4, 5, 6, 7, n]).into();
+    let mut host = Host::of(&(0..512).map(last).collect::<Vec<Subject>>());
+    for role in Role::ALL {
+        let program = program(role, &host.subjects, MAP);
+        assert!(program.iter().all(|i| i.offset >= 0 || i.code & 7 != 5), "no jump goes back");
+        let last = "fe80:2:3:4:5:6:7:1ff";
+        assert!(!host.passes(role, &mut packet(&ipv6(last, last, 17, &[]))));
+    }
+}
+
+#[test]
+fn what_comes_from_the_holder_passes_through_and_what_nat_makes_does_not() {
+    let (reply, translated) = (ipv4(FIRST, OTHER), ipv4([172, 17, 0, 2], OTHER));
+    let mut host = Host::new();
+    for keeps_stamp in [true, false] {
+        assert!(host.forwards([&reply, &reply], [LAN, GUEST], keeps_stamp));
+        assert!(!host.forwards([&translated, &reply], [GUEST, LAN], keeps_stamp));
+        assert!(!host.forwards([&translated, &reply], [LAN, LAN], keeps_stamp));
+    }
+    assert!(host.forwards([&reply, &reply], [LAN, LAN], true), "a router with one interface");
+    for told in [arp(2, FIRST, OTHER), neighbour(136, SIX)] {
+        assert!(host.forwards([&told, &told], [LAN, GUEST], true));
+    }
+}
+
+#[test]
+fn requests_pass_once_the_address_is_gone_and_on_their_way_over_a_bridge() {
+    let (request, mut host) = (packet(&ipv4(OTHER, FIRST)), Host::new());
+    assert!(host.passes(Ingress, &mut Packet { is_for_other_host: true, ..request.clone() }));
+    for (installed, is_proxy_heard) in [(NOW, false), (0, true)] {
+        host.set(0, Field::Installed, installed);
+        assert!(host.passes(Ingress, &mut request.clone()));
+        assert!(!host.passes(Egress, &mut packet(&ipv4(FIRST, OTHER))), "if the kernel is late");
+        assert_eq!(host.passes(Egress, &mut packet(&arp(2, FIRST, OTHER))), is_proxy_heard);
+    }
+}
+
+#[test]
+fn direct_routing_answers_unless_lifesign_may_have_the_address_too() {
+    let mut host = Host::new();
+    for (installed, answers) in [(NOW + 1, false), (NOW, true), (0, true)] {
+        host.set(0, Field::DirectRouting, 1).set(0, Field::Installed, installed);
+        assert_eq!(host.passes(Egress, &mut packet(&ipv4(FIRST, OTHER))), answers);
+    }
+}
+
+#[test]
+fn a_link_local_address_is_closed_on_its_interface_and_on_loopback() {
+    let mut host = Host::of(&["fe80::1".parse::<IpAddr>().unwrap().into(); 2]);
+    host.set(0, Field::Base, GUEST.into()).set(0, Field::Deadline, NOW + 1);
+    let reply = packet(&ipv6("fe80::1", "fe80::9", 17, &[]));
+    for (interface, passes) in [(GUEST, true), (LAN, false), (TUNNEL, true), (1, false)] {
+        assert_eq!(host.passes(Egress, &mut Packet { interface, ..reply.clone() }), passes);
+    }
+}
+
+#[test]
+fn frames_of_the_holder_with_a_mac_address_reach_guests_on_a_bridge() {
+    let mac = [2, 0xff, 0xff, 0xff, 0xff, 0xff];
+    let (mut host, frame) = (Host::of(&[Subject::Mac(mac)]), from(mac, ipv4(OTHER, OTHER)));
+    assert!(host.forwards([&frame, &frame], [LAN, GUEST], true));
+    assert!(!host.forwards([&frame, &frame], [LAN, LAN], true));
+    assert!(!host.forwards([&ipv4(OTHER, OTHER), &frame], [TUNNEL, LAN], true));
 }
 
 /// Whether a frame leaves at 999, where the address is open or not, and then the hardware address.
@@ -292,11 +317,13 @@ fn leaves(frame: &[u8], open: [bool; 2]) -> bool {
         Subject::Mac(mac),
         Subject::Mac(other),
     ];
-    let [address, source] = open.map(|is_open| if is_open { 1000 } else { 0 });
-    let deadlines = [address, 1000, source, 0];
-    let verdict = run(&program(Egress, &subjects, MAP), frame, &deadlines, 999);
-    assert_eq!(run(&program(Ingress, &subjects, MAP), frame, &deadlines, 999), VERDICT_NEXT);
-    verdict == VERDICT_NEXT
+    let mut host = Host::of(&subjects);
+    for (place, is_open) in [open[0], true, open[1]].into_iter().enumerate() {
+        host.set(place, Field::Deadline, if is_open { NOW + 1 } else { 0 });
+    }
+    let leaves = host.passes(Egress, &mut packet(frame));
+    assert!(host.passes(Ingress, &mut packet(frame)));
+    leaves
 }
 
 /// Returns the frame as sent from another source.
@@ -337,14 +364,11 @@ fn arp_of_a_group_with_a_hardware_address_leaves_from_there_alone() {
 #[test]
 fn a_free_place_says_nothing_and_the_others_keep_their_deadlines() {
     let free = [Subject::Vacant; 3];
-    for direction in Direction::ALL {
-        assert_eq!(program(direction, &free, MAP), program(direction, &[], MAP));
+    for role in Role::ALL {
+        assert_eq!(program(role, &free, MAP), program(role, &[], MAP));
     }
-    let subjects = [Subject::Vacant, Subject::Ip(FIRST.into(), None), Subject::Vacant];
-    let program = program(Egress, &subjects, MAP);
-    let mut frame = vec![0; 34];
-    frame[12..14].copy_from_slice(&[8, 0]);
-    frame[26..30].copy_from_slice(&FIRST);
-    assert_eq!(run(&program, &frame, &[0, 1000, 0], 999), VERDICT_NEXT);
-    assert_eq!(run(&program, &frame, &[1000, 0, 1000], 999), VERDICT_DROP);
+    let mut host = Host::of(&[Subject::Vacant, Subject::Ip(FIRST.into(), None), Subject::Vacant]);
+    host.set(0, Field::Deadline, 1000).set(2, Field::Deadline, 1000);
+    assert!(!host.passes(Egress, &mut packet(&ipv4(FIRST, OTHER))));
+    assert!(host.set(1, Field::Deadline, 1000).passes(Egress, &mut packet(&ipv4(FIRST, OTHER))));
 }

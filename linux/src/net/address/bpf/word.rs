@@ -3,7 +3,42 @@
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use super::super::mac::Mac;
-use super::parts;
+
+/// A word in the record that the map has for each subject. Times are nanoseconds of
+/// `CLOCK_BOOTTIME`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(in crate::net::address) enum Field {
+    /// Until when the subject may answer.
+    Deadline,
+    /// Until when the address may be installed by lifesign; zero if it is known to be gone.
+    Installed,
+    /// Not zero while the administrator has the address on loopback.
+    DirectRouting,
+    /// The interface of the address while it is installed, else zero.
+    Base,
+    /// The macvlan on that interface if the address has one, else the interface again.
+    Seat,
+    /// The first of the [`ARRIVALS`] interfaces on which packets from the subject last arrived.
+    Arrivals,
+}
+
+impl Field {
+    /// Returns which word of the map this is for the subject in `place`.
+    pub(in crate::net::address) const fn of(self, place: usize) -> usize {
+        OWN_MACS + place * RECORD_WORDS + self as usize
+    }
+
+    /// Returns how many bytes of the record come before it.
+    pub(super) const fn offset(self) -> i16 {
+        self as i16 * 8
+    }
+}
+
+/// How many hardware addresses of this machine the map begins with.
+pub(in crate::net::address) const OWN_MACS: usize = 32;
+/// Enough for a packet that passes a port, a bond, a VLAN and a bridge.
+pub(super) const ARRIVALS: u8 = 5;
+const RECORD_WORDS: usize = Field::Arrivals as usize + ARRIVALS as usize;
 
 /// Moves the deadline in `word`, which stands at `written_us` since this process last set it, to
 /// `deadline_us`; returns where it stands since then.
@@ -33,8 +68,8 @@ pub(in crate::net::address) fn extend(
 
 /// Returns a hardware address as programs compare it.
 pub(in crate::net::address) fn of_mac(mac: Mac) -> u64 {
-    let [high, low] = parts(mac);
-    u64::from(low) << 32 | u64::from(high)
+    let [a, b, c, d, e, f] = mac;
+    u64::from(u16::from_ne_bytes([e, f])) << 32 | u64::from(u32::from_ne_bytes([a, b, c, d]))
 }
 
 #[cfg(test)]

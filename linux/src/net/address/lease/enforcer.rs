@@ -6,13 +6,13 @@ use serde::{Deserialize, Serialize};
 
 use super::super::error::Error;
 use super::super::nftables::{self, Nftables};
-use super::super::tcx::Programs;
+use super::super::programs::Programs;
 use super::SECOND_US;
 
 /// What makes an address fall silent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Enforcer {
-    /// A program on the adapter, which compares the time with a deadline in shared memory.
+    /// A program on every interface, which compares the time with a deadline in shared memory.
     Bpf,
     /// A packet filter whose sets time out.
     Nftables,

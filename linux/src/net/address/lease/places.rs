@@ -1,12 +1,11 @@
 //! The places of a lease, each for one subject: what is in one can be replaced while the others go
 //! on.
 
-use std::sync::Arc;
-
 use lifesign_core::group::MAX_GROUPS;
 
 use super::super::account::MAX_ADDRESSES;
 use super::super::error::Error;
+use super::super::programs::Programs;
 use super::super::subject::Subject;
 use super::{Lease, Mechanism, Term};
 
@@ -21,8 +20,8 @@ impl Lease {
         free.unwrap_or(self.subjects.len())
     }
 
-    /// Puts a subject in place of another, closed; `adapters` are all that are guarded. What is in
-    /// the other places goes on as it is.
+    /// Puts a subject in place of another, closed; `adapters` may have service addresses. What is
+    /// in the other places goes on as it is.
     ///
     /// # Errors
     /// [`Error::Call`]: what was there is still there, closed.
@@ -37,15 +36,13 @@ impl Lease {
             self.terms.push(Term::default());
         }
         self.revoke(&[slot])?;
+        self.vacate(&[slot])?;
+        self.know_direct_routing(slot, false);
         let Some(known) = self.subjects.get_mut(slot) else { return Ok(()) };
         let before = std::mem::replace(known, subject);
         let outcome = match &mut self.mechanism {
-            Mechanism::Bpf(programs) => programs.reload(&self.subjects).and_then(|loaded| {
-                // On each adapter both look at the same deadlines until the earlier one has gone.
-                adapters.iter().try_for_each(|index| loaded.attach(*index))?;
-                *programs = Arc::new(loaded);
-                Ok(())
-            }),
+            Mechanism::Bpf(records, guard) => Programs::load(records, &self.subjects)
+                .and_then(|programs| guard.replace(programs, adapters)),
             Mechanism::Nftables(tables) => tables.replace(before, subject),
             Mechanism::ValidLifetime => Ok(()),
         };

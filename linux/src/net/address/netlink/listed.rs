@@ -129,7 +129,7 @@ pub(in crate::net::address) fn read_ip(value: &[u8]) -> Option<IpAddr> {
 /// Family, prefix, flags, scope, adapter.
 pub(super) const ADDRESS_HEADER_LEN: usize = 8;
 /// Family, kind, adapter, flags, mask of changes.
-pub(super) const ADAPTER_HEADER_LEN: usize = 16;
+pub(in crate::net::address) const ADAPTER_HEADER_LEN: usize = 16;
 /// Family, adapter, state, flags, kind.
 pub(in crate::net::address) const NEIGHBOUR_HEADER_LEN: usize = 12;
 /// Reachable, stale, delay, probe or permanent.

@@ -1,8 +1,8 @@
 //! Lets a test kill its process at a chosen netlink request, and examine what the kernel has.
 
+use std::cell::Cell;
 use std::os::unix::process::ExitStatusExt;
 use std::process::Stdio;
-use std::sync::atomic::{AtomicI64, Ordering};
 
 use lifesign_test_runner::needs;
 use nix::sys::signal::{Signal, raise};
@@ -10,21 +10,23 @@ use nix::sys::signal::{Signal, raise};
 use super::Netlink;
 use crate::lab::namespace::player;
 
-static LEFT: AtomicI64 = AtomicI64::new(i64::MAX);
+thread_local! {
+    static LEFT: Cell<i64> = const { Cell::new(i64::MAX) };
+}
 
 /// Kills the calling process instead of the request after the next `count`.
 pub(in crate::net::address) fn allow(count: i64) {
-    LEFT.store(count, Ordering::Relaxed);
+    LEFT.set(count);
 }
 
-/// Returns how many requests there were.
+/// Returns how many requests this thread has made.
 pub(in crate::net::address) fn taken() -> i64 {
-    i64::MAX - LEFT.load(Ordering::Relaxed)
+    i64::MAX - LEFT.get()
 }
 
 /// Counts a request.
 pub(super) fn take() {
-    if LEFT.fetch_sub(1, Ordering::Relaxed) <= 0 {
+    if LEFT.replace(LEFT.get() - 1) <= 0 {
         raise(Signal::SIGKILL).unwrap();
     }
 }

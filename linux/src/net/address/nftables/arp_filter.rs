@@ -11,7 +11,7 @@
 use nix::errno::Errno;
 
 use super::super::error::Error;
-use super::super::subject::Subject;
+use super::super::subject::{InterfaceName, Subject};
 use super::Nftables;
 use super::set::Family;
 
@@ -20,7 +20,8 @@ use super::set::Family;
 pub(crate) struct ArpFilter {
     tables: Nftables,
     services: Vec<Subject>,
-    adapters: Vec<u32>,
+    /// Each with the name under which it is in the set.
+    adapters: Vec<(u32, InterfaceName)>,
 }
 
 impl ArpFilter {
@@ -44,18 +45,32 @@ impl ArpFilter {
     /// # Errors
     /// [`Error::Call`]
     pub(crate) fn allow(&mut self, index: u32) -> Result<(), Error> {
-        if self.services.is_empty() || self.adapters.contains(&index) {
+        if self.services.is_empty() {
             return Ok(());
         }
-        self.adapters.push(index);
+        let name = InterfaceName::of(index);
+        if self.adapters.contains(&(index, name)) {
+            return Ok(());
+        }
+        self.forget(index)?;
+        self.adapters.push((index, name));
         self.tables.batch.begin();
-        self.tables.batch.add_speaker(index);
+        self.tables.batch.add_speaker(name);
         let outcome = self.change("let ARP leave by an adapter");
         if outcome.is_err() {
             // It is tried again.
-            self.adapters.retain(|known| *known != index);
+            self.adapters.retain(|(known, _)| *known != index);
         }
         outcome
+    }
+
+    /// Takes in that an adapter has another name.
+    ///
+    /// # Errors
+    /// [`Error::Call`]
+    pub(crate) fn rename(&mut self, index: u32) -> Result<(), Error> {
+        let is_allowed = self.adapters.iter().any(|(known, _)| *known == index);
+        if is_allowed { self.allow(index) } else { Ok(()) }
     }
 
     /// Puts the table back if somebody flushed it.
@@ -69,16 +84,18 @@ impl ArpFilter {
         self.install()
     }
 
-    /// Takes in that an adapter went: another one may come with its number.
+    /// Takes in that an adapter went: another one may come with its name.
     ///
     /// # Errors
     /// [`Error::Call`]
     pub(crate) fn forget(&mut self, index: u32) -> Result<(), Error> {
-        if self.adapters.extract_if(.., |known| *known == index).last().is_none() {
+        let gone = self.adapters.extract_if(.., |(known, _)| *known == index).last();
+        let is_taken = |name: &InterfaceName| self.adapters.iter().any(|(_, other)| other == name);
+        let Some(name) = gone.map(|(_, name)| name).filter(|name| !is_taken(name)) else {
             return Ok(());
-        }
+        };
         self.tables.batch.begin();
-        self.tables.batch.delete_speaker(index);
+        self.tables.batch.delete_speaker(name);
         self.change("let ARP leave by an adapter no more")
     }
 
@@ -98,7 +115,7 @@ impl ArpFilter {
         batch.begin();
         batch.remove_tables(&[Family::Arp]);
         batch.add_speakers(&self.services);
-        self.adapters.iter().for_each(|index| batch.add_speaker(*index));
+        self.adapters.iter().for_each(|(_, name)| batch.add_speaker(*name));
         self.send("install the table of adapters")
     }
 

@@ -28,9 +28,34 @@ impl<'a> Rule<'a> {
         self.load(key).equal(&[value])
     }
 
-    /// Loads the number of the adapter by which the packet leaves.
-    pub(super) fn adapter(&mut self) -> &mut Self {
-        self.load(META_OUT)
+    /// Loads the name of the interface by which the packet leaves.
+    pub(super) fn out_name(&mut self) -> &mut Self {
+        self.load(META_OUT_NAME)
+    }
+
+    /// Loads the name of an interface behind an IPv6 address that is loaded.
+    pub(super) fn and_name(&mut self, key: u32) -> &mut Self {
+        self.expression("meta", |data| {
+            data.number(1, REGISTER + 1);
+            data.number(2, key);
+        })
+    }
+
+    /// Goes on where the packet has this mark.
+    pub(super) fn marked(&mut self, mark: u32) -> &mut Self {
+        self.load(META_MARK).equal(&mark.to_ne_bytes())
+    }
+
+    /// Gives the packet a mark.
+    pub(super) fn mark(&mut self, mark: u32) -> &mut Self {
+        self.expression("immediate", |data| {
+            data.number(1, REGISTER);
+            data.nest(2, |inside| inside.attribute(DATA_VALUE, &mark.to_ne_bytes()));
+        })
+        .expression("meta", |data| {
+            data.number(2, META_MARK);
+            data.number(3, REGISTER);
+        })
     }
 
     /// Loads what the kernel knows of the packet.
@@ -70,26 +95,34 @@ impl<'a> Rule<'a> {
         self.lookup(set, 1)
     }
 
-    /// Goes on where what is loaded is a service address that may not answer.
-    pub(super) fn closed(&mut self, version: u8) -> &mut Self {
-        let (own, live) = if version == 4 { ("own4", "live4") } else { ("own6", "live6") };
-        self.lookup(own, 0).lookup(live, 1)
-    }
-
-    /// Goes on where what is loaded is a group's hardware address that may not speak.
-    pub(super) fn muted(&mut self) -> &mut Self {
-        self.lookup("own", 0).lookup("live", 1)
+    /// Loads a constant, in the only way that `nft` can write: a mark with all its bits replaced.
+    pub(super) fn constant(&mut self, value: [u8; 4]) -> &mut Self {
+        self.load(META_MARK).expression("bitwise", |data| {
+            for (kind, number) in (1..).zip([REGISTER, REGISTER, 4]) {
+                data.number(kind, number);
+            }
+            for (kind, bytes) in [(4, [0; 4]), (5, value)] {
+                data.nest(kind, |inside| inside.attribute(DATA_VALUE, &bytes));
+            }
+        })
     }
 
     /// Goes on where the address that `which` names is installed on this machine.
     pub(super) fn local(&mut self, which: u32) -> &mut Self {
+        self.address_type(which).equal(&LOCAL)
+    }
+
+    /// Goes on where it is not.
+    pub(super) fn remote(&mut self, which: u32) -> &mut Self {
+        self.address_type(which).differs(&LOCAL)
+    }
+
+    fn address_type(&mut self, which: u32) -> &mut Self {
         self.expression("fib", |data| {
             for (kind, value) in (1..).zip([REGISTER, 3, which]) {
                 data.number(kind, value);
             }
         })
-        // The kind of a route to an address of one's own.
-        .equal(&2_u32.to_ne_bytes())
     }
 
     /// Ends with a verdict.
@@ -127,14 +160,13 @@ pub(super) const ACCEPT: u32 = 1;
 const REGISTER: u32 = 1;
 pub(super) const ETHERNET: u32 = 0;
 pub(super) const NETWORK: u32 = 1;
-pub(super) const TRANSPORT: u32 = 2;
-const META_OUT: u32 = 5;
+const META_MARK: u32 = 3;
+pub(super) const META_IN_NAME: u32 = 6;
+pub(super) const META_OUT_NAME: u32 = 7;
 pub(super) const META_FAMILY: u32 = 15;
-pub(super) const META_PROTOCOL: u32 = 16;
 pub(super) const IPV4: u8 = 2;
 pub(super) const IPV6: u8 = 10;
-pub(super) const ICMPV6: u8 = 58;
-pub(super) const SOLICITATION: u8 = 135;
-pub(super) const ADVERTISEMENT: u8 = 136;
+/// `RTN_LOCAL`
+const LOCAL: [u8; 4] = 2_u32.to_ne_bytes();
 pub(super) const LOCAL_SOURCE: u32 = 1;
 pub(super) const LOCAL_DESTINATION: u32 = 2;

@@ -3,7 +3,7 @@
 use std::net::IpAddr;
 
 use super::super::mac::Mac;
-use super::super::subject::Subject;
+use super::super::subject::{InterfaceName, Subject};
 
 /// The families of tables.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -26,7 +26,7 @@ impl Family {
     pub(super) const fn of(subject: Subject) -> &'static [Self] {
         match subject {
             Subject::Ip(IpAddr::V4(_), _) => &Self::ADDRESSES,
-            Subject::Ip(IpAddr::V6(_), _) => &[Self::Inet],
+            Subject::Ip(IpAddr::V6(_), _) | Subject::LinkLocal(..) => &[Self::Inet],
             Subject::Mac(_) => &[Self::Netdev],
             Subject::Vacant => &[],
         }
@@ -60,48 +60,98 @@ impl Set {
         Self { name, key_kind: 8, key_len: 16, times_out }
     }
 
-    const fn adapter(name: &'static str) -> Self {
-        Self { name, key_kind: 20, key_len: 4, times_out: false }
+    /// Of an IPv6 address followed by the name of an interface.
+    const fn link_local(name: &'static str) -> Self {
+        Self { name, key_kind: 8 << 6 | INTERFACE_NAME, key_len: 32, times_out: true }
     }
 
-    const fn mac(name: &'static str, times_out: bool) -> Self {
-        Self { name, key_kind: 9, key_len: 6, times_out }
+    const fn interface(name: &'static str) -> Self {
+        Self { name, key_kind: INTERFACE_NAME, key_len: 16, times_out: false }
+    }
+
+    /// Whether `nft` keeps its keys in the host's byte order, which it has to be told.
+    pub(super) const fn is_in_host_order(&self) -> bool {
+        matches!(self.key_kind, MARK | INTERFACE_NAME)
+    }
+
+    const fn mark(name: &'static str) -> Self {
+        Self { name, key_kind: MARK, key_len: 4, times_out: true }
     }
 }
 
-const INET_SETS: [Set; 5] = [
-    Set::ipv4("own4", false),
+// Numbers by which `nft` knows the types of keys.
+const MARK: u32 = 19;
+const INTERFACE_NAME: u32 = 41;
+
+const INET_SETS: [Set; 9] = [
+    Set::ipv4("known4", false),
+    Set::ipv4("own4", true),
     Set::ipv4("live4", true),
-    Set::ipv6("own6", false),
+    Set::ipv6("known6", false),
+    Set::ipv6("own6", true),
     Set::ipv6("live6", true),
+    Set::link_local("own_link"),
+    Set::link_local("live_link"),
     Set::ipv4(GUARD, true),
 ];
-const ARP_SETS: [Set; 2] = [Set::ipv4("own4", false), Set::ipv4("live4", true)];
-const NETDEV_SETS: [Set; 2] = [Set::mac("own", false), Set::mac("live", true)];
+const ARP_SETS: [Set; 2] = [Set::ipv4("own4", true), Set::ipv4("live4", true)];
+const NETDEV_SETS: [Set; 1] = [Set::mark("live")];
 
 /// What sets of addresses are like that are bound to a hardware address; each has a name of its
 /// own.
 pub(super) const BOUND: Set = Set::ipv4("", false);
 
 /// The sets of the table that binds ARP to adapters.
-pub(super) const SPEAKER_SETS: [Set; 2] = [Set::ipv4("own4", false), Set::adapter(SPEAKERS)];
+pub(super) const SPEAKER_SETS: [Set; 2] = [Set::ipv4("own4", false), Set::interface(SPEAKERS)];
 
-/// Returns the set of subjects of the same kind.
-pub(super) const fn own(subject: Subject) -> &'static str {
-    match subject {
-        Subject::Ip(IpAddr::V4(_), _) => "own4",
-        Subject::Ip(IpAddr::V6(_), _) => "own6",
-        Subject::Mac(_) | Subject::Vacant => "own",
+/// What the sets say of their elements.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Standing {
+    /// They belong to a group.
+    Known,
+    /// lifesign may have them installed on this host.
+    Own,
+    /// They may answer.
+    Live,
+}
+
+impl Standing {
+    /// Returns whether a set is one of those that say this.
+    pub(super) fn has(self, set: &Set) -> bool {
+        set.name.starts_with(match self {
+            Self::Known => "known",
+            Self::Own => "own",
+            Self::Live => "live",
+        })
+    }
+
+    /// Returns the name of the set for subjects of this kind, which may not exist.
+    pub(super) const fn set(self, subject: Subject) -> &'static str {
+        let [known, own, live] = match subject {
+            Subject::Ip(IpAddr::V4(_), _) => ["known4", "own4", "live4"],
+            Subject::Ip(IpAddr::V6(_), _) => ["known6", "own6", "live6"],
+            Subject::LinkLocal(..) => ["", "own_link", "live_link"],
+            Subject::Mac(_) | Subject::Vacant => ["", "", "live"],
+        };
+        match self {
+            Self::Known => known,
+            Self::Own => own,
+            Self::Live => live,
+        }
     }
 }
 
-/// Returns the set of those that may answer.
-pub(super) const fn live(subject: Subject) -> &'static str {
-    match subject {
-        Subject::Ip(IpAddr::V4(_), _) => "live4",
-        Subject::Ip(IpAddr::V6(_), _) => "live6",
-        Subject::Mac(_) | Subject::Vacant => "live",
+/// Returns the link-local addresses among `subjects` as the host's own programs reach them: on
+/// loopback, whichever interface they are on. Several groups may share such an element.
+pub(super) fn on_loopback(subjects: &[Subject]) -> Vec<Subject> {
+    let mut found = Vec::new();
+    for subject in subjects {
+        if let Subject::LinkLocal(ip, _) = subject {
+            let local = Subject::LinkLocal(*ip, InterfaceName::new("lo"));
+            found.extend(Some(local).filter(|it| !found.contains(it) && !subjects.contains(it)));
+        }
     }
+    found
 }
 
 /// Returns the subject as a set's key.
@@ -109,9 +159,17 @@ pub(super) fn octets(subject: Subject) -> Vec<u8> {
     match subject {
         Subject::Ip(IpAddr::V4(address), _) => address.octets().to_vec(),
         Subject::Ip(IpAddr::V6(address), _) => address.octets().to_vec(),
-        Subject::Mac(mac) => mac.to_vec(),
+        Subject::LinkLocal(address, name) => [address.octets(), name.0].concat(),
+        Subject::Mac(mac) => key_of(mac).to_vec(),
         Subject::Vacant => Vec::new(),
     }
+}
+
+/// Returns the number that stands for a hardware address in a set. `nft` cannot read back a rule
+/// that looks up the address itself on egress.
+pub(super) fn key_of(mac: Mac) -> [u8; 4] {
+    static CRC: crc::Crc<u32> = crc::Crc::<u32>::new(&crc::CRC_32_ISCSI);
+    CRC.checksum(&mac).to_ne_bytes()
 }
 
 /// The set of the guards.

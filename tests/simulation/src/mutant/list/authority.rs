@@ -5,11 +5,11 @@ use crate::mutant::{Change, Fate, Mutant, caught};
 pub(super) const MUTANTS: &[Mutant] = &[
     caught(
         "added-address-open",
-        "An address that comes to a group while lifesign runs is closed until it is acquired.",
+        "An address that comes to a group while lifesign runs is silent until it is acquired.",
         &[Change {
-            file: "linux/src/net/address/nftables.rs",
-            find: "[(DELETE_ELEMENT, before), (NEW_ELEMENT, after)]",
-            replace: "[(DELETE_ELEMENT, before), (NEW_ELEMENT, Subject::Vacant)]",
+            file: "linux/src/net/address/change.rs",
+            find: "self.hear_of_all().and_then(|()| self.look_at_host())",
+            replace: "self.hear_of_all()",
         }],
     ),
     caught(

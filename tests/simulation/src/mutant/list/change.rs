@@ -156,7 +156,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "empty-batch-sent",
         "No empty batch goes to nftables: before Linux 6.10 it is never answered.",
         &[Change {
-            file: "linux/src/net/address/nftables/rules.rs",
+            file: "linux/src/net/address/nftables/batch.rs",
             find: "if self.sequence == self.first {",
             replace: "if false {",
         }],

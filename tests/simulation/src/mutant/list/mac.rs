@@ -8,8 +8,8 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "The lease of a group covers its hardware address: once it is over no frame leaves from it.",
         &[Change {
             file: "linux/src/net/address/nftables/rules.rs",
-            find: "rule.payload(ETHERNET, 6, 6).muted().verdict(DROP);",
-            replace: "rule.payload(ETHERNET, 6, 6).muted().verdict(ACCEPT);",
+            find: "(key_of(*mac)).outside(\"live\").verdict(DROP);",
+            replace: "(key_of(*mac)).outside(\"live\").verdict(ACCEPT);",
         }],
     ),
     caught(
@@ -17,8 +17,8 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "The same where a program enforces it.",
         &[Change {
             file: "linux/src/net/address/bpf.rs",
-            find: "        if !ingress && subjects.iter().any(Subject::is_mac) {",
-            replace: "        if ingress && !ingress && subjects.iter().any(Subject::is_mac) {",
+            find: "        writer.judge_mac();",
+            replace: "        let _ = ProgramWriter::judge_mac;",
         }],
     ),
     caught(

@@ -109,11 +109,11 @@ pub(super) const MUTANTS: &[Mutant] = &[
     ),
     caught(
         "other-adapters-answer",
-        "The lease is in force on every Ethernet adapter, whatever subnet it is in.",
+        "The lease is in force on every interface: other subnets, tunnels and loopback.",
         &[Change {
-            file: "linux/src/net/address/place.rs",
-            find: "let mut indices = ethernet(adapters);",
-            replace: "let mut indices = Vec::new();",
+            file: "linux/src/net/address/attachment.rs",
+            find: "if hook.is_none() && !interface.is_up && !is_home {",
+            replace: "if hook.is_none() && !is_home {",
         }],
     ),
     caught(
@@ -121,8 +121,8 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "An address outlives its lease by seconds, also where somebody flushed the packet filter.",
         &[Change {
             file: "linux/src/net/address/lease.rs",
-            find: "let seconds = deadline_us.saturating_sub(now_us).div_ceil(SECOND_US) + BEYOND_S;",
-            replace: "let seconds = u64::from(u32::MAX) + BEYOND_S;",
+            find: "deadline_us.saturating_sub(now_us).div_ceil(SECOND_US) + BEYOND_S",
+            replace: "u64::from(u32::MAX) + BEYOND_S",
         }],
     ),
     caught(
@@ -130,7 +130,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "An address that another machine announces is closed at once, whatever the clocks say.",
         &[Change {
             file: "linux/src/net/address/bpf.rs",
-            find: "self.emit(STORE_DOUBLE, DEADLINE, 0, 0, 0);",
+            find: "self.code.emit(STORE_DOUBLE, RECORD, 0, Field::Deadline.offset(), 0);",
             replace: "",
         }],
     ),
@@ -145,11 +145,11 @@ pub(super) const MUTANTS: &[Mutant] = &[
     ),
     caught(
         "service-address-in-subnet",
-        "A service address never is the primary address of a subnet: the host keeps its own.",
+        "A service address is never primary in a subnet of the host, which keeps its own address.",
         &[Change {
-            file: "linux/src/net/address/event.rs",
-            find: "prefix: if is_loopback { prefix } else { bits(ip) }",
-            replace: "prefix",
+            file: "linux/src/net/address/host.rs",
+            find: "index == LOOPBACK || !(self.has_host_address || is_link_local(ip))",
+            replace: "!is_link_local(ip)",
         }],
     ),
     caught(
@@ -157,13 +157,13 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "An adapter that has just come answers for no address that may be on another.",
         &[Change {
             file: "linux/src/net/address/nftables/rules.rs",
-            find: ".adapter().outside(SPEAKERS).verdict(DROP);",
-            replace: ".adapter().outside(SPEAKERS).verdict(ACCEPT);",
+            find: ".out_name().outside(SPEAKERS).verdict(DROP);",
+            replace: ".out_name().outside(SPEAKERS).verdict(ACCEPT);",
         }],
     ),
     caught(
         "number-of-an-adapter-that-went",
-        "An adapter that went is none by which ARP may leave, whoever gets its number.",
+        "An adapter that went is none by which ARP may leave, whoever gets its name.",
         &[Change {
             file: "linux/src/net/address/adapter_choice.rs",
             find: "self.arp_filter.as_mut().map(|arp_filter| arp_filter.forget(gone));",
@@ -184,7 +184,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "An address is deleted where it was before it is added anywhere else.",
         &[Change {
             file: "linux/src/net/address/adapter_choice.rs",
-            find: "                self.delete_if_there(*address)?;",
+            find: "                self.delete_if_there(*address, &installed)?;",
             replace: "                let _left = address;",
         }],
     ),

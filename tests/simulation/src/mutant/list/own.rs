@@ -53,8 +53,8 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "What takes an address down withdraws its route: a release, a supervisor, the next start.",
         &[Change {
             file: "linux/src/net/address/take_down.rs",
-            find: "let mut first = route::withdraw(netlink, services).map(drop);",
-            replace: "let mut first = route::withdraw(netlink, &[]).map(drop);",
+            find: "let mut first = route::withdraw(netlink, &ips).map(drop);",
+            replace: "let mut first = route::withdraw(netlink, &ips[..0]).map(drop);",
         }],
     ),
     caught(

@@ -1,0 +1,40 @@
+//! Network interfaces, as far as the choice of a hook for the lease's programs depends on them.
+
+use super::error::Error;
+use super::message::{Attributes, Message};
+use super::netlink::{ADAPTER_HEADER_LEN, Netlink, read_adapter};
+
+/// A network interface.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct Interface {
+    pub(super) index: u32,
+    pub(super) name: String,
+    pub(super) is_up: bool,
+    /// Whether it is a veth or a tap: one of those that come and go with containers and guests.
+    pub(super) is_of_guest: bool,
+    /// Whether it is a port of a bridge, a bond or the like.
+    pub(super) is_port: bool,
+}
+
+impl Netlink {
+    /// Returns every interface.
+    pub(super) fn interfaces(&mut self) -> Result<Vec<Interface>, Error> {
+        self.begin(libc::RTM_GETLINK, libc::NLM_F_DUMP).put(&[0; ADAPTER_HEADER_LEN]);
+        self.dump("list interfaces", libc::RTM_NEWLINK, read)
+    }
+}
+
+/// Reads a message about an interface.
+pub(super) fn read(message: &Message<'_>) -> Option<Interface> {
+    let adapter = read_adapter(message)?;
+    let find = |wanted| message.attributes(ADAPTER_HEADER_LEN).find(|(kind, _)| *kind == wanted);
+    let mut info = Attributes::new(find(libc::IFLA_LINKINFO).map_or(&[], |(_, info)| info));
+    let kind = info.find(|(kind, _)| *kind == libc::IFLA_INFO_KIND).map(|(_, kind)| kind);
+    Some(Interface {
+        index: adapter.index,
+        is_up: adapter.up,
+        is_of_guest: adapter.mac.is_some() && matches!(kind, Some(b"veth\0" | b"tun\0")),
+        is_port: find(libc::IFLA_MASTER).is_some(),
+        name: adapter.name,
+    })
+}

@@ -1,0 +1,214 @@
+//! The contract of `docs/safety.md`, a test for each row. Each runs with nftables and with
+//! `valid_lft`, and again with BPF on both of its hooks.
+
+mod site;
+
+use std::net::{IpAddr, SocketAddrV6};
+use std::thread;
+
+use lifesign_core::time::{Duration, Instant};
+
+use self::site::{SERVICES, Server, Side, Site, all, questions};
+use super::super::netlink::steps::run;
+use super::super::under_test::{self, await_that, traces};
+use super::super::{Addresses, ServiceAddress};
+use super::{Enforcer, EnforcerChoice};
+use crate::lab::namespace::elsewhere::Elsewhere;
+use crate::system::clock;
+
+/// Plays `row` on a site of its own for each enforcer under test.
+fn play(name: &str, row: fn(&Site, Enforcer)) {
+    let Some(enforcer) = under_test::enter(&format!("net::address::lease::contract::{name}"))
+    else {
+        return;
+    };
+    let other = if enforcer == Enforcer::Bpf { enforcer } else { Enforcer::ValidLifetime };
+    for (enforcer, is_without_tcx) in [(enforcer, false), (other, true)] {
+        println!("{enforcer}, without tcx: {is_without_tcx}");
+        Elsewhere::open().unwrap().run(move || {
+            under_test::forgo_tcx(is_without_tcx);
+            row(&Site::build(), enforcer);
+        });
+    }
+}
+
+fn open_groups(groups: &[Vec<ServiceAddress>], enforcer: Enforcer) -> Addresses {
+    let mut addresses = Addresses::open(groups, EnforcerChoice::Only(enforcer)).unwrap();
+    addresses.remove_leftovers().unwrap();
+    addresses
+}
+
+fn open(enforcer: Enforcer) -> Addresses {
+    let service = |ip: IpAddr| ServiceAddress {
+        ip,
+        prefix: if ip.is_ipv4() { 24 } else { 64 },
+        adapter: String::new(),
+    };
+    open_groups(&[SERVICES.map(service).to_vec()], enforcer)
+}
+
+/// Holds a group for longer than any test takes.
+fn hold(addresses: &mut Addresses, group: usize) {
+    let now = clock::now();
+    addresses.acquire(group, now + Duration::from_millis(600_000), now).unwrap();
+}
+
+/// Gives a group a short lease, and waits until that is over. Nothing is renewed or released, as if
+/// the daemon were frozen.
+fn let_expire(addresses: &mut Addresses, group: usize) {
+    let (now, enforcer) = (clock::now(), addresses.enforcer());
+    let deadline = now + Duration::from_millis(1_500);
+    addresses.acquire(group, deadline, now).unwrap();
+    sleep_until(deadline + Duration::from_micros(enforcer.overshoot_us()));
+    if enforcer == Enforcer::ValidLifetime {
+        // How late a busy kernel deletes an address is no matter of these tests.
+        await_deletion();
+    }
+}
+
+fn sleep_until(end: Instant) {
+    thread::sleep(std::time::Duration::from_micros(end.since(clock::now()).as_micros()));
+}
+
+fn await_deletion() {
+    let is_short = |line: &str| line.contains("dynamic") && !line.contains("valid_lft 5");
+    await_that("addresses run out", || !run("ip -o address").lines().any(is_short));
+}
+
+/// The ports of all ways in. Only a packet filter can stop NAT that names an address.
+fn ports(enforcer: Enforcer) -> &'static [u16] {
+    if enforcer == Enforcer::ValidLifetime { &[80, 81] } else { &[80, 81, 82] }
+}
+
+#[test]
+fn without_authority_the_host_is_silent_on_every_way_in() {
+    play("without_authority_the_host_is_silent_on_every_way_in", |site, enforcer| {
+        let (mut addresses, every_way) = (open(enforcer), questions(&SERVICES, ports(enforcer)));
+        site.pin_neighbours();
+        site.expect_silence(&every_way);
+        hold(&mut addresses, 0);
+        site.expect(&every_way, Server::Host);
+        let_expire(&mut addresses, 0);
+        site.expect_silence(&every_way);
+        await_deletion();
+        site.expect_silence(&every_way);
+        hold(&mut addresses, 0);
+        site.expect(&every_way, Server::Host);
+        addresses.release(0).unwrap();
+        site.expect_silence(&every_way);
+    });
+}
+
+#[test]
+fn an_interface_that_comes_later_is_silent_too() {
+    play("an_interface_that_comes_later_is_silent_too", |site, enforcer| {
+        run("ip link set tun0 down");
+        let mut addresses = open(enforcer);
+        hold(&mut addresses, 0);
+        all("ip link set tun0 up
+            ip route add 172.18.0.2 encap ip id 1 dst 192.0.2.2 dev tun0");
+        let tunnel = [(Side::Tunnel, (SERVICES[0], 80).into())];
+        site.expect(&tunnel, Server::Host);
+        let_expire(&mut addresses, 0);
+        site.expect_silence(&tunnel);
+    });
+}
+
+#[test]
+fn what_is_on_its_way_to_the_holder_passes() {
+    play("what_is_on_its_way_to_the_holder_passes", |site, enforcer| {
+        let (mut addresses, every_side) = (open(enforcer), questions(&SERVICES, &[80, 81]));
+        site.hand_to_peer();
+        site.expect(&every_side, Server::Peer);
+        hold(&mut addresses, 0);
+        addresses.release(0).unwrap();
+        site.hand_to_peer();
+        site.expect(&every_side, Server::Peer);
+        let_expire(&mut addresses, 0);
+        await_deletion();
+        site.hand_to_peer();
+        site.expect(&every_side, Server::Peer);
+    });
+}
+
+#[test]
+fn an_address_on_loopback_for_direct_routing_is_left_alone() {
+    play("an_address_on_loopback_for_direct_routing_is_left_alone", |site, enforcer| {
+        all("sysctl -qw net.ipv4.conf.all.arp_ignore=1 net.ipv4.conf.all.arp_announce=2
+            ip address add 10.77.0.100/32 dev lo");
+        let mut addresses = open(enforcer);
+        run("ip address add fd00:77::100/128 dev lo");
+        addresses.handle_readable(clock::now());
+        site.pin_neighbours();
+        let (on_loopback, every_side) = (run("ip address show lo"), questions(&SERVICES, &[80]));
+        site.expect(&every_side, Server::Host);
+        hold(&mut addresses, 0);
+        addresses.release(0).unwrap();
+        site.expect(&every_side, Server::Host);
+        hold(&mut addresses, 0);
+        assert_eq!(addresses.take_down().unwrap().run(), Ok(2));
+        addresses.close().unwrap();
+        assert_eq!(run("ip address show lo"), on_loopback);
+    });
+}
+
+#[test]
+fn a_link_local_address_is_another_one_on_each_interface() {
+    play("a_link_local_address_is_another_one_on_each_interface", |site, enforcer| {
+        run("ip address add fe80::1/64 dev docker0");
+        let ip = "fe80::1".parse().unwrap();
+        let on = |name: &str| {
+            vec![ServiceAddress { ip: IpAddr::V6(ip), prefix: 64, adapter: name.into() }]
+        };
+        let mut addresses = open_groups(&[on("lan0"), on("wan0")], enforcer);
+        let [lan, wan, docker] = [Side::Ethernet, Side::Underlay, Side::Container]
+            .map(|side| (side, SocketAddrV6::new(ip, 80, 0, 0).into()));
+        hold(&mut addresses, 0);
+        hold(&mut addresses, 1);
+        site.expect(&[lan, wan, docker], Server::Host);
+        let_expire(&mut addresses, 0);
+        site.expect_silence(&[lan]);
+        site.expect(&[wan, docker], Server::Host);
+        hold(&mut addresses, 0);
+        addresses.release(1).unwrap();
+        site.expect_silence(&[wan]);
+        site.expect(&[lan, docker], Server::Host);
+        assert_eq!(addresses.take_down().unwrap().run(), Ok(1));
+        site.expect(&[docker], Server::Host);
+    });
+}
+
+#[test]
+fn without_its_enforcer_an_address_ends_by_its_lifetime() {
+    play("without_its_enforcer_an_address_ends_by_its_lifetime", |site, enforcer| {
+        let mut addresses = open(enforcer);
+        site.pin_neighbours();
+        let_expire(&mut addresses, 0);
+        addresses.lease.remove().unwrap();
+        await_that("the addresses are gone", || !run("ip -o address").contains("100/"));
+        site.expect_silence(&questions(&SERVICES, &[80, 81]));
+    });
+}
+
+#[test]
+fn nothing_is_left_after_a_stop_or_after_the_supervisor() {
+    play("nothing_is_left_after_a_stop_or_after_the_supervisor", |_, enforcer| {
+        let before = traces();
+        let mut addresses = open(enforcer);
+        hold(&mut addresses, 0);
+        assert_ne!(traces(), before);
+        addresses.close().unwrap();
+        assert_eq!(traces(), before);
+        let mut killed = open(enforcer);
+        let mut supervisor = killed.take_down().unwrap();
+        hold(&mut killed, 0);
+        drop(killed);
+        supervisor.run().unwrap();
+        supervisor.remove_lease().unwrap();
+        assert_eq!(traces(), before);
+        // All were killed, and the next life has another enforcer.
+        hold(&mut open(enforcer), 0);
+        open(Enforcer::ValidLifetime).close().unwrap();
+        assert_eq!(traces(), before);
+    });
+}
