@@ -166,6 +166,7 @@ impl Check {
             self.warnings.push(format!("this machine, as {name}, has no device {device}"));
         }
         self.warnings.extend(arp::unanswered(settings));
+        self.warnings.extend(arp::answered_for_loopback(settings));
         self.warnings.extend(watchdog::too_short_here(settings, me));
         self.warnings.extend(restless::warning(settings, me));
         if let Err(error) = key::load_for(settings) {

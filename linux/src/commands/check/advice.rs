@@ -9,6 +9,7 @@ use lifesign_core::quorum::Module;
 
 use super::line::LineCheck;
 use super::watchdog;
+use crate::net::address::lease::{Enforcer, EnforcerChoice};
 use crate::net::address::mac::MacOn;
 use crate::net::address::{ServiceAddress, same_subnet};
 use crate::net::link::udp::Delivery;
@@ -60,6 +61,7 @@ pub(super) fn warnings(settings: &Settings) -> Vec<String> {
             ));
         }
     }
+    warnings.extend(shared_firewall(settings));
     warnings.extend(subnets(settings));
     warnings.extend(unfenced(settings));
     warnings.extend(absent_clients(settings));
@@ -70,6 +72,20 @@ pub(super) fn warnings(settings: &Settings) -> Vec<String> {
     warnings.extend(networks(settings));
     warnings.extend(shared_adapters(settings));
     warnings
+}
+
+/// Returns what a host's firewall notices of the enforcer nftables, if that is chosen.
+fn shared_firewall(settings: &Settings) -> Vec<String> {
+    if settings.enforcer != EnforcerChoice::Only(Enforcer::Nftables) {
+        return Vec::new();
+    }
+    let slow = "enforcer = \"nftables\" changes the ruleset at each renewal: with thousands of \
+                rules, nft list ruleset and iptables-save are slow on a holder, or do not end; use \
+                \"auto\" outside of containers";
+    let named = "with nftables and mac, a saved ruleset names the interface of the group, and loads \
+                 only once that exists; for a VLAN, bond or bridge, save only your own tables";
+    let has_mac = settings.groups.iter().any(|group| group.mac.is_some());
+    [Some(slow), has_mac.then_some(named)].into_iter().flatten().map(str::to_owned).collect()
 }
 
 /// Returns a warning for each group with an address in the subnet of some of its nodes and not of

@@ -1,9 +1,10 @@
-//! Service addresses for which the kernel of this machine would not answer ARP.
+//! Service addresses for which the kernel of this machine would not answer ARP, or would when
+//! it must not.
 //!
 //! `arp_ignore` counts for an adapter as the larger one of its own and that of `all`
 //! (Documentation/networking/ip-sysctl). With 8 the kernel answers for nothing. With 2 it answers
-//! for what is in one subnet with whoever asks: a service address stands alone, as /32, so there
-//! has to be another address of its subnet on the adapter.
+//! for what is in one subnet with whoever asks: a service address that is written as /32 needs
+//! another address of its subnet on the adapter.
 
 use std::fs;
 
@@ -38,6 +39,29 @@ pub(super) fn unanswered(settings: &Settings) -> Vec<String> {
     said
 }
 
+/// Returns a warning for each service address on loopback, as for direct routing, for which this
+/// machine answers ARP although another server holds it.
+pub(super) fn answered_for_loopback(settings: &Settings) -> Vec<String> {
+    let listed = Netlink::open().and_then(|mut it| Ok((it.adapters()?, it.addresses()?)));
+    let Ok((adapters, installed)) = listed else { return Vec::new() };
+    let is_loopback = |index| adapters.iter().any(|it| it.index == index && it.loopback);
+    let services = settings.groups.iter().flat_map(|group| &group.addresses);
+    let warning = |service: &ServiceAddress| {
+        installed
+            .iter()
+            .find(|it| it.ip == service.ip && it.ip.is_ipv4() && is_loopback(it.index))?;
+        let place = Place::find(service, &adapters, &installed, |ip| ip == service.ip)?;
+        (place.is_ethernet() && arp_ignore(&place.name).0 == 0).then(|| {
+            format!(
+                "{} is on lo, so this machine answers ARP for it on {} also as a standby; set \
+                 net.ipv4.conf.all.arp_ignore = 1 and arp_announce = 2, or delete it from lo",
+                service.ip, place.name
+            )
+        })
+    };
+    services.filter_map(warning).collect()
+}
+
 /// Returns what counts for an adapter, and whether it is its own or that of `all`.
 fn arp_ignore(adapter: &str) -> (u32, &str) {
     let of = |name: &str| {
@@ -51,7 +75,7 @@ fn arp_ignore(adapter: &str) -> (u32, &str) {
 fn is_answered(value: u32, service: &ServiceAddress, index: u32, own: &[Installed]) -> bool {
     let is_near = |it: &Installed| it.index == index && same_subnet(it.ip, service.ip, it.prefix);
     match value {
-        2 => own.iter().any(is_near),
+        2 => own.iter().any(is_near) || service.prefix < 32,
         8 => false,
         _ => true,
     }
@@ -75,7 +99,7 @@ mod tests {
             Settings::parse("test.toml", &source).unwrap()
         };
         let near = with("10.77.0.100/24");
-        let far = with("10.78.0.100/24@near");
+        let far = with("10.78.0.100/32@near");
         let set = |adapter: &str, value: u32| {
             let path = format!("/proc/sys/net/ipv4/conf/{adapter}/arp_ignore");
             fs::write(path, value.to_string()).unwrap();
@@ -84,7 +108,12 @@ mod tests {
             set("near", value);
             assert_eq!([&near, &far].map(|it| unanswered(it).len()), count, "{value}");
         }
-        set("near", 1);
+        let on_loopback = Installed { index: 1, ip: [10, 77, 0, 100].into(), prefix: 32 };
+        Netlink::open().unwrap().add_address(on_loopback, false, None).unwrap();
+        for (value, count) in [(0, 1), (1, 0)] {
+            set("near", value);
+            assert_eq!(answered_for_loopback(&near).len(), count, "{value}");
+        }
         set("all", 8);
         assert_eq!(
             unanswered(&near),
