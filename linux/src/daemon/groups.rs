@@ -127,8 +127,9 @@ impl Groups {
         self.note_conflict_risk(id, role, reason, node);
         self.note_role(id, (role, reason), node);
         let needs_probe = self.needs_probe(id, node);
-        if matches!(role, Role::Stopping(_)) {
-            self.silence_without_authority(id, node);
+        let is_lost = matches!(reason, Reason::AuthorityLost | Reason::HeldBy(_));
+        if matches!(role, Role::Stopping(_)) && (is_lost || self.has_lapsed(id, node)) {
+            self.silence(id, node);
         }
         let group = self.all.get_mut(id.index())?;
         match role {

@@ -35,6 +35,7 @@ mod serial;
 mod services;
 mod starts;
 mod steady;
+mod stopping;
 mod stranger;
 mod switches;
 mod watch;

@@ -120,11 +120,10 @@ impl Groups {
 
     /// Takes the addresses of a group again after `what` has happened; says so once a minute.
     fn take_again(&mut self, group: usize, what: &str, node: &mut Node, now: Instant) {
+        let Some(id) = GroupId::at(group).filter(|id| self.is_to_answer(*id, node)) else { return };
         let text = format!("{}: {what}; taking it again", node.group_name(group));
         say_seldom(text, node, now);
-        if let Some(id) = GroupId::at(group) {
-            self.restore(id, node, now);
-        }
+        self.restore(id, node, now);
     }
 
     fn handle_rename(&mut self, from: &str, to: &str, node: &mut Node) {
@@ -174,7 +173,7 @@ impl Groups {
         self.all.get(id.index()).is_some_and(has_carriers) && self.addresses.is_placed(id.index())
     }
 
-    fn is_answering(&self, id: GroupId) -> bool {
+    pub(super) fn is_answering(&self, id: GroupId) -> bool {
         self.all.get(id.index()).is_some_and(|group| group.lifecycle.has_addresses())
     }
 }

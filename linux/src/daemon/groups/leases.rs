@@ -1,6 +1,6 @@
 //! The addresses of groups, and the leases under which they answer.
 
-use lifesign_core::group::GroupId;
+use lifesign_core::group::{GroupId, Role};
 use lifesign_core::time::{Duration, Instant};
 
 use super::Groups;
@@ -10,13 +10,30 @@ use crate::net::address::error::Error;
 use crate::system::clock;
 
 impl Groups {
-    /// Where authority has ended, addresses fall silent before anything else is stopped.
-    pub(super) fn silence_without_authority(&mut self, id: GroupId, node: &mut Node) {
-        let now = clock::now();
-        let has_authority = node.engine.authority_end(id).is_some_and(|end| now < end);
-        if !has_authority && let Err(error) = self.addresses.release(id.index()) {
-            node.alert(format!("{error}"));
+    /// Returns whether the authority over a group or the lease of its addresses has ended.
+    pub(super) fn has_lapsed(&self, id: GroupId, node: &Node) -> bool {
+        let lease_end = self.all.get(id.index()).map(|group| group.lease_end);
+        let end = node.engine.authority_end(id).zip(lease_end);
+        end.is_none_or(|(authority, lease)| clock::now().has_reached(authority.min(lease)))
+    }
+
+    /// Gives the addresses of a group up for the rest of its stop, before its services are down.
+    pub(super) fn silence(&mut self, id: GroupId, node: &mut Node) {
+        if let Some(group) = self.all.get_mut(id.index()) {
+            group.lifecycle.silenced();
         }
+        // What fails is tried again at the end of the stop.
+        self.release_addresses(id, node);
+    }
+
+    /// Returns whether the addresses of a group are to answer for as long as there is authority. A
+    /// lease that has ended is opened again for a group that is held, but not for one that stops.
+    pub(super) fn is_to_answer(&self, id: GroupId, node: &Node) -> bool {
+        self.is_answering(id)
+            && match node.engine.group(id).map(|state| state.role()) {
+                Some(Role::Stopping(_)) => !self.has_lapsed(id, node),
+                role => role.is_some_and(|role| role.needs_authority()),
+            }
     }
 
     /// Asks on the wire whether another machine has the addresses of a group.
@@ -105,12 +122,16 @@ impl Groups {
         let step = Duration::from_micros(node.settings.timing.heartbeat.as_micros() / 4);
         for id in GroupId::all().take(self.all.len()) {
             let at = id.index();
-            let needs = node.engine.group(id).is_some_and(|state| state.role().needs_authority());
-            let Some(group) =
-                self.all.get(at).filter(|group| needs && group.lifecycle.has_addresses())
-            else {
+            let Some(group) = self.all.get(at).filter(|it| it.lifecycle.has_addresses()) else {
                 continue;
             };
+            let is_stopping = group.lifecycle.is_stopping();
+            if !self.is_to_answer(id, node) {
+                if is_stopping {
+                    self.silence(id, node);
+                }
+                continue;
+            }
             let Some(end) =
                 node.engine.authority_end(id).filter(|end| end.since(group.lease_end) >= step)
             else {
@@ -128,6 +149,7 @@ impl Groups {
                     }
                 }
                 Err(Error::TooShort { .. }) => {}
+                Err(Error::Expired | Error::Stalled) if is_stopping => self.silence(id, node),
                 // The kernel was quicker than this thread; authority is there, so the lease is
                 // opened anew.
                 Err(_) => self.restore(id, node, now),
@@ -150,7 +172,8 @@ impl Groups {
 
     /// Takes the addresses of a held group again: they were removed, or their lease ran out.
     pub(super) fn restore(&mut self, id: GroupId, node: &mut Node, now: Instant) {
-        let Some(end) = node.engine.authority_end(id).filter(|end| now < *end) else { return };
+        let end = node.engine.authority_end(id).filter(|end| now < *end);
+        let Some(end) = end.filter(|_| self.is_to_answer(id, node)) else { return };
         self.extend_routes(id, end, &node.settings, now);
         match self.acquire_until(id, end, node, now) {
             Ok(()) => {

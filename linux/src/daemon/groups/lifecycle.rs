@@ -3,6 +3,8 @@
 //! A [`Lifecycle`] is told what the engine wants and what has happened, and answers with the next
 //! thing to do. It does nothing itself.
 //!
+//! The addresses answer until the services have stopped. Once they were silenced, they stay so.
+//!
 //! An init script is asked before its start, and not started if it runs already. Every agent is
 //! asked after its stop, and has stopped only if it says so.
 //!
@@ -76,6 +78,7 @@ pub(super) struct Lifecycle {
     is_promotable: bool,
     /// Whether this start has promoted it.
     is_promoted: bool,
+    has_addresses: bool,
 }
 
 /// The conventions of one service.
@@ -97,6 +100,7 @@ impl Lifecycle {
             restarted: None,
             is_promotable: is_promotable(services),
             is_promoted: false,
+            has_addresses: false,
         }
     }
 
@@ -124,12 +128,12 @@ impl Lifecycle {
 
     /// Returns whether the addresses are answered for.
     pub(super) const fn has_addresses(&self) -> bool {
-        match self.progress {
-            Progress::Starting(0) if self.is_promotable => false,
-            Progress::Starting(_) | Progress::Up => true,
-            Progress::Stopping(_) => self.restarted.is_some(),
-            _ => false,
-        }
+        self.has_addresses
+    }
+
+    /// The addresses have fallen silent before their turn.
+    pub(super) const fn silenced(&mut self) {
+        self.has_addresses = false;
     }
 
     /// Returns whether all of it is being stopped, or could not be.
@@ -181,6 +185,7 @@ impl Lifecycle {
         if self.progress != Progress::Acquiring {
             return None;
         }
+        self.has_addresses = is_taken;
         if !is_taken {
             if !self.is_promoted {
                 self.progress = Progress::Down;
@@ -293,6 +298,9 @@ impl Lifecycle {
     fn start_service(&mut self, at: usize) -> Option<Step> {
         if at < self.services.len() {
             self.progress = Progress::Starting(at);
+            if at == 0 && self.is_promotable {
+                self.has_addresses = false;
+            }
             if let Some(conventions) = self.services.get_mut(at) {
                 conventions.present = conventions.next;
             }
@@ -310,7 +318,7 @@ impl Lifecycle {
                 Some(Step::Run(at, Action::Stop))
             }
             None => {
-                self.progress = Progress::Releasing;
+                (self.progress, self.has_addresses) = (Progress::Releasing, false);
                 Some(Step::Release)
             }
         }

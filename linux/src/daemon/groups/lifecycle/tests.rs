@@ -15,6 +15,7 @@ fn lifecycle_of(services: &[Convention]) -> Lifecycle {
         restarted: None,
         is_promotable: false,
         is_promoted: false,
+        has_addresses: false,
     }
 }
 
@@ -110,7 +111,28 @@ fn a_restart_in_place_stops_and_starts_what_comes_after_too() {
     assert_eq!(group.done(2, Action::Start, true), Some(Step::Restarted));
     assert_eq!(group.progress(), Progress::Up);
     assert_eq!(group.stop(), Some(Step::Run(2, Action::Stop)));
-    assert!(!group.has_addresses(), "now it is no restart");
+    assert!(group.is_stopping(), "now it is no restart");
+}
+
+#[test]
+fn addresses_answer_until_the_last_service_has_stopped() {
+    let mut group = up(2);
+    assert_eq!(group.stop(), Some(Step::Run(1, Action::Stop)));
+    assert_eq!(group.done(1, Action::Stop, false), Some(Step::Run(0, Action::Stop)));
+    assert!(group.has_addresses());
+    assert_eq!(group.done(0, Action::Stop, true), Some(Step::Release));
+    assert_eq!(group.released(true), Some(Step::StopFailed));
+    assert_eq!(group.stop(), Some(Step::Run(1, Action::Stop)));
+    assert!(!group.has_addresses(), "another attempt to stop does not bring them back");
+}
+
+#[test]
+fn addresses_that_were_silenced_stay_so_while_services_stop() {
+    let mut group = up(2);
+    group.silenced();
+    assert_eq!(group.stop(), Some(Step::Run(1, Action::Stop)));
+    assert_eq!(group.done(1, Action::Stop, true), Some(Step::Run(0, Action::Stop)));
+    assert!(!group.has_addresses());
 }
 
 #[test]

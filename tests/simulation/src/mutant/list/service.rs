@@ -40,6 +40,15 @@ pub(super) const MUTANTS: &[Mutant] = &[
         }],
     ),
     caught(
+        "silenced-address-answers-again",
+        "An address that was silenced stays silent while the services of its group stop.",
+        &[Change {
+            file: "linux/src/daemon/groups/lifecycle.rs",
+            find: "fn silenced(&mut self) {\n        self.has_addresses = false;",
+            replace: "fn silenced(&mut self) {\n        self.has_addresses |= false;",
+        }],
+    ),
+    caught(
         "restarted-beside-itself",
         "A service that has not stopped is not started again in place.",
         &[Change {
