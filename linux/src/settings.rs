@@ -17,6 +17,7 @@
 //! | `link` | links, and below it each kind of them |
 //! | `network` | networks with several adapters |
 //! | `resources`, `service`, `replica` | groups, their services, and those that are promoted |
+//! | `link_local` | one link-local address on several interfaces |
 //! | `mac` | the hardware addresses of groups |
 //! | `place` | groups that follow others, and groups that are kept apart |
 //! | `agent`, `own` | the agents of services, and those that are part of lifesign |
@@ -47,6 +48,7 @@ mod joint;
 pub mod key;
 pub mod line;
 mod link;
+mod link_local;
 mod mac;
 mod members;
 pub mod mistake;

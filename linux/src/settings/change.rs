@@ -9,14 +9,14 @@ mod agreed;
 mod effects;
 mod needs;
 
-use std::net::IpAddr;
-
 use lifesign_core::group::{GroupId, GroupSet, Guard};
 use lifesign_core::node::NodeId;
 use lifesign_core::time::Duration;
 
+use super::link_local::is_same;
 use super::model::fence::Fence;
 use super::{Group, Link, LinkKind, Network, Service, Settings, Watchdog};
+use crate::net::address::ServiceAddress;
 
 pub use self::agreed::needs_stop;
 pub use self::effects::effects;
@@ -226,12 +226,12 @@ impl Merge<'_> {
             others.map(|other| other.name.clone()).collect()
         };
         let (settings, file) = (&self.settings, self.file);
-        let is_taken = |ip: &IpAddr| {
+        let is_taken = |new: &ServiceAddress| {
             let mut others = settings.groups.iter().filter(|other| other.name != own.name);
-            others.any(|other| other.addresses.iter().any(|address| address.ip == *ip))
+            others.any(|other| other.addresses.iter().any(|address| is_same(address, new)))
         };
-        let comes_from_another = new.addresses.iter().any(|address| is_taken(&address.ip));
-        let has_same_addresses = addresses(&own) == addresses(new);
+        let comes_from_another = new.addresses.iter().any(is_taken);
+        let has_same_addresses = settings.has_same_addresses(&own, file, new);
         let differences = [
             (own.guard != new.guard, "guard"),
             (nodes(&own, settings) != nodes(new, file), "prefer"),
@@ -265,7 +265,8 @@ impl Merge<'_> {
     /// Takes what of a group is this server's own.
     fn take_group(&mut self, id: GroupId, new: &Group) {
         let Some(own) = self.settings.groups.get(id.index()) else { return };
-        let is_movable = addresses(own) == addresses(new) && !self.are_tied(own);
+        let is_movable =
+            self.settings.has_same_addresses(own, self.file, new) && !self.are_tied(own);
         let Some(own) = self.settings.groups.get_mut(id.index()) else { return };
         if is_movable {
             own.addresses.clone_from(&new.addresses);
@@ -312,11 +313,6 @@ impl Merge<'_> {
 fn fencing(fences: &[Fence]) -> Vec<String> {
     let text = |fence: &Fence| format!("{} {:?} {}", fence.kind, fence.manner, fence.level);
     fences.iter().map(text).collect()
-}
-
-/// Returns on what of the addresses of a group servers must agree.
-fn addresses(group: &Group) -> Vec<(IpAddr, u8)> {
-    group.addresses.iter().map(|address| (address.ip, address.prefix)).collect()
 }
 
 /// Returns whether servers with these two could hear each other on the link.

@@ -1,7 +1,7 @@
 //! What a server runs with while others settings than those in force are known to it: it hears and
 //! addresses the members of both, and groups have what both give them.
 
-use super::{Group, LinkKind, Node, Settings};
+use super::{LinkKind, Node, Settings};
 
 impl Settings {
     /// Returns these settings with the members that `next` has besides: they have no vote, and may
@@ -42,9 +42,8 @@ impl Settings {
     pub fn without_addresses_lost_to(&self, next: &Self) -> Self {
         let mut joint = self.clone();
         for (at, group) in joint.groups.iter_mut().enumerate() {
-            let has = |next: &Group, ip| next.addresses.iter().any(|address| address.ip == ip);
-            let next = next.groups.get(at);
-            group.addresses.retain(|address| next.is_some_and(|next| has(next, address.ip)));
+            let new = next.groups.get(at);
+            group.addresses.retain(|it| new.is_some_and(|new| self.stays_in(it, next, new)));
         }
         joint
     }

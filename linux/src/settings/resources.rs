@@ -1,7 +1,5 @@
 //! `[[group]]`.
 
-use core::net::IpAddr;
-
 use lifesign_core::group::{Failback, GroupSet, Guard, MAX_GROUPS};
 use lifesign_core::node::NodeId;
 use lifesign_core::time::Duration;
@@ -10,6 +8,7 @@ use toml::de::DeValue;
 
 use super::callers::Callers;
 use super::document::{RawTiming, check_promise, unknown_word};
+use super::link_local::{is_link_local, is_same};
 use super::mac::{self, RawMac};
 use super::members::{Members, Names};
 use super::mistake::Mistakes;
@@ -162,7 +161,7 @@ fn group_tables<'t>(top: &mut Table<'t>, mistakes: &mut Mistakes) -> Vec<Table<'
 fn read_addresses(
     table: &mut Table<'_>,
     members: &Members,
-    taken: &mut Vec<Spanned<IpAddr>>,
+    taken: &mut Vec<Spanned<ServiceAddress>>,
     mistakes: &mut Mistakes,
 ) -> Vec<ServiceAddress> {
     let Some(texts) = table.texts("addresses", mistakes) else { return Vec::new() };
@@ -172,15 +171,13 @@ fn read_addresses(
             continue;
         };
         let ip = address.get_ref().ip;
-        if is_of_another_link(address.get_ref(), &addresses) {
-            // The same gateway for every network, as people have it for IPv6.
-        } else if let Some(first) = taken.iter().find(|other| *other.get_ref() == ip) {
+        if let Some(first) = taken.iter().find(|it| is_same(it.get_ref(), address.get_ref())) {
             let mistake = mistakes
                 .add(text.span(), format!("the service address {ip} appears twice"))
                 .label("the second")
                 .other(first.span(), "the first");
             if is_link_local(ip) {
-                mistake.hint("one group can have it on several adapters: add `@ADAPTER` to each");
+                mistake.hint("it can be once on each interface: add `@INTERFACE` to each");
             }
         } else if let Some(member) = members.addresses.iter().find(|other| *other.get_ref() == ip) {
             mistakes
@@ -188,26 +185,11 @@ fn read_addresses(
                 .label("a service needs an address of its own")
                 .other(member.span(), "the member's");
         } else {
-            taken.push(Spanned::new(text.span(), ip));
+            taken.push(address.clone());
         }
         addresses.push(address.into_inner());
     }
     addresses
-}
-
-/// Returns whether `address` means something else than the same one of `others`: it is valid on its
-/// link alone, and they are on other adapters.
-fn is_of_another_link(address: &ServiceAddress, others: &[ServiceAddress]) -> bool {
-    let mut same = others.iter().filter(|other| other.ip == address.ip).peekable();
-    let has_own = |other: &ServiceAddress| {
-        let adapters = [&address.adapter, &other.adapter];
-        adapters.iter().all(|name| !name.is_empty()) && address.adapter != other.adapter
-    };
-    is_link_local(address.ip) && same.peek().is_some() && same.all(has_own)
-}
-
-const fn is_link_local(ip: IpAddr) -> bool {
-    matches!(ip, IpAddr::V6(ip) if ip.is_unicast_link_local())
 }
 
 /// Reads who may hold a group, where it is at home, and whether it returns; its leader decides if

@@ -253,14 +253,14 @@ impl Settings {
             let _ = writeln!(text, "watchdog {spans:?} {}", watchdog.required);
         }
         for (_, group) in self.groups() {
-            write_group(&mut text, group);
+            write_group(&mut text, group, self);
         }
         text
     }
 }
 
 /// Writes on what of `group` nodes must agree.
-fn write_group(text: &mut String, group: &Group) {
+fn write_group(text: &mut String, group: &Group, settings: &Settings) {
     let failback = match group.failback {
         Failback::Off => 0,
         Failback::After(hold_off) => hold_off.as_micros(),
@@ -283,6 +283,9 @@ fn write_group(text: &mut String, group: &Group) {
     }
     for address in &group.addresses {
         let _ = writeln!(text, "address {}/{}", address.ip, address.prefix);
+        if settings.is_in_several_groups(address.ip) {
+            let _ = writeln!(text, "on {}", address.adapter);
+        }
     }
 }
 

@@ -215,6 +215,33 @@ fn the_gateway_of_every_network_may_be_the_same() {
 }
 
 #[test]
+fn groups_may_have_one_link_local_address_on_different_interfaces() {
+    let with = |first: &str, second: &str| {
+        let text = EXAMPLE.replace("10.77.0.100/24", first)
+            + &format!("[[group]]\nname = \"second\"\naddresses = [\"{second}\"]\n");
+        Settings::parse("test.toml", &text).map_err(|mistakes| mistakes.to_string())
+    };
+    let own = with("fe80::1/64@a", "fe80::1/64@b").unwrap();
+    for second in ["fe80::1/64@a", "fe80::1/64"] {
+        assert!(with("fe80::1/64@a", second).unwrap_err().contains("appears twice"), "{second}");
+    }
+    let swapped = with("fe80::1/64@b", "fe80::1/64@a").unwrap();
+    assert_ne!(own.digest(), swapped.digest(), "two holders would answer on one link");
+    let joint = own.without_addresses_lost_to(&swapped);
+    assert!(joint.groups.iter().all(|group| group.addresses.is_empty()));
+    let here = change::Circumstances {
+        me: own.node("alpha").unwrap(),
+        up: lifesign_core::group::GroupSet::EMPTY,
+        overshoot: Duration::ZERO,
+        authorities: &[],
+    };
+    assert_eq!(change::Change::new(&own, &own, &here).waiting, []);
+    let change = change::Change::new(&own, &swapped, &here);
+    assert_eq!(change.settings, own);
+    assert_eq!(change.waiting[0].what, "group www: an address of another group");
+}
+
+#[test]
 fn failures_count_as_the_settings_say() {
     let source = EXAMPLE.replace(
         "failback = \"off\"\n[[group.service]]\n",

@@ -2,7 +2,7 @@
 
 use lifesign_core::group::GroupId;
 
-use super::{Change, Circumstances, Needs, Waiting, addresses};
+use super::{Change, Circumstances, Needs, Waiting};
 use crate::settings::{Group, Network, Settings};
 
 impl Change {
@@ -65,8 +65,9 @@ pub fn needs_stop(in_force: &Settings, next: &Settings) -> Option<String> {
         let on = |group: &Group| {
             group.addresses.iter().filter_map(|it| in_force.network_of(it.ip)).next().is_some()
         };
-        let is_same =
-            own.name == new.name && own.mac == new.mac && addresses(own) == addresses(new);
+        let is_same = own.name == new.name
+            && own.mac == new.mac
+            && in_force.has_same_addresses(own, next, new);
         !is_same && (own.mac.is_some() || new.mac.is_some() || on(own) || on(new))
     };
     let (own, new) = groups.find(is_tied)?;

@@ -1,6 +1,6 @@
 //! What a change means to clients.
 
-use crate::settings::{Group, Settings};
+use crate::settings::Settings;
 
 /// Returns what the next settings change for clients, in sentences.
 #[must_use]
@@ -22,9 +22,10 @@ pub fn effects(in_force: &Settings, next: &Settings) -> Vec<String> {
             effects.push(format!("{name} is new"));
             continue;
         };
-        let has = |group: &Group, ip| group.addresses.iter().any(|address| address.ip == ip);
-        for address in group.addresses.iter().filter(|address| !has(own, address.ip)) {
-            let before = in_force.groups().find(|(_, other)| has(other, address.ip));
+        let had = |group, address| next.stays_in(address, in_force, group);
+        let has = |group, address| in_force.stays_in(address, next, group);
+        for address in group.addresses.iter().filter(|address| !had(own, address)) {
+            let before = in_force.groups().find(|(_, other)| had(other, address));
             effects.push(match before {
                 Some((_, other)) => format!(
                     "{name}: {} comes from {}, and is silent for a moment",
@@ -33,8 +34,8 @@ pub fn effects(in_force: &Settings, next: &Settings) -> Vec<String> {
                 None => format!("{name}: {} is new", address.ip),
             });
         }
-        for address in own.addresses.iter().filter(|address| !has(group, address.ip)) {
-            if !next.groups().any(|(_, other)| has(other, address.ip)) {
+        for address in own.addresses.iter().filter(|address| !has(group, address)) {
+            if !next.groups().any(|(_, other)| has(other, address)) {
                 effects.push(format!("{name}: {} ends", address.ip));
             }
         }
