@@ -49,7 +49,7 @@ pub mod mac;
 mod macvlan;
 #[cfg(test)]
 mod many;
-mod message;
+pub(crate) mod message;
 pub mod monitor;
 pub(crate) mod ndp;
 mod neighbour;
@@ -64,7 +64,7 @@ mod refresher;
 mod released;
 mod renewal;
 pub mod route;
-mod routing;
+pub(crate) mod routing;
 mod slot;
 mod source_routing;
 mod subject;

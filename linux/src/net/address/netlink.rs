@@ -18,11 +18,10 @@ use super::error::Error;
 use super::message::{DONE, Message, Messages, Writer};
 use crate::system::sys;
 
-pub(super) use self::listed::{
-    ADAPTER_HEADER_LEN, NEIGHBOUR_HEADER_LEN, read_adapter, read_address, read_ip,
-};
+pub(super) use self::listed::{ADAPTER_HEADER_LEN, NEIGHBOUR_HEADER_LEN};
 use self::listed::{ADDRESS_HEADER_LEN, is_permanent, read_neighbour};
 pub use self::listed::{Adapter, Installed, Neighbour};
+pub(crate) use self::listed::{read_adapter, read_address, read_ip};
 
 /// A connection to the kernel's routing tables.
 #[derive(Debug)]
@@ -277,7 +276,7 @@ impl Netlink {
 }
 
 /// Returns a socket for `protocol` that hears the multicast groups in `groups`.
-pub(super) fn connect(protocol: SockProtocol, groups: u32) -> Result<OwnedFd, Error> {
+pub(crate) fn connect(protocol: SockProtocol, groups: u32) -> Result<OwnedFd, Error> {
     let flags = SockFlag::SOCK_NONBLOCK | SockFlag::SOCK_CLOEXEC;
     let socket = socket::socket(AddressFamily::Netlink, SockType::Raw, flags, protocol)
         .map_err(Error::call("open netlink"))?;
@@ -294,7 +293,7 @@ fn send(socket: &OwnedFd, bytes: &[u8]) -> Result<(), Errno> {
 }
 
 /// Returns the length of the next datagram, or nothing where none is there.
-pub(super) fn receive(socket: &OwnedFd, buffer: &mut [u8]) -> Result<Option<usize>, Errno> {
+pub(crate) fn receive(socket: &OwnedFd, buffer: &mut [u8]) -> Result<Option<usize>, Errno> {
     loop {
         match socket::recv(socket.as_raw_fd(), buffer, MsgFlags::MSG_DONTWAIT) {
             Ok(len) => return Ok(Some(len)),

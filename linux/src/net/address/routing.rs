@@ -10,13 +10,13 @@ use super::netlink::Netlink;
 
 /// The length of their header: family, lengths of both prefixes, service, table, protocol, scope,
 /// kind or action, flags.
-pub(super) const HEADER_LEN: usize = 12;
+pub(crate) const HEADER_LEN: usize = 12;
 
 /// The families of addresses, as headers have them.
-pub(super) const FAMILIES: [u8; 2] = [2, 10];
+pub(crate) const FAMILIES: [u8; 2] = [2, 10];
 
 /// Returns the family of an address, as headers have it.
-pub(super) const fn family(ip: IpAddr) -> u8 {
+pub(crate) const fn family(ip: IpAddr) -> u8 {
     let [ipv4, ipv6] = FAMILIES;
     if ip.is_ipv4() { ipv4 } else { ipv6 }
 }
@@ -27,7 +27,7 @@ pub(super) const fn bits(ip: IpAddr) -> u8 {
 }
 
 /// Returns an address as attributes have it.
-pub(super) fn octets(ip: IpAddr) -> Vec<u8> {
+pub(crate) fn octets(ip: IpAddr) -> Vec<u8> {
     match ip {
         IpAddr::V4(ip) => ip.octets().to_vec(),
         IpAddr::V6(ip) => ip.octets().to_vec(),
@@ -35,12 +35,12 @@ pub(super) fn octets(ip: IpAddr) -> Vec<u8> {
 }
 
 /// Reads a number of four bytes.
-pub(super) fn number(value: &[u8]) -> Option<u32> {
+pub(crate) fn number(value: &[u8]) -> Option<u32> {
     value.try_into().ok().map(u32::from_ne_bytes)
 }
 
 /// Writes which table a route is of, or which one is listed.
-pub(super) fn put_table(writer: &mut Writer, table: u32) {
+pub(crate) fn put_table(writer: &mut Writer, table: u32) {
     writer.attribute(libc::RTA_TABLE, &table.to_ne_bytes());
 }
 

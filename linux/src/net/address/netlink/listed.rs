@@ -44,7 +44,7 @@ pub struct Neighbour {
 }
 
 /// Reads the body of an adapter's message.
-pub(in crate::net::address) fn read_adapter(message: &Message<'_>) -> Option<Adapter> {
+pub(crate) fn read_adapter(message: &Message<'_>) -> Option<Adapter> {
     let header = message.body.first_chunk::<ADAPTER_HEADER_LEN>()?;
     let [family, _, k0, k1, i0, i1, i2, i3, f0, f1, f2, f3, ..] = *header;
     // What bridges and address families tell of their part of an adapter is not of the adapter.
@@ -79,7 +79,7 @@ pub(in crate::net::address) fn read_adapter(message: &Message<'_>) -> Option<Ada
 }
 
 /// Reads the body of an address's message.
-pub(in crate::net::address) fn read_address(message: &Message<'_>) -> Option<Installed> {
+pub(crate) fn read_address(message: &Message<'_>) -> Option<Installed> {
     let [_, prefix, _, _, i0, i1, i2, i3] = *message.body.first_chunk::<ADDRESS_HEADER_LEN>()?;
     let (mut local, mut remote) = (None, None);
     for (attribute, value) in message.attributes(ADDRESS_HEADER_LEN) {
@@ -119,7 +119,7 @@ pub(super) fn read_neighbour(message: &Message<'_>) -> Option<Neighbour> {
 }
 
 /// Reads an address by its length.
-pub(in crate::net::address) fn read_ip(value: &[u8]) -> Option<IpAddr> {
+pub(crate) fn read_ip(value: &[u8]) -> Option<IpAddr> {
     if let Ok(octets) = <[u8; 4]>::try_from(value) {
         return Some(Ipv4Addr::from(octets).into());
     }
