@@ -167,9 +167,13 @@ fn check(args: &CheckArgs) -> ExitCode {
         Ok(me) => me,
         Err(error) => return fail_usage(&error),
     };
-    let mut check = Check::new(&settings, expected(settings.enforcer));
+    let path = args.file.to_string_lossy();
+    let check = Check::new(&settings, expected(settings.enforcer));
+    let mut check = match check.with_routing(&settings, me, (&path, &source)) {
+        Ok(check) => check,
+        Err(mistakes) => return fail_to_load(&LoadError::Wrong(mistakes)),
+    };
     if let Some(me) = me {
-        let path = args.file.to_string_lossy();
         check = check.on_this_machine(&settings, me);
         check = match check.with_agents(settings, me, (&path, &source)) {
             Ok(check) => check,

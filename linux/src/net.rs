@@ -4,6 +4,7 @@
 //! |---|---|
 //! | [`link`] | heartbeats out and in: UDP, raw Ethernet, serial lines |
 //! | [`address`] | service addresses: installed, announced, defended, and under the kernel lease |
+//! | `gateway` | routes and policy rules of groups: installed, repaired, removed |
 //! | [`texts`] | files of settings, from server to server |
 //! | [`standing`] | what servers tell each other of their checks and replicas |
 //! | [`prober`], `echo` | whether an address answers, asked each millisecond, and how a machine is asked |
@@ -12,6 +13,7 @@
 pub mod address;
 pub mod connections;
 pub(crate) mod echo;
+pub(crate) mod gateway;
 pub mod link;
 pub mod prober;
 pub mod standing;

@@ -19,6 +19,7 @@
 //! | `resources`, `service`, `replica` | groups, their services, and those that are promoted |
 //! | `link_local` | one link-local address on several interfaces |
 //! | `mac` | the hardware addresses of groups |
+//! | [`routing`] | the routes and policy rules of groups |
 //! | `place` | groups that follow others, and groups that are kept apart |
 //! | `agent`, `own` | the agents of services, and those that are part of lifesign |
 //! | `fence` | fence agents |
@@ -63,6 +64,7 @@ mod programs;
 pub mod ready;
 mod replica;
 mod resources;
+pub mod routing;
 pub mod safety;
 mod service;
 mod table;

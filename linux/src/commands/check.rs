@@ -13,6 +13,8 @@ pub(super) mod restless;
 pub mod watchdog;
 pub mod witness;
 
+use std::collections::BTreeMap;
+
 use lifesign_core::group::Guard;
 use lifesign_core::node::NodeId;
 use lifesign_core::quorum::Module;
@@ -28,6 +30,7 @@ use crate::net::address::mac::GroupMac;
 use crate::process::agent::Places;
 use crate::process::agent::inspect::{Lack, inspect};
 use crate::settings::mistake::Mistakes;
+use crate::settings::routing::Routing;
 use crate::settings::{Group, Link, Settings, key};
 
 /// The result of a check of settings.
@@ -61,6 +64,9 @@ pub struct Check {
     pub warnings: Vec<String>,
     /// Why lifesign does not run with these settings.
     pub errors: Vec<String>,
+    /// The routes and rules of the groups that have any.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    routing: BTreeMap<String, Vec<String>>,
     #[serde(skip)]
     heading: String,
 }
@@ -148,6 +154,7 @@ impl Check {
             assumptions: advice::assumptions(settings),
             warnings: advice::warnings(settings),
             errors,
+            routing: BTreeMap::new(),
             heading: heading(settings),
         }
     }
@@ -173,6 +180,26 @@ impl Check {
             self.warnings.push(error.to_string());
         }
         self
+    }
+
+    /// Adds the routes and rules of the groups, with a warning for each that this machine would
+    /// refuse if it is node `me`.
+    pub(crate) fn with_routing(
+        mut self,
+        settings: &Settings,
+        me: Option<NodeId>,
+        (path, source): (&str, &str),
+    ) -> Result<Self, Mistakes> {
+        let parse = if me.is_some() { Routing::parse_here } else { Routing::parse };
+        let routing = parse(path, source)?;
+        self.digest = format!("{:08x}", routing.digest(settings.digest()));
+        for (group, entries) in routing.groups() {
+            self.routing
+                .insert(group.to_owned(), entries.iter().map(ToString::to_string).collect());
+        }
+        let faults = me.into_iter().flat_map(|me| routing.forecast(settings, me));
+        self.warnings.extend(faults.map(|fault| fault.to_string()));
+        Ok(self)
     }
 
     /// Adds warnings about the agents that node `me`, which is this machine, may run. `file` is the

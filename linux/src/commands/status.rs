@@ -13,7 +13,7 @@ use core::fmt::Write;
 use super::check::restless;
 use crate::control::report::{
     FailuresReport, GroupRole, IpSideReport, NodeState, PeerKind, PeerReport, PeerState,
-    RecordingReport, Report, RestartsReport,
+    RecordingReport, Report, RestartsReport, ServiceReport,
 };
 use crate::system::text::{Page, Paint, WIDTH, span, times, wrap};
 
@@ -106,11 +106,19 @@ fn write_groups(text: &mut String, report: &Report, page: Page) {
             let all: Vec<String> = group.standings.iter().map(|it| it.words()).collect();
             text.push_str(&wrap("    servers   ", &all.join("; ")));
         }
-        for service in group.services.iter().filter(|service| service.state != "started") {
-            text.push_str(&wrap("    service ", &format!("{}: {}", service.name, service.state)));
-        }
+        group.services.iter().for_each(|service| write_service(text, service));
     }
     text.push('\n');
+}
+
+/// Writes a route or a rule, and a service unless it runs.
+fn write_service(text: &mut String, service: &ServiceReport) {
+    if let Some((noun, words)) = service.as_routing() {
+        let failed = if service.state == "failed" { " (failed here)" } else { "" };
+        text.push_str(&wrap(&format!("    {noun:10}"), &format!("{words}{failed}")));
+    } else if service.state != "started" {
+        text.push_str(&wrap("    service ", &format!("{}: {}", service.name, service.state)));
+    }
 }
 
 fn write_members(text: &mut String, report: &Report, page: Page) {

@@ -215,7 +215,8 @@ pub struct GroupReport {
     /// How the group has come to the reporting node since its daemon started.
     #[serde(default)]
     pub history: Option<HistoryReport>,
-    /// Its services, in the order in which they start.
+    /// Its services, in the order in which they start; then its routes and rules, with names such
+    /// as `route default via 192.0.2.1`.
     #[serde(default)]
     pub services: Vec<ServiceReport>,
 }
@@ -240,6 +241,13 @@ pub struct ServiceReport {
     pub name: String,
     /// Such as `started`, `stopped`, `failed: exit status 1`.
     pub state: String,
+}
+
+impl ServiceReport {
+    /// Returns `route` or `rule` and its words, if this is one; the name of a service is one word.
+    pub(crate) fn as_routing(&self) -> Option<(&str, &str)> {
+        self.name.split_once(' ').filter(|(noun, _)| ["route", "rule"].contains(noun))
+    }
 }
 
 /// The state of a link.

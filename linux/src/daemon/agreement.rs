@@ -14,11 +14,13 @@ use lifesign_core::node::NodeId;
 use lifesign_core::time::{Duration, Instant};
 
 use super::jobs::{Job, Jobs, RETRY};
+use super::loading::Loaded;
 use super::node::Node;
 use crate::process::executor::message::Request;
 use crate::settings::Settings;
 use crate::settings::change::{Change, Circumstances};
 use crate::settings::numbers::{Numbered, Numbers, member_name};
+use crate::settings::routing::Routing;
 use crate::state::agreed::{Agreed, AgreedFile, LastRead, Text};
 
 /// How the alert begins that a change cannot be saved.
@@ -27,11 +29,17 @@ const UNSAVED: &str = "a change of the settings cannot be saved";
 /// Settings with their text.
 #[derive(Clone, Debug)]
 pub(super) struct Known {
+    /// Its digests count the routes and rules too.
     pub(super) numbered: Numbered,
+    pub(super) routing: Routing,
     pub(super) source: String,
 }
 
 impl Known {
+    pub(super) fn new(numbered: Numbered, routing: Routing, source: String) -> Self {
+        Self { numbered: routing.count_in(numbered), routing, source }
+    }
+
     fn digest(&self) -> Digest {
         self.numbered.digest.to_le_bytes()
     }
@@ -105,15 +113,15 @@ impl Outset {
     /// # Errors
     /// What `parse` has said.
     pub(super) fn new<E>(
-        (file, source): (Settings, String),
+        (file, routing, source): (Settings, Routing, String),
         (me, name): (NodeId, &str),
         memory: Memory,
-        parse: impl FnOnce(&str) -> Result<Settings, E>,
+        parse: impl FnOnce(&str) -> Result<(Settings, Routing), E>,
     ) -> Result<Self, E> {
-        let plain = file.digest();
+        let plain = routing.digest(file.digest());
         let first = |file, source, record, is_empty| Self {
             me,
-            in_force: Known { numbered: Numbered::first(file), source },
+            in_force: Known::new(Numbered::first(file), routing.clone(), source),
             read: None,
             record,
             is_empty,
@@ -130,21 +138,22 @@ impl Outset {
             return Ok(first(file, source, Some(record), false));
         };
         let last_read = if last.digest == plain { last } else { LastRead { digest: plain, epoch } };
-        let settings = parse(&text.source)?;
+        let (settings, agreed_routing) = parse(&text.source)?;
         let file_numbers = text.numbers.after(&Numbers::of(&file));
         // A server that was taken out may be in the file again.
         let place = text.numbers.node(name).or_else(|| file_numbers.as_ref().ok()?.node(name));
         let me = (place.unwrap_or(me), name);
         let own = file_numbers.map(|numbers| Numbered::new(&file, numbers, me));
         let numbered = Numbered::new(&settings, text.numbers, me);
-        let mut in_force = Known { numbered, source: text.source };
+        let mut in_force = Known::new(numbered, agreed_routing, text.source);
         let mut read = None;
         if let Ok(own) = own {
-            let own = Known { numbered: own, source };
+            let own = Known::new(own, routing, source);
             if own.digest() == in_force.digest() {
                 in_force = own;
             } else {
                 in_force.numbered.settings = in_force.with_own_part_of(&own, me.0);
+                in_force.routing.take_own_part(&own.routing);
                 read = Some((own, last_read.epoch));
             }
         }
@@ -251,9 +260,10 @@ impl Agreement {
     ///
     /// # Errors
     /// There is no room for both.
-    pub(super) fn numbered(&self, file: &Settings, me: (NodeId, &str)) -> Result<Numbered, String> {
-        let numbers = self.in_force.numbered.numbers.after(&Numbers::of(file))?;
-        Ok(Numbered::new(file, numbers, me))
+    pub(super) fn numbered(&self, file: &Loaded, me: (NodeId, &str)) -> Result<Known, String> {
+        let numbers = self.in_force.numbered.numbers.after(&Numbers::of(&file.settings))?;
+        let numbered = Numbered::new(&file.settings, numbers, me);
+        Ok(Known::new(numbered, file.routing.clone(), file.source.clone()))
     }
 
     /// Takes the settings with this digest out of those that were read, if they are among them.

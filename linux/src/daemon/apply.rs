@@ -187,11 +187,8 @@ impl Daemon {
         let name = self.node.name();
         let judged = match outcome {
             Ok(Some(loaded)) => {
-                let numbered = self.agreement.numbered(&loaded.settings, (self.node.id, &name));
-                numbered.and_then(|numbered| {
-                    let known = Known { numbered, source: loaded.source };
-                    self.cannot_take(&known, now).map_or(Ok(known), Err)
-                })
+                let known = self.agreement.numbered(&loaded, (self.node.id, &name));
+                known.and_then(|known| self.cannot_take(&known, now).map_or(Ok(known), Err))
             }
             Ok(None) => Err("nothing was read".to_owned()),
             Err(why) => Err(why),
@@ -203,6 +200,7 @@ impl Daemon {
             Err(why) => own.refuse(&name, why),
             Ok(known) => {
                 own.effects = effects(in_force, &known.numbered.settings);
+                own.effects.extend(self.agreement.in_force.routing.effects(&known.routing));
                 own.file = id_of(&known.source);
                 own.digest = known.numbered.digest;
                 own.source = known.source;
@@ -349,8 +347,8 @@ impl Daemon {
 
     /// Returns why this server cannot take up a file that another one offers, if it cannot.
     pub(super) fn cannot_take_offer(&self, file: &Loaded, now: Instant) -> Option<String> {
-        match self.agreement.numbered(&file.settings, (self.node.id, &self.node.name())) {
-            Ok(numbered) => self.cannot_take(&Known { numbered, source: file.source.clone() }, now),
+        match self.agreement.numbered(file, (self.node.id, &self.node.name())) {
+            Ok(known) => self.cannot_take(&known, now),
             Err(why) => Some(why),
         }
     }

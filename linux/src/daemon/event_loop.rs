@@ -170,6 +170,9 @@ impl Daemon {
                 }
             }
         }
+        if ready.has(Source::Routing) {
+            self.groups.gateway.handle_readable(now);
+        }
         if ready.has(Source::Executor) {
             self.handle_jobs(now);
         }
@@ -218,6 +221,9 @@ impl Daemon {
         while let Some(event) = self.groups.addresses.poll_event() {
             self.handle_address_event(event, now);
         }
+        // After the addresses are back, through which gateways are reached.
+        self.groups.repair_routing(&mut self.node, now);
+        self.look_at_routing(now);
         // Answers to the engine may have led to further decisions.
         self.carry_out_decisions(now);
     }
@@ -319,7 +325,11 @@ impl Daemon {
         self.reachability.look(&mut self.node, now);
         self.fencing.look_at_lines(&mut self.node, &mut self.jobs);
         self.note_surroundings();
-        self.tell_peers();
+        if self.groups.has_routing_alerts() {
+            self.node.engine.set_impaired(true);
+        } else {
+            self.tell_peers();
+        }
         self.readiness.look(&mut self.node, now);
         self.replicas.look(&mut self.node);
         self.companions.recording.look(&mut self.node);
@@ -344,6 +354,7 @@ impl Daemon {
         let Reachability { links, dongles, ip_side, networks, .. } = &self.reachability;
         let dues = [
             self.groups.addresses.poll_timeout(),
+            self.groups.gateway.poll_timeout(),
             self.groups.poll_timeout(),
             self.readiness.poll_timeout(),
             self.standings.poll_timeout(),

@@ -1,5 +1,5 @@
-//! What the daemon does for each group on this node: addresses and their leases, services, and what
-//! follows when one of them fails.
+//! What the daemon does for each group on this node: addresses and their leases, routes and rules,
+//! services, and what follows when one of them fails.
 //!
 //! A group has a [`Lifecycle`], which says what the next step is. The event loop takes the steps,
 //! as some of them concern other parts, too.
@@ -12,6 +12,7 @@ mod leases;
 pub(super) mod lifecycle;
 mod recovery;
 mod routes;
+mod routing;
 mod services;
 mod take_up;
 
@@ -21,10 +22,12 @@ use lifesign_core::time::Instant;
 use self::failures::Failures;
 use self::history::History;
 use self::lifecycle::{Lifecycle, Progress, Step};
+use self::routing::RoutingState;
 use self::services::ServiceState;
 use super::jobs::RETRY;
 use super::node::{GroupsHere, Node};
 use crate::net::address::Addresses;
+use crate::net::gateway::Gateway;
 use crate::process::supervisor::Supervisor;
 use crate::settings::{self, Settings};
 
@@ -32,6 +35,7 @@ use crate::settings::{self, Settings};
 #[derive(Debug)]
 pub(super) struct Groups {
     pub(super) addresses: Addresses,
+    pub(super) gateway: Gateway,
     pub(super) supervisor: Supervisor,
     /// In the order of the settings.
     all: Vec<Group>,
@@ -58,6 +62,7 @@ struct Group {
     retry: Option<Instant>,
     /// The adapters of its addresses that have no carrier.
     without_carrier: Vec<String>,
+    routing: RoutingState,
 }
 
 impl Group {
@@ -73,6 +78,7 @@ impl Group {
             lease_end: Instant::ZERO,
             retry: None,
             without_carrier: Vec::new(),
+            routing: RoutingState::default(),
         }
     }
 
@@ -85,8 +91,18 @@ impl Group {
 
 impl Groups {
     /// Returns the groups of `settings`, of which nothing is up.
-    pub(super) fn new(settings: &Settings, addresses: Addresses, supervisor: Supervisor) -> Self {
-        Self { addresses, supervisor, all: settings.groups.iter().map(Group::new).collect() }
+    pub(super) fn new(
+        settings: &Settings,
+        addresses: Addresses,
+        gateway: Gateway,
+        supervisor: Supervisor,
+    ) -> Self {
+        Self {
+            addresses,
+            gateway,
+            supervisor,
+            all: settings.groups.iter().map(Group::new).collect(),
+        }
     }
 
     /// Returns all groups.
@@ -220,7 +236,7 @@ impl Groups {
     /// Returns whether this machine has what a group needs, and the group has not failed here too
     /// often.
     pub(super) fn can_serve(&self, id: GroupId, now: Instant) -> bool {
-        self.has_adapters(id) && !self.is_penalised(id, now)
+        self.has_adapters(id) && self.routing_obstacle(id).is_none() && !self.is_penalised(id, now)
     }
 }
 

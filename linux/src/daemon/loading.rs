@@ -18,6 +18,7 @@ use super::startup::{self, Options};
 use super::{StartError, preflight};
 use crate::process::agent::{Places, unit};
 use crate::process::probe::Try;
+use crate::settings::routing::Routing;
 use crate::settings::{LoadError, Settings, key};
 use crate::state::promises::LongestPromise;
 use crate::system::persist;
@@ -46,6 +47,7 @@ pub(super) enum Order {
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) struct Loaded {
     pub(super) settings: Settings,
+    pub(super) routing: Routing,
     /// The text of the file.
     pub(super) source: String,
     /// As whom its clients run.
@@ -78,6 +80,11 @@ fn written(outcome: &impl Serialize) -> Vec<u8> {
 fn load_beside(options: &Options, overshoot: Duration, beside: Option<PathBuf>) -> Outcome {
     let mut loaded = load(options, overshoot).map_err(|error| line(&error))?;
     if let Some(path) = beside {
+        let Loaded { settings, routing, .. } = &loaded;
+        let faults = own_node(options, settings).map(|me| routing.forecast(settings, me));
+        if let Some(fault) = faults.unwrap_or_default().first() {
+            return Err(fault.to_string());
+        }
         // It may never be installed. If it is, the reload that follows claims its units.
         persist::prepare(&path, loaded.source.as_bytes())?;
     } else if let Some(me) = own_node(options, &loaded.settings) {
@@ -105,7 +112,9 @@ pub(super) fn read_answer(said: &[u8]) -> (bool, String) {
 fn parse(options: &Options) -> Result<Loaded, StartError> {
     let (mut settings, source) = startup::load(options)?;
     Places::here().settle(&mut settings);
-    Ok(Loaded { settings, source, users: Users::default(), advice: Vec::new() })
+    let routing =
+        Routing::parse(&options.file.to_string_lossy(), &source).map_err(startup::wrong)?;
+    Ok(Loaded { settings, routing, source, users: Users::default(), advice: Vec::new() })
 }
 
 fn own_node(options: &Options, settings: &Settings) -> Option<NodeId> {
@@ -115,11 +124,19 @@ fn own_node(options: &Options, settings: &Settings) -> Option<NodeId> {
 fn load(options: &Options, overshoot: Duration) -> Result<Loaded, StartError> {
     let (mut settings, source) = startup::load(options)?;
     key::load_for(&settings).map_err(startup::refused)?;
+    let path = options.file.to_string_lossy();
     let Some(me) = own_node(options, &settings) else {
         // This server leaves the cluster with the file, and runs nothing of it.
-        return Ok(Loaded { settings, source, users: Users::default(), advice: Vec::new() });
+        let routing = Routing::parse(&path, &source).map_err(startup::wrong)?;
+        return Ok(Loaded {
+            settings,
+            routing,
+            source,
+            users: Users::default(),
+            advice: Vec::new(),
+        });
     };
-    let path = options.file.to_string_lossy();
+    let routing = Routing::parse_here(&path, &source).map_err(startup::wrong)?;
     let advice = preflight::prepare_agents(&mut settings, me, (&path, &source), None)?;
     settings.engine_config(me, overshoot).map_err(startup::refused)?;
     let users = find_users(&settings, me);
@@ -127,7 +144,7 @@ fn load(options: &Options, overshoot: Duration) -> Result<Loaded, StartError> {
     let longest = settings.timing.longest_promise;
     LongestPromise::open(&settings.state_dir, &settings.name_of(me), Token(1), longest)
         .map_err(StartError::Refused)?;
-    Ok(Loaded { settings, source, users, advice })
+    Ok(Loaded { settings, routing, source, users, advice })
 }
 
 /// Returns what is wrong in one line.

@@ -10,6 +10,7 @@ use super::startup::{StartError, failed, failed_call, refused};
 use super::wake_ups::catch_signals;
 use crate::control::server::Control;
 use crate::net::address::{Addresses, ServiceAddress};
+use crate::net::gateway::Gateway;
 use crate::net::link::Link;
 use crate::process::executor::{self, Started};
 use crate::process::supervisor::{self, Parted, Supervisor, Tools};
@@ -58,6 +59,7 @@ pub(super) struct Sockets {
     pub(super) links: Vec<Link>,
     pub(super) control: Control,
     pub(super) addresses: Addresses,
+    pub(super) gateway: Gateway,
 }
 
 impl Sockets {
@@ -67,6 +69,7 @@ impl Sockets {
         let control = Control::bind(&settings.control).map_err(refused)?;
         let groups: Vec<Vec<ServiceAddress>> =
             settings.groups.iter().map(|group| group.addresses.clone()).collect();
+        let gateway = Gateway::open().map_err(refused)?;
         // From here on the kernel is touched.
         let (networks, macs) = (settings.seats(me), settings.mac_plan());
         let mut addresses = Addresses::open_on(&groups, &networks, Some(&macs), settings.enforcer)
@@ -74,7 +77,7 @@ impl Sockets {
         for (at, group) in settings.groups.iter().enumerate() {
             addresses.refresh(at, &group.callers.refresh).map_err(refused)?;
         }
-        Ok(Self { links, control, addresses })
+        Ok(Self { links, control, addresses, gateway })
     }
 }
 
@@ -102,7 +105,16 @@ pub(super) fn start_supervisor(
 }
 
 /// Takes down what an earlier start has left.
-pub(super) fn clean_up(addresses: &mut Addresses, logger: &Logger) -> Result<(), StartError> {
+pub(super) fn clean_up(
+    addresses: &mut Addresses,
+    gateway: &mut Gateway,
+    logger: &Logger,
+) -> Result<(), StartError> {
+    let count = gateway.remove_leftovers().map_err(refused)?;
+    if count > 0 {
+        let text = format_args!("deleted routes and rules left by an earlier start: {count}");
+        logger.write(Level::Warning, text);
+    }
     for leftover in addresses.remove_leftovers().map_err(refused)? {
         logger
             .write(Level::Warning, format_args!("took down {leftover}, left by an earlier start"));

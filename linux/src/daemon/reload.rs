@@ -161,12 +161,16 @@ impl Daemon {
     pub(super) fn take_up(&mut self, now: Instant) {
         let Some(file) = self.reload.file.take() else { return };
         let name = self.node.name();
-        match self.agreement.numbered(&file.settings, (self.node.id, &name)) {
-            Ok(numbered) => {
-                let change = self.change(&numbered.settings, Change::new);
-                self.agreement.in_force.numbered.settings = change.settings;
-                let known = Known { numbered, source: file.source.clone() };
-                self.reload.waiting = self.propose(known, change.waiting, now);
+        match self.agreement.numbered(&file, (self.node.id, &name)) {
+            Ok(known) => {
+                let Change { settings, mut waiting } =
+                    self.change(&known.numbered.settings, Change::new);
+                self.agreement.in_force.numbered.settings = settings;
+                for group in self.agreement.in_force.routing.take_own_part(&known.routing) {
+                    let what = format!("group {group}: routes or rules");
+                    waiting.push(Waiting { what, needs: Needs::RestartOfEach });
+                }
+                self.reload.waiting = self.propose(known, waiting, now);
             }
             Err(what) => {
                 self.reload.waiting = vec![Waiting { what, needs: Needs::ClusterStop }];
@@ -313,6 +317,14 @@ impl Daemon {
     /// Has every part go on with the settings that this server runs with by now. Returns whether
     /// every address has gone that had to.
     fn adopt(&mut self, users: &Users, now: Instant) -> bool {
+        let has_gone = self.adopt_settings(users, now);
+        // After the addresses, through which gateways are reached.
+        self.groups.take_up_routing(&self.agreement.in_force.routing, &self.node, now);
+        self.look_at_routing(now);
+        has_gone
+    }
+
+    fn adopt_settings(&mut self, users: &Users, now: Instant) -> bool {
         let settings = self.agreement.running();
         if settings == self.node.settings {
             return true;

@@ -65,7 +65,8 @@ impl Daemon {
             {
                 role.word().clone_into(text);
             }
-            let told = view.group_report(id, group, &services, now)?;
+            let mut told = view.group_report(id, group, &services, now)?;
+            told.services.extend(self.groups.routing_reports(id));
             let failures = self.groups.failures_report(id, settings, now);
             let readiness = self.readiness.report(id, &self.node, now);
             let history = self.groups.history_report(id);

@@ -40,6 +40,8 @@ use super::wake_ups::{Source, WakeUps};
 use super::{Daemon, preflight};
 use crate::net::address::lease::{Enforcer, EnforcerChoice};
 use crate::process::supervisor::Supervisor;
+use crate::settings::mistake::Mistakes;
+use crate::settings::routing::Routing;
 use crate::settings::{LoadError, Settings, host_name, key};
 use crate::state::agreed::AgreedFile;
 use crate::state::recording::{Recorded, Recorder, writer::Writer};
@@ -85,6 +87,10 @@ impl fmt::Display for StartError {
 
 impl std::error::Error for StartError {}
 
+pub(super) fn wrong(mistakes: Mistakes) -> StartError {
+    StartError::Settings(LoadError::Wrong(mistakes))
+}
+
 pub(super) fn refused(what: impl fmt::Display) -> StartError {
     StartError::Refused(what.to_string())
 }
@@ -102,6 +108,7 @@ pub fn run(options: &Options) -> Result<(), StartError> {
     let mut notifier = notifier.map_err(failed("reach the service manager"))?;
     let place = (options.file.to_string_lossy(), source.as_str());
     let place = (&*place.0, place.1);
+    let routing = Routing::parse_here(place.0, place.1).map_err(wrong)?;
     let advice = preflight::prepare_agents(&mut settings, me, place, notifier.as_mut())?;
     let name = settings.name_of(me);
     let (_lock, instance, warnings) = preflight::await_others_end(&settings, me, notifier.as_mut())
@@ -113,9 +120,9 @@ pub fn run(options: &Options) -> Result<(), StartError> {
     let agreed = AgreedFile::new(&settings.state_dir, &name);
     let (memory, forgotten) = Memory::load(&agreed, reserved);
     let users = find_users(&settings, me);
-    let file =
-        Loaded { settings: settings.clone(), source: source.clone(), users, advice: Vec::new() };
-    let outset = Outset::new((settings, source), (me, &name), memory, |text| remembered(text, me))?;
+    let own = (settings.clone(), routing.clone(), source.clone());
+    let file = Loaded { settings, routing, source, users, advice: Vec::new() };
+    let outset = Outset::new(own, (me, &name), memory, |text| remembered(text, me))?;
     let promises = (reserved, outset.longest_promise());
     let kept = Kept::load(&outset.running(), &name, promises)?;
     let means = Means { file, notifier, instance, keyring, kept, reservation, agreed };
@@ -162,12 +169,11 @@ pub(super) fn choose_node(settings: &Settings, named: Option<&str>) -> Result<No
 }
 
 /// Reads the settings on which the servers had agreed before this start.
-fn remembered(text: &str, me: NodeId) -> Result<Settings, StartError> {
+fn remembered(text: &str, me: NodeId) -> Result<(Settings, Routing), StartError> {
     let place = "the settings in force";
-    let mistakes = |mistakes| StartError::Settings(LoadError::Wrong(mistakes));
-    let mut settings = Settings::parse(place, text).map_err(mistakes)?;
+    let mut settings = Settings::parse(place, text).map_err(wrong)?;
     let _advice = preflight::prepare_agents(&mut settings, me, (place, text), None)?;
-    Ok(settings)
+    Ok((settings, Routing::parse_here(place, text).map_err(wrong)?))
 }
 
 /// What a daemon has before it starts a process.
@@ -198,9 +204,9 @@ fn prepare(
     let (mut supervisor, processes, sockets) =
         start_supervisor(&settings, me, (processes, sockets))?;
     let Processes { executor, watchdog, feeding, signals } = processes;
-    let Sockets { links, control, mut addresses } = sockets;
+    let Sockets { links, control, mut addresses, mut gateway } = sockets;
     drop((executor.supervisor, feeding));
-    clean_up(&mut addresses, &executor.logger)?;
+    clean_up(&mut addresses, &mut gateway, &executor.logger)?;
     let now = clock::now();
     let reachability = Reachability::new(links, (&settings, me), &keyring, now)
         .map_err(failed("prepare to ping"))?;
@@ -223,7 +229,7 @@ fn prepare(
         agreement: Agreement::new(outset, agreed),
         texts,
         apply: Apply::default(),
-        groups: Groups::new(&settings, addresses, supervisor),
+        groups: Groups::new(&settings, addresses, gateway, supervisor),
         fencing: Fencing::new(boot, kept.tested_lines),
         readiness: Readiness::new(),
         replicas: Replicas::default(),
@@ -323,6 +329,7 @@ impl Daemon {
     /// machine can serve.
     fn begin(&mut self, now: Instant) -> Result<(), Errno> {
         self.wake_ups.watch(Source::Addresses, &self.groups.addresses)?;
+        self.wake_ups.watch(Source::Routing, &self.groups.gateway)?;
         self.wake_ups.watch(Source::Executor, &self.jobs)?;
         self.wake_ups.watch(Source::Control, &self.operators.control)?;
         self.wake_ups.watch(Source::Pings, &self.reachability.ip_side.pinger)?;

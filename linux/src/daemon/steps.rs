@@ -102,6 +102,13 @@ impl Daemon {
         }
     }
 
+    /// Tells people and the engine what has become of routes and rules.
+    pub(super) fn look_at_routing(&mut self, now: Instant) {
+        for group in self.groups.look_at_routing(&mut self.node, now).iter() {
+            self.tell_able(group, now);
+        }
+    }
+
     /// Handles what has happened to addresses and their adapters.
     pub(super) fn handle_address_event(&mut self, event: AddressEvent, now: Instant) {
         let (group, what) = match event {

@@ -274,7 +274,7 @@ impl Daemon {
                  copy the file from another server, and reload lifesign"
             )),
             (Received::Offer(_), None) => self.cannot_take_offer(parsed, now),
-            (Received::Settings(text), None) => self.known(text, &parsed.settings).err(),
+            (Received::Settings(text), None) => self.known(text, parsed).err(),
         }
     }
 
@@ -313,7 +313,7 @@ impl Daemon {
         let loaded = outcome.and_then(|loaded| loaded.ok_or_else(|| "nothing was read".to_owned()));
         match received {
             Received::Settings(text) => {
-                let known = loaded.and_then(|loaded| self.known(&text, &loaded.settings));
+                let known = loaded.and_then(|loaded| self.known(&text, &loaded));
                 if let Err(why) = known.and_then(|known| self.use_settings(known, now)) {
                     self.texts.rests_until = now + REST;
                     self.node.alert(format!("{UNUSABLE}: {why}"));
@@ -330,13 +330,14 @@ impl Daemon {
     }
 
     /// Returns the settings of a text with its numbers, if they have the digest that it claims.
-    fn known(&self, text: &Text, settings: &Settings) -> Result<Known, String> {
+    fn known(&self, text: &Text, loaded: &Loaded) -> Result<Known, String> {
         let name = self.node.name();
-        let numbered = Numbered::new(settings, text.numbers.clone(), (self.node.id, &name));
-        if Digest::from(numbered.digest.to_le_bytes()) != text.digest {
+        let numbered = Numbered::new(&loaded.settings, text.numbers.clone(), (self.node.id, &name));
+        let known = Known::new(numbered, loaded.routing.clone(), text.source.clone());
+        if Digest::from(known.numbered.digest.to_le_bytes()) != text.digest {
             return Err("its text is another one".to_owned());
         }
-        Ok(Known { numbered, source: text.source.clone() })
+        Ok(known)
     }
 
     /// Goes on with settings in force, or about to be, that another server has sent.

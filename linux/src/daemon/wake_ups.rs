@@ -21,6 +21,7 @@ pub(super) enum Source {
     Control,
     Pings,
     Watchdog,
+    Routing,
     Link(u64),
 }
 
@@ -34,6 +35,7 @@ impl Source {
             Self::Control => 4,
             Self::Pings => 5,
             Self::Watchdog => 6,
+            Self::Routing => 7,
             Self::Link(at) => 16 + at,
         }
     }

@@ -2,16 +2,17 @@
 //!
 //! It waits at one end of a socket. While the daemon runs, it reports there which groups are up,
 //! and leaves its farewell frames, signed in advance. If the daemon's end closes without a notice
-//! of orderly exit, the daemon is dead. The supervisor then takes the service addresses down, stops
-//! the services of the groups that were up, and sends the farewell last, so that peers need not
-//! wait for promises to expire. If a service does not stop, no farewell is sent. If the executor is
-//! dead as well, the supervisor starts a new one.
+//! of orderly exit, the daemon is dead. The supervisor then takes the service addresses down with
+//! the routes and rules of groups, stops the services of the groups that were up, and sends the
+//! farewell last, so that peers need not wait for promises to expire. If a service does not stop,
+//! no farewell is sent. If the executor is dead as well, the supervisor starts a new one.
 //!
 //! A daemon that is alive but frozen keeps its services. Only its routes are withdrawn when their
 //! time is over.
 
 mod farewell;
 mod overdue;
+mod routing;
 mod update;
 
 use std::io;
@@ -222,8 +223,9 @@ fn watch(post: &Post, tools: &mut Tools, log: &Logger) {
         }
         return;
     }
-    let began = clock::now();
+    let (began, routing) = (clock::now(), overdue.routing);
     let taken = tools.take_down.run();
+    routing.delete_all(log);
     let own = tools.replace_executor();
     let log = own.as_ref().unwrap_or(log);
     let stopping = Stopping { executor: &mut tools.executor, node: &tools.node, id: 0 };

@@ -16,7 +16,7 @@ use super::place::{self, Place};
 use super::profile::Profile;
 use super::table::{Misfit, Table, parsed_of};
 use super::watchdog::{self, Watchdog};
-use super::{Group, Network, network, own, ready, replica, safety, service, value};
+use super::{Group, Network, network, own, ready, replica, routing, safety, service, value};
 use crate::net::address::{MAX_ADDRESSES, ServiceAddress};
 
 /// What the groups of a file rest on.
@@ -40,6 +40,7 @@ pub(super) fn read(
     let Basis { cluster, members, base, timing, watchdog } = *basis;
     let (mut names, mut taken, mut instances) = (Names::new("group"), Vec::new(), Vec::new());
     let (mut groups, mut places, mut macs) = (Vec::new(), Vec::new(), Vec::new());
+    let mut routing = routing::Reader::for_any_machine();
     for mut table in group_tables(top, mistakes) {
         let name = names.read(&mut table, mistakes);
         let guard = read_guard(&mut table, mistakes);
@@ -48,6 +49,7 @@ pub(super) fn read(
         let callers = Callers::read(&mut table, &addresses, mistakes);
         macs.push(RawMac::read(&mut table, &addresses, mistakes));
         network::seat(&mut table, &addresses, members, networks, mistakes);
+        routing.read(&mut table, mistakes);
         let place = Place::read(&mut table, mistakes);
         let (prefer, home, failback) = read_order(&mut table, &place, members, mistakes);
         let [promise, probe, failure_window] = ["promise", "conflict_probe", "failure_window"]

@@ -5,6 +5,7 @@
 use lifesign::settings::Settings;
 use lifesign::settings::model::own::dns::Plan;
 use lifesign::settings::model::own::route::RoutePlan;
+use lifesign::settings::routing::Routing;
 use lifesign::settings::witness::WitnessSettings;
 
 use crate::demand_none;
@@ -131,6 +132,10 @@ fn a_default_changes_nothing() {
     assert!(count > 20, "only {count} defaults were found");
 }
 
+fn digest(file: &str) -> Option<u32> {
+    Some(Routing::parse("", file).ok()?.digest(Settings::parse("", file).ok()?.digest()))
+}
+
 /// Returns the digests of files with another value of `key`.
 fn changed(heading: &str, key: &str) -> Vec<u32> {
     let name = format!("{heading}.{key} ");
@@ -141,8 +146,7 @@ fn changed(heading: &str, key: &str) -> Vec<u32> {
         (None, Some(value)) => with(SERVERS, heading, &format!("{key} = {value}")).collect(),
         _ => panic!("{name}: {other}"),
     };
-    let parsed = files.iter().filter_map(|file| Settings::parse("", file).ok());
-    let digests: Vec<u32> = parsed.map(|settings| settings.digest()).collect();
+    let digests: Vec<u32> = files.iter().filter_map(|file| digest(file)).collect();
     assert!(!digests.is_empty(), "{name}{other}: {}", mistakes(&files[0]));
     digests
 }
@@ -150,7 +154,7 @@ fn changed(heading: &str, key: &str) -> Vec<u32> {
 #[test]
 fn nodes_must_agree_on_what_the_tables_say() {
     let page = page();
-    let digest = Settings::parse("", SERVERS).unwrap().digest();
+    let digest = digest(SERVERS).unwrap();
     let (mut wrong, mut count) = (Vec::new(), 0);
     for heading in marks(SERVERS) {
         for cells in page.rows(heading).into_iter().filter(|cells| cells.len() == 6) {

@@ -25,6 +25,7 @@ const SHELL_TESTS: &[&str] = &[
     "net::address::adapter_choice::tests::a",
     "process::agent::",
     "net::connections::",
+    "net::gateway::",
     "daemon::",
     "process::executor::",
     "settings::",

@@ -12,6 +12,7 @@ mod failures;
 mod fence;
 mod fence_agents;
 mod foretold;
+mod gateway;
 mod impaired;
 mod import;
 mod init;

@@ -9,7 +9,8 @@ impl fmt::Display for Check {
         writeln!(formatter, "{}, digest {}", self.heading, self.digest)?;
         for group in &self.groups {
             writeln!(formatter)?;
-            group.write(formatter, &self.enforcer)?;
+            let routing = self.routing.get(&group.name).map_or(&[][..], Vec::as_slice);
+            group.write(formatter, &self.enforcer, routing)?;
         }
         for line in &self.lines {
             write!(formatter, "\n{line}")?;
@@ -56,7 +57,12 @@ impl Check {
 }
 
 impl GroupCheck {
-    fn write(&self, formatter: &mut fmt::Formatter<'_>, enforcer: &str) -> fmt::Result {
+    fn write(
+        &self,
+        formatter: &mut fmt::Formatter<'_>,
+        enforcer: &str,
+        routing: &[String],
+    ) -> fmt::Result {
         let terms = &self.terms;
         writeln!(
             formatter,
@@ -68,6 +74,7 @@ impl GroupCheck {
         if let Some(mac) = &self.mac {
             writeln!(formatter, "  MAC address {mac}")?;
         }
+        routing.iter().try_for_each(|entry| writeln!(formatter, "  {entry}"))?;
         let rho = f64::from(terms.clock_error_ppm) / 10_000.0;
         let stop = match self.guard {
             "stop" => "stop limits and margins",

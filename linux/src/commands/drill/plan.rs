@@ -59,7 +59,8 @@ impl Plan {
             return Err(format!("{group} has no address that could be asked"));
         }
         let heartbeat = Duration::from_millis(report.timing.heartbeat_ms);
-        let promised = found.services.is_empty().then(|| longest_switchover(heartbeat));
+        let has_no_service = found.services.iter().all(|it| it.as_routing().is_some());
+        let promised = has_no_service.then(|| longest_switchover(heartbeat));
         Ok(Self { home, away: away.clone(), addresses, promised })
     }
 }

@@ -1,5 +1,5 @@
-//! What keepalived moves besides addresses, as services of a group: routes and rules, whatever the
-//! scripts of an instance without addresses do, and keepalived's own load balancing.
+//! What keepalived moves besides addresses: routes and rules, and as services whatever the scripts
+//! of an instance without addresses do, and keepalived's own load balancing.
 
 use super::block::Statement;
 use super::check::command_words;
@@ -7,11 +7,16 @@ use super::notify::Program;
 use super::plan::GroupPlan;
 use super::source::{Fault, Place};
 use crate::commands::linux_ha::text::{Text, listed, quoted};
+use crate::settings::routing::Candidates;
 
-/// A route or a rule, as commands for a shell.
+/// A route or a rule.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Route {
     pub(super) place: Place,
+    is_rule: bool,
+    /// As `ip` takes it.
+    words: String,
+    /// Commands for a shell, where settings cannot express it.
     add: String,
     delete: String,
 }
@@ -32,6 +37,7 @@ impl Route {
                     return None;
                 }
                 "gw" => words.push("via"),
+                "default6" => words.push("::/0"),
                 "no_track" => {}
                 "track_group" => drop(rest.next()),
                 _ if word.chars().all(is_plain) => words.push(word),
@@ -54,7 +60,7 @@ impl Route {
         } else {
             (command("route", "replace"), command("route", "del"))
         };
-        Some(Self { place: line.place.clone(), add, delete })
+        Some(Self { place: line.place.clone(), is_rule, words, add, delete })
     }
 }
 
@@ -84,12 +90,45 @@ pub(super) fn has_scripts(group: &GroupPlan<'_>) -> bool {
     !scripts(group.programs()).0.is_empty()
 }
 
-/// Writes the services of a group. `balancer` is where a virtual server of its addresses stands.
-pub(super) fn write(text: &mut Text, group: &GroupPlan<'_>, balancer: Option<&Place>) {
-    let routes: Vec<&Route> = group.instances.iter().flat_map(|it| &it.routes).collect();
+/// Writes `routes` and `rules` of a group if they can express all that it has, as one may need
+/// another. Returns those that are left to a service.
+pub(super) fn write_routing<'g>(
+    text: &mut Text,
+    group: &GroupPlan<'g>,
+    candidates: &mut Candidates,
+) -> Vec<&'g Route> {
+    let all: Vec<&Route> = group.instances.iter().flat_map(|it| &it.routes).collect();
+    let [routes, rules]: [Vec<&str>; 2] = [false, true].map(|is_rule| {
+        all.iter().filter(|it| it.is_rule == is_rule).map(|it| it.words.as_str()).collect()
+    });
+    if !candidates.accept(&routes, &rules) {
+        return all;
+    }
+    if !routes.is_empty() {
+        text.remark("No server may have a route of its own with the same destination and metric.");
+        text.key("routes", &listed(&routes));
+    }
+    if !rules.is_empty() {
+        text.key("rules", &listed(&rules));
+    }
+    Vec::new()
+}
+
+/// Writes the services of a group, the first for `routes`. `balancer` is where a virtual server of
+/// its addresses stands.
+pub(super) fn write(
+    text: &mut Text,
+    group: &GroupPlan<'_>,
+    routes: &[&Route],
+    balancer: Option<&Place>,
+) {
     if let Some(first) = routes.first() {
         text.table("[[group.service]]");
-        text.remark(&format!("{}: routes and rules that move with the addresses", first.place));
+        text.remark(&format!(
+            "{}: `routes` and `rules` cannot express all of these, so `ip` adds them. Nothing puts \
+             them back when they are removed.",
+            first.place
+        ));
         text.key("name", &quoted("routes"));
         let add: Vec<&str> = routes.iter().map(|it| it.add.as_str()).collect();
         let delete: Vec<&str> = routes.iter().rev().map(|it| it.delete.as_str()).collect();

@@ -106,11 +106,23 @@ fn what_cannot_be_said_is_refused_by_its_line() {
 }
 
 #[test]
+fn virtual_routes_and_rules_become_those_of_the_group() {
+    let blocks = " virtual_routes {\n 0.0.0.0/0 gw 10.1.0.7 table 7\n default6 via fd00::1\n}\n \
+                  virtual_rules {\n from 10.1.0.100 table 7\n}\n track_interface";
+    let text = imported(&[&MASTER.replace(" track_interface", blocks)], &Choices::default());
+    let text = text.unwrap();
+    let routes = "\nroutes = [\"0.0.0.0/0 via 10.1.0.7 table 7\", \"::/0 via fd00::1\"]\n\
+                  rules = [\"from 10.1.0.100 table 7\"]\n";
+    assert!(text.contains(routes), "{text}");
+    assert_eq!(Settings::parse("test.toml", &text).unwrap().groups[0].services, []);
+}
+
+#[test]
 fn what_moves_besides_addresses_becomes_services() {
     let text = MASTER.replace("! first", "virtual_server 10.1.0.100 80 {\n}");
     let text = text.replace(
         " track_interface",
-        " virtual_routes {\n 10.9.0.0/16 via 10.1.0.7\n}\n track_interface",
+        " virtual_routes {\n 10.9.0.0/16 via 10.1.0.7 advmss 1400\n}\n track_interface",
     );
     let text = imported(&[&text], &Choices::default()).unwrap();
     let settings = Settings::parse("test.toml", &text).unwrap();

@@ -10,6 +10,7 @@ use super::source::Place;
 use super::{Choices, check, services};
 use crate::commands::linux_ha::surroundings::Network;
 use crate::commands::linux_ha::text::{Text, listed, quoted};
+use crate::settings::routing::Candidates;
 use crate::settings::written_span;
 
 /// How a remark begins that names something which only people know.
@@ -54,8 +55,9 @@ impl Cluster<'_> {
             text.key("name", &quoted(&witness.name));
         }
         self.write_link(&mut text);
+        let mut candidates = Candidates::default();
         for group in self.files.first().map(|(_, file)| groups(file)).into_iter().flatten() {
-            self.write_group(&mut text, &group);
+            self.write_group(&mut text, &group, &mut candidates);
         }
         self.write_programs(&mut text);
         self.write_mails(&mut text);
@@ -136,7 +138,7 @@ impl Cluster<'_> {
         instance.map(|instance| instance.adapter.clone()).unwrap_or_default()
     }
 
-    fn write_group(&self, text: &mut Text, group: &GroupPlan<'_>) {
+    fn write_group(&self, text: &mut Text, group: &GroupPlan<'_>, candidates: &mut Candidates) {
         text.table("[[group]]");
         let places = group.instances.iter().map(|it| format!("{} ({})", it.name, it.place));
         text.remark(&places.collect::<Vec<_>>().join(", "));
@@ -149,6 +151,7 @@ impl Cluster<'_> {
         if group.instances.iter().any(|instance| instance.has_mac) {
             write_mac(text, group);
         }
+        let other_routes = services::write_routing(text, group, candidates);
         let (names, is_known) = order(group, &self.servers);
         if !is_known {
             text.remark(&format!(
@@ -171,7 +174,7 @@ impl Cluster<'_> {
             }
         }
         self.write_checks(text, group);
-        services::write(text, group, self.balancer(group));
+        services::write(text, group, &other_routes, self.balancer(group));
     }
 
     /// Returns where the first virtual server stands, if it is of this group.

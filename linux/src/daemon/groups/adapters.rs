@@ -114,7 +114,10 @@ impl Groups {
                 Some(format!("no adapter of this node is in the subnet of {ip}/{prefix}"))
             }
             Some(address) => Some(format!("this node has no adapter {}", address.adapter)),
-            None => Some(format!("adapter {} has no carrier", idle()?)),
+            None => match idle() {
+                Some(adapter) => Some(format!("adapter {adapter} has no carrier")),
+                None => self.routing_obstacle(id).map(ToString::to_string),
+            },
         }
     }
 

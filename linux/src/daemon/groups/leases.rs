@@ -58,8 +58,9 @@ impl Groups {
         }
     }
 
-    /// Takes the addresses of a group until its authority ends, and returns whether that was
-    /// possible. `None`: it is tried again at once, or the engine gives the group up.
+    /// Takes the addresses of a group until its authority ends, then its routes and rules, and
+    /// returns whether that was possible. `None`: it is tried again at once, or the engine gives
+    /// the group up.
     pub(in crate::daemon) fn take_addresses(
         &mut self,
         id: GroupId,
@@ -74,7 +75,11 @@ impl Groups {
             Ok(()) => {
                 let group = self.all.get_mut(at)?;
                 (group.lease_end, group.retry) = (end, None);
-                Some(true)
+                let is_routed = self.install_routing(id, now);
+                if !is_routed {
+                    self.release_addresses(id, node);
+                }
+                Some(is_routed)
             }
             Err(Error::TooShort { .. } | Error::Stalled) => {
                 // Too little authority is left to be worth the kernel's while, or this machine
@@ -98,13 +103,15 @@ impl Groups {
         self.all.get_mut(id.index())?.lifecycle.acquired(is_taken)
     }
 
-    /// Gives the addresses of a group up, and returns whether they are gone.
+    /// Gives the addresses of a group up with its routes and rules, and returns whether all are
+    /// gone.
     pub(in crate::daemon) fn release_addresses(&mut self, id: GroupId, node: &mut Node) -> bool {
+        let is_unrouted = self.remove_routing(id, node);
         let result = self.addresses.release(id.index());
         if let Err(error) = &result {
             node.alert(format!("{}: {error}", node.group_name(id.index())));
         }
-        result.is_ok()
+        result.is_ok() && is_unrouted
     }
 
     /// Ends the stop of a group whose addresses are gone, or could not be given up.

@@ -5,6 +5,8 @@
 //! routes of each group may exist: g after the end of its known authority. The supervisor withdraws
 //! a route that exists longer, within D + g + K if the supervisor itself is not frozen.
 //!
+//! The `routes` and `rules` of a group go at the same time.
+//!
 //! A daemon that wakes up after that first looks at the clock. It has lost its authority and stops
 //! the group. If an answer that arrived earlier still gives it authority, it keeps the group, and
 //! the monitors of its routes run at once. If the supervisor is frozen as well, nothing is
@@ -19,6 +21,7 @@ use lifesign_core::time::{Duration, Instant};
 use nix::errno::Errno;
 use nix::poll::PollTimeout;
 
+use super::routing::GroupRouting;
 use crate::net::address::{ServiceAddress, TakeDown};
 use crate::process::agent::own::route::RoutePlan;
 use crate::settings::Group;
@@ -55,6 +58,7 @@ pub(super) struct Overdue<'a> {
     ends: &'a Ends,
     /// The groups that have routes: by number, by name, and where their routes lead.
     groups: Vec<(usize, String, Vec<IpAddr>)>,
+    pub(super) routing: GroupRouting,
     take_down: &'a mut TakeDown,
     log: &'a Logger,
     /// What was said last: it is not said again and again.
@@ -69,7 +73,8 @@ impl<'a> Overdue<'a> {
         take_down: &'a mut TakeDown,
         log: &'a Logger,
     ) -> Self {
-        let mut overdue = Self { ends, groups: Vec::new(), take_down, log, said: None };
+        let routing = GroupRouting::default();
+        let mut overdue = Self { ends, groups: Vec::new(), routing, take_down, log, said: None };
         overdue.learn(groups);
         overdue
     }
@@ -91,10 +96,11 @@ impl<'a> Overdue<'a> {
 
     /// Returns how long to sleep at most.
     pub(super) fn patience(&self, now: Instant) -> PollTimeout {
-        if self.groups.is_empty() {
+        let groups = || self.groups.iter().map(|(group, ..)| *group).chain(self.routing.groups());
+        if groups().next().is_none() {
             return PollTimeout::NONE;
         }
-        let ends = self.groups.iter().filter_map(|(group, ..)| self.ends.get(*group));
+        let ends = groups().filter_map(|group| self.ends.get(group));
         let left = ends.map(|end| if now.has_reached(end) { AGAIN } else { end.since(now) });
         let left = left.min().unwrap_or(IDLE).min(IDLE);
         PollTimeout::try_from(left.as_micros().div_ceil(1000)).unwrap_or(PollTimeout::MAX)
@@ -102,6 +108,8 @@ impl<'a> Overdue<'a> {
 
     /// Withdraws what stands for too long.
     pub(super) fn withdraw(&mut self, now: Instant) {
+        let ended = |group| self.ends.get(group).filter(|end| now.has_reached(*end));
+        self.routing.delete_overdue(ended, self.log);
         for (group, name, routes) in &self.groups {
             if self.ends.get(*group).is_none_or(|end| !now.has_reached(end)) {
                 continue;

@@ -14,6 +14,7 @@ use super::farewell::Way;
 use super::overdue::Overdue;
 use super::{Supervisor, Word};
 use crate::net::address::ServiceAddress;
+use crate::net::gateway::Entry;
 use crate::settings::{Group, Service};
 
 /// One thing that is otherwise from now on.
@@ -29,6 +30,8 @@ pub(super) enum Update {
     Way { link: u8, way: Way },
     /// These are all service addresses.
     Addresses(Vec<ServiceAddress>),
+    /// A group may have these routes and rules in the kernel.
+    Routing { group: u8, entries: Vec<Entry> },
 }
 
 impl Update {
@@ -58,6 +61,7 @@ impl Update {
                 }
             }
             Self::Addresses(services) => overdue.change(&services),
+            Self::Routing { group, entries } => overdue.routing.set(group.into(), entries),
         }
         overdue.learn(groups);
     }
@@ -127,6 +131,12 @@ impl Supervisor {
     /// Says which service addresses there are from now on.
     pub fn set_addresses(&mut self, services: Vec<ServiceAddress>) {
         self.untold.push(Update::Addresses(services));
+        self.tell_rest();
+    }
+
+    /// Says which routes and rules a group may have in the kernel from now on.
+    pub(crate) fn set_routing(&mut self, group: GroupId, entries: Vec<Entry>) {
+        self.untold.push(Update::Routing { group: group.number(), entries });
         self.tell_rest();
     }
 

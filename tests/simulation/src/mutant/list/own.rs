@@ -67,6 +67,15 @@ pub(super) const MUTANTS: &[Mutant] = &[
         }],
     ),
     caught(
+        "route-of-the-host-replaced",
+        "A route of a group never takes the place of one of the host.",
+        &[Change {
+            file: "linux/src/net/gateway/kernel.rs",
+            find: "libc::NLM_F_CREATE | libc::NLM_F_EXCL",
+            replace: "libc::NLM_F_CREATE | libc::NLM_F_REPLACE",
+        }],
+    ),
+    caught(
         "route-to-nobody",
         "A route leads to an address that is on this machine.",
         &[Change {

@@ -1,0 +1,194 @@
+//! The routes and policy rules of groups: they come after the addresses and go before them.
+//!
+//! | what is wrong | what follows, besides an alert |
+//! |---|---|
+//! | an interface is missing or has no carrier | this node cannot serve the group |
+//! | an entry cannot be installed | the start fails, which counts like that of a service |
+//! | an entry cannot be put back | after [`GIVE_UP`] the group is offered to others |
+//! | changed entries cannot be installed | the group stays, with the old ones |
+
+use lifesign_core::group::{GroupId, GroupSet};
+use lifesign_core::time::{Duration, Instant};
+
+use super::Groups;
+use crate::control::report::ServiceReport;
+use crate::daemon::node::Node;
+use crate::net::gateway::{Entry, Fault};
+use crate::settings::routing::Routing;
+
+/// How alerts on routes and rules begin.
+const ALERT: &str = "routing: ";
+/// How long a repair may take without an alert: an address may have to come back first.
+const GRACE: Duration = Duration::from_millis(500);
+/// After how long without a repair the group is better off elsewhere.
+const GIVE_UP: Duration = Duration::from_millis(3000);
+/// How often the same repair is logged.
+const SAID_AGAIN: Duration = Duration::from_millis(60_000);
+
+/// What the daemon knows of the routes and rules of one group, besides the kernel's state.
+#[derive(Debug, Default)]
+pub(super) struct RoutingState {
+    /// Why this node cannot serve the group.
+    obstacle: Option<Fault>,
+    /// Why the group has last failed here, for as long as that counts.
+    failure: Option<Fault>,
+    /// What its alert says.
+    alert: Option<Fault>,
+    /// What the supervisor would delete.
+    told: Vec<Entry>,
+}
+
+impl Groups {
+    /// Goes on with the routes and rules that are in force; groups that are held get them at once.
+    pub(in crate::daemon) fn take_up_routing(
+        &mut self,
+        routing: &Routing,
+        node: &Node,
+        now: Instant,
+    ) {
+        let all = GroupId::all().zip(&node.settings.groups);
+        let all = all.map(|(id, group)| (id, routing.of(&group.name)));
+        let changed: Vec<_> = all.filter(|(id, new)| self.gateway.wanted(*id) != *new).collect();
+        if changed.is_empty() {
+            return;
+        }
+        self.gateway.set_wanted(&changed, now);
+        for (id, _) in changed {
+            self.tell_routing(id);
+            let Some(group) = self.all.get_mut(id.index()) else { continue };
+            if group.routing.failure.take().is_some() {
+                // The new ones deserve a try.
+                group.failures.clear();
+            }
+            if self.is_answering(id) {
+                self.gateway.change(id, now);
+            }
+        }
+    }
+
+    /// Installs the routes and rules of a group that starts, and returns whether that was possible.
+    pub(super) fn install_routing(&mut self, id: GroupId, now: Instant) -> bool {
+        let fault = self.gateway.install(id).err();
+        let is_installed = fault.is_none();
+        self.set_routing_failure(id, fault, now);
+        is_installed
+    }
+
+    /// Deletes the routes and rules of a group, and returns whether they are gone.
+    pub(super) fn remove_routing(&mut self, id: GroupId, node: &mut Node) -> bool {
+        let now = node.engine.now();
+        // An interface tells when it is back, so its absence need not be remembered.
+        let has_interfaces = self.has_adapters(id) && self.gateway.interface_fault(id).is_none();
+        if let Some(fault) = self.lost_for(id, GIVE_UP, now).filter(|_| has_interfaces) {
+            self.set_routing_failure(id, Some(fault), now);
+        }
+        let (result, subject) = (self.gateway.remove(id), node.group_name(id.index()));
+        let subject = format!("{subject}: still has its ");
+        match &result {
+            Ok(()) => node.end_alerts(&subject),
+            Err(fault) => node.alert(format!("{subject}{fault}")),
+        }
+        result.is_ok()
+    }
+
+    /// Puts back what is gone of the groups that are held, if that is due.
+    pub(in crate::daemon) fn repair_routing(&mut self, node: &mut Node, now: Instant) {
+        if self.gateway.poll_timeout().is_none_or(|due| !now.has_reached(due)) {
+            return;
+        }
+        let is_held = |id: &GroupId| self.is_answering(*id) && !self.has_lapsed(*id, node);
+        let held: GroupSet = self.ids().iter().filter(is_held).collect();
+        for (id, restored) in self.gateway.handle_timeout(|id| held.contains(id), now) {
+            let what = match restored.as_slice() {
+                [one] => format!("{one} was removed; put it back"),
+                all => format!("{} routes and rules were removed; put them back", all.len()),
+            };
+            let text = format!("{}: {what}", node.group_name(id.index()));
+            let is_known = |(at, known): (_, &str)| known == text && now.since(at) < SAID_AGAIN;
+            if !node.journal.decisions().any(is_known) {
+                node.decided(text);
+            }
+        }
+    }
+
+    /// Raises and ends alerts, and returns the groups of which something has changed that decides
+    /// whether this node can serve them.
+    pub(in crate::daemon) fn look_at_routing(&mut self, node: &mut Node, now: Instant) -> GroupSet {
+        let mut changed = GroupSet::EMPTY;
+        for (id, known) in GroupId::all().zip(&node.settings.groups) {
+            self.tell_routing(id);
+            let is_ours = known.prefer.contains(&node.id);
+            let interface = self.gateway.interface_fault(id).filter(|_| is_ours);
+            let obstacle = interface.or_else(|| self.lost_for(id, GIVE_UP, now));
+            let present = obstacle.clone().or_else(|| self.lost_for(id, GRACE, now));
+            let Some(group) = self.all.get_mut(id.index()) else { continue };
+            let state = &mut group.routing;
+            state.failure.take_if(|_| group.failures.count(now) == 0);
+            let other = self.gateway.unchanged(id).or(state.failure.as_ref());
+            let alert = present.or_else(|| other.cloned());
+            if (&obstacle, &alert) != (&state.obstacle, &state.alert) {
+                (state.obstacle, state.alert) = (obstacle, alert);
+                changed.insert(id);
+            }
+        }
+        if !changed.is_empty() {
+            let alerts = self.all.iter().zip(&node.settings.groups).filter_map(|(group, known)| {
+                Some(format!("{ALERT}{}: {}", known.name, group.routing.alert.as_ref()?))
+            });
+            node.replace_alerts(ALERT, alerts.collect());
+        }
+        changed
+    }
+
+    /// Returns the route or rule for which this node cannot serve a group.
+    pub(super) fn routing_obstacle(&self, id: GroupId) -> Option<&Fault> {
+        self.all.get(id.index())?.routing.obstacle.as_ref()
+    }
+
+    /// Returns whether anything is wrong with a route or rule on this node.
+    pub(in crate::daemon) fn has_routing_alerts(&self) -> bool {
+        self.all.iter().any(|group| group.routing.alert.is_some())
+    }
+
+    /// Returns what the status says of the routes and rules of a group.
+    pub(in crate::daemon) fn routing_reports(&self, id: GroupId) -> Vec<ServiceReport> {
+        let alert = self.all.get(id.index()).and_then(|group| group.routing.alert.as_ref());
+        let report = |entry: &Entry| {
+            let state = if alert.is_some_and(|fault| *fault.entry == *entry) {
+                "failed"
+            } else if self.gateway.installed(id).any(|installed| installed == entry) {
+                "started"
+            } else {
+                "stopped"
+            };
+            ServiceReport { name: entry.to_string(), state: state.to_owned() }
+        };
+        self.gateway.wanted(id).iter().map(report).collect()
+    }
+
+    /// Returns why an entry cannot be put back, if that has been so for `span`.
+    fn lost_for(&self, id: GroupId, span: Duration, now: Instant) -> Option<Fault> {
+        let (fault, since) = self.gateway.lost(id)?;
+        (now.since(*since) >= span).then(|| fault.clone())
+    }
+
+    fn set_routing_failure(&mut self, id: GroupId, fault: Option<Fault>, now: Instant) {
+        let Some(group) = self.all.get_mut(id.index()) else { return };
+        if let Some(fault) = &fault {
+            group.failures.note(&fault.to_string());
+            group.failures.handle_failed(now);
+        }
+        group.routing.failure = fault;
+    }
+
+    /// Tells the supervisor what of a group is in the kernel or may come there, if that is news.
+    fn tell_routing(&mut self, id: GroupId) {
+        let Some(group) = self.all.get_mut(id.index()) else { return };
+        let wanted = self.gateway.wanted(id);
+        let old = || self.gateway.installed(id).filter(|entry| !wanted.contains(entry));
+        if !group.routing.told.iter().eq(wanted.iter().chain(old())) {
+            group.routing.told = wanted.iter().chain(old()).cloned().collect();
+            self.supervisor.set_routing(id, group.routing.told.clone());
+        }
+    }
+}
