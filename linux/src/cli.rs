@@ -67,6 +67,7 @@ pub fn main() -> ExitCode {
             witness(witness::Options { file, state_dir, control })
         }
         Command::Check(args) => check(&args),
+        Command::Clean { file } => ended(daemon::clean(&file)),
         Command::Advise(args) => advise::main(&args),
         Command::Explain(command) => explain::main(&command),
         Command::Status(args) => status(&args),
@@ -128,7 +129,11 @@ fn run(args: RunArgs) -> ExitCode {
     } else if choices.is_some() {
         return fail_usage("--address, --witness, --accept-split-brain and --key-file need --ha-d");
     }
-    match daemon::run(&daemon::Options { file, text, node, state_dir, control, record }) {
+    ended(daemon::run(&daemon::Options { file, text, node, state_dir, control, record }))
+}
+
+fn ended(outcome: Result<(), StartError>) -> ExitCode {
+    match outcome {
         Ok(()) => ExitCode::SUCCESS,
         Err(StartError::Settings(error)) => fail_to_load(&error),
         Err(StartError::Refused(why)) => fail(&why),

@@ -41,6 +41,7 @@
 
 mod agreement;
 mod apply;
+mod clean;
 mod companions;
 mod event_loop;
 mod fencing;
@@ -92,6 +93,7 @@ use self::texts::Texts;
 use self::tokens::Tokens;
 use self::wake_ups::WakeUps;
 
+pub(crate) use self::clean::clean;
 pub use self::startup::{Options, StartError, run};
 
 /// Everything the decision thread works with.

@@ -91,6 +91,15 @@ pub(super) enum Command {
     /// have read the same file.
     #[command(after_help = RUN_EXAMPLES)]
     Run(RunArgs),
+    /// Remove what a daemon has left in the kernel after all its processes were killed
+    ///
+    /// That is the kernel lease, service addresses, MAC addresses, and the routes and rules of
+    /// groups. A daemon that stops or starts does this itself. Services are not stopped.
+    #[command(after_help = "Example:\n  lifesign clean /etc/lifesign.toml")]
+    Clean {
+        /// Settings file
+        file: PathBuf,
+    },
     /// Run a quorum server: the witness that breaks a tie between equal halves of a cluster
     ///
     /// One quorum server can serve many clusters. It needs to know neither their nodes nor their
