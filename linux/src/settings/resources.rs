@@ -61,11 +61,9 @@ pub(super) fn read(
         own::check(&services, &addresses, members, &prefer, mistakes);
         check_content(&table, guard, has_address, table.has("service"), mistakes);
         let is_guarded = watchdog::read_guarded(&mut table, guard, watchdog, mistakes);
-        let promise = promise.unwrap_or_else(|| {
-            let overshoot = watchdog.filter(|_| is_guarded).map(Watchdog::overshoot);
-            let default = safety::default_promise(guard, &services, overshoot, timing);
-            Spanned::new(table.span(), default)
-        });
+        let overshoot = watchdog.filter(|_| is_guarded).map(Watchdog::overshoot);
+        let default = || safety::default_promise(guard, &services, overshoot, timing);
+        let promise = promise.unwrap_or_else(|| Spanned::new(table.span(), default()));
         check_own_promise(&promise, timing, mistakes);
         table.finish(mistakes);
         groups.push(Group {

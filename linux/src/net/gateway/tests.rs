@@ -1,3 +1,5 @@
+//! Routes and rules against the real kernel, in namespaces of their own.
+
 use lifesign_core::time::Duration;
 use lifesign_test_runner::needs;
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};

@@ -1,3 +1,5 @@
+//! How routes and rules are read, and what servers must agree on.
+
 use std::fs;
 
 use super::*;
