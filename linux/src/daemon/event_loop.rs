@@ -325,11 +325,7 @@ impl Daemon {
         self.reachability.look(&mut self.node, now);
         self.fencing.look_at_lines(&mut self.node, &mut self.jobs);
         self.note_surroundings();
-        if self.groups.has_routing_alerts() {
-            self.node.engine.set_impaired(true);
-        } else {
-            self.tell_peers();
-        }
+        self.tell_peers();
         self.readiness.look(&mut self.node, now);
         self.replicas.look(&mut self.node);
         self.companions.recording.look(&mut self.node);
