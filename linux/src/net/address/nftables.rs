@@ -179,7 +179,10 @@ impl Nftables {
     /// [`Error::Call`]
     pub(crate) fn vacate(&mut self, subjects: &[Subject]) -> Result<(), Error> {
         self.batch.begin();
-        self.batch.discard(Standing::Own, subjects);
+        // Nothing to a link-local address passes through, and old sockets may still send from it.
+        let is_routed = |subject: &Subject| !matches!(subject, Subject::LinkLocal(..));
+        let routed: Vec<Subject> = subjects.iter().copied().filter(is_routed).collect();
+        self.batch.discard(Standing::Own, &routed);
         self.batch.discard(Standing::Own, &on_loopback(subjects));
         self.change("end the lease")
     }

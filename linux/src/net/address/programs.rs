@@ -53,9 +53,7 @@ impl Records {
 
     /// Notes that the address in `place` is not installed.
     pub(crate) fn vacate(&self, place: usize) {
-        for field in [Field::Installed, Field::Base, Field::Seat] {
-            self.set(place, field, 0);
-        }
+        self.set(place, Field::Installed, 0);
     }
 
     /// Takes in the hardware addresses of this machine, of which the last may be left out.

@@ -14,7 +14,7 @@ pub(in crate::net::address) enum Field {
     Installed,
     /// Not zero while the administrator has the address on loopback.
     DirectRouting,
-    /// The interface of the address while it is installed, else zero.
+    /// The interface on which the address is installed, or last was.
     Base,
     /// The macvlan on that interface if the address has one, else the interface again.
     Seat,

@@ -3,7 +3,7 @@
 
 mod site;
 
-use std::net::{IpAddr, SocketAddrV6};
+use std::net::{IpAddr, SocketAddrV6, UdpSocket};
 use std::thread;
 
 use lifesign_core::time::{Duration, Instant};
@@ -96,6 +96,28 @@ fn without_authority_the_host_is_silent_on_every_way_in() {
         site.expect(&every_way, Server::Host);
         addresses.release(0).unwrap();
         site.expect_silence(&every_way);
+    });
+}
+
+/// IPv6 sockets go on sending from an address that has been deleted.
+#[test]
+fn old_sockets_send_nothing_from_an_address_that_has_left() {
+    play("old_sockets_send_nothing_from_an_address_that_has_left", |site, enforcer| {
+        let mut addresses = open(enforcer);
+        hold(&mut addresses, 0);
+        let client = site.client.run(|| UdpSocket::bind("[fd00:77::20]:9").unwrap());
+        let [old, own] = [SERVICES[1], "fd00:77::1".parse().unwrap()].map(|ip| {
+            let socket = UdpSocket::bind((ip, 0)).unwrap();
+            socket.connect(client.local_addr().unwrap()).map(|()| socket).unwrap()
+        });
+        let next = || client.recv(&mut [0; 8]).unwrap();
+        assert_eq!((old.send(b"held").unwrap(), next()), (4, 4));
+        addresses.release(0).unwrap();
+        if enforcer != Enforcer::ValidLifetime {
+            // The refusal of nftables is an error of the sender, that of a program is not.
+            let _ = old.send(b"left");
+            assert_eq!((own.send(b"later").unwrap(), next()), (5, 5));
+        }
     });
 }
 

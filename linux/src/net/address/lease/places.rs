@@ -38,6 +38,7 @@ impl Lease {
         self.revoke(&[slot])?;
         self.vacate(&[slot])?;
         self.know_direct_routing(slot, false);
+        self.locate(slot, 0, 0);
         let Some(known) = self.subjects.get_mut(slot) else { return Ok(()) };
         let before = std::mem::replace(known, subject);
         let outcome = match &mut self.mechanism {

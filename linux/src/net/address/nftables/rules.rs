@@ -9,7 +9,7 @@
 //! |-------|-------|-------|
 //! | inet | prerouting | packets *to* a closed address that is installed here, before NAT |
 //! | inet | input | packets to a closed address |
-//! | inet | output | packets *from* it, and to it while it is installed here |
+//! | inet | output | packets *from* it, also once it is gone, and to it while it is here |
 //! | inet | `after_nat` | packets to which NAT has given a service address that is elsewhere |
 //! | inet | postrouting | packets from a closed address that is installed here, after NAT |
 //! | arp | input | ARP to a closed address; announcements by another holder pass |
@@ -51,7 +51,7 @@ impl Batch {
         self.add_local_rules();
         if lookup {
             self.add_translation_rules();
-            self.add_stray_translation_rules();
+            self.add_standby_rules();
         }
     }
 
@@ -141,9 +141,13 @@ impl Batch {
         });
     }
 
-    /// Adds the rules for NAT that names a service address, on a host that does not have it. A
-    /// packet with somebody else's mark keeps that, and passes.
-    fn add_stray_translation_rules(&mut self) {
+    /// Adds the rules for packets that get a service address on a host that does not have it. A
+    /// forwarded packet with somebody else's mark keeps that, and passes.
+    fn add_standby_rules(&mut self) {
+        // IPv6 sockets go on sending from an address that has been deleted.
+        self.add_for_both("output", |rule, ip| {
+            rule.source(ip).within(ip.known).outside(ip.live).remote(LOCAL_SOURCE).verdict(DROP);
+        });
         self.add_chain(Family::Inet, "before_nat", hook(POSTROUTING, SOURCE_NAT - 1));
         self.add_for_both("before_nat", |rule, ip| {
             rule.source(ip).within(ip.known).outside(ip.live).marked(0).mark(IN_TRANSIT);

@@ -54,7 +54,7 @@ pub(super) type Question = (Side, SocketAddr);
 /// The machines around the calling thread's network namespace, which is the host.
 pub(super) struct Site {
     peer: Elsewhere,
-    client: Elsewhere,
+    pub(super) client: Elsewhere,
     guest: Elsewhere,
     remote: Elsewhere,
     app: Elsewhere,
