@@ -40,6 +40,7 @@ use self::failure::OpenError;
 use self::serial::port::Port;
 use self::serial::{Answer, SerialLink, SerialSpec};
 pub use self::state::{State, Statistics};
+pub(crate) use self::udp::socket_address;
 use self::udp::{UdpLink, UdpSpec};
 
 /// What to open: a name for people, and one kind of link with its particulars.
@@ -320,6 +321,15 @@ impl Link {
     #[must_use]
     pub fn name(&self) -> &str {
         &self.name
+    }
+
+    /// Returns the index of its network interface, while it is open and has one.
+    pub(crate) fn interface(&self) -> Option<u32> {
+        match &self.transport {
+            Transport::Udp(link) => link.interface(),
+            Transport::Ether(link) => link.interface(),
+            Transport::Serial(_) | Transport::Vacant(_) => None,
+        }
     }
 
     /// Returns whether it is a network: one that has room for more than frames.

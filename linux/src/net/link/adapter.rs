@@ -6,13 +6,15 @@
 
 use core::fmt;
 use std::net::IpAddr;
+use std::num::NonZeroU32;
 use std::os::fd::BorrowedFd;
 
 use lifesign_core::time::Instant;
 use nix::errno::Errno;
-use nix::net::if_::if_nametoindex;
+use nix::net::if_::if_indextoname;
 use nix::sys::socket::sockopt::{RcvBufForce, RxqOvfl};
 use nix::sys::socket::{ControlMessageOwned, RecvMsg, setsockopt};
+use socket2::{Domain, Socket, Type};
 
 use super::backoff::BackOff;
 use super::failure::{Failure, OpenError};
@@ -25,6 +27,9 @@ pub(super) type Outcomes<'t> = dyn FnMut(Option<IpAddr>, Result<usize, Errno>) +
 pub(super) trait Carrier: Sized + fmt::Debug {
     /// What to open.
     type Spec: fmt::Debug;
+
+    /// Returns the name of the interface in `spec`.
+    fn name(spec: &Self::Spec) -> &str;
 
     /// Opens the socket.
     ///
@@ -50,8 +55,8 @@ pub(super) trait Carrier: Sized + fmt::Debug {
     /// `EAGAIN` where none waits; else what the kernel says.
     fn receive(&mut self, buffer: &mut [u8]) -> Result<Datagram, Errno>;
 
-    /// Returns what has become of the adapter.
-    fn adapter(&self, spec: &Self::Spec) -> Adapter;
+    /// Returns the index of the interface that it is bound to.
+    fn index(&self) -> u32;
 
     /// Returns what is behind a failure to send to anybody, as far as the socket can tell.
     fn judge(&self, spec: &Self::Spec, failure: Failure) -> Failure;
@@ -62,7 +67,7 @@ pub(super) trait Carrier: Sized + fmt::Debug {
 
 /// What has become of the adapter that a socket is bound to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Adapter {
+enum Adapter {
     /// It is there.
     Same,
     /// It is there under another name, and no other has its name: the link works on.
@@ -71,6 +76,21 @@ pub(super) enum Adapter {
     Replaced,
     /// It is gone.
     Missing,
+}
+
+impl Adapter {
+    fn of<C: Carrier>(open: &C, spec: &C::Spec) -> Self {
+        // The wrapper takes an index that nobody has for one without a name.
+        let is_there = || if_indextoname(open.index()).is_ok_and(|name| !name.is_empty());
+        match index_of(C::name(spec)) {
+            Ok(index) if index == open.index() => Self::Same,
+            Ok(_) => Self::Replaced,
+            Err(OpenError::UnknownAdapter { .. }) if is_there() => Self::Renamed,
+            Err(OpenError::UnknownAdapter { .. }) => Self::Missing,
+            // The kernel did not say; what fails next will.
+            Err(_) => Self::Same,
+        }
+    }
 }
 
 /// What came in.
@@ -214,7 +234,7 @@ impl<C: Carrier> AdapterLink<C> {
     /// Looks at the adapter again; see
     /// [`Link::handle_adapter_change`](super::Link::handle_adapter_change).
     pub(super) fn handle_adapter_change(&mut self, now: Instant) -> bool {
-        match self.open.as_ref().map(|open| open.adapter(&self.spec)) {
+        match self.open.as_ref().map(|open| Adapter::of(open, &self.spec)) {
             Some(Adapter::Same | Adapter::Renamed) => return false,
             Some(Adapter::Missing | Adapter::Replaced) => {
                 self.close(Failure::AdapterMissing, now);
@@ -235,6 +255,11 @@ impl<C: Carrier> AdapterLink<C> {
         self.open.as_ref().map(Carrier::descriptor)
     }
 
+    /// Returns the index of the interface, while the link is open.
+    pub(super) fn interface(&self) -> Option<u32> {
+        self.open.as_ref().map(Carrier::index)
+    }
+
     /// Returns whether frames can be sent.
     pub(super) const fn state(&self) -> State {
         self.state
@@ -248,7 +273,7 @@ impl<C: Carrier> AdapterLink<C> {
     /// Finds out what is behind a failure to send to anybody.
     fn handle_total_failure(&mut self, failure: Failure, now: Instant) {
         let Some(open) = self.open.as_ref().filter(|_| failure.is_lasting()) else { return };
-        match open.adapter(&self.spec) {
+        match Adapter::of(open, &self.spec) {
             Adapter::Missing | Adapter::Replaced => self.close(Failure::AdapterMissing, now),
             Adapter::Same | Adapter::Renamed => {
                 self.state = State::Down(open.judge(&self.spec, failure));
@@ -263,12 +288,19 @@ impl<C: Carrier> AdapterLink<C> {
     }
 }
 
-/// Returns the index of an adapter.
+/// Returns the index of an adapter, without waiting for anything: this is asked whenever any
+/// interface of the host changes. For an unknown name `if_nametoindex` would wait for `modprobe`.
 ///
 /// # Errors
 /// There is none of this name.
 pub(super) fn index_of(adapter: &str) -> Result<u32, OpenError> {
-    if_nametoindex(adapter).map_err(|errno| adapter_error("look up adapter", adapter, errno.into()))
+    let look_up = || {
+        let socket = Socket::new(Domain::IPV4, Type::DGRAM, None)?;
+        // The kernel would cut a name short that is too long.
+        socket.bind_device(Some(adapter.as_bytes()).filter(|it| it.len() < libc::IFNAMSIZ))?;
+        socket.device_index_v4()?.map(NonZeroU32::get).ok_or_else(|| Errno::ENODEV.into())
+    };
+    look_up().map_err(|error| adapter_error("look up adapter", adapter, error))
 }
 
 /// Returns the error of a step of opening a socket on `adapter`.
@@ -299,7 +331,7 @@ pub(super) fn drops<S>(message: &RecvMsg<'_, '_, S>, total: &mut u32) -> Option<
 pub(super) const PRIORITY: u32 = 6;
 
 /// Has the kernel count what it drops, and keep over a thousand frames for a daemon that is late.
-pub(crate) fn set_buffer(socket: &socket2::Socket) -> std::io::Result<()> {
+pub(crate) fn set_buffer(socket: &Socket) -> std::io::Result<()> {
     setsockopt(socket, RxqOvfl, &1)?;
     // Past the machine's limit where that is allowed; else up to it.
     if setsockopt(socket, RcvBufForce, &RECEIVE_BUFFER_LEN).is_err() {

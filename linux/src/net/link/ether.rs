@@ -21,14 +21,12 @@ use std::os::fd::{AsFd, AsRawFd, BorrowedFd};
 use lifesign_core::frame::MAX_FRAME_LEN;
 use lifesign_core::node::ClusterId;
 use nix::errno::Errno;
-use nix::net::if_::{if_indextoname, if_nametoindex};
 use nix::sys::socket::{LinkAddr, MsgFlags, recvmsg};
 use serde::{Deserialize, Serialize};
 use socket2::{Domain, SockFilter, Socket, Type};
 
 use super::adapter::{
-    Adapter, AdapterLink, Carrier, Datagram, Outcomes, PRIORITY, adapter_error, drops, index_of,
-    set_buffer,
+    AdapterLink, Carrier, Datagram, Outcomes, PRIORITY, adapter_error, drops, index_of, set_buffer,
 };
 use super::failure::{Failure, OpenError};
 use super::{Audience, Source, filter};
@@ -84,6 +82,10 @@ pub(super) struct Opened {
 
 impl Carrier for Opened {
     type Spec = EtherSpec;
+
+    fn name(spec: &EtherSpec) -> &str {
+        &spec.adapter
+    }
 
     fn open(spec: &EtherSpec) -> Result<Self, OpenError> {
         if judge_ethertype(spec.ethertype).is_err() {
@@ -147,15 +149,8 @@ impl Carrier for Opened {
         })
     }
 
-    fn adapter(&self, spec: &EtherSpec) -> Adapter {
-        // The wrapper takes an index that nobody has for one without a name.
-        let is_there = || if_indextoname(self.index).is_ok_and(|name| !name.is_empty());
-        match if_nametoindex(spec.adapter.as_str()) {
-            Ok(index) if index == self.index => Adapter::Same,
-            Ok(_) => Adapter::Replaced,
-            Err(_) if is_there() => Adapter::Renamed,
-            Err(_) => Adapter::Missing,
-        }
+    fn index(&self) -> u32 {
+        self.index
     }
 
     fn judge(&self, _: &EtherSpec, failure: Failure) -> Failure {

@@ -18,6 +18,7 @@ use std::net::IpAddr;
 use serde::{Deserialize, Serialize};
 
 use self::opened::Opened;
+pub(crate) use self::opened::socket_address;
 use super::adapter::AdapterLink;
 use super::failure::OpenError;
 
@@ -90,7 +91,11 @@ pub(super) type UdpLink = AdapterLink<Opened>;
 
 #[cfg(test)]
 mod tests {
+    use lifesign_core::time::Instant;
+    use lifesign_test_runner::needs;
+
     use super::*;
+    use crate::lab::namespace::{Users, enter};
 
     #[test]
     fn contradictions_are_told_before_anything_is_opened() {
@@ -122,6 +127,19 @@ mod tests {
         let spec = UdpSpec { adapter: "nowhere0".into(), ..spec() };
         let said = UdpLink::open(spec).unwrap_err().to_string();
         assert_eq!(said, "adapter nowhere0: not found");
+    }
+
+    /// To open a link again would leave and join its group, which waits for the RTNL lock.
+    #[test]
+    fn changes_of_other_interfaces_leave_a_link_open_that_has_an_alternative_name() {
+        let name = "net::link::udp::tests::\
+                    changes_of_other_interfaces_leave_a_link_open_that_has_an_alternative_name";
+        let mut rename = needs::command("ip link property add dev lo altname lan");
+        let Some(_) = enter(name, Users::New).unwrap() else { return };
+        assert!(rename.status().unwrap().success());
+        let mut link = UdpLink::open(UdpSpec { adapter: "lan".into(), ..spec() }).unwrap();
+        assert!(!link.handle_adapter_change(Instant::ZERO));
+        assert_eq!((link.interface(), link.statistics().reopened), (Some(1), 0));
     }
 
     #[test]

@@ -6,13 +6,12 @@ use std::os::fd::{AsFd, AsRawFd, BorrowedFd};
 
 use lifesign_core::time::{Duration, Instant};
 use nix::errno::Errno;
-use nix::net::if_::if_nametoindex;
 use nix::sys::socket::{ControlMessage, MsgFlags, SockaddrStorage, recvmsg, sendmsg};
 use socket2::{Domain, InterfaceIndexOrAddress, Protocol, SockFilter, Socket, Type};
 
 use super::{Delivery, UdpSpec, membership};
 use crate::net::link::adapter::{
-    Adapter, Carrier, Datagram, Outcomes, PRIORITY, adapter_error, drops, index_of, set_buffer,
+    Carrier, Datagram, Outcomes, PRIORITY, adapter_error, drops, index_of, set_buffer,
 };
 use crate::net::link::failure::{Failure, OpenError};
 use crate::net::link::{Audience, Source, filter};
@@ -50,6 +49,10 @@ enum Origin {
 
 impl Carrier for Opened {
     type Spec = UdpSpec;
+
+    fn name(spec: &UdpSpec) -> &str {
+        &spec.adapter
+    }
 
     fn open(spec: &UdpSpec) -> Result<Self, OpenError> {
         spec.check()?;
@@ -121,16 +124,8 @@ impl Carrier for Opened {
         })
     }
 
-    fn adapter(&self, spec: &UdpSpec) -> Adapter {
-        let name = spec.adapter.as_str();
-        match self.socket.device() {
-            Ok(Some(current)) if current == name.as_bytes() => Adapter::Same,
-            Ok(_) if if_nametoindex(name).is_ok() => Adapter::Replaced,
-            Ok(_) => Adapter::Renamed,
-            Err(error) if error.raw_os_error() == Some(libc::ENODEV) => Adapter::Missing,
-            // The kernel did not say; what fails next will.
-            Err(_) => Adapter::Same,
-        }
+    fn index(&self) -> u32 {
+        self.index
     }
 
     /// An address that goes takes its routes with it, and the kernel may complain of those.
@@ -281,7 +276,8 @@ fn source(own: IpAddr, index: u32) -> Origin {
     }
 }
 
-fn socket_address(storage: &SockaddrStorage) -> Option<SocketAddr> {
+/// Returns an address of IPv4 or IPv6 as the standard library has it.
+pub(crate) fn socket_address(storage: &SockaddrStorage) -> Option<SocketAddr> {
     let v4 = storage.as_sockaddr_in().map(|address| SocketAddr::V4((*address).into()));
     v4.or_else(|| storage.as_sockaddr_in6().map(|address| SocketAddr::V6((*address).into())))
 }
