@@ -9,14 +9,15 @@
 
 mod clusters;
 mod events;
+mod listener;
 mod paths;
 mod requests;
 mod served;
 
-use std::net::{SocketAddr, UdpSocket};
+use std::net::SocketAddr;
 use std::os::fd::AsFd;
 use std::path::PathBuf;
-use std::{fmt, fs, io};
+use std::{fmt, fs};
 
 use lifesign_core::frame::{MAX_FRAME_LEN, peek};
 use lifesign_core::time::{Duration, Instant};
@@ -26,10 +27,10 @@ use nix::sys::signal::{SigSet, Signal};
 use nix::sys::signalfd::{SfdFlags, SignalFd};
 
 use self::clusters::Clusters;
+use self::listener::Listener;
 use self::served::ServedCluster;
 use crate::control::server::Control;
 use crate::net::connections::note;
-use crate::net::link::set_buffer;
 use crate::process::SET_BACK;
 use crate::process::executor::message::Reply;
 use crate::process::executor::{self, Executor};
@@ -89,7 +90,7 @@ pub fn run(options: Options) -> Result<(), WitnessError> {
 }
 
 struct Server {
-    sockets: Vec<UdpSocket>,
+    sockets: Vec<Listener>,
     clusters: Clusters,
     /// Whether a frame has proved that this machine was set back to an earlier state.
     is_set_back: bool,
@@ -227,23 +228,23 @@ impl Server {
 
     fn receive(&mut self, now: Instant) {
         let mut buffer = [0; MAX_FRAME_LEN + 1];
-        for (at, socket) in self.sockets.iter().enumerate() {
+        for (at, socket) in self.sockets.iter_mut().enumerate() {
             for _ in 0..BATCH {
-                match socket.recv_from(&mut buffer) {
+                match socket.receive(&mut buffer) {
                     // Frames about TCP connections are meant for nodes, not for a witness.
                     Ok((len, _)) if note::is_note(&buffer[..len]) => {}
-                    Ok((len, from)) => {
+                    Ok((len, ends)) => {
                         let cluster = peek(&buffer[..len]).ok().map(|header| header.cluster);
                         let place = cluster.and_then(|cluster| self.clusters.place_of(cluster));
                         match place.and_then(|place| self.clusters.touch(place)) {
                             Some(served) => {
                                 self.is_set_back |=
-                                    served.handle_frame(&buffer[..len], (at, from), now);
+                                    served.handle_frame(&buffer[..len], (at, ends), now);
                             }
                             None => self.strangers = self.strangers.saturating_add(1),
                         }
                     }
-                    Err(error) if error.kind() == io::ErrorKind::WouldBlock => break,
+                    Err(Errno::EAGAIN) => break,
                     // This reports that an earlier answer could not be delivered; the next datagram
                     // may still arrive.
                     Err(_) => {}
@@ -259,11 +260,11 @@ impl Server {
             served.witness.handle_timeout(now);
             served.save(&mut self.executor, now);
             while let Some(answer) = served.witness.poll_transmit(now, &mut buffer) {
-                for (at, to) in served.endpoints(answer.to, now) {
+                for (at, ends) in served.endpoints(answer.to, now) {
                     let Some(socket) = self.sockets.get(at) else { continue };
                     // A frame that cannot be sent is like one that is lost on the network; the next
                     // heartbeat repeats it.
-                    let _sent = socket.send_to(&buffer[..answer.len], to);
+                    let _sent = socket.send(&buffer[..answer.len], ends);
                 }
             }
             for notice in served.changes(now) {
@@ -332,11 +333,7 @@ impl Server {
     }
 }
 
-fn listen(address: SocketAddr) -> Result<UdpSocket, WitnessError> {
-    let socket = UdpSocket::bind(address).and_then(|socket| {
-        socket.set_nonblocking(true)?;
-        set_buffer(&socket2::SockRef::from(&socket))?;
-        Ok(socket)
-    });
+fn listen(address: SocketAddr) -> Result<Listener, WitnessError> {
+    let socket = Listener::bind(address);
     socket.map_err(|error| refused(format!("listen on {address}: {}", error_text(&error))))
 }

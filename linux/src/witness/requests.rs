@@ -103,13 +103,13 @@ impl ServedCluster {
     }
 
     fn node(&self, node: NodeId, now: Instant) -> Option<WitnessedNode> {
-        let (_, address) = self.endpoints(node, now).next()?;
+        let (_, ends) = self.endpoints(node, now).next()?;
         let state = self.state(node, now)?;
         let peer = self.witness.member().peers.get(node)?;
         let hears = peer.session().map(|session| session.body.hears()).unwrap_or_default();
         Some(WitnessedNode {
             number: node.number(),
-            address: address.to_string(),
+            address: ends.remote.to_string(),
             state: state.to_owned(),
             is_favoured: self.witness.favoured().contains(node),
             hears: hears.iter().map(NodeId::number).collect(),

@@ -113,6 +113,10 @@ impl ServedCluster {
         if let Some(sender) = sender.filter(|_| is_taken) {
             paths.note(link, endpoint, now);
             self.paths.insert(sender, paths);
+        } else if let Err(Rejected::Stale(_)) = heard
+            && let Some(paths) = sender.and_then(|sender| self.paths.get_mut(&sender))
+        {
+            paths.note_repeated(link, endpoint);
         }
         heard == Err(Rejected::SetBack)
     }

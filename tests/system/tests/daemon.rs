@@ -43,4 +43,5 @@ mod switches;
 mod watch;
 mod watchdog;
 mod wire;
+mod witness_address;
 mod word;
