@@ -241,11 +241,12 @@ pub fn cut_off(what: String) -> Explanation {
     Explanation { what, would_change: would_change.map(str::to_owned).to_vec() }
 }
 
-/// Returns the explanation for a node that lacks an adapter, as `what` says.
+/// Returns the explanation for a node that lacks a working interface, as `what` says.
 #[must_use]
 pub fn unplaced(what: String) -> Explanation {
     let would_change = [
-        "this node gets the adapter, with a carrier and an address in that subnet",
+        "this node has the interface, with a carrier and an address in that subnet, and a peer, a \
+         witness or a ping target answers on it",
         "clients follow a name or a route instead, which need no common subnet (`lifesign:dns`, \
          `lifesign:route`)",
     ];

@@ -94,7 +94,7 @@ impl Reachability {
             }
         }
         self.dongles.take_up(&node.settings);
-        self.ip_side.take_up(node, now);
+        self.ip_side.take_up(now);
         opened
     }
 

@@ -52,16 +52,14 @@ impl Daemon {
         }
     }
 
-    /// Looks whether clients can reach this node over IP.
+    /// Looks whether clients can reach the addresses of each group on this node.
     pub(super) fn look_at_ip_side(&mut self, now: Instant) {
-        if let Some(before) = self.reachability.ip_side.look(&self.node, now) {
+        let interfaces = (&self.reachability.links[..], &self.groups.addresses);
+        let changed = self.reachability.ip_side.look(interfaces, &mut self.node, now);
+        if !changed.is_empty() {
             self.note_surroundings();
-            self.reachability.ip_side.handle_change(before, &mut self.node, now);
-            for group in self.groups.ids().iter() {
-                self.tell_able(group, now);
-            }
         }
-        for group in self.reachability.ip_side.poll_expired(now).iter() {
+        for group in changed.iter() {
             self.tell_able(group, now);
         }
     }
@@ -157,8 +155,8 @@ impl Daemon {
 }
 
 impl Surroundings for Daemon {
-    fn ip_side(&self, now: Instant) -> Option<String> {
-        self.reachability.ip_side.text(&self.node, now)
+    fn ip_side(&self, _: Instant) -> Option<String> {
+        self.reachability.ip_side.text_of_node()
     }
 
     fn penalty(&self, group: GroupId) -> Option<Penalty> {
@@ -172,7 +170,8 @@ impl Surroundings for Daemon {
     }
 
     fn unplaced(&self, group: GroupId) -> Option<String> {
-        self.groups.lacking(group, &self.node.settings)
+        let lacking = self.groups.lacking(group, &self.node.settings);
+        lacking.or_else(|| self.reachability.ip_side.text_of_group(group))
     }
 
     fn unready(&self, group: GroupId) -> Option<String> {

@@ -37,6 +37,7 @@ mod due;
 pub mod error;
 pub mod event;
 mod footprint;
+mod group_interfaces;
 mod guard;
 #[cfg(test)]
 mod handover;

@@ -16,6 +16,7 @@ mod gateway;
 mod impaired;
 mod import;
 mod init;
+mod interfaces;
 mod leftovers;
 mod mac;
 mod mail;

@@ -2,8 +2,9 @@
 
 use std::path::Path;
 
-use super::plan::{Plan, Witness};
+use super::plan::{End, Plan, Witness};
 use crate::commands::linux_ha::text::{Text, listed, quoted};
+use crate::net::address::same_subnet;
 
 /// The port of heartbeats.
 pub(super) const PORT: u16 = 6940;
@@ -33,6 +34,12 @@ impl Plan {
                 );
                 text.key("quorum", &listed(&["majority"]));
             }
+        }
+        if self.needs_ping() {
+            text.remark(
+                "Name a router of the clients' network, as in ping = [\"192.0.2.1\"]. Without it, \
+                 a server cannot tell that its switch port has failed, and keeps the address.",
+            );
         }
         for name in &self.names {
             text.table("[[node]]");
@@ -65,6 +72,18 @@ impl Plan {
         text.remark("As in the servers' file.");
         text.key("profile", &quoted("standard"));
         text.into_text()
+    }
+
+    /// Returns whether the servers stay in contact without the clients' network, in which no quorum
+    /// server tells them whose port has failed.
+    fn needs_ping(&self) -> bool {
+        let (service, prefix) = self.service;
+        let is_with_clients = |ends: &[End; 2]| same_subnet(ends[0].ip, service, prefix);
+        match self.witness {
+            Witness::QuorumServer { .. } => !self.links.first().is_some_and(is_with_clients),
+            Witness::Dongle(_) => true,
+            Witness::Nobody => self.links.len() > 1,
+        }
     }
 
     fn write_witness(&self, text: &mut Text) {
@@ -153,7 +172,6 @@ pub(super) fn with_cluster(settings: &str, other: &str) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::super::plan::End;
     use super::super::plan::tests::plan;
     use super::*;
     use crate::commands::check::{Check, expected};
@@ -194,6 +212,16 @@ mod tests {
         ipv6.service = ("fd00::100".parse().unwrap(), 64);
         assert_eq!(warnings(&ipv6), [one_link]);
         assert!(ipv6.witness_text().contains("listen = [\"[::]:6940\"]"));
+    }
+
+    #[test]
+    fn a_ping_is_asked_for_where_nobody_could_tell_whose_port_has_failed() {
+        let asks = |plan: &Plan| plan.text().contains("ping = ");
+        let mut with_server = plan(quorum_server("10.77.0.9"));
+        assert!(!asks(&with_server) && !asks(&plan(Witness::Nobody)));
+        with_server.service = ([10, 78, 0, 100].into(), 24);
+        assert!(asks(&with_server));
+        assert!(asks(&plan(Witness::Dongle(["/dev/ttyS0"; 2].map(str::to_owned)))));
     }
 
     #[test]

@@ -6,12 +6,13 @@
 
 use std::io;
 use std::net::{IpAddr, SocketAddr};
+use std::num::NonZeroU32;
 use std::os::fd::{AsFd, BorrowedFd};
 
 use lifesign_core::time::{Duration, Instant};
 use nix::errno::Errno;
 use nix::sys::epoll::{Epoll, EpollCreateFlags, EpollEvent, EpollFlags};
-use socket2::Socket;
+use socket2::{Domain, Socket, Type};
 
 use crate::net::echo::{self, Answer};
 
@@ -26,49 +27,54 @@ pub(in crate::daemon) struct Pinger {
     epoll: Epoll,
 }
 
+/// Whom to ask, and by which way.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Probe {
+    pub(super) target: IpAddr,
+    /// The index of the interface that request and answer must take; `None` for any.
+    pub(super) interface: Option<NonZeroU32>,
+}
+
 /// One machine that is asked.
 #[derive(Debug)]
 pub(super) struct Target {
-    /// Its address.
-    pub(super) ip: IpAddr,
+    pub(super) probe: Probe,
     /// When it last answered.
     pub(super) answered: Option<Instant>,
     /// Why it cannot be asked, if it cannot.
     pub(super) failure: Option<Errno>,
-    socket: Option<Socket>,
+    /// With its source address.
+    socket: Option<(Socket, IpAddr)>,
     sequence: u16,
-    /// How many requests in a row it has not answered.
-    unanswered: u32,
+    /// Whether the last request is without an answer.
+    is_waiting: bool,
 }
 
 const SECRET_LEN: usize = 16;
 const REQUEST_LEN: usize = echo::HEADER_LEN + SECRET_LEN;
 /// An answer counts if it is to one of this many requests.
 const RECENT: u16 = 4;
-/// After this many requests without an answer a socket is made anew: its source address may not be
-/// the right one any more.
-const TIRED: u32 = 4;
 /// The longest answer that is looked at.
 const LONGEST: usize = echo::LONGEST_IPV4_HEADER + REQUEST_LEN;
 
 impl Pinger {
-    /// Makes a pinger that asks each of `targets` `every` so often.
-    pub(super) fn new(targets: &[IpAddr], every: Duration, now: Instant) -> io::Result<Self> {
+    /// Makes a pinger that asks by each of `probes` `every` so often.
+    pub(super) fn new(probes: &[Probe], every: Duration, now: Instant) -> io::Result<Self> {
         let mut secret = [0; SECRET_LEN];
         getrandom::fill(&mut secret).map_err(|error| io::Error::other(error.to_string()))?;
-        let targets = targets.iter().map(|ip| Target::new(*ip)).collect();
+        let targets = probes.iter().copied().map(Target::new).collect();
         let epoll = Epoll::new(EpollCreateFlags::EPOLL_CLOEXEC)?;
         Ok(Self { targets, every, next: now, secret, epoll })
     }
 
-    /// Asks each of `targets` `every` so often from now on. Who was asked before stays known.
-    pub(super) fn take_up(&mut self, targets: &[IpAddr], every: Duration) {
+    /// Asks by each of `probes` `every` so often from now on. Who was asked before stays known.
+    pub(super) fn take_up(&mut self, probes: &[Probe], every: Duration) {
         let mut known = std::mem::take(&mut self.targets);
-        let target = |ip: &IpAddr| {
-            let at = known.iter().position(|target| target.ip == *ip);
-            at.map_or_else(|| Target::new(*ip), |at| known.swap_remove(at))
+        let target = |probe: &Probe| {
+            let at = known.iter().position(|target| target.probe == *probe);
+            at.map_or_else(|| Target::new(*probe), |at| known.swap_remove(at))
         };
-        self.targets = targets.iter().map(target).collect();
+        self.targets = probes.iter().map(target).collect();
         self.every = every;
     }
 
@@ -80,10 +86,6 @@ impl Pinger {
         self.next = now + self.every;
         for target in &mut self.targets {
             target.failure = target.ask(&self.secret, &self.epoll).err().map(|error| errno(&error));
-            if target.failure.is_some() || target.unanswered >= TIRED {
-                target.socket = None;
-                target.unanswered = 0;
-            }
         }
     }
 
@@ -92,7 +94,7 @@ impl Pinger {
         for target in &mut self.targets {
             if target.has_answered(&self.secret) {
                 target.answered = Some(now);
-                target.unanswered = 0;
+                target.is_waiting = false;
             }
         }
     }
@@ -102,10 +104,10 @@ impl Pinger {
         (!self.targets.is_empty()).then_some(self.next)
     }
 
-    /// Returns whether any machine has answered within the last three rounds.
-    pub(super) fn is_answered(&self, now: Instant) -> bool {
-        let is_recent = |answered: Instant| now.since(answered) < self.patience();
-        self.targets.iter().filter_map(|target| target.answered).any(is_recent)
+    /// Returns whether a probe was answered within the last three rounds.
+    pub(super) fn is_answered(&self, probe: Probe, now: Instant) -> bool {
+        let own = self.targets.iter().filter(|target| target.probe == probe);
+        own.filter_map(|target| target.answered).any(|at| now.since(at) < self.patience())
     }
 
     /// Returns after how long a machine that was there counts as gone.
@@ -125,30 +127,61 @@ impl AsFd for Pinger {
     }
 }
 
+impl Probe {
+    /// Returns the address from which the kernel would send the request.
+    ///
+    /// # Errors
+    /// There is no route, or no such interface.
+    pub(super) fn source(self) -> io::Result<IpAddr> {
+        let domain = Domain::for_address(SocketAddr::new(self.target, 0));
+        let socket = self.connect(Socket::new(domain, Type::DGRAM, None)?)?;
+        let source = socket.local_addr()?.as_socket().map(|source| source.ip());
+        source.ok_or_else(|| Errno::EADDRNOTAVAIL.into())
+    }
+
+    fn connect(self, socket: Socket) -> io::Result<Socket> {
+        if self.interface.is_some() {
+            // On Linux this is one option for both families.
+            socket.bind_device_by_index_v4(self.interface)?;
+        }
+        socket.connect(&SocketAddr::new(self.target, 0).into())?;
+        Ok(socket)
+    }
+}
+
 impl Target {
-    const fn new(ip: IpAddr) -> Self {
-        Self { ip, answered: None, failure: None, socket: None, sequence: 0, unanswered: 0 }
+    const fn new(probe: Probe) -> Self {
+        Self { probe, answered: None, failure: None, socket: None, sequence: 0, is_waiting: true }
     }
 
     fn ask(&mut self, secret: &[u8; SECRET_LEN], epoll: &Epoll) -> io::Result<()> {
-        if self.socket.is_none() {
-            let socket = connect(self.ip)?;
-            epoll.add(socket.as_fd(), EpollEvent::new(EpollFlags::EPOLLIN, 0))?;
-            self.socket = Some(socket);
+        if std::mem::replace(&mut self.is_waiting, true) {
+            self.follow_source(epoll)?;
         }
-        let Some(socket) = &self.socket else { return Ok(()) };
+        let Some((socket, _)) = &self.socket else { return Ok(()) };
         self.sequence = self.sequence.wrapping_add(1);
-        self.unanswered = self.unanswered.saturating_add(1);
-        socket.send(&request(self.ip, self.sequence, secret)).map(|_| ())
+        socket.send(&request(self.probe.target, self.sequence, secret)).map(|_| ())
+    }
+
+    /// Opens a socket, unless there is one with the right source address. None is closed without
+    /// need: on older kernels, closing one of `ICMPv6` waits for the RTNL lock.
+    fn follow_source(&mut self, epoll: &Epoll) -> io::Result<()> {
+        let source = self.probe.source()?;
+        if self.socket.as_ref().is_none_or(|(_, known)| *known != source) {
+            let socket = self.probe.connect(echo::open(self.probe.target)?)?;
+            epoll.add(socket.as_fd(), EpollEvent::new(EpollFlags::EPOLLIN, 0))?;
+            self.socket = Some((socket, source));
+        }
+        Ok(())
     }
 
     fn has_answered(&self, secret: &[u8; SECRET_LEN]) -> bool {
-        let Some(socket) = &self.socket else { return false };
+        let Some((socket, _)) = &self.socket else { return false };
         let mut buffer = [0; LONGEST];
         let mut has_answered = false;
         // What is wrong with the socket is found when it is asked over next.
         while let Ok(len) = io::Read::read(&mut &*socket, &mut buffer) {
-            let answer = sequence_of(self.ip, &buffer[..len], secret);
+            let answer = sequence_of(self.probe.target, &buffer[..len], secret);
             has_answered |=
                 answer.is_some_and(|answer| self.sequence.wrapping_sub(answer) < RECENT);
         }
@@ -158,12 +191,6 @@ impl Target {
 
 fn errno(error: &io::Error) -> Errno {
     error.raw_os_error().map_or(Errno::UnknownErrno, Errno::from_raw)
-}
-
-fn connect(ip: IpAddr) -> io::Result<Socket> {
-    let socket = echo::open(ip)?;
-    socket.connect(&SocketAddr::new(ip, 0).into())?;
-    Ok(socket)
 }
 
 /// Returns an echo request. Its identity is the beginning of the secret.
@@ -187,7 +214,8 @@ const fn identity(secret: &[u8; SECRET_LEN]) -> u16 {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::lab::namespace::{self, Users};
+    use crate::lab::namespace::elsewhere::Elsewhere;
+    use crate::lab::namespace::{self, Users, cable};
     use crate::system::clock;
 
     const SECRET: [u8; SECRET_LEN] = *b"0123456789abcdef";
@@ -227,22 +255,30 @@ mod tests {
             return;
         }
         let every = Duration::from_millis(20);
-        let there = [IpAddr::V4(std::net::Ipv4Addr::LOCALHOST), V6];
-        let away: IpAddr = "192.0.2.1".parse().unwrap();
-        let mut pinger = Pinger::new(&[there[0], there[1], away], every, clock::now()).unwrap();
-        for _ in 0..20 {
+        let probe = |target, index| Probe { target, interface: NonZeroU32::new(index) };
+        let v4 = IpAddr::V4(std::net::Ipv4Addr::LOCALHOST);
+        let other = cable::lay_silent("near", "far", &[([10, 77, 0, 1].into(), 24)]).unwrap();
+        let elsewhere = Elsewhere::open().unwrap();
+        cable::lay("cable", "router").unwrap();
+        cable::give("router", &elsewhere).unwrap();
+        let router = IpAddr::from([10, 78, 0, 254]);
+        let right = cable::settle("cable", &[([10, 78, 0, 1].into(), 24)]).unwrap();
+        elsewhere.run(move || cable::settle("router", &[(router, 24)]).unwrap());
+        let (there, astray) =
+            ([probe(v4, 0), probe(V6, 0), probe(router, right)], probe(router, other));
+        let away = probe("192.0.2.1".parse().unwrap(), 0);
+        let probes = [there[0], there[1], away, there[2], astray];
+        let mut pinger = Pinger::new(&probes, every, clock::now()).unwrap();
+        let (begun, mut now) = (clock::now(), clock::now());
+        while !there.iter().all(|probe| pinger.is_answered(*probe, now)) {
+            assert!(now.since(begun) < Duration::from_millis(30_000), "{pinger:?}");
             pinger.handle_timeout(clock::now());
             std::thread::sleep(core::time::Duration::from_millis(10));
-            pinger.handle_readable(clock::now());
+            now = clock::now();
+            pinger.handle_readable(now);
         }
-        let answered = |ip: IpAddr| {
-            let target = pinger.targets().iter().find(|target| target.ip == ip);
-            target.is_some_and(|target| target.answered.is_some())
-        };
-        assert!(there.into_iter().all(answered), "{pinger:?}");
-        assert!(!answered(away));
-        assert!(pinger.is_answered(clock::now()));
-        assert!(!pinger.is_answered(clock::now() + pinger.patience()));
+        assert!(!pinger.is_answered(away, now) && !pinger.is_answered(astray, now));
+        assert!(!pinger.is_answered(there[0], now + pinger.patience()));
         assert_eq!(pinger.targets()[2].failure, Some(Errno::ENETUNREACH));
     }
 
@@ -251,6 +287,6 @@ mod tests {
         let mut pinger = Pinger::new(&[], Duration::from_millis(100), Instant::ZERO).unwrap();
         pinger.handle_timeout(Instant::ZERO);
         assert_eq!(pinger.poll_timeout(), None);
-        assert!(!pinger.is_answered(Instant::ZERO));
+        assert!(!pinger.is_answered(Probe { target: V4, interface: None }, Instant::ZERO));
     }
 }

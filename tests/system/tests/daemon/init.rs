@@ -68,11 +68,18 @@ fn two_servers_and_a_quorum_server_fetch_their_settings_and_survive_a_crash() {
         let holder = trial.holder(0).unwrap();
         let other = if holder == "alpha" { "beta" } else { "alpha" };
         // A quorum server that has just started makes no promises yet.
-        trial.await_that("all is well", |trial| {
-            trial.ask(other, &["status"]).lines().next().is_some_and(|it| it.contains("GOOD"))
-        });
-        trial.crash(&holder);
+        let await_good = |trial: &Trial| {
+            let is_good = |name: &&str| trial.ask(name, &["status"]).starts_with("GOOD");
+            trial.await_that("all is well", |_| ["alpha", "beta"].iter().all(is_good));
+        };
+        await_good(trial);
+        // The second link does not keep the address where no client reaches it.
+        trial.lab().set_cable(&holder, 0, false);
         trial.await_holder(other);
+        trial.lab().heal();
+        await_good(trial);
+        trial.crash(other);
+        trial.await_holder(&holder);
     });
 }
 

@@ -62,6 +62,7 @@ fn an_adapter_without_a_carrier_at_the_start_is_none_to_serve_by() {
         assert!(trial.has_alert("alpha", "adapter eth0 carries nothing"));
         trial.lab().set_carrier("alpha", 0, true).unwrap();
         trial.await_ready();
+        trial.await_that("it is heard there", |it| it.status("alpha")["ip_side"]["works"] == true);
         trial.order("alpha", &["takeover", "www"]);
         trial.await_holder("alpha");
     });

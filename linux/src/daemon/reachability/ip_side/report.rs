@@ -1,0 +1,87 @@
+//! What people are told of interfaces on which clients cannot reach this node.
+
+use std::net::IpAddr;
+
+use lifesign_core::group::GroupId;
+use lifesign_core::time::Instant;
+
+use super::condition::State;
+use super::scope::Subject;
+use super::{IpSide, Side};
+use crate::control::report::{IpSideReport, PingReport, millis};
+use crate::daemon::node::Node;
+use crate::system::text::list;
+
+/// How alerts on this node's IP side begin.
+const IP_SIDE: &str = "this node's IP side";
+
+impl IpSide {
+    /// Returns in a sentence what is wrong with all IP links together, if anything is.
+    pub(in crate::daemon) fn text_of_node(&self) -> Option<String> {
+        self.failed_sides().find(|side| side.scope.subject == Subject::Node)?.text()
+    }
+
+    /// Returns in a sentence what is wrong with an interface of a group, if anything is.
+    pub(in crate::daemon) fn text_of_group(&self, group: GroupId) -> Option<String> {
+        self.worst_side(group)?.text()
+    }
+
+    /// Returns what the status says of the IP side, if anything of it can be judged.
+    pub(in crate::daemon) fn report(&self, node: &Node, now: Instant) -> Option<IpSideReport> {
+        let why = self.sides.iter().max_by_key(|side| side.condition.state())?.text();
+        let pings = node.settings.ping.iter().filter_map(|ip| self.ping_report(*ip, now));
+        Some(IpSideReport { works: why.is_none(), why, pings: pings.collect() })
+    }
+
+    /// Raises an alert for each side that is down, and ends the others.
+    pub(super) fn update_alerts(&self, node: &mut Node) {
+        let down = self.sides.iter().filter(|side| side.condition.state() == State::Down);
+        let alerts = down.filter_map(|side| side.alert(node)).collect();
+        node.replace_alerts(IP_SIDE, alerts);
+    }
+
+    /// Returns the best result of the pings to `ip`, if there are any.
+    fn ping_report(&self, ip: IpAddr, now: Instant) -> Option<PingReport> {
+        let targets = self.pinger.targets().iter().filter(|target| target.probe.target == ip);
+        let best = targets.max_by_key(|target| (target.answered, target.failure.is_none()))?;
+        Some(PingReport {
+            address: ip.to_string(),
+            answered_ms: best.answered.map(|at| millis(now.since(at).as_micros())),
+            failure: best.failure.map(|errno| errno.desc().to_lowercase()),
+        })
+    }
+}
+
+impl Side {
+    fn text(&self) -> Option<String> {
+        let place = match &self.scope.subject {
+            Subject::Interface(name) => format!(" on {name}"),
+            Subject::Network(name) => format!(" on network {name}"),
+            Subject::Node => String::new(),
+        };
+        let state = match self.condition.state() {
+            State::Works => return None,
+            State::Returning => {
+                return Some(format!("{IP_SIDE} has only just come back{place}"));
+            }
+            State::Silent => "silent",
+            State::Down => "down",
+        };
+        let asked = match (self.scope.links.is_empty(), self.scope.probes.is_empty()) {
+            (true, _) => "ping",
+            (false, true) => "heartbeat",
+            (false, false) => "heartbeat and no ping",
+        };
+        Some(format!("{IP_SIDE} is {state}{place}: no {asked} is answered, while a peer is alive"))
+    }
+
+    fn alert(&self, node: &Node) -> Option<String> {
+        let groups = node.settings.groups().filter(|(id, _)| self.scope.groups.contains(*id));
+        let names: Vec<&str> = groups.map(|(_, group)| group.name.as_str()).collect();
+        let text = self.text()?;
+        if names.is_empty() {
+            return Some(text);
+        }
+        Some(format!("{text}: this node leaves {} to a server that clients reach", list(&names)))
+    }
+}
