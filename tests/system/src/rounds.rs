@@ -4,13 +4,15 @@
 //! They are what the test suite of Linux-HA heartbeat's clusters was, see [`Kind`]. A seed and a
 //! number say all about a [`Round`], which begins on a cluster that is whole and brings each group
 //! to a place that is drawn, so it can be played again alone. The audit asks the network, the
-//! machines' kernels and the services' own records first, and the daemons last.
+//! machines' kernels and the services' own records first, and the daemons last. Each server has a
+//! container, a tunnel and a firewall, and the audit asks for the addresses from all these sides.
 //!
 //! A daemon that gets no processor can do nothing. So whatever must come is waited for anew after
 //! the machine has stood still. No round is played twice.
 
 mod audit;
 mod fences;
+mod gateway;
 mod gauge;
 mod host;
 mod kind;
@@ -18,6 +20,7 @@ mod ledger;
 mod measure;
 mod play;
 mod scenery;
+mod sides;
 mod stage;
 mod tell;
 mod view;

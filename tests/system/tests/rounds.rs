@@ -1,6 +1,6 @@
 //! Rounds on real daemons: every kind once, on three servers, and some on two with a quorum server.
 
-use lifesign_system_tests::rounds::{self, Kind, Round, Shape};
+use lifesign_system_tests::rounds::{self, Kind, Round, Shape, Stage};
 use lifesign_system_tests::sandbox;
 
 use crate::PROGRAM;
@@ -13,6 +13,25 @@ fn play(shape: Shape, kinds: &[Kind]) {
 }
 
 const SEED: u64 = 1;
+
+#[test]
+fn the_audit_finds_a_second_server_that_does_not_answer_on_the_lan() {
+    let Some(_) = sandbox::enter() else { return };
+    let mut stage = Stage::build(PROGRAM, Shape::Three).unwrap();
+    let trial = stage.trial_mut();
+    trial.stop("gamma");
+    trial.await_that("another one holds", |it| it.holder(0).is_some_and(|name| name != "gamma"));
+    for line in [
+        "sysctl -qw net.ipv4.conf.eth0.arp_ignore=1 net.ipv4.conf.eth0.arp_announce=2",
+        "nft insert rule inet host input iifname eth0 drop",
+        "ip address add 10.77.0.100/32 dev lo",
+    ] {
+        trial.run_on("gamma", line);
+    }
+    // One look is short, and a busy machine may answer late.
+    let why = (0..1000).find_map(|_| stage.demand_safety().err()).expect("it is found");
+    assert!(why.contains("Program(\"gamma\")"), "{why}");
+}
 
 #[test]
 fn daemons_come_and_go() {

@@ -3,13 +3,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
-use std::net::IpAddr;
 
 use lifesign::lab::client::Client;
 use lifesign_test_runner::TWO_HOLDERS;
 use serde_json::Value;
 
-use super::scenery::{DISK, GROUPS, services_of};
+use super::scenery::{DISK, GROUPS, address_of, services_of};
 use super::stage::{Outcome, Stage};
 use super::view::State;
 use crate::trial::pause;
@@ -69,6 +68,9 @@ impl Stage {
         }
         if complaints.is_empty() {
             self.audit_reach(&holders, &mut complaints);
+        }
+        if complaints.is_empty() {
+            complaints.extend(self.audit_sides(&holders));
         }
         if complaints.is_empty() {
             let holder = holders.get(DISK).copied().flatten();
@@ -203,6 +205,9 @@ impl Stage {
         if self.view().is_whole() && alerts > 0 {
             complaints.push(format!("{name} has alerts: {}", status["alerts"]));
         }
+        if self.view().is_whole() && status["ip_side"]["works"] != true {
+            complaints.push(format!("{name} says of its IP side: {}", status["ip_side"]));
+        }
         // Of two halves that a witness hears, it chooses one.
         let has = status["quorum"]["have"] == true;
         if has && !self.view().has_quorum(name) || !has && self.view().is_whole() {
@@ -222,9 +227,8 @@ impl Stage {
                 continue;
             }
             self.trial.run_on("client", "ip neigh flush all");
-            let address: IpAddr = [10, 77, 0, 100 + u8::try_from(index).unwrap_or(0)].into();
             let machine = self.trial.cluster_mut().lab_mut().machine("client");
-            let Ok(client) = Client::start(machine, address) else {
+            let Ok(client) = Client::start(machine, address_of(index).into()) else {
                 complaints.push("the client cannot ask".to_owned());
                 continue;
             };
@@ -240,13 +244,17 @@ impl Stage {
     }
 
     /// Says what ought never to be, if it was.
-    pub(super) fn demand_safety(&mut self) -> Outcome {
+    ///
+    /// # Errors
+    /// Two servers have answered as one address, or services have run out of order.
+    pub fn demand_safety(&mut self) -> Result<(), String> {
         for (index, group) in GROUPS.iter().enumerate() {
             let both_us = self.trial.lab().two_holders_us(index, 0, u64::MAX);
             if both_us > 0 {
                 return Err(format!("{TWO_HOLDERS} for {group} for {both_us} us"));
             }
         }
+        self.demand_one_from_all_sides()?;
         let text = fs::read_to_string(self.ledger_path()).unwrap_or_default();
         let broken = self.ledger.read(&text);
         if broken.is_empty() { Ok(()) } else { Err(broken.join("\n")) }

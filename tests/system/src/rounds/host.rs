@@ -1,5 +1,6 @@
 //! What people do to the network of a server, and whether the server is still what it was.
 
+use super::gateway;
 use super::scenery::GROUPS;
 use super::stage::{Outcome, Stage};
 use super::view::State;
@@ -12,11 +13,12 @@ const ADAPTER: &str = "eth0";
 const SECOND: &str = "second";
 
 impl Stage {
-    /// Flushes the firewall of a server.
+    /// Flushes the firewall of a server, and loads the server's own rules again.
     pub(super) fn firewall_flushed(&mut self, random: &mut Random) -> Outcome {
         let name = random.pick(self.shape.nodes());
         self.note_deed(format!("flush the firewall of {name}"));
         self.trial.run_on(name, "nft flush ruleset");
+        gateway::load_firewall(&mut self.trial, name);
         self.settle(&format!("the firewall of {name} was flushed"))
     }
 
@@ -47,6 +49,9 @@ impl Stage {
         ] {
             self.trial.run_on(name, &line);
         }
+        // With a strict filter it would ignore the clients anyway.
+        let machine = self.trial.cluster_mut().lab_mut().machine(name);
+        gateway::set_sysctl(machine, &format!("conf/{SECOND}/rp_filter"), "0");
         self.settle(&format!("{name} has a second adapter"))?;
         self.freeze(name);
         self.settle(&format!("the daemon of {name}, with two adapters, stands still"))?;

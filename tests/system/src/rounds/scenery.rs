@@ -1,6 +1,7 @@
 //! The cluster on which rounds are played: its groups, their services and their settings.
 
 use std::fs;
+use std::net::Ipv4Addr;
 use std::os::unix::fs::PermissionsExt;
 
 use super::fences;
@@ -70,6 +71,11 @@ pub(super) const DISK: &str = "disk";
 
 /// The groups, in the order in which they are watched.
 pub(super) const GROUPS: [&str; 3] = [WWW, APP, DISK];
+
+/// Returns the virtual IP of the group with this index.
+pub(super) fn address_of(group: usize) -> Ipv4Addr {
+    Ipv4Addr::new(10, 77, 0, 100 + u8::try_from(group).expect("few groups"))
+}
 
 /// Returns the services of a group, in the order of their start.
 pub(super) fn services_of(group: &str) -> &'static [&'static str] {

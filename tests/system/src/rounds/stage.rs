@@ -12,6 +12,7 @@ use super::fences::Fence;
 use super::gauge::Gauge;
 use super::ledger::Ledger;
 use super::scenery::{self, APP, GROUPS, Shape};
+use super::sides::Sides;
 use super::view::{State, View};
 use crate::trial::{Trial, pause};
 
@@ -20,6 +21,7 @@ use crate::trial::{Trial, pause};
 pub struct Stage {
     pub(super) trial: Trial,
     pub(super) shape: Shape,
+    pub(super) sides: Sides,
     pub(super) ledger: Ledger,
     pub(super) gauge: Gauge,
     /// The views of late, each with when it began, by the boot clock; the last is the present one.
@@ -64,10 +66,12 @@ impl Stage {
     pub fn build(program: &str, shape: Shape) -> Result<Self, String> {
         let mut trial = Trial::build(program, shape.setup());
         scenery::write_services(&mut trial);
+        let sides = Sides::build(&mut trial, shape.nodes());
         let views = VecDeque::from([(trial.lab().now_us(), View::new(shape))]);
         let mut stage = Self {
             trial,
             shape,
+            sides,
             ledger: Ledger::new(scenery::listed()),
             gauge: Gauge::start(),
             views,
@@ -84,6 +88,11 @@ impl Stage {
         }
         stage.settle("all are started")?;
         Ok(stage)
+    }
+
+    /// Returns the cluster, for deeds of which the audit is not told.
+    pub const fn trial_mut(&mut self) -> &mut Trial {
+        &mut self.trial
     }
 
     /// Returns the servers and the quorum server.
