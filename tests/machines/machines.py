@@ -19,6 +19,9 @@ LEFTOVERS = {
     "drop-in folders": "find /run/systemd/system -name '*.d'",
     "units": "systemctl list-units --all --no-legend 'lifesign*'",
     "nftables tables": "nft list tables",
+    "qdiscs": "tc qdisc show | sed -n '/clsact\\|ingress/p'",
+    "filters": "for it in $(ls /sys/class/net); do for way in ingress egress; do "
+               "tc filter show dev $it $way; done; done",
     "addresses": "ip -o address show to 10.77.0.96/27",
     "processes": "ps -eo pid,comm,args | sed -n '/[l]ifesign/p'",
 }
@@ -76,15 +79,24 @@ class Machine:
         self.read_until("ready")
         self.run("until ip route | grep -q 10.77.0; do sleep 1; done")
 
+    def stop(self):
+        """Stops the machine and its clocks."""
+        self.process.stdin.write(b"stop\n")
+        self.command = "pause"
+
+    def resume(self):
+        self.process.stdin.write(b"cont\n")
+        self.command = None
+
     def pause(self, seconds, address):
         """Stops the machine and its clocks for a while. Returns when it sent from this IPv4 address
         in the second after that, in ms."""
-        self.process.stdin.write(b"stop\n")
+        self.stop()
         time.sleep(seconds)
         with socket.socket(socket.AF_PACKET, socket.SOCK_RAW, 0) as wire:
             wire.settimeout(LIMIT)
             wire.bind((self.tap, ETH_P_ALL))
-            self.process.stdin.write(b"cont\n")
+            self.resume()
             begin, times = time.monotonic(), []
             while time.monotonic() < begin + 1:
                 frame, (_, _, kind, *_) = wire.recvfrom(2048)

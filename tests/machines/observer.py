@@ -6,8 +6,10 @@ requests without a gap held it from its first answer until the last of those req
 terms must not overlap.
 """
 
+import contextlib
 import dataclasses
 import itertools
+import math
 import select
 import socket
 import threading
@@ -44,6 +46,8 @@ class Observer:
         self.servers = {bytes.fromhex(it.mac.replace(":", "")): it for it in servers}
         self.terms = {address: [] for address in addresses}
         self.number = 0
+        # For a guest, the last request whose answer does not count.
+        self.ignored = {}
         host.run("ip link set lan promisc on")
         self.wire = socket.socket(socket.AF_PACKET, socket.SOCK_RAW, 0)
         self.wire.bind(("lan", ETH_P_ARP))
@@ -66,11 +70,20 @@ class Observer:
             return
         server, terms = self.servers[frame[22:28]], self.terms[socket.inet_ntoa(frame[28:32])]
         number = int.from_bytes(frame[34:38], "big")
+        if number <= self.ignored.get(server, 0):
+            return
         last = next((it for it in reversed(terms) if it.server is server), None)
         if last and last.until + 1 == number:
             last.until = number
         else:
             terms.append(Term(server, self.number, number))
+
+    @contextlib.contextmanager
+    def ignoring(self, server):
+        """Does not count what a guest answers to the requests until the end of the block."""
+        self.ignored[server] = math.inf
+        yield
+        self.ignored[server] = self.number
 
     def answering(self, address, after):
         """Returns the guests that have answered a later request than this one."""
