@@ -8,6 +8,7 @@ use std::net::IpAddr;
 use std::os::fd::OwnedFd;
 
 use nix::errno::Errno;
+use nix::sys::resource::{RLIM_INFINITY, Resource, setrlimit};
 
 use super::bpf::word::{self, Field, OWN_MACS};
 use super::bpf::{self, Role};
@@ -31,7 +32,7 @@ impl Records {
     /// # Errors
     /// [`Error::NoBpf`]
     pub(crate) fn new() -> Result<Self, Error> {
-        let map = sys::map(WORDS).map_err(refused)?;
+        let map = with_locked_memory(|| sys::map(WORDS))?;
         let words = SharedWords::of_map(&map, WORDS).map_err(Error::call("map BPF memory"))?;
         Ok(Self { words, map })
     }
@@ -86,7 +87,7 @@ impl Programs {
         let load = |role| {
             let code = bpf::program(role, subjects, sys::descriptor_number(&records.map));
             let bytes: Vec<u8> = code.into_iter().flat_map(bpf::Instruction::bytes).collect();
-            let descriptor = sys::load(name(role), &bytes).map_err(refused)?;
+            let descriptor = with_locked_memory(|| sys::load(name(role), &bytes))?;
             let (id, _) = sys::identity(&descriptor).map_err(refused)?;
             Ok(Program { descriptor, id })
         };
@@ -121,6 +122,17 @@ pub(super) const fn name(role: Role) -> &'static CStr {
         Role::Ingress | Role::IngressOnly => c"lifesign_in",
         Role::Egress => c"lifesign_out",
     }
+}
+
+/// Makes a map or a program. Before Linux 5.11 those of a user count as locked memory, also for
+/// root, and the usual limit of 64 KiB is refused like missing rights.
+fn with_locked_memory(make: impl Fn() -> Result<OwnedFd, Errno>) -> Result<OwnedFd, Error> {
+    let lift_limit = || setrlimit(Resource::RLIMIT_MEMLOCK, RLIM_INFINITY, RLIM_INFINITY).is_ok();
+    match make() {
+        Err(Errno::EPERM) if lift_limit() => make(),
+        outcome => outcome,
+    }
+    .map_err(refused)
 }
 
 const fn refused(errno: Errno) -> Error {
