@@ -91,13 +91,13 @@ impl Addresses {
             {
                 continue;
             }
-            let (footprint, held, group) = (there.footprint(), there.installed(), there.group);
+            let (footprint, group) = (there.footprint(), there.group);
             if there.is_installed {
                 moved.push(group);
                 // Nothing is said from its hardware address there, whatever comes next.
                 self.switch_off(group)?;
             }
-            self.refresher.forget(|life| life.address == held);
+            self.refresher.forget(|life| footprint.covers(&life.address));
             for address in installed.iter().filter(|address| footprint.covers(address)) {
                 self.delete_if_there(*address, &installed)?;
             }

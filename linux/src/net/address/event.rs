@@ -254,6 +254,7 @@ impl Addresses {
         }
         self.find_adapters();
         self.note_host(&installed);
+        self.counters.failures += u64::from(self.narrow_prefixes(&installed).is_err());
     }
 
     /// Puts the lease in force on an adapter that is to have service addresses.
@@ -297,8 +298,7 @@ impl Addresses {
         let mut removed = Vec::new();
         for slot in self.slots.iter_mut().filter(|slot| slot.is_installed) {
             if !installed.iter().any(|address| slot.is_at(*address)) {
-                let gone = slot.installed();
-                self.refresher.forget(|life| life.address == gone);
+                self.refresher.forget(|life| slot.is_at(life.address));
                 slot.fall_silent();
                 // One of a group is enough: the group is acquired anew as a whole.
                 if removed.last().is_none_or(|(group, _)| *group != slot.group) {

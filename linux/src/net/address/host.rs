@@ -64,7 +64,7 @@ impl Addresses {
 
     /// Takes the prefix from IPv4 addresses whose subnet the host has joined since. Its own address
     /// has become a secondary one then, and would go when ours runs out.
-    fn narrow_prefixes(&mut self, installed: &[Installed]) -> Result<(), Error> {
+    pub(super) fn narrow_prefixes(&mut self, installed: &[Installed]) -> Result<(), Error> {
         for at in 0..self.slots.len() {
             let Some(slot) = self.slots.get(at).filter(|it| it.is_installed) else { continue };
             let wide = installed.iter().find(|it| slot.is_at(**it) && it.ip.is_ipv4());
@@ -74,8 +74,9 @@ impl Addresses {
             let (deadline, now) = (slot.deadline, clock::now());
             if now < deadline {
                 self.install(at, deadline, now)?;
-                take_down::delete(&mut self.netlink, *wide, installed)?;
             }
+            self.refresher.forget(|life| life.address == *wide);
+            take_down::delete(&mut self.netlink, *wide, installed)?;
         }
         Ok(())
     }
