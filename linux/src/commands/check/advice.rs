@@ -2,7 +2,6 @@
 
 use std::path::Path;
 
-use lifesign_core::frame::LinkClass;
 use lifesign_core::group::Guard;
 use lifesign_core::node::NodeId;
 use lifesign_core::quorum::Module;
@@ -248,15 +247,11 @@ fn absent_clients(settings: &Settings) -> impl Iterator<Item = String> {
 
 /// Returns a warning if `ping` has no effect.
 fn idle_pings(settings: &Settings) -> Option<String> {
-    let has = |class| settings.links.iter().any(|link| link.class() == class);
-    let is_without_ip = has(LinkClass::Ether) || has(LinkClass::Serial);
-    let missing = match (has(LinkClass::Udp), is_without_ip) {
-        _ if settings.ping.is_empty() => None,
-        (false, _) => Some("udp"),
-        (_, false) => Some("serial or ether"),
-        (true, true) => None,
-    };
-    missing.map(|kind| format!("ping is not used, because there is no link of kind {kind}"))
+    let mut addresses = settings.groups.iter().flat_map(|group| &group.addresses);
+    let is_near = addresses.any(|address| settings.ping.iter().any(|ip| address.covers(*ip)));
+    let is_idle = !settings.ping.is_empty() && settings.links.len() < 2 && !is_near;
+    let why = "there is one link, and no target is in the subnet of a service address";
+    is_idle.then(|| format!("ping is not used, because {why}"))
 }
 
 /// Returns what the network must do for heartbeats by multicast.

@@ -163,10 +163,26 @@ oscillator of an STM32F405 can be 4 % off, and needs clock_error = \"4%\"
 assumes: dongle has its own power supply, or power from every server: with power from only one \
 server, it dies with that server
 
-warning: ping is not used, because there is no link of kind udp
-
 SAFE";
     assert!(page.contains(expected), "{page}");
+}
+
+#[test]
+fn a_ping_that_can_judge_no_interface_is_warned_of() {
+    for (target, is_idle) in [("192.0.2.1", true), ("10.77.0.254", false)] {
+        let text = EXAMPLE.replacen("quorum =", &format!("ping = [\"{target}\"]\nquorum ="), 1);
+        let warnings = checked(&text, Enforcer::Bpf).warnings;
+        assert_eq!(warnings.iter().any(|it| it.starts_with("ping is not used")), is_idle);
+    }
+}
+
+#[test]
+fn nftables_by_choice_is_warned_of_for_long_firewalls() {
+    for (enforcer, is_slow) in [("nftables", true), ("auto", false)] {
+        let text = EXAMPLE.replacen("quorum =", &format!("enforcer = \"{enforcer}\"\nquorum ="), 1);
+        let warnings = checked(&text, Enforcer::Nftables).warnings;
+        assert_eq!(warnings.iter().any(|it| it.contains("iptables-save")), is_slow);
+    }
 }
 
 #[test]
