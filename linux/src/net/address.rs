@@ -108,6 +108,7 @@ use self::vmac::VirtualMacs;
 use self::wire::Wires;
 use crate::system::clock;
 
+pub(crate) use self::footprint::is_link_local;
 pub(crate) use self::message::Writer;
 pub(crate) use self::place::{Place, same_subnet};
 

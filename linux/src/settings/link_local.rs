@@ -6,11 +6,7 @@
 use core::net::IpAddr;
 
 use super::{Group, Settings};
-use crate::net::address::ServiceAddress;
-
-pub(super) const fn is_link_local(ip: IpAddr) -> bool {
-    matches!(ip, IpAddr::V6(ip) if ip.is_unicast_link_local())
-}
+use crate::net::address::{ServiceAddress, is_link_local};
 
 /// Returns whether two service addresses may be the same one on the same link.
 pub(super) fn is_same(one: &ServiceAddress, other: &ServiceAddress) -> bool {

@@ -8,7 +8,7 @@ use toml::de::DeValue;
 
 use super::callers::Callers;
 use super::document::{RawTiming, check_promise, unknown_word};
-use super::link_local::{is_link_local, is_same};
+use super::link_local::is_same;
 use super::mac::{self, RawMac};
 use super::members::{Members, Names};
 use super::mistake::Mistakes;
@@ -17,7 +17,7 @@ use super::profile::Profile;
 use super::table::{Misfit, Table, parsed_of};
 use super::watchdog::{self, Watchdog};
 use super::{Group, Network, network, own, ready, replica, routing, safety, service, value};
-use crate::net::address::{MAX_ADDRESSES, ServiceAddress};
+use crate::net::address::{MAX_ADDRESSES, ServiceAddress, is_link_local};
 
 /// What the groups of a file rest on.
 #[derive(Debug)]

@@ -16,7 +16,8 @@ use super::{clock, realtime, sys};
 #[derive(Debug)]
 pub(crate) struct Worker {
     alarm: Arc<Alarm>,
-    thread: Option<JoinHandle<()>>,
+    /// In a lock only so that the worker's owner is unwind safe.
+    thread: Mutex<Option<JoinHandle<()>>>,
 }
 
 /// What a worker sleeps on.
@@ -44,7 +45,7 @@ impl Worker {
             work(&shared);
         });
         let thread = thread.map_err(|error| Errno::from_raw(error.raw_os_error().unwrap_or(0)))?;
-        Ok(Self { alarm, thread: Some(thread) })
+        Ok(Self { alarm, thread: Mutex::new(Some(thread)) })
     }
 
     /// Ends the thread's present or next [`Alarm::wait`].
@@ -59,7 +60,7 @@ impl Drop for Worker {
         self.alarm.is_over.store(true, Ordering::SeqCst);
         self.wake();
         // A panic has been reported where it happened.
-        let _ = self.thread.take().map(JoinHandle::join);
+        let _ = lock(&self.thread).take().map(JoinHandle::join);
     }
 }
 

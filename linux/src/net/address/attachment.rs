@@ -170,7 +170,8 @@ impl Attachments {
     pub(super) fn detach_all(&mut self) -> Result<(), Error> {
         let mut first = self.list_again(None);
         for index in self.indices() {
-            first = first.and(self.detach(index));
+            let detached = self.detach(index);
+            first = first.and(detached);
         }
         first
     }
@@ -183,7 +184,8 @@ impl Attachments {
 
     fn detach(&mut self, index: u32) -> Result<(), Error> {
         self.interfaces.entry(index).and_modify(|known| known.hook = None);
-        unless_gone(self.detach_tcx(index)).and(unless_gone(self.detach_filters(index)))
+        let [tcx, filters] = [self.detach_tcx(index), self.detach_filters(index)].map(unless_gone);
+        tcx.and(filters)
     }
 
     fn attach_tcx(&mut self, index: u32, programs: &Programs) -> Result<(), Error> {

@@ -35,13 +35,12 @@ impl Footprint {
         }
         // A link-local address is another address on each link; Docker's bridge has `fe80::1`.
         // Nobody else installs one as /128.
+        let is_alone = address.prefix == bits(self.ip);
         !is_link_local(self.ip)
-            || self.interfaces.map_or(address.prefix == bits(self.ip), |interfaces| {
-                interfaces.contains(&address.index)
-            })
+            || self.interfaces.map_or(is_alone, |interfaces| interfaces.contains(&address.index))
     }
 }
 
-pub(super) const fn is_link_local(ip: IpAddr) -> bool {
+pub(crate) const fn is_link_local(ip: IpAddr) -> bool {
     matches!(ip, IpAddr::V6(ip) if ip.is_unicast_link_local())
 }

@@ -31,7 +31,8 @@ pub(super) struct Guard {
     /// What the thread takes with it when it starts.
     watcher: Option<Watcher>,
     worker: Option<Worker>,
-    events: Receiver<AddressEvent>,
+    /// In a lock only so that `Addresses` is `Sync`.
+    events: Mutex<Receiver<AddressEvent>>,
 }
 
 #[derive(Debug)]
@@ -68,7 +69,7 @@ impl Guard {
             failed: BTreeMap::new(),
             events: sender,
         };
-        Ok(Self { state, watcher: Some(watcher), worker: None, events })
+        Ok(Self { state, watcher: Some(watcher), worker: None, events: Mutex::new(events) })
     }
 
     /// Starts the thread, unless it has been started.
@@ -104,7 +105,7 @@ impl Guard {
 
     /// Returns news of an interface that the programs cannot be attached to.
     pub(super) fn poll_event(&self) -> Option<AddressEvent> {
-        self.events.try_recv().ok()
+        lock(&self.events).try_recv().ok()
     }
 
     /// Ends the thread and removes the programs from all interfaces.

@@ -142,5 +142,6 @@ pub(super) fn delete(
     }
     netlink.set_ipv4(index, setting, 1)?;
     let deleted = netlink.delete_address(address);
-    deleted.and(netlink.set_ipv4(index, setting, 0))
+    let restored = netlink.set_ipv4(index, setting, 0);
+    deleted.and(restored)
 }
