@@ -44,11 +44,6 @@ const FLOORS: [&[&str]; 9] = [
 const MOST_COLUMNS: usize = 100;
 const MOST_LINES_OF_A_FUNCTION: usize = 60;
 
-/// Files with a function that is longer than it may be, with the reason. The list only gets
-/// shorter.
-const LONG_FUNCTIONS: [(&str, &str); 1] =
-    [("linux/src/net/address/bpf/tests.rs", "an interpreter has one arm for each instruction")];
-
 /// A source file, with its path from the top.
 struct Source {
     path: String,
@@ -208,17 +203,10 @@ fn lines_are_at_most_100_columns_wide() {
 fn functions_are_short() {
     let mut wrong = Vec::new();
     for source in sources() {
-        let is_listed = LONG_FUNCTIONS.iter().any(|(path, _)| *path == source.path);
-        let functions = source.functions();
-        let long: Vec<_> =
-            functions.iter().filter(|(_, _, length)| *length > MOST_LINES_OF_A_FUNCTION).collect();
-        if long.is_empty() && is_listed {
-            wrong.push(format!("{}: no function is long any more", source.path));
-        }
-        if !is_listed {
-            wrong.extend(long.iter().map(|(line, name, length)| {
-                format!("{}:{line}: {name} has {length} lines", source.path)
-            }));
+        for (line, name, length) in source.functions() {
+            if length > MOST_LINES_OF_A_FUNCTION {
+                wrong.push(format!("{}:{line}: {name} has {length} lines", source.path));
+            }
         }
     }
     demand_none(&wrong, "a function has at most 60 lines");

@@ -144,10 +144,7 @@ impl fmt::Display for Error {
                  else use enforcer = \"nftables\"",
                 errno.desc()
             ),
-            Self::NoClsact => f.write_str(
-                "this kernel cannot attach BPF programs; install its modules sch_ingress and \
-                 cls_bpf, or use enforcer = \"nftables\"",
-            ),
+            Self::NoClsact => f.write_str(NO_CLSACT),
             Self::ForeignFilter { interface } => write!(
                 f,
                 "{interface} has a traffic control filter with priority 1, which the lease needs; \
@@ -188,3 +185,6 @@ impl fmt::Display for Error {
 }
 
 impl core::error::Error for Error {}
+
+const NO_CLSACT: &str = "this kernel cannot attach BPF programs; install its modules sch_ingress \
+                         and cls_bpf, or use enforcer = \"nftables\"";
