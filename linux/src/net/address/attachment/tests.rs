@@ -71,6 +71,20 @@ fn filters_that_somebody_removes_or_overtakes_are_put_back() {
 }
 
 #[test]
+fn programs_that_somebody_detaches_without_an_event_are_put_back() {
+    let Some(()) = enter("programs_that_somebody_detaches_without_an_event_are_put_back") else {
+        return;
+    };
+    forgo_tcx(false);
+    let mut addresses = Addresses::open(&[], EnforcerChoice::Only(Enforcer::Bpf)).unwrap();
+    let attached = traces();
+    Attachments::list().unwrap().detach_all().unwrap();
+    assert_ne!(traces(), attached);
+    addresses.start_threads().unwrap();
+    await_that("they are back", || traces() == attached);
+}
+
+#[test]
 fn other_peoples_filters_and_qdiscs_stay() {
     let Some(()) = enter("other_peoples_filters_and_qdiscs_stay") else { return };
     run("tc qdisc add dev near clsact");
