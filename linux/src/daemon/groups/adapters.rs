@@ -182,7 +182,7 @@ impl Groups {
 }
 
 /// Says what may happen again and again, once a minute.
-fn say_seldom(text: String, node: &mut Node, now: Instant) {
+pub(super) fn say_seldom(text: String, node: &mut Node, now: Instant) {
     let is_known = |(at, known): (Instant, &str)| known == text && now.since(at) < SAID_AGAIN;
     if !node.journal.decisions().any(is_known) {
         node.decided(text);

@@ -11,6 +11,7 @@ use lifesign_core::group::{GroupId, GroupSet};
 use lifesign_core::time::{Duration, Instant};
 
 use super::Groups;
+use super::adapters::say_seldom;
 use crate::control::report::ServiceReport;
 use crate::daemon::node::Node;
 use crate::net::gateway::{Entry, Fault};
@@ -22,8 +23,6 @@ const ALERT: &str = "routing: ";
 const GRACE: Duration = Duration::from_millis(500);
 /// After how long without a repair the group is better off elsewhere.
 const GIVE_UP: Duration = Duration::from_millis(3000);
-/// How often the same repair is logged.
-const SAID_AGAIN: Duration = Duration::from_millis(60_000);
 
 /// What the daemon knows of the routes and rules of one group, besides the kernel's state.
 #[derive(Debug, Default)]
@@ -103,11 +102,7 @@ impl Groups {
                 [one] => format!("{one} was removed; put it back"),
                 all => format!("{} routes and rules were removed; put them back", all.len()),
             };
-            let text = format!("{}: {what}", node.group_name(id.index()));
-            let is_known = |(at, known): (_, &str)| known == text && now.since(at) < SAID_AGAIN;
-            if !node.journal.decisions().any(is_known) {
-                node.decided(text);
-            }
+            say_seldom(format!("{}: {what}", node.group_name(id.index())), node, now);
         }
     }
 
