@@ -87,11 +87,16 @@ impl Monitor {
 
 /// Returns a socket that hears the events of the routing `groups`.
 pub(super) fn subscribe(groups: libc::c_int) -> Result<OwnedFd, Error> {
-    let socket = connect(SockProtocol::NetlinkRoute, groups.unsigned_abs())?;
-    // Room for the events of a thousand interfaces. Each loss is made good by listing anew.
-    let larger = 1 << 23;
-    if socket::setsockopt(&socket, sockopt::RcvBufForce, &larger).is_err() {
-        let _ = socket::setsockopt(&socket, sockopt::RcvBuf, &larger);
+    // Room for the events of a thousand interfaces.
+    subscribe_with_buffer(groups.unsigned_abs(), 1 << 23)
+}
+
+/// Does so with a receive buffer of `bytes`, as far as the kernel grants that. The reader has to
+/// make each overrun good by listing anew.
+pub(crate) fn subscribe_with_buffer(groups: u32, bytes: usize) -> Result<OwnedFd, Error> {
+    let socket = connect(SockProtocol::NetlinkRoute, groups)?;
+    if socket::setsockopt(&socket, sockopt::RcvBufForce, &bytes).is_err() {
+        let _ = socket::setsockopt(&socket, sockopt::RcvBuf, &bytes);
     }
     Ok(socket)
 }

@@ -276,7 +276,7 @@ impl Netlink {
 }
 
 /// Returns a socket for `protocol` that hears the multicast groups in `groups`.
-pub(crate) fn connect(protocol: SockProtocol, groups: u32) -> Result<OwnedFd, Error> {
+pub(super) fn connect(protocol: SockProtocol, groups: u32) -> Result<OwnedFd, Error> {
     let flags = SockFlag::SOCK_NONBLOCK | SockFlag::SOCK_CLOEXEC;
     let socket = socket::socket(AddressFamily::Netlink, SockType::Raw, flags, protocol)
         .map_err(Error::call("open netlink"))?;

@@ -1,6 +1,6 @@
 //! What netlink messages about routes and about policy rules have in common.
 
-use std::net::IpAddr;
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 use nix::errno::Errno;
 
@@ -22,8 +22,22 @@ pub(crate) const fn family(ip: IpAddr) -> u8 {
 }
 
 /// Returns how many bits an address has.
-pub(super) const fn bits(ip: IpAddr) -> u8 {
+pub(crate) const fn bits(ip: IpAddr) -> u8 {
     if ip.is_ipv4() { 32 } else { 128 }
+}
+
+/// Returns the first address of the subnet that `prefix` leading bits of `ip` name.
+pub(crate) fn network_address(ip: IpAddr, prefix: u8) -> IpAddr {
+    match ip {
+        IpAddr::V4(ip) => {
+            let host = u32::MAX.checked_shr(prefix.into()).unwrap_or(0);
+            Ipv4Addr::from_bits(ip.to_bits() & !host).into()
+        }
+        IpAddr::V6(ip) => {
+            let host = u128::MAX.checked_shr(prefix.into()).unwrap_or(0);
+            Ipv6Addr::from_bits(ip.to_bits() & !host).into()
+        }
+    }
 }
 
 /// Returns an address as attributes have it.
@@ -75,6 +89,6 @@ pub(super) fn first_routes(
 }
 
 /// The table that routes are in unless another one is named.
-pub(super) const MAIN_TABLE: u32 = 254;
+pub(crate) const MAIN_TABLE: u32 = 254;
 /// The most routes of a family that are looked at.
 const MOST_ROUTES: usize = 1000;

@@ -9,7 +9,7 @@
 //! Its protocol is that of the kernel's own routes to subnets, which network managers and routing
 //! daemons leave alone, and its metric tells it from those.
 
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
+use std::net::IpAddr;
 
 use nix::errno::Errno;
 
@@ -17,7 +17,7 @@ use super::Addresses;
 use super::error::Error;
 use super::netlink::{Installed, LOOPBACK, Netlink};
 use super::place::ServiceAddress;
-use super::routing::{bits, family, octets};
+use super::routing::{bits, family, network_address, octets};
 
 /// The subnet of a service address.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -29,18 +29,7 @@ pub(super) struct Subnet {
 impl Subnet {
     /// Returns that of an address, of which so many leading bits name it.
     pub(super) fn of(ip: IpAddr, prefix: u8) -> Self {
-        let beyond = u32::from(bits(ip).saturating_sub(prefix));
-        let ip = match ip {
-            IpAddr::V4(ip) => {
-                let mask = u32::MAX.checked_shl(beyond).unwrap_or(0);
-                Ipv4Addr::from_bits(ip.to_bits() & mask).into()
-            }
-            IpAddr::V6(ip) => {
-                let mask = u128::MAX.checked_shl(beyond).unwrap_or(0);
-                Ipv6Addr::from_bits(ip.to_bits() & mask).into()
-            }
-        };
-        Self { ip, prefix }
+        Self { ip: network_address(ip, prefix), prefix }
     }
 
     /// Returns its first address.

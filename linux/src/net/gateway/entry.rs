@@ -5,6 +5,8 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 use serde::{Deserialize, Serialize};
 
+use crate::net::address::routing::{MAIN_TABLE, network_address};
+
 /// A route or a policy rule of a group.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Entry {
@@ -176,17 +178,7 @@ impl Prefix {
 
     /// Returns the network of `ip` that `len` leading bits name.
     pub(crate) fn of(ip: IpAddr, len: u8) -> Self {
-        let ip = match ip {
-            IpAddr::V4(ip) => {
-                let host = u32::MAX.checked_shr(len.into()).unwrap_or(0);
-                Ipv4Addr::from_bits(ip.to_bits() & !host).into()
-            }
-            IpAddr::V6(ip) => {
-                let host = u128::MAX.checked_shr(len.into()).unwrap_or(0);
-                Ipv6Addr::from_bits(ip.to_bits() & !host).into()
-            }
-        };
-        Self { ip, len }
+        Self { ip: network_address(ip, len), len }
     }
 
     pub(super) fn contains(self, ip: IpAddr) -> bool {
@@ -196,7 +188,7 @@ impl Prefix {
 
 impl Table {
     /// The table that routes are in unless another one is named.
-    pub(crate) const MAIN: Self = Self { number: 254, name: None };
+    pub(crate) const MAIN: Self = Self { number: MAIN_TABLE, name: None };
 
     fn is(&self, other: &Self) -> bool {
         self.number == other.number && (self.number != 0 || self.name == other.name)

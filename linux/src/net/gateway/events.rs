@@ -7,13 +7,13 @@ use std::net::IpAddr;
 use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
 
 use nix::errno::Errno;
-use nix::sys::socket::{self, SockProtocol, sockopt};
 use socket2::{SockFilter, SockRef};
 
 use super::entry::Entry;
 use super::message::{self, Listed};
 use crate::net::address::error::Error;
 use crate::net::address::message::{Message, Messages};
+use crate::net::address::monitor::subscribe_with_buffer;
 use crate::net::address::netlink::{self, Adapter, Installed};
 
 /// A subscription to notifications.
@@ -41,11 +41,7 @@ impl Events {
     /// Subscribes, and hears nothing yet.
     pub(super) fn open() -> Result<Self, Error> {
         let groups = GROUPS.iter().fold(0, |mask, group| mask | 1 << (group - 1));
-        let socket = netlink::connect(SockProtocol::NetlinkRoute, groups)?;
-        // An overrun is made good by looking at everything, so this may fail.
-        if socket::setsockopt(&socket, sockopt::RcvBufForce, &RECEIVE_BUFFER).is_err() {
-            let _ = socket::setsockopt(&socket, sockopt::RcvBuf, &RECEIVE_BUFFER);
-        }
+        let socket = subscribe_with_buffer(groups, RECEIVE_BUFFER)?;
         let events = Self { socket, buffer: vec![0; DATAGRAM_LEN] };
         events.hear_of(&[]);
         Ok(events)

@@ -4,6 +4,8 @@ use core::net::IpAddr;
 use core::str::SplitWhitespace;
 
 use super::table_names::TableNames;
+use crate::net::address::is_link_local;
+use crate::net::address::routing::bits;
 use crate::net::gateway::entry::{Action, Fwmark, Prefix, Reject, Route, Rule, Scope, Table};
 use crate::settings::table::{Misfit, printable};
 use crate::settings::value;
@@ -92,14 +94,13 @@ pub(super) fn route(text: &str, names: &TableNames) -> Result<Route, Misfit> {
 /// Returns what the kernel of every host would refuse of a route.
 fn contradiction(route: &Route) -> Option<Misfit> {
     let (has_via, has_dev) = (route.via.is_some(), route.dev.is_some());
-    let is_link_local = matches!(route.via, Some(IpAddr::V6(ip)) if ip.is_unicast_link_local());
     let (why, hint) = if route.reject.is_some() && (has_via || has_dev) {
         ("this kind of route has no next hop", "leave `via` and `dev` out")
     } else if route.reject.is_none() && !has_via && !has_dev {
         ("no next hop", "add `via GATEWAY` or `dev INTERFACE`")
     } else if route.is_onlink && !(has_via && has_dev) {
         ("`onlink` needs a gateway and an interface", "add `via` and `dev`")
-    } else if is_link_local && !has_dev {
+    } else if route.via.is_some_and(is_link_local) && !has_dev {
         ("every interface may have this link-local gateway", "add `dev INTERFACE`")
     } else if has_via && route.scope.is_some_and(|scope| scope != Scope::Global) {
         ("a route with a gateway has global scope", "leave `scope` out")
@@ -181,7 +182,7 @@ fn prefix(word: &str) -> Result<Option<Prefix>, Misfit> {
     };
     let (ip, len) = word.split_once('/').map_or((word, None), |(ip, len)| (ip, Some(len)));
     let ip: IpAddr = ip.parse().map_err(|_| misfit())?;
-    let bits = if ip.is_ipv4() { 32 } else { 128 };
+    let bits = bits(ip);
     let len = len.map_or(Some(bits), |len| len.parse().ok().filter(|len| *len <= bits));
     let prefix = Prefix::of(ip, len.ok_or_else(misfit)?);
     if prefix.ip != ip {
