@@ -36,7 +36,6 @@ mod set;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 use nix::errno::Errno;
-use nix::net::if_::if_indextoname;
 use nix::sys::socket::SockProtocol;
 use nix::time::{ClockId, clock_getres};
 
@@ -44,7 +43,7 @@ use self::batch::Batch;
 use self::set::{Family, Standing, on_loopback};
 use super::error::Error;
 use super::netlink::Netlink;
-use super::subject::{InterfaceName, Subject};
+use super::subject::{InterfaceName, Subject, name_of};
 use crate::system::clock;
 
 /// The tables of the lease, and the connection by which they are changed.
@@ -417,12 +416,6 @@ struct Failure {
     guard: bool,
     /// What the kernel said.
     error: Error,
-}
-
-/// Returns the name of an adapter; nothing where it went.
-fn name_of(index: u32) -> String {
-    let name = if_indextoname(index).ok().and_then(|name| name.into_string().ok());
-    name.unwrap_or_default()
 }
 
 /// Returns the length of a tick in microseconds, rounded up: what timeouts round down to.

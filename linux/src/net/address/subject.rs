@@ -33,9 +33,14 @@ impl InterfaceName {
 
     /// Returns the name that interface `index` has now; an empty one if it has gone.
     pub(crate) fn of(index: u32) -> Self {
-        let name = if_indextoname(index).ok().and_then(|name| name.into_string().ok());
-        Self::new(&name.unwrap_or_default())
+        Self::new(&name_of(index))
     }
+}
+
+/// Returns the name of an interface; an empty one if it has gone.
+pub(super) fn name_of(index: u32) -> String {
+    let name = if_indextoname(index).ok().and_then(|name| name.into_string().ok());
+    name.unwrap_or_default()
 }
 
 impl From<IpAddr> for Subject {
