@@ -285,6 +285,9 @@ impl Lease {
         for slot in slots {
             let Some(term) = self.terms.get_mut(*slot) else { continue };
             term.installed_us = term.installed_us.max(deadline_us.saturating_add(OUTLIVES_US));
+            if let Mechanism::Bpf(records, _) = &self.mechanism {
+                records.set_time(*slot, Field::Installed, term.installed_us);
+            }
             let asked_us = deadline_us.saturating_sub(term.span_us);
             if term.challenged_us.take_if(|since_us| *since_us < asked_us).is_some() {
                 only_open = false;
@@ -313,7 +316,6 @@ impl Lease {
             Mechanism::Bpf(records, _) => {
                 for slot in slots {
                     let Some(term) = self.terms.get_mut(*slot) else { continue };
-                    records.set_time(*slot, Field::Installed, term.installed_us);
                     term.written_us = if now_us < term.until_us {
                         records.extend(*slot, term.written_us, (deadline_us, term.span_us))
                     } else {
@@ -334,15 +336,8 @@ impl Lease {
     fn keep_closed(&mut self, slots: &[usize]) -> Result<(), Error> {
         let ((until_us, _), subjects) = (self.close_longer(slots), self.subjects_of(slots));
         match &mut self.mechanism {
-            Mechanism::Bpf(records, _) => {
-                for (slot, term) in slots.iter().filter_map(|at| Some((*at, self.terms.get(*at)?)))
-                {
-                    records.set_time(slot, Field::Installed, term.installed_us);
-                }
-                Ok(())
-            }
             Mechanism::Nftables(tables) => tables.keep_closed(&subjects, until_us),
-            Mechanism::ValidLifetime => Ok(()),
+            Mechanism::Bpf(..) | Mechanism::ValidLifetime => Ok(()),
         }
     }
 
