@@ -201,21 +201,42 @@ fn a_daemon_leaves_in_good_order() {
     });
 }
 
+/// Kills all processes of all machines while alpha holds.
+fn crash_all(trial: &mut Trial) {
+    for name in ["alpha", "beta", WITNESS] {
+        trial.cluster_mut().lab_mut().machine(name).crash();
+    }
+    // Nobody is left to take the address away; the kernel silences it by itself.
+    trial.await_nobody();
+}
+
 #[test]
 fn what_an_earlier_life_left_is_taken_down_first() {
     pair(|trial| {
-        for name in ["alpha", "beta", WITNESS] {
-            trial.cluster_mut().lab_mut().machine(name).crash();
-        }
-        // Nobody is left to take the address away; the kernel silences it by itself.
-        trial.await_nobody();
+        crash_all(trial);
+        // On a slow machine its lifetime would be over before the daemon looks.
+        trial.run_on("alpha", "ip address replace 10.77.0.100/32 dev eth0");
+        trial.start("alpha");
+        trial.await_running("alpha");
+        trial.start("beta");
+        trial.start(WITNESS);
+        trial.await_ready();
+        let journal = trial.cluster().journal("alpha");
+        assert!(journal.contains("took down 10.77.0.100"), "{journal}");
+    });
+}
+
+#[test]
+fn a_holder_that_was_killed_starts_beside_the_next_one_in_silence() {
+    pair(|trial| {
+        crash_all(trial);
         trial.start("beta");
         trial.start(WITNESS);
         trial.await_holder("beta");
         trial.start("alpha");
         trial.await_ready();
-        let journal = trial.cluster().journal("alpha");
-        assert!(journal.contains("took down 10.77.0.100"), "{journal}");
+        trial.expect_one_holder_at_most();
+        assert!(!trial.run_on("alpha", "ip address").contains("10.77.0.100"));
     });
 }
 
