@@ -382,6 +382,12 @@ impl Trial {
         self.status(name)["links"][0]["rejected"][kind].as_u64().unwrap_or(0)
     }
 
+    /// Returns whether the status of `name` says GOOD.
+    #[must_use]
+    pub fn is_good(&self, name: &str) -> bool {
+        self.ask(name, &["status"]).starts_with("GOOD")
+    }
+
     /// Returns whether an alert of `name` contains `text`.
     #[must_use]
     pub fn has_alert(&self, name: &str, text: &str) -> bool {

@@ -92,10 +92,6 @@ fn await_routing(trial: &mut Trial, name: &str, what: &str, is_met: impl Fn(&[St
     }
 }
 
-fn is_good(trial: &Trial, name: &str) -> bool {
-    trial.ask(name, &["status"]).starts_with("GOOD")
-}
-
 #[test]
 fn routes_and_rules_move_with_their_group_and_leave_the_host_as_it_was() {
     let service = "[[group.service]]\nname = \"nat\"\nstart = [\"DIRECTORY/look\"]\n\
@@ -202,7 +198,7 @@ fn a_route_of_the_host_is_never_replaced() {
         trial.await_holder("beta");
         assert_eq!(routing(trial, "alpha"), before, "those before it were deleted again");
         assert!(!trial.run_on("alpha", "ip address").contains("192.0.2.2"));
-        trial.await_that("beta knows", |trial| !is_good(trial, "beta"));
+        trial.await_that("beta knows", |trial| !trial.is_good("beta"));
         trial.run_on("alpha", "ip -6 route delete default via fe80::7");
         trial.order("alpha", &["takeover", "www"]);
         trial.await_that("the alert is over", |trial| !trial.has_alert("alpha", alert));
@@ -227,7 +223,7 @@ fn a_group_leaves_a_server_that_loses_the_interface_of_a_route() {
         trial.await_holder("beta");
         assert!(trial.has_alert("alpha", "dev vpn: the interface is down or has no carrier"));
         trial.run_on("alpha", "ip link set far up");
-        trial.await_that("all is well", |trial| is_good(trial, "alpha") && is_good(trial, "beta"));
+        trial.await_that("all is well", |trial| trial.is_good("alpha") && trial.is_good("beta"));
     });
 }
 
@@ -259,14 +255,14 @@ fn routes_change_while_the_group_is_held_wholly_or_not_at_all() {
         install(trial, &wrong);
         ["alpha", "beta"].iter().for_each(|name| trial.reload(name));
         trial.await_that("alpha says why", |trial| trial.has_alert("alpha", "is unreachable"));
-        trial.await_that("nobody says GOOD", |it| !is_good(it, "alpha") && !is_good(it, "beta"));
+        trial.await_that("nobody says GOOD", |it| !it.is_good("alpha") && !it.is_good("beta"));
         await_routing(trial, "alpha", "the old ones stay", |lines| lines == before);
         trial.write("new.toml", &good);
         let said = trial.ask("alpha", &["apply", &path]);
         assert!(said.contains("www: route default via 192.0.2.5 is new"), "{said}");
         let after: Vec<_> = before.iter().map(|it| it.replace("192.0.2.1", "192.0.2.5")).collect();
         await_routing(trial, "alpha", "the gateway is another", |lines| lines == after);
-        trial.await_that("all is well", |trial| is_good(trial, "alpha") && is_good(trial, "beta"));
+        trial.await_that("all is well", |trial| trial.is_good("alpha") && trial.is_good("beta"));
         assert_eq!(trial.status("alpha")["groups"][0]["token"], token);
         trial.kill("alpha");
         await_routing(trial, "alpha", "the supervisor knows the new ones", |lines| {

@@ -69,7 +69,7 @@ fn two_servers_and_a_quorum_server_fetch_their_settings_and_survive_a_crash() {
         let other = if holder == "alpha" { "beta" } else { "alpha" };
         // A quorum server that has just started makes no promises yet.
         let await_good = |trial: &Trial| {
-            let is_good = |name: &&str| trial.ask(name, &["status"]).starts_with("GOOD");
+            let is_good = |name: &&str| trial.is_good(name);
             trial.await_that("all is well", |_| ["alpha", "beta"].iter().all(is_good));
         };
         await_good(trial);

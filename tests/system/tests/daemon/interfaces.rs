@@ -64,7 +64,7 @@ fn with(setup: Setup, links: Links, top: &str, body: impl FnOnce(&mut Trial)) {
 
 fn await_good(trial: &Trial) {
     for name in SERVERS {
-        trial.await_that("all is well", |trial| trial.ask(name, &["status"]).starts_with("GOOD"));
+        trial.await_that("all is well", |trial| trial.is_good(name));
     }
 }
 

@@ -16,7 +16,7 @@ fn a_quorum_server_is_heard_at_its_second_address() {
         let text = text.replace(multicast, "delivery = \"broadcast\"");
         fs::write(trial.settings(), text.replace("10.77.0.9", "10.77.0.19")).unwrap();
         trial.begin();
-        trial.await_that("all is well", |trial| trial.ask("beta", &["status"]).starts_with("GOOD"));
+        trial.await_that("all is well", |trial| trial.is_good("beta"));
         trial.crash("alpha");
         trial.await_holder("beta");
     });

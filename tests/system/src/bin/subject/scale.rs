@@ -53,9 +53,7 @@ fn measure_servers(program: &str, count: usize) -> Outcome {
     // The switch would ask each server for each address every millisecond.
     trial.lab().switch().set_asking(false);
     trial.start_all();
-    trial.await_that("all is well", |trial| {
-        servers.iter().all(|server| trial.ask(server, &["status"]).starts_with("GOOD"))
-    });
+    trial.await_that("all is well", |trial| servers.iter().all(|server| trial.is_good(server)));
     let mut usage = || -> std::io::Result<Vec<Usage>> {
         servers.iter().map(|it| Usage::of(trial.cluster_mut().lab_mut().machine(it))).collect()
     };
