@@ -137,7 +137,6 @@ pub const TIME_LIMIT_SECONDS: u32 = 120;
 const ROLE: &str = "LIFESIGN_TEST_ROLE";
 
 /// Why a test could not be done in namespaces, or failed there.
-#[derive(Debug)]
 pub enum Error {
     /// The process did not start, or found no loopback adapter.
     Start(io::Error),
@@ -156,6 +155,13 @@ impl fmt::Display for Error {
             Self::Start(error) => write!(f, "start in new namespaces: {error}"),
             Self::Failed { test, said } => write!(f, "{test} in new namespaces:\n{said}"),
         }
+    }
+}
+
+/// Tests unwrap this error, and the lines of the failed test must stay lines.
+impl fmt::Debug for Error {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        fmt::Display::fmt(self, f)
     }
 }
 
@@ -189,7 +195,7 @@ mod tests {
             panic!("as meant");
         }
         let error = enter(name, Users::New).unwrap_err();
-        assert!(error.to_string().contains("as meant"), "{error}");
+        assert!(format!("{error:?}").lines().any(|line| line.ends_with("as meant")), "{error}");
     }
 
     #[test]
