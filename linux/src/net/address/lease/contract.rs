@@ -51,6 +51,19 @@ fn open(enforcer: Enforcer) -> Addresses {
 fn hold(addresses: &mut Addresses, group: usize) {
     let now = clock::now();
     addresses.acquire(group, now + Duration::from_millis(600_000), now).unwrap();
+    await_local_routes();
+}
+
+/// The kernel adds the local route of an IPv6 address in a work queue, also without DAD. A
+/// connection that begins before that is routed and translated as one to another machine.
+fn await_local_routes() {
+    await_that("the IPv6 addresses are local", || {
+        let routes = run("ip -6 route show table local");
+        run("ip -6 -o address show dynamic").lines().all(|line| {
+            let words: Vec<&str> = line.split([' ', '/']).filter(|it| !it.is_empty()).collect();
+            routes.contains(&format!("local {} dev {} ", words[3], words[1]))
+        })
+    });
 }
 
 /// Gives a group a short lease, and waits until that is over. Nothing is renewed or released, as if
