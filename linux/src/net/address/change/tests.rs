@@ -52,6 +52,11 @@ fn lay() -> Elsewhere {
     cable::settle("near", &[("10.77.0.1".parse().unwrap(), 24)]).unwrap();
     let _index =
         client.run(|| cable::settle("far", &[("10.77.0.2".parse().unwrap(), 24)]).unwrap());
+    // The kernel starts the queue of an interface some time after its carrier has come.
+    let host = "10.77.0.1".parse().unwrap();
+    under_test::await_that("the cable carries frames", || {
+        client.run(move || is_answered(host, 50))
+    });
     client
 }
 
