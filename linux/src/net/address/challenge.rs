@@ -48,3 +48,6 @@ impl Addresses {
         }
     }
 }
+
+#[cfg(test)]
+mod tests;
