@@ -12,8 +12,11 @@ mod manifest;
 
 /// How those of the daemon's own tests begin that judge a mutant.
 const SHELL_TESTS: &[&str] = &[
+    "net::address::attachment::",
     "net::address::bpf::",
+    "net::address::challenge::",
     "net::address::change::",
+    "net::address::host::",
     "net::address::lease::",
     "net::address::nftables::rules::",
     "net::address::place::",
