@@ -312,10 +312,11 @@ impl Nftables {
         if to.is_closed_longer || !only_open {
             self.keep_closed(subjects, to.closed_until_us)?;
         }
-        for _ in 0..ATTEMPTS {
+        for attempt in 0..ATTEMPTS {
             let (raised_us, into_us) = clock::tick_us();
             let is_late = into_us * 2 > tick_ms * 1000;
-            let guard_ms = guard_ms(deadline_us.saturating_sub(now_us()), tick_ms, is_late);
+            let left_us = deadline_us.saturating_sub(now_us());
+            let guard_ms = guard_ms(left_us, tick_ms, is_late, attempt);
             let guard = match self.raise_guard(guard_ms) {
                 // Someone flushed every table of this machine, and so nothing is closed. Whoever
                 // renews has the authority to hold, so what comes back is opened.
@@ -429,11 +430,13 @@ pub(crate) fn tick_us() -> u64 {
 
 /// Returns how long the guard of a lease lives, in milliseconds: a sixteenth of what is left of it
 /// and [`MOST_GUARD_MS`] at most, in whole ticks; but one at least, or two where it is late in the
-/// running one and the lease is longer than three.
-fn guard_ms(remaining_us: u64, tick_ms: u64, is_late: bool) -> u64 {
+/// running one and the lease is longer than three. Each further attempt doubles that, up to a
+/// quarter of the lease: on a busy machine a large batch would never be in time otherwise.
+fn guard_ms(remaining_us: u64, tick_ms: u64, is_late: bool, attempt: u32) -> u64 {
     let remaining_ms = remaining_us / 1000;
     let least = if is_late && remaining_ms > 3 * tick_ms { 2 } else { 1 };
-    ((remaining_ms / SHARE).min(MOST_GUARD_MS) / tick_ms).max(least) * tick_ms
+    let first = ((remaining_ms / SHARE).min(MOST_GUARD_MS) / tick_ms).max(least);
+    (first << attempt).min(remaining_ms / LARGEST_SHARE / tick_ms).max(first) * tick_ms
 }
 
 /// Returns the time in microseconds.
@@ -444,10 +447,12 @@ fn now_us() -> u64 {
 /// The name of the tables.
 const NAME: &str = "lifesign";
 /// How often a change is tried.
-const ATTEMPTS: usize = 8;
-/// What part of a lease its guard may live for.
+const ATTEMPTS: u32 = 8;
+/// What part of a lease its first guard may live for.
 const SHARE: u64 = 16;
-/// The longest that a guard lives unless a tick is longer, in milliseconds.
+/// The same for the guards of further attempts.
+const LARGEST_SHARE: u64 = 4;
+/// The longest that a first guard lives unless a tick is longer, in milliseconds.
 const MOST_GUARD_MS: u64 = 50;
 /// For how long an address stays closed that an earlier life has left: the next step deletes it.
 const LEFT_MS: u64 = 3_600_000;
@@ -562,9 +567,13 @@ mod tests {
             (60_000_000, 10, false, 50),
             (60_000_000, 4, false, 48),
         ] {
-            let found = guard_ms(remaining_us, tick_ms, is_late);
+            let found = guard_ms(remaining_us, tick_ms, is_late, 0);
             assert_eq!(found, expected, "{remaining_us} {tick_ms} {is_late}");
         }
+        let attempts = |left_us| [0, 1, 2, 7].map(|attempt| guard_ms(left_us, 4, true, attempt));
+        assert_eq!(attempts(22_000), [8; 4]);
+        assert_eq!(attempts(500_000), [28, 56, 112, 124]);
+        assert_eq!(attempts(60_000_000), [48, 96, 192, 6144]);
     }
 
     #[test]
