@@ -6,6 +6,7 @@ use lifesign_core::node::ClusterId;
 use super::super::lease::{Enforcer, EnforcerChoice};
 use super::super::mac::{GroupMac, MacOn};
 use super::super::netlink::steps::run;
+use super::super::under_test::await_that;
 use super::super::{MacPlan, NetworkAdapters, ServiceAddress};
 use super::*;
 use crate::lab::namespace::{Users, cable, enter};
@@ -154,9 +155,12 @@ fn neighbours_are_told_again_when_an_adapter_has_another_hardware_address() {
     let mut addresses = held();
     let now = clock::now();
     addresses.handle_readable(now);
-    addresses.handle_timeout(now);
     let is_due = |addresses: &Addresses| addresses.poll_timeout().is_some_and(|due| due <= now);
-    assert!(!is_due(&addresses), "the next announcement is later");
+    // One call does as much as it can in a moment.
+    await_that("the next announcement is later", || {
+        addresses.handle_timeout(now);
+        !is_due(&addresses)
+    });
     run("ip link set near address 02:00:00:00:00:08");
     addresses.handle_readable(now);
     assert!(is_due(&addresses), "all begin anew");
