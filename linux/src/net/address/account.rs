@@ -12,7 +12,7 @@ use super::netlink::Netlink;
 use super::nftables::arp_filter::ArpFilter;
 use super::subnet_route::{self, Subnet};
 use super::take_down::delete_all;
-use super::{Addresses, MacPlan, ServiceAddress, Slot, TakeDown, source_routing, vmac};
+use super::{Addresses, MacPlan, ServiceAddress, Slot, TakeDown, conntrack, source_routing, vmac};
 
 /// How long each step of taking a group's addresses took.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -88,7 +88,8 @@ impl Addresses {
         vmac::clear(&mut self.netlink, self.source_routing.mark())?;
         source_routing::clear(&mut self.netlink, self.source_routing.mark())?;
         self.arp_filter.as_mut().map_or(Ok(()), ArpFilter::remove)?;
-        self.lease.remove()
+        let forgotten = conntrack::forget_translated(&self.services());
+        self.lease.remove().and(forgotten)
     }
 
     /// Returns what another process needs to take everything down after this one was killed.

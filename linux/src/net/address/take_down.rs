@@ -12,7 +12,7 @@ use super::netlink::{Installed, Netlink};
 use super::nftables::arp_filter::ArpFilter;
 use super::place::same_subnet;
 use super::subnet_route::{self, Subnet};
-use super::{ServiceAddress, route, source_routing, vmac};
+use super::{ServiceAddress, conntrack, route, source_routing, vmac};
 
 /// What a supervisor needs to take the service addresses down after the daemon was killed.
 ///
@@ -89,7 +89,9 @@ impl TakeDown {
     pub(crate) fn remove_lease(&mut self) -> Result<(), Error> {
         // A kernel without nftables has no such table.
         let _ = ArpFilter::open(Vec::new());
-        self.closer.remove()
+        let services: Vec<IpAddr> = self.services.iter().map(|service| service.ip).collect();
+        let forgotten = conntrack::forget_translated(&services);
+        self.closer.remove().and(forgotten)
     }
 }
 
