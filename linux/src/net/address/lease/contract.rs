@@ -1,6 +1,7 @@
 //! The contract of `docs/safety.md`, a test for each row. Each runs with nftables and with
 //! `valid_lft`, and again with BPF on both of its hooks.
 
+mod flow;
 mod site;
 
 use std::net::{IpAddr, SocketAddrV6, UdpSocket};
@@ -8,6 +9,7 @@ use std::thread;
 
 use lifesign_core::time::{Duration, Instant};
 
+use self::flow::Flow;
 use self::site::{SERVICES, Server, Side, Site, all, questions};
 use super::super::netlink::steps::run;
 use super::super::under_test::{self, await_that, traces};
@@ -93,6 +95,9 @@ fn ports(enforcer: Enforcer) -> &'static [u16] {
     if enforcer == Enforcer::ValidLifetime { &[80, 81] } else { &[80, 81, 82] }
 }
 
+/// A round takes 0.3 s, and an address outlives its lease by 2 s or more.
+const ROUNDS_WHILE_INSTALLED: usize = 6;
+
 #[test]
 fn without_authority_the_host_is_silent_on_every_way_in() {
     play("without_authority_the_host_is_silent_on_every_way_in", |site, enforcer| {
@@ -109,6 +114,9 @@ fn without_authority_the_host_is_silent_on_every_way_in() {
         site.expect(&every_way, Server::Host);
         addresses.release(0).unwrap();
         site.expect_silence(&every_way);
+        // No longer lease came before this one, which would keep the addresses closed by itself.
+        let_expire(&mut addresses, 0);
+        (0..ROUNDS_WHILE_INSTALLED).for_each(|_| site.expect_silence(&every_way));
     });
 }
 
@@ -130,6 +138,36 @@ fn old_sockets_send_nothing_from_an_address_that_has_left() {
             // The refusal of nftables is an error of the sender, that of a program is not.
             let _ = old.send(b"left");
             assert_eq!((own.send(b"later").unwrap(), next()), (5, 5));
+        }
+    });
+}
+
+/// The kernel remembers what DNAT has done to a connection, and gives the container's later packets
+/// the service address as their source.
+#[test]
+fn old_nat_connections_send_nothing_from_an_address_that_has_left() {
+    play("old_nat_connections_send_nothing_from_an_address_that_has_left", |site, enforcer| {
+        let endings: [fn(&mut Addresses); 3] = [
+            |addresses| addresses.release(0).unwrap(),
+            |addresses| addresses.close().unwrap(),
+            |addresses| {
+                let mut supervisor = addresses.take_down().unwrap();
+                supervisor.run().unwrap();
+                supervisor.remove_lease().unwrap();
+            },
+        ];
+        site.pin_neighbours();
+        for (number, end) in endings.into_iter().enumerate() {
+            let mut addresses = open(enforcer);
+            hold(&mut addresses, 0);
+            let flows = SERVICES.map(|ip| Flow::open(site, ip));
+            let own = Flow::open(site, [10, 77, 0, 1].into());
+            end(&mut addresses);
+            if (number, enforcer) == (0, Enforcer::ValidLifetime) {
+                await_that("the thread is done", || !flows.iter().any(Flow::is_continued));
+            }
+            assert!(!flows.iter().any(Flow::is_continued), "ending {number}");
+            await_that("the host's own connection goes on", || own.is_continued());
         }
     });
 }

@@ -22,12 +22,21 @@ pub(super) const MUTANTS: &[Mutant] = &[
         }],
     ),
     caught(
+        "nat-answers-after-a-stop",
+        "A connection that DNAT has translated does not outlast the lease.",
+        &[Change {
+            file: "linux/src/net/address/conntrack.rs",
+            find: "address(reply, SOURCE)? != asked",
+            replace: "address(reply, SOURCE)? == asked",
+        }],
+    ),
+    caught(
         "closed-for-less-than-installed",
         "An address stays closed until the kernel has deleted it.",
         &[Change {
             file: "linux/src/net/address/lease.rs",
             find: "let needed_us = installed_us.saturating_add(DELETED_WITHIN_US);",
-            replace: "let needed_us = installed_us - OUTLIVES_US - DELETED_WITHIN_US / 8;",
+            replace: "let needed_us = installed_us.saturating_sub(OUTLIVES_US);",
         }],
     ),
     caught(

@@ -10,7 +10,8 @@
 //! address, as Docker does it, and 82 by a rule that names the service addresses.
 
 use std::io::{Read, Write};
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, TcpListener, TcpStream};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, TcpListener, TcpStream, UdpSocket};
+use std::sync::Arc;
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
@@ -59,6 +60,8 @@ pub(super) struct Site {
     remote: Elsewhere,
     app: Elsewhere,
     _web: Elsewhere,
+    /// UDP port 81 of `web`.
+    pub(super) published: Arc<UdpSocket>,
 }
 
 impl Site {
@@ -86,7 +89,9 @@ impl Site {
         app.run(|| (join("172.17.0.3/16", "fd00:17::3/64"), all(CONTAINER)));
         web.run(|| (join("172.17.0.2/16", "fd00:17::2/64"), all(CONTAINER)));
         web.run(|| serve(Server::Host, &[81, 82]));
-        let site = Self { peer, client, guest, remote, app, _web: web };
+        let published = Arc::new(web.run(|| UdpSocket::bind("[::]:81").unwrap()));
+        published.set_read_timeout(Some(PATIENCE)).unwrap();
+        let site = Self { peer, client, guest, remote, app, _web: web, published };
         let own = ["10.77.0.1", "fd00:77::1"].map(|ip| ip.parse().unwrap());
         site.expect(&questions(&own, &[80, 81]), Server::Host);
         site
@@ -196,7 +201,7 @@ fn connect(mut to: SocketAddr, limit: Duration) -> Option<Server> {
 /// Far more than an answer takes.
 const PATIENCE: Duration = Duration::from_secs(20);
 /// For how long silence is listened to.
-const MOMENT: Duration = Duration::from_millis(300);
+pub(super) const MOMENT: Duration = Duration::from_millis(300);
 const HOST_MAC: &str = "02:00:00:00:00:01";
 const NO_DAD: &str = "sysctl -qw net.ipv6.conf.default.accept_dad=0";
 
@@ -225,6 +230,7 @@ const HOST: &str = "sysctl -qw net.ipv4.ip_forward=1 net.ipv6.conf.all.forwardin
     nft add rule inet nat web dnat ip to 172.17.0.2
     nft add rule inet nat web dnat ip6 to fd00:17::2
     nft add rule inet nat in fib daddr type local tcp dport 81 jump web
+    nft add rule inet nat in fib daddr type local udp dport 81 jump web
     nft add rule inet nat local fib daddr type local tcp dport 81 jump web
     nft add rule inet nat in ip daddr 10.77.0.100 tcp dport 82 jump web
     nft add rule inet nat in ip6 daddr fd00:77::100 tcp dport 82 jump web
