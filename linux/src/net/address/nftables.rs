@@ -304,19 +304,18 @@ impl Nftables {
         &mut self,
         subjects: &[Subject],
         to: Extension,
-        only_open: bool,
+        mut only_open: bool,
     ) -> Result<(), Error> {
         let (deadline_us, local) = (to.deadline_us, on_loopback(subjects));
         let tick_ms = tick_us().div_ceil(1000);
-        let mut only_open = only_open;
+        let left_us = || deadline_us.saturating_sub(now_us());
         if to.is_closed_longer || !only_open {
             self.keep_closed(subjects, to.closed_until_us)?;
         }
         for attempt in 0..ATTEMPTS {
             let (raised_us, into_us) = clock::tick_us();
             let is_late = into_us * 2 > tick_ms * 1000;
-            let left_us = deadline_us.saturating_sub(now_us());
-            let guard_ms = guard_ms(left_us, tick_ms, is_late, attempt);
+            let guard_ms = guard_ms(left_us(), tick_ms, is_late, attempt);
             let guard = match self.raise_guard(guard_ms) {
                 // Someone flushed every table of this machine, and so nothing is closed. Whoever
                 // renews has the authority to hold, so what comes back is opened.
