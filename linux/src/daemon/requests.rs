@@ -2,7 +2,7 @@
 
 use lifesign_core::admin::AdminCommand;
 use lifesign_core::engine::Obstacle;
-use lifesign_core::group::{GroupId, GroupSet, Role};
+use lifesign_core::group::{GroupId, GroupSet, Reason, Role};
 use lifesign_core::time::{Duration, Instant};
 
 use super::Daemon;
@@ -120,16 +120,20 @@ impl Daemon {
         }
         self.groups.look_at_failures(&mut self.node, now);
         self.node.engine.handle_takeover(group, now);
+        let is_asked = |id: &GroupId| group.is_none_or(|group| group == *id);
+        let outranked = self.groups.ids().iter().filter(is_asked);
+        let outranked: GroupSet = outranked.filter(|id| self.is_outranked(*id, now)).collect();
         // A single group that is not even claimed now has something of its own in the way.
-        if let Some(group) = group
+        if let Some(group) = group.filter(|_| outranked.is_empty())
             && self.node.engine.group(group).is_some_and(|state| state.role() == Role::Idle)
             && let Some(obstacle) = self.node.engine.obstacle(group)
         {
             return Response::refused(self.view().explained(group, &obstacle).what);
         }
         if group.is_none() {
-            self.operators.takeovers = self.too_early(self.groups.ids());
+            self.operators.takeovers = self.too_early(self.groups.ids(), now);
         }
+        self.operators.takeovers = self.operators.takeovers.union(outranked);
         let mut wait = longest_move(group, &self.node.settings);
         if !self.operators.takeovers.is_empty() {
             let ready = self.node.engine.member().voter.ready();
@@ -138,20 +142,31 @@ impl Daemon {
         Response::Accepted { wait_ms: wait.as_millis() }
     }
 
-    /// Returns those of `groups` that this node cannot claim yet because it has just started.
-    fn too_early(&self, groups: GroupSet) -> GroupSet {
+    /// Returns those of `groups` that this node cannot claim yet because it has just started, or
+    /// because another takeover is ahead.
+    fn too_early(&self, groups: GroupSet, now: Instant) -> GroupSet {
         // With a disk that fails, the takeover would come when nobody expects it any more.
         let is_early = |obstacle| match obstacle {
             Obstacle::Unreserved(_) => !self.tokens.is_failing,
             _ => matches!(obstacle, Obstacle::Settling(_)),
         };
-        groups.iter().filter(|id| self.node.engine.obstacle(*id).is_some_and(is_early)).collect()
+        let is_early = |id| self.node.engine.obstacle(id).is_some_and(is_early);
+        groups.iter().filter(|id| is_early(*id) || self.is_outranked(*id, now)).collect()
+    }
+
+    /// Returns whether this node has just withdrawn its claim for that of another one. That node
+    /// may hold the group already, and say so only with its next heartbeat.
+    fn is_outranked(&self, group: GroupId, now: Instant) -> bool {
+        let (engine, patience) = (&self.node.engine, self.node.settings.timing.heartbeat.times(2));
+        let withdrawn = engine.group(group).map(|state| state.reason());
+        matches!(withdrawn, Some((Reason::BetterClaim(_), at)) if now.since(at) < patience)
+            && matches!(engine.obstacle(group), Some(Obstacle::ClaimedBy(_)))
     }
 
     /// Carries out what was too early of a takeover, unless a standby has come since.
     fn resume_takeovers(&mut self, now: Instant) {
         let asked = self.operators.takeovers;
-        self.operators.takeovers = self.too_early(asked);
+        self.operators.takeovers = self.too_early(asked, now);
         for id in asked.difference(self.operators.takeovers).iter() {
             if self.node.engine.group(id).is_some_and(|state| !state.is_standby()) {
                 self.node.engine.handle_takeover(Some(id), now);

@@ -119,6 +119,20 @@ fn a_takeover_right_after_the_start_is_carried_out_once_the_daemon_has_settled()
     });
 }
 
+/// A server sends only a few frames between two heartbeats. After several moves the other one still
+/// takes it for a claimant when it holds the group.
+#[test]
+fn a_takeover_right_after_another_waits_until_that_one_is_known_to_be_done() {
+    let spans = "heartbeat = \"500ms\"\ndead = \"3s\"\npromise = \"4s\"\nsettle = \"7s\"\n";
+    trial::run(PROGRAM, Setup::patient_pair().with_spans(spans), |trial| {
+        trial.begin();
+        for name in ["beta", "alpha"].repeat(15) {
+            trial.order(name, &["takeover", "www"]);
+        }
+        trial.await_holder("alpha");
+    });
+}
+
 #[test]
 fn a_server_that_is_back_before_its_promises_end_has_the_vote_of_the_quorum_server() {
     let setup = Setup::pair().with_longest_promise("3s").with_services("promise = \"3s\"\n");
