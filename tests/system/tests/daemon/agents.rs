@@ -52,7 +52,10 @@ fn prepared(body: impl FnOnce(&mut Trial)) {
 }
 
 fn prepared_with(services: &str, body: impl FnOnce(&mut Trial)) {
-    let setup = Setup::pair().with_services(services);
+    prepared_on(Setup::pair().with_services(services), body);
+}
+
+fn prepared_on(setup: Setup, body: impl FnOnce(&mut Trial)) {
     trial::run(PROGRAM, setup, |trial| {
         write_program(trial, "ocf/resource.d/own/thing", &format!("{BEGIN}{OCF}"));
         write_program(trial, "script", &format!("{BEGIN}{LSB}"));
@@ -109,7 +112,9 @@ fn stop_of(node: &str) -> Vec<String> {
 
 #[test]
 fn agents_are_called_in_order_and_asked_after_each_stop() {
-    served(|trial| {
+    // Any lapse of authority would add calls.
+    prepared_on(Setup::patient_pair().with_services(SERVICES), |trial| {
+        trial.begin();
         assert_eq!(calls(trial), start_of("alpha"));
         let services = trial.status("alpha")["groups"][0]["services"].clone();
         for at in 0..3 {

@@ -126,8 +126,10 @@ fn expect_reason(trial: &mut Trial, node: &str, why: &str) {
     assert!(bite["why"].as_str().unwrap().contains(why), "{bite}");
     let told = trial.ask(node, &["why", "www"]);
     assert!(told.contains("last reset: feeding ended "), "{told}");
-    let started = watchdog(trial, node)["boot_status"].clone();
-    assert_eq!(started[0], "the watchdog had reset the machine", "{started}");
+    // The feeder reads that from the device, and may tell it after the daemon's first answer.
+    trial.await_that("the device's boot status is shown", |trial| {
+        watchdog(trial, node)["boot_status"][0] == "the watchdog had reset the machine"
+    });
 }
 
 #[test]
