@@ -178,6 +178,8 @@ impl<const PORTS: usize> Emulator<'_, '_, PORTS> {
     }
 
     fn run(&mut self, stop: BorrowedFd<'_>) {
+        // A request may be waiting already, and its answer depends on the unlock pin.
+        self.dongle.handle_timeout(self.pins, self.now());
         loop {
             let now = self.now();
             self.take_in(now);
