@@ -1,6 +1,8 @@
 //! What tests on a real kernel share. `tests/suite.toml` names those that run with each enforcer.
 
 use std::cell::Cell;
+use std::io::ErrorKind;
+use std::net::{IpAddr, TcpStream};
 
 use lifesign_core::time::Duration;
 use lifesign_test_runner::needs;
@@ -44,6 +46,13 @@ pub(super) fn await_that(what: &str, mut is_so: impl FnMut() -> bool) {
         assert!(clock::now() < end, "waited in vain until {what}");
         std::thread::sleep(std::time::Duration::from_millis(10));
     }
+}
+
+/// Returns whether the machine with an address says within `millis` that nobody listens there.
+pub(super) fn is_answered(ip: IpAddr, millis: u64) -> bool {
+    let limit = std::time::Duration::from_millis(millis);
+    let outcome = TcpStream::connect_timeout(&(ip, 9).into(), limit);
+    outcome.is_err_and(|error| error.kind() == ErrorKind::ConnectionRefused)
 }
 
 /// Returns what the kernel has of all that a lease and its addresses may leave.

@@ -1,13 +1,12 @@
 //! A holder hears another machine announce its address, on a real kernel.
 
-use std::io::ErrorKind;
-use std::net::{Ipv4Addr, TcpStream};
+use std::net::Ipv4Addr;
 
 use lifesign_core::time::Duration;
 
 use super::super::lease::EnforcerChoice;
 use super::super::packet::{Operation, PacketSocket};
-use super::super::under_test::{self, await_that};
+use super::super::under_test::{self, await_that, is_answered};
 use super::super::{ServiceAddress, arp};
 use super::*;
 use crate::lab::namespace::cable;
@@ -19,9 +18,7 @@ const OTHER: Mac = [2, 0, 0, 0, 0, 9];
 const AUTHORITY: Duration = Duration::from_millis(600_000);
 
 fn answers() -> bool {
-    let limit = std::time::Duration::from_millis(300);
-    let outcome = TcpStream::connect_timeout(&(SERVICE, 9).into(), limit);
-    outcome.is_err_and(|error| error.kind() == ErrorKind::ConnectionRefused)
+    is_answered(SERVICE.into(), 300)
 }
 
 /// Does what is due, and returns whether the holder has spoken for the address since the last call.

@@ -1,8 +1,7 @@
 //! A held group whose addresses change, on adapters of the kernel, while a client asks for one that
 //! stays.
 
-use std::io::ErrorKind;
-use std::net::{IpAddr, TcpStream};
+use std::net::IpAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::{self, JoinHandle};
@@ -14,17 +13,11 @@ use super::*;
 use crate::lab::namespace::elsewhere::Elsewhere;
 use crate::lab::namespace::{Users, cable, enter};
 use crate::net::address::lease::{Enforcer, EnforcerChoice};
-use crate::net::address::under_test;
+use crate::net::address::under_test::{self, is_answered};
 use crate::system::clock;
 
 fn service(ip: &str) -> ServiceAddress {
     ServiceAddress { ip: ip.parse().unwrap(), prefix: 24, adapter: String::new() }
-}
-
-/// Returns whether the machine with an address says within `millis` that nobody listens there.
-fn is_answered(ip: IpAddr, millis: u64) -> bool {
-    let outcome = TcpStream::connect_timeout(&(ip, 9).into(), Span::from_millis(millis));
-    outcome.is_err_and(|error| error.kind() == ErrorKind::ConnectionRefused)
 }
 
 /// Asks for an address all the time until `is_over`; returns how often, and how often in vain. What
