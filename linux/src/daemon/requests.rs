@@ -114,26 +114,27 @@ impl Daemon {
             return refusal;
         }
         self.node.decided(self.view().takeover_text(group));
-        for id in self.groups.ids().iter().filter(|id| group.is_none_or(|group| group == *id)) {
+        let asked = group.map_or_else(|| self.groups.ids(), |group| [group].into_iter().collect());
+        for id in asked.iter() {
             self.groups.clear_failures(id);
             self.tell_able(id, now);
         }
         self.groups.look_at_failures(&mut self.node, now);
         self.node.engine.handle_takeover(group, now);
-        let is_asked = |id: &GroupId| group.is_none_or(|group| group == *id);
-        let outranked = self.groups.ids().iter().filter(is_asked);
-        let outranked: GroupSet = outranked.filter(|id| self.is_outranked(*id, now)).collect();
-        // A single group that is not even claimed now has something of its own in the way.
-        if let Some(group) = group.filter(|_| outranked.is_empty())
-            && self.node.engine.group(group).is_some_and(|state| state.role() == Role::Idle)
-            && let Some(obstacle) = self.node.engine.obstacle(group)
-        {
-            return Response::refused(self.view().explained(group, &obstacle).what);
+        match group {
+            None => self.operators.takeovers = self.too_early(asked, now),
+            Some(group) if self.is_outranked(group, now) => {
+                self.operators.takeovers = self.operators.takeovers.union(asked);
+            }
+            // A single group that is not even claimed now has something of its own in the way.
+            Some(group) => {
+                if self.node.engine.group(group).is_some_and(|state| state.role() == Role::Idle)
+                    && let Some(obstacle) = self.node.engine.obstacle(group)
+                {
+                    return Response::refused(self.view().explained(group, &obstacle).what);
+                }
+            }
         }
-        if group.is_none() {
-            self.operators.takeovers = self.too_early(self.groups.ids(), now);
-        }
-        self.operators.takeovers = self.operators.takeovers.union(outranked);
         let mut wait = longest_move(group, &self.node.settings);
         if !self.operators.takeovers.is_empty() {
             let ready = self.node.engine.member().voter.ready();
