@@ -23,6 +23,11 @@ impl Emulated {
     }
 
     fn with(options: Options) -> Self {
+        Self::late(options, 0)
+    }
+
+    /// Starts a dongle whose ports are there for `delay_ms` before it reads them.
+    fn late(options: Options, delay_ms: u64) -> Self {
         let directory = options.directory.clone();
         let (stop, stopped) = UnixStream::pair().unwrap();
         let (ready, is_ready) = std::sync::mpsc::channel();
@@ -31,6 +36,9 @@ impl Emulated {
             let done = dongle_emulator::run(&options, stopped.as_fd(), &mut |happening| {
                 happenings.push(happening.clone());
                 let _gone = ready.send(());
+                if happenings.len() == 2 {
+                    std::thread::sleep(std::time::Duration::from_millis(delay_ms));
+                }
             });
             done.unwrap();
             happenings
@@ -109,6 +117,15 @@ fn the_firmware_takes_settings_and_keeps_them() {
     assert_eq!(state.ports[1].name.as_deref(), Some("beta"));
     let events = dongle.client(2).log().unwrap();
     assert_eq!(events[0].1.what, What::Started(Cause::Power, 2));
+}
+
+#[test]
+fn a_request_that_waits_at_the_start_is_answered_by_the_unlock_pin() {
+    let folder = Folder::new("emulate");
+    Emulated::start(&folder, false).provision(&settings(&folder, 1)).unwrap();
+    let unlocked = Options { is_unlocked: true, ..options(&folder.path) };
+    let dongle = Emulated::late(unlocked, 200);
+    assert_eq!(dongle.info(1).lock, Lock::Unlocked);
 }
 
 #[test]
