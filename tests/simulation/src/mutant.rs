@@ -18,6 +18,7 @@ const SHELL_TESTS: &[&str] = &[
     "net::address::change::",
     "net::address::host::",
     "net::address::lease::",
+    "net::address::nftables::batch::",
     "net::address::nftables::rules::",
     "net::address::place::",
     "net::address::vmac::",

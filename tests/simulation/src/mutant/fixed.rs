@@ -226,6 +226,7 @@ impl fmt::Display for TestResult {
 
 #[cfg(test)]
 mod tests {
+    use super::super::SHELL_TESTS;
     use super::*;
 
     #[test]
@@ -233,6 +234,14 @@ mod tests {
         let is_fixed = |mutant: &Mutant| SET.iter().any(|kill| kill.mutant.name == mutant.name);
         for kind in list::KINDS {
             assert!(kind.iter().any(is_fixed), "none is of the kind of {}", kind[0].name);
+        }
+    }
+
+    #[test]
+    fn a_test_of_the_daemon_that_kills_here_also_judges_all_mutants() {
+        for kill in SET.iter().filter(|kill| kill.layer == Layer::Shell) {
+            let judges = SHELL_TESTS.iter().any(|start| kill.test.starts_with(start));
+            assert!(judges, "add the module of {} to SHELL_TESTS", kill.test);
         }
     }
 
