@@ -71,35 +71,7 @@ pub(crate) fn lay_silent(near: &str, far: &str, own: &[(IpAddr, u8)]) -> Result<
         silence(name)?;
         switch(name, true)?;
     }
-    await_running(near);
     settle(near, own)
-}
-
-/// Lays a cable to another network namespace and settles both ends. Returns the number of the near
-/// one.
-#[cfg(test)]
-pub(crate) fn lay_to(
-    other: &super::elsewhere::Elsewhere,
-    (near, own): (&str, &[(IpAddr, u8)]),
-    (far, theirs): (&'static str, &[(IpAddr, u8)]),
-) -> Result<u32, Error> {
-    lay(near, far)?;
-    give(far, other)?;
-    let (index, theirs) = (settle(near, own)?, theirs.to_vec());
-    other.run(move || settle(far, &theirs))?;
-    await_running(near);
-    Ok(index)
-}
-
-/// Waits until an interface sends. The end of a cable that was switched on first drops frames until
-/// a work queue of the kernel has seen its carrier.
-#[cfg(test)]
-pub(crate) fn await_running(name: &str) {
-    let running = nix::net::if_::InterfaceFlags::IFF_RUNNING;
-    crate::net::address::under_test::await_that("the cable carries frames", || {
-        let mut all = nix::ifaddrs::getifaddrs().unwrap();
-        all.any(|it| it.interface_name == name && it.flags.contains(running))
-    });
 }
 
 /// Gives an adapter another name.
