@@ -258,7 +258,10 @@ fn without_its_enforcer_an_address_ends_by_its_lifetime() {
         site.pin_neighbours();
         let_expire(&mut addresses, 0);
         addresses.lease.remove().unwrap();
-        await_that("the addresses are gone", || !run("ip -o address").contains("100/"));
+        await_that("the addresses are gone", || {
+            let installed = run("ip -o address");
+            !SERVICES.iter().any(|ip| installed.contains(&format!(" {ip}/")))
+        });
         site.expect_silence(&questions(&SERVICES, &[80, 81]));
     });
 }
