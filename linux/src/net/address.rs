@@ -73,7 +73,7 @@ mod subject;
 mod subnet_route;
 mod take_down;
 #[cfg(test)]
-mod under_test;
+pub(crate) mod under_test;
 mod upkeep;
 mod vmac;
 mod wire;

@@ -167,6 +167,7 @@ mod tests {
         cable::give("far", &other).unwrap();
         settle("near", &own);
         let far = other.run(|| settle("far", &["10.77.0.1", "fd00::1", "fe80::1"]));
+        cable::await_up("near");
         let at = |text: &str, port| match ip(text) {
             IpAddr::V4(ip) => SocketAddr::from((ip, port)),
             IpAddr::V6(ip) => SocketAddrV6::new(ip, port, 0, far).into(),

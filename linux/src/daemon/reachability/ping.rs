@@ -259,11 +259,9 @@ mod tests {
         let v4 = IpAddr::V4(std::net::Ipv4Addr::LOCALHOST);
         let other = cable::lay_silent("near", "far", &[([10, 77, 0, 1].into(), 24)]).unwrap();
         let elsewhere = Elsewhere::open().unwrap();
-        cable::lay("cable", "router").unwrap();
-        cable::give("router", &elsewhere).unwrap();
         let router = IpAddr::from([10, 78, 0, 254]);
-        let right = cable::settle("cable", &[([10, 78, 0, 1].into(), 24)]).unwrap();
-        elsewhere.run(move || cable::settle("router", &[(router, 24)]).unwrap());
+        let (near, far) = ([([10, 78, 0, 1].into(), 24)], [(router, 24)]);
+        let right = cable::lay_to(&elsewhere, ("cable", &near), ("router", &far)).unwrap();
         let (there, astray) =
             ([probe(v4, 0), probe(V6, 0), probe(router, right)], probe(router, other));
         let away = probe("192.0.2.1".parse().unwrap(), 0);

@@ -71,7 +71,42 @@ pub(crate) fn lay_silent(near: &str, far: &str, own: &[(IpAddr, u8)]) -> Result<
         silence(name)?;
         switch(name, true)?;
     }
+    await_up(near);
     settle(near, own)
+}
+
+/// Lays a cable to another network namespace and settles both ends. Returns the number of the near
+/// one.
+#[cfg(test)]
+pub(crate) fn lay_to(
+    other: &super::elsewhere::Elsewhere,
+    (near, own): (&str, &[(IpAddr, u8)]),
+    (far, theirs): (&'static str, &[(IpAddr, u8)]),
+) -> Result<u32, Error> {
+    lay(near, far)?;
+    give(far, other)?;
+    let (index, theirs) = (settle(near, own)?, theirs.to_vec());
+    other.run(move || settle(far, &theirs))?;
+    await_up(near);
+    Ok(index)
+}
+
+/// Waits until an interface sends. The end of a cable that was switched on first drops frames until
+/// a work queue of the kernel has seen its carrier, and has set the operational state.
+/// `IFF_RUNNING` does not tell: it is also set while that state is unknown.
+#[cfg(test)]
+pub(crate) fn await_up(name: &str) {
+    let mut netlink = Netlink::open().unwrap();
+    let ours = header(index_of(&mut netlink, name).unwrap(), (0, 0));
+    let up = (libc::IFLA_OPERSTATE, &[u8::try_from(libc::IF_OPER_UP).unwrap()][..]);
+    crate::net::address::under_test::await_that("the cable carries frames", || {
+        netlink.begin(libc::RTM_GETLINK, libc::NLM_F_DUMP).put(&[0; 16]);
+        let found = netlink.dump("list interfaces", libc::RTM_NEWLINK, |link| {
+            let is_ours = link.body[4..8] == ours[4..8];
+            link.attributes(ours.len()).find(|it| is_ours && *it == up).map(drop)
+        });
+        !found.unwrap().is_empty()
+    });
 }
 
 /// Gives an adapter another name.

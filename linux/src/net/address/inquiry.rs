@@ -75,14 +75,11 @@ mod tests {
                     only_an_address_that_another_machine_has_is_answered_for";
         let Some(_) = enter(name, Users::New).unwrap() else { return };
         let other = Elsewhere::open().unwrap();
-        cable::lay("near", "far").unwrap();
-        cable::give("far", &other).unwrap();
         let ips = |host: u8| {
             let ipv6 = format!("fd00::{host}").parse().unwrap();
             [([10, 77, 0, host].into(), 24), (ipv6, 64)]
         };
-        cable::settle("near", &ips(1)).unwrap();
-        other.run(move || cable::settle("far", &ips(2)).unwrap());
+        cable::lay_to(&other, ("near", &ips(1)), ("far", &ips(2))).unwrap();
         let span = Duration::from_millis(300);
         for at in 0..2 {
             assert!(holder_of(ips(2)[at].0, "near", span).unwrap().is_some());

@@ -40,7 +40,7 @@ pub(super) fn is_without_tcx() -> bool {
 
 /// Waits until something is so.
 #[track_caller]
-pub(super) fn await_that(what: &str, mut is_so: impl FnMut() -> bool) {
+pub(crate) fn await_that(what: &str, mut is_so: impl FnMut() -> bool) {
     let end = clock::now() + Duration::from_millis(30_000);
     while !is_so() {
         assert!(clock::now() < end, "waited in vain until {what}");

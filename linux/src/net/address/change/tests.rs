@@ -40,16 +40,8 @@ fn acquire(addresses: &mut Addresses) {
 /// Lays a cable to a machine of its own.
 fn lay() -> Elsewhere {
     let client = Elsewhere::open().unwrap();
-    cable::lay("near", "far").unwrap();
-    cable::give("far", &client).unwrap();
-    cable::settle("near", &[("10.77.0.1".parse().unwrap(), 24)]).unwrap();
-    let _index =
-        client.run(|| cable::settle("far", &[("10.77.0.2".parse().unwrap(), 24)]).unwrap());
-    // The kernel starts the queue of an interface some time after its carrier has come.
-    let host = "10.77.0.1".parse().unwrap();
-    under_test::await_that("the cable carries frames", || {
-        client.run(move || is_answered(host, 50))
-    });
+    let [near, far] = [1, 2].map(|host| [([10, 77, 0, host].into(), 24)]);
+    cable::lay_to(&client, ("near", &near), ("far", &far)).unwrap();
     client
 }
 
