@@ -23,7 +23,7 @@ fn services(count: usize) -> Vec<ServiceAddress> {
 }
 
 /// Takes a group of so many addresses and gives it up; returns how many requests to the kernel it
-/// took to take them, and to ask neighbours from all of them.
+/// took to take them, and the most that one call made while neighbours were asked from them.
 fn requests(count: usize, enforcer: Enforcer) -> [i64; 2] {
     let services = services(count);
     let mut addresses =
@@ -37,18 +37,18 @@ fn requests(count: usize, enforcer: Enforcer) -> [i64; 2] {
     addresses.acquire(0, now + later, now).unwrap();
     let acquired = steps::taken();
     assert_eq!(installed(&mut addresses), count, "{enforcer}");
-    let (mut calls, mut asked) = (0, 0);
+    let mut most = 0;
     while addresses.poll_timeout() == Some(Instant::ZERO) {
         let before = steps::taken();
         addresses.handle_timeout(clock::now());
-        (calls, asked) = (calls + 1, asked + steps::taken() - before);
+        most = most.max(steps::taken() - before);
     }
     let now = clock::now();
     addresses.renew(0, now + later, now).unwrap();
     addresses.release(0).unwrap();
     assert_eq!(installed(&mut addresses), 0, "{enforcer}");
     addresses.close().unwrap();
-    [acquired - begun, asked / calls]
+    [acquired - begun, most]
 }
 
 /// Renews the lease of as many addresses as there may be, forty times a second for ten seconds;
@@ -91,12 +91,13 @@ fn each_address_costs_one_request_and_neighbours_are_listed_for_all_of_them() {
     let own = own.map(|(ip, prefix)| (ip.parse().unwrap(), prefix));
     cable::lay_silent("near", "far", &own).unwrap();
     for enforcer in [exact, Enforcer::ValidLifetime] {
-        let [few, asked] = requests(2, enforcer);
-        let [many, asked_by_many] = requests(MAX_ADDRESSES, enforcer);
+        let [few, _] = requests(2, enforcer);
+        let [many, listings] = requests(MAX_ADDRESSES, enforcer);
         let more = i64::try_from(MAX_ADDRESSES).unwrap() - 2;
         // A lease whose guard ran out before the kernel looked is granted once more.
         assert!((more..more + 20).contains(&(many - few)), "{enforcer}: {few} and {many}");
-        assert!(asked_by_many <= asked, "{enforcer}: {asked} and {asked_by_many}");
+        // The neighbours, and the router of each IP version, however far a call gets in its time.
+        assert!((2..=3).contains(&listings), "{enforcer}: {listings}");
     }
 }
 
