@@ -11,6 +11,7 @@
 //! |---|---|
 //! | arriving IP to the address | while it may be installed, unless it is for another MAC address |
 //! | leaving IP from it | unless it is in transit, or the address is there for direct routing |
+//! | leaving TCP of a local socket that is connected to it | if DNAT has led it elsewhere |
 //! | leaving ARP or advertisement of it | the same, unless it is known to be gone (proxy ARP) |
 //! | leaving frame from a closed MAC address | unless it is in transit |
 //!
@@ -39,8 +40,8 @@ use self::assembler::{
     Assembler, BUFFER, CALL, CALL_BOOT_TIME, CONTEXT, FRAME, JUMP_EQUAL, JUMP_EQUAL_REGISTER,
     JUMP_LESS_REGISTER, JUMP_NOT_EQUAL, JUMP_NOT_EQUAL_REGISTER, JUMP_NOT_LESS_REGISTER, KEY,
     LOAD_BYTE, LOAD_DOUBLE, LOAD_WORD, Label, MOVE, MOVE_IMMEDIATE, PACKET_ARRIVED_ON,
-    PACKET_INTERFACE, PACKET_PROTOCOL, PACKET_TC_INDEX, PACKET_TYPE, PASS, RECORD, STORE_DOUBLE,
-    STORE_WORD,
+    PACKET_INTERFACE, PACKET_PROTOCOL, PACKET_SOCKET, PACKET_TC_INDEX, PACKET_TYPE, PASS, RECORD,
+    SOCKET_PEER_IPV4, SOCKET_PEER_IPV6, STORE_DOUBLE, STORE_WORD,
 };
 use self::word::{ARRIVALS, Field, OWN_MACS};
 
@@ -115,16 +116,17 @@ impl ProgramWriter<'_> {
     }
 
     fn judge_ipv4(&mut self) {
-        self.code.load_network(IPV4_ADDRESSES, 8);
+        self.code.load_network(0, IPV4_HEADER_LEN);
         if self.role == Role::Egress {
-            self.find_ipv4(0, PASS);
+            self.drop_translated(&IPV4_CONNECTION, Self::find_ipv4);
+            self.find_ipv4(IPV4_SOURCE, PASS);
             return self.judge_sent();
         }
         let destination = self.code.label();
-        self.find_ipv4(0, destination);
+        self.find_ipv4(IPV4_SOURCE, destination);
         self.stamp();
         self.code.place(destination);
-        self.find_ipv4(4, PASS);
+        self.find_ipv4(IPV4_DESTINATION, PASS);
         self.judge_received();
     }
 
@@ -152,6 +154,7 @@ impl ProgramWriter<'_> {
         let discovery = self.code.label();
         self.code.load_network(0, IPV6_HEADER_LEN);
         if self.role == Role::Egress {
+            self.drop_translated(&IPV6_CONNECTION, Self::find_ipv6);
             self.find_ipv6(IPV6_SOURCE, discovery);
             self.judge_sent();
         } else {
@@ -200,15 +203,49 @@ impl ProgramWriter<'_> {
 
     /// Decides on a packet from the address that was found.
     fn judge_sent(&mut self) {
-        let drop = self.code.label();
         self.go_if_open(PASS);
         self.code.emit(LOAD_WORD, 1, CONTEXT, PACKET_TC_INDEX, 0);
         self.code.jump(JUMP_EQUAL, 1, STAMP, PASS);
         self.go_if_from_arrival(PASS);
+        self.drop_unless_direct(PASS);
+    }
+
+    /// Drops TCP of a local socket that is connected to a closed address, if the loaded header has
+    /// another destination. The replies would get the address back behind the last interface.
+    ///
+    /// Only TCP: a tunnel's outer packets keep their socket too, and some of those are UDP.
+    fn drop_translated(&mut self, connection: &Connection, find: fn(&mut Self, i16, Label)) {
+        let (translated, other) = (self.code.label(), self.code.label());
+        self.code.emit(LOAD_WORD, 1, CONTEXT, PACKET_ARRIVED_ON, 0);
+        self.code.jump(JUMP_NOT_EQUAL, 1, 0, other);
+        self.code.emit(LOAD_BYTE, 1, FRAME, BUFFER + connection.protocol, 0);
+        self.code.jump(JUMP_NOT_EQUAL, 1, TCP, other);
+        self.code.emit(LOAD_DOUBLE, 3, CONTEXT, PACKET_SOCKET, 0);
+        self.code.jump(JUMP_EQUAL, 3, 0, other);
+        for (in_socket, in_header) in connection.words() {
+            self.code.emit(LOAD_WORD, 1, 3, in_socket, 0);
+            self.code.emit(LOAD_WORD, 2, FRAME, BUFFER + in_header, 0);
+            self.code.jump_register(JUMP_NOT_EQUAL_REGISTER, 1, 2, translated);
+        }
+        self.code.go(other);
+        self.code.place(translated);
+        for (in_socket, in_header) in connection.words() {
+            self.code.emit(LOAD_WORD, 1, 3, in_socket, 0);
+            self.code.emit(STORE_WORD, FRAME, 1, BUFFER + in_header, 0);
+        }
+        find(self, connection.destination, other);
+        self.go_if_open(other);
+        self.drop_unless_direct(other);
+        self.code.place(other);
+    }
+
+    /// Jumps if the address is there only for direct routing at the time in register 0; else drops.
+    fn drop_unless_direct(&mut self, to: Label) {
+        let drop = self.code.label();
         self.load(1, Field::DirectRouting);
         self.code.jump(JUMP_EQUAL, 1, 0, drop);
         self.load(1, Field::Installed);
-        self.code.jump_register(JUMP_NOT_LESS_REGISTER, 0, 1, PASS);
+        self.code.jump_register(JUMP_NOT_LESS_REGISTER, 0, 1, to);
         self.code.place(drop);
         self.code.exit(VERDICT_DROP);
     }
@@ -295,6 +332,36 @@ impl ProgramWriter<'_> {
     }
 }
 
+/// Where the header and the socket of one version of IP say what a connection is.
+#[derive(Debug)]
+struct Connection {
+    protocol: i16,
+    destination: i16,
+    /// The destination in the socket.
+    peer: i16,
+    address_len: i16,
+}
+
+impl Connection {
+    /// Returns where each word of the destination is, in the socket and in the header.
+    fn words(&self) -> impl Iterator<Item = (i16, i16)> {
+        (0..self.address_len).step_by(4).map(|at| (self.peer + at, self.destination + at))
+    }
+}
+
+const IPV4_CONNECTION: Connection = Connection {
+    protocol: IPV4_PROTOCOL,
+    destination: IPV4_DESTINATION,
+    peer: SOCKET_PEER_IPV4,
+    address_len: 4,
+};
+const IPV6_CONNECTION: Connection = Connection {
+    protocol: IPV6_NEXT_HEADER,
+    destination: IPV6_DESTINATION,
+    peer: SOCKET_PEER_IPV6,
+    address_len: 16,
+};
+
 /// Returns where in a record one of the interfaces is on which packets have arrived.
 const fn arrival(at: u8) -> i16 {
     Field::Arrivals.offset() + at as i16 * 8
@@ -309,14 +376,17 @@ const STAMP: u32 = 0x4c53;
 
 const ARP_SENDER: u32 = 14;
 const ARP_TARGET: u32 = 24;
-/// The source, which the destination follows.
-const IPV4_ADDRESSES: u32 = 12;
+const IPV4_HEADER_LEN: u32 = 20;
+const IPV4_PROTOCOL: i16 = 9;
+const IPV4_SOURCE: i16 = 12;
+const IPV4_DESTINATION: i16 = 16;
 const IPV6_HEADER_LEN: u32 = 40;
 const IPV6_NEXT_HEADER: i16 = 6;
 const IPV6_SOURCE: i16 = 8;
 const IPV6_DESTINATION: i16 = 24;
 const DISCOVERY_LEN: u32 = 24;
 const DISCOVERY_TARGET: i16 = 8;
+const TCP: u32 = 6;
 const ICMPV6: u32 = 58;
 const NEIGHBOUR_SOLICITATION: u32 = 135;
 const NEIGHBOUR_ADVERTISEMENT: u32 = 136;

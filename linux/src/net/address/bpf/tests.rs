@@ -268,6 +268,41 @@ fn what_comes_from_the_holder_passes_through_and_what_nat_makes_does_not() {
 }
 
 #[test]
+fn local_tcp_to_a_closed_address_goes_there_or_nowhere() {
+    let to = |destination: IpAddr, protocol: u8| match destination {
+        IpAddr::V4(ip) => {
+            let mut frame = ipv4([172, 17, 0, 1], ip.octets());
+            frame[14 + 9] = protocol;
+            packet(&frame)
+        }
+        IpAddr::V6(ip) => packet(&ipv6("fd00::1", &ip.to_string(), protocol, &[0; 8])),
+    };
+    let ipv6 = [SIX, "fd00::9"].map(|ip| ip.parse().unwrap());
+    for (place, [service, other]) in
+        [[FIRST, OTHER].map(IpAddr::from), ipv6].into_iter().enumerate()
+    {
+        let (mut host, peer) = (Host::new(), Some(service));
+        let translated = Packet { peer, ..to(other, 6) };
+        assert!(!host.passes(Egress, &mut translated.clone()));
+        for (mut packet, what) in [
+            (Packet { peer, ..to(service, 6) }, "on its way to the holder"),
+            (Packet { peer, ..to(other, 17) }, "in a tunnel"),
+            (Packet { arrived_on: GUEST, ..translated.clone() }, "of another network namespace"),
+            (Packet { peer: Some(other), ..to(service, 6) }, "translated to the holder"),
+            (to(other, 6), "without a socket"),
+        ] {
+            assert!(host.passes(Egress, &mut packet), "{what}");
+        }
+        host.set(place, Field::Deadline, NOW + 1);
+        assert!(host.passes(Egress, &mut translated.clone()), "on the holder");
+        host.set(place, Field::Deadline, 0).set(place, Field::Installed, 0);
+        assert!(!host.passes(Egress, &mut translated.clone()), "on a standby");
+        host.set(place, Field::DirectRouting, 1);
+        assert!(host.passes(Egress, &mut translated.clone()), "with direct routing");
+    }
+}
+
+#[test]
 fn requests_pass_once_the_address_is_gone_and_on_their_way_over_a_bridge() {
     let (request, mut host) = (packet(&ipv4(OTHER, FIRST)), Host::new());
     assert!(host.passes(Ingress, &mut Packet { is_for_other_host: true, ..request.clone() }));

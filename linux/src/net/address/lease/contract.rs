@@ -204,6 +204,16 @@ fn what_is_on_its_way_to_the_holder_passes() {
     });
 }
 
+/// The outer packets belong to the program's socket, and go elsewhere than that, as after DNAT.
+#[test]
+fn local_programs_reach_a_holder_behind_a_tunnel() {
+    play("local_programs_reach_a_holder_behind_a_tunnel", |site, enforcer| {
+        let _addresses = open(enforcer);
+        site.hand_to_remote();
+        site.expect(&SERVICES.map(|ip| (Side::Loopback, (ip, 80).into())), Server::Peer);
+    });
+}
+
 #[test]
 fn an_address_on_loopback_for_direct_routing_is_left_alone() {
     play("an_address_on_loopback_for_direct_routing_is_left_alone", |site, enforcer| {

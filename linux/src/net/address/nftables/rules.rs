@@ -11,6 +11,7 @@
 //! | inet | input | packets to a closed address |
 //! | inet | output | packets *from* it, also once it is gone, and to it while it is here |
 //! | inet | `after_nat` | packets to which NAT has given a service address that is elsewhere |
+//! | inet | `after_input_nat` | the same, for local programs |
 //! | inet | postrouting | packets from a closed address that is installed here, after NAT |
 //! | arp | input | ARP to a closed address; announcements by another holder pass |
 //! | arp | output | ARP from it; ARP of a group with a MAC address from another one |
@@ -18,9 +19,9 @@
 //!
 //! Neighbour discovery needs no rule: an advertisement comes from the address that it is about.
 //!
-//! What the holder elsewhere sends through this host has the service address as its source before
-//! NAT too. The chain `before_nat` marks it, and `after_nat` takes the mark away again. So no rule
-//! needs connection tracking, which would switch that on for the whole host.
+//! What the holder elsewhere sends to or through this host has the service address as its source
+//! before NAT too. A chain before NAT marks it, and the one after NAT takes the mark away again. So
+//! no rule needs connection tracking, which would switch that on for the whole host.
 //!
 //! A table of another name, of ARP alone, has the sets `own4` (addresses that may be on one of
 //! several adapters) and `adapters`: ARP from such an address leaves by no other adapter, as
@@ -142,21 +143,27 @@ impl Batch {
     }
 
     /// Adds the rules for packets that get a service address on a host that does not have it. A
-    /// forwarded packet with somebody else's mark keeps that, and passes.
+    /// packet with somebody else's mark keeps that, and passes.
     fn add_standby_rules(&mut self) {
         // IPv6 sockets go on sending from an address that has been deleted.
         self.add_for_both("output", |rule, ip| {
             rule.source(ip).within(ip.known).outside(ip.live).remote(LOCAL_SOURCE).verdict(DROP);
         });
-        self.add_chain(Family::Inet, "before_nat", hook(POSTROUTING, SOURCE_NAT - 1));
-        self.add_for_both("before_nat", |rule, ip| {
+        self.add_around_nat(POSTROUTING, ["before_nat", "after_nat"]);
+        self.add_around_nat(INPUT, ["before_input_nat", "after_input_nat"]);
+    }
+
+    /// Adds two chains around the change of source addresses at the hook with `number`.
+    fn add_around_nat(&mut self, number: u32, [before, after]: [&str; 2]) {
+        self.add_chain(Family::Inet, before, hook(number, SOURCE_NAT - 1));
+        self.add_for_both(before, |rule, ip| {
             rule.source(ip).within(ip.known).outside(ip.live).marked(0).mark(IN_TRANSIT);
         });
-        self.add_chain(Family::Inet, "after_nat", hook(POSTROUTING, SOURCE_NAT + 1));
-        self.add_rule(Family::Inet, "after_nat", |rule| {
+        self.add_chain(Family::Inet, after, hook(number, SOURCE_NAT + 1));
+        self.add_rule(Family::Inet, after, |rule| {
             rule.marked(IN_TRANSIT).mark(0).verdict(ACCEPT);
         });
-        self.add_for_both("after_nat", |rule, ip| {
+        self.add_for_both(after, |rule, ip| {
             rule.source(ip).within(ip.known).outside(ip.live);
             rule.marked(0).remote(LOCAL_SOURCE).verdict(DROP);
         });

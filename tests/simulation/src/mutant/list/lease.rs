@@ -13,6 +13,24 @@ pub(super) const MUTANTS: &[Mutant] = &[
         }],
     ),
     caught(
+        "nat-answers-local-programs",
+        "NAT lets no host answer its own programs as an address that it does not hold.",
+        &[Change {
+            file: "linux/src/net/address/nftables/rules.rs",
+            find: "self.add_around_nat(INPUT, [\"before_input_nat\", \"after_input_nat\"]);",
+            replace: "",
+        }],
+    ),
+    caught(
+        "nat-answers-local-programs-in-bpf",
+        "The same where a program enforces it.",
+        &[Change {
+            file: "linux/src/net/address/bpf.rs",
+            find: "self.drop_unless_direct(other);",
+            replace: "",
+        }],
+    ),
+    caught(
         "nat-taken-for-transit",
         "Only what arrived with a service address as its source leaves with it while closed.",
         &[Change {

@@ -121,6 +121,17 @@ impl Site {
         forget();
     }
 
+    /// Gives the service addresses to the far end of the tunnel, and routes them there.
+    pub(super) fn hand_to_remote(&self) {
+        self.remote.run(|| {
+            all("ip address add 10.77.0.100/32 dev tun0
+                ip address add fd00:77::100/128 dev tun0 nodad");
+            serve(Server::Peer, &[80]);
+        });
+        all("ip route add 10.77.0.100 encap ip id 1 dst 192.0.2.2 dev tun0 src 10.77.0.1
+            ip route add fd00:77::100 encap ip id 1 dst 192.0.2.2 dev tun0 src fd00:77::1");
+    }
+
     /// Demands that `server` answers every question.
     #[track_caller]
     pub(super) fn expect(&self, questions: &[Question], server: Server) {
@@ -158,10 +169,7 @@ impl Site {
 /// Returns a question from each side to each port of each address.
 pub(super) fn questions(ips: &[IpAddr], ports: &[u16]) -> Vec<Question> {
     let targets = ips.iter().flat_map(|ip| ports.iter().map(|port| SocketAddr::new(*ip, *port)));
-    let mut all: Vec<Question> = targets.flat_map(|to| Side::ALL.map(|side| (side, to))).collect();
-    // The host has no such rule for its own programs.
-    all.retain(|(side, to)| (*side, to.port()) != (Side::Loopback, 82));
-    all
+    targets.flat_map(|to| Side::ALL.map(|side| (side, to))).collect()
 }
 
 /// Runs each line.
@@ -234,6 +242,8 @@ const HOST: &str = "sysctl -qw net.ipv4.ip_forward=1 net.ipv6.conf.all.forwardin
     nft add rule inet nat local fib daddr type local tcp dport 81 jump web
     nft add rule inet nat in ip daddr 10.77.0.100 tcp dport 82 jump web
     nft add rule inet nat in ip6 daddr fd00:77::100 tcp dport 82 jump web
+    nft add rule inet nat local ip daddr 10.77.0.100 tcp dport 82 jump web
+    nft add rule inet nat local ip6 daddr fd00:77::100 tcp dport 82 jump web
     nft add rule inet nat out ip saddr 172.17.0.0/16 masquerade
     nft add rule inet nat out ip6 saddr fd00:17::/64 masquerade";
 
