@@ -158,7 +158,7 @@ mod tests {
         };
         let mut cases = vec![vec![], few.map(Subject::from).to_vec(), vec![Subject::Mac(mac)]];
         cases.extend(few.map(|ip| vec![ip.into()]));
-        cases.extend([many(0xfd00), many(0xfe80), Subject::most(mac)]);
+        cases.extend([many(0xfd00), many(0xfe80), Subject::most(mac), vec![few[2].into(); 512]]);
         let records = Records::new().unwrap();
         for subjects in cases {
             let loaded = Programs::load(&records, &subjects);

@@ -22,6 +22,8 @@ pub(super) struct Packet {
     pub(super) tc_index: u32,
     /// What its socket is connected to, if it has one.
     pub(super) peer: Option<IpAddr>,
+    /// How many instructions have run for it.
+    pub(super) steps: usize,
 }
 
 struct Machine<'a> {
@@ -44,6 +46,7 @@ pub(super) fn run(
     let mut at = 0;
     while program[at].code != EXIT {
         let jump = machine.step(program[at], program[at + 1].immediate);
+        machine.packet.steps += 1;
         at += 1 + usize::try_from(jump).expect("no jump goes back");
     }
     u32::try_from(machine.register[0] & 0xffff_ffff).unwrap()

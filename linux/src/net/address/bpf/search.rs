@@ -2,6 +2,7 @@
 //!
 //! Each goes on with [`RECORD`] pointing to the subject's record, or jumps to `otherwise`.
 
+use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 use super::super::netlink::LOOPBACK;
@@ -74,18 +75,23 @@ impl<'a> ProgramWriter<'a> {
         }
         self.code.emit(LOAD_DOUBLE, KEY, FRAME, BUFFER + offset, 0);
         self.code.emit(LOAD_DOUBLE, KEY_LOW, FRAME, BUFFER + offset + 8, 0);
-        for (place, ip) in self.ipv6() {
+        let mut distinct = BTreeMap::<Ipv6Addr, Vec<usize>>::new();
+        self.ipv6().for_each(|(place, ip)| distinct.entry(ip).or_default().push(place));
+        // No match goes on to other addresses: the verifier would follow each through all of them.
+        for (ip, places) in distinct {
             let next = self.code.label();
             for (key, half) in [KEY, KEY_LOW].into_iter().zip(halves(ip)) {
                 self.code.load_constant(1, half);
                 self.code.jump_register(JUMP_NOT_EQUAL_REGISTER, key, 1, next);
             }
-            self.point_to(place);
-            if ip.is_unicast_link_local() {
-                self.go_if_on_its_link(found, next);
-            } else {
-                self.code.go(found);
+            let is_link_local = ip.is_unicast_link_local();
+            for place in places {
+                self.point_to(place);
+                if is_link_local {
+                    self.go_if_on_its_link(found);
+                }
             }
+            self.code.go(if is_link_local { otherwise } else { found });
             self.code.place(next);
         }
         self.code.go(otherwise);
@@ -108,7 +114,8 @@ impl<'a> ProgramWriter<'a> {
 
     /// Jumps to `found` if the packet is on the interface of a link-local address. Packets on
     /// loopback do not say which interface they mean, so there any that is closed counts.
-    fn go_if_on_its_link(&mut self, found: Label, next: Label) {
+    fn go_if_on_its_link(&mut self, found: Label) {
+        let next = self.code.label();
         for field in [Field::Base, Field::Seat] {
             self.load(1, field);
             self.code.jump_register(JUMP_EQUAL_REGISTER, 3, 1, found);
@@ -119,6 +126,7 @@ impl<'a> ProgramWriter<'a> {
                 self.code.jump_register(JUMP_LESS_REGISTER, 0, 1, to);
             }
         }
+        self.code.place(next);
     }
 
     /// Drops ARP whose loaded sender belongs to a group with another MAC address than the frame's.

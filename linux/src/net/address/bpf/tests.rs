@@ -333,6 +333,19 @@ fn a_link_local_address_is_closed_on_its_interface_and_on_loopback() {
     }
 }
 
+/// Else the verifier of Linux 6.1 follows each match through all later addresses, and gives up.
+#[test]
+fn the_search_ends_at_a_link_local_address_of_another_interface() {
+    let steps = |count: u16| {
+        let subject = |last| Subject::from(IpAddr::from([0xfe80, 0, 0, 0, 0, 0, 0, last]));
+        let subjects: Vec<_> = (1..=count).map(subject).collect();
+        let mut sent = Packet { interface: GUEST, ..packet(&ipv6("fe80::1", SIX, 17, &[0; 8])) };
+        assert!(Host::of(&subjects).passes(Egress, &mut sent));
+        sent.steps
+    };
+    assert_eq!(steps(512), steps(2));
+}
+
 #[test]
 fn frames_of_the_holder_with_a_mac_address_reach_guests_on_a_bridge() {
     let mac = [2, 0xff, 0xff, 0xff, 0xff, 0xff];
