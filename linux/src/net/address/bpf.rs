@@ -11,8 +11,8 @@
 //! |---|---|
 //! | arriving IP to the address | while it may be installed, unless it is for another MAC address |
 //! | leaving IP from it | unless it is in transit, or the address is there for direct routing |
-//! | leaving TCP of a local socket that is connected to it | if DNAT has led it elsewhere |
 //! | leaving ARP or advertisement of it | the same, unless it is known to be gone (proxy ARP) |
+//! | leaving TCP of a local socket that is connected to it | if DNAT has led it elsewhere |
 //! | leaving frame from a closed MAC address | unless it is in transit |
 //!
 //! A packet is *in transit* if it had that source when it arrived, and did not get it here by NAT.
