@@ -91,7 +91,7 @@ impl GroupCheck {
         let overshoot = if watchdog.is_some() { "overshoot" } else { "kernel overshoot" };
         for (letter, name, value, unit, why) in [
             ("L", "promise", terms.promise_ms, "ms", "on the clock of a voter"),
-            ("rho", "clock error", rho, "% ", "of every clock"),
+            ("rho", "clock drift", rho, "% ", "of every clock"),
             ("S", "stop budget", terms.stop_ms, "ms", stop),
             ("g", "daemon lateness", terms.granularity_ms, "ms", granularity),
             ("K", overshoot, terms.overshoot_ms, "ms", enforcer),

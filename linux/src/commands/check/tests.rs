@@ -17,7 +17,7 @@ heartbeat 5 ms, dead 22 ms, settle 200 ms, dispute 66 ms, longest promise 25 ms,
 
 group www, guard address, on alpha, beta
   L    promise                   25.000 ms  on the clock of a voter
-  rho  clock error                1.000 %   of every clock
+  rho  clock drift                1.000 %   of every clock
   S    stop budget                0.000 ms  the kernel silences the addresses
   g    daemon lateness            0.000 ms  the kernel enforces the deadline
   K    kernel overshoot           0.100 ms  bpf
