@@ -97,13 +97,12 @@ pub(crate) fn lay_to(
 #[cfg(test)]
 pub(crate) fn await_up(name: &str) {
     let mut netlink = Netlink::open().unwrap();
-    let ours = header(index_of(&mut netlink, name).unwrap(), (0, 0));
     let up = (libc::IFLA_OPERSTATE, &[u8::try_from(libc::IF_OPER_UP).unwrap()][..]);
     crate::net::address::under_test::await_that("the cable carries frames", || {
         netlink.begin(libc::RTM_GETLINK, libc::NLM_F_DUMP).put(&[0; 16]);
         let found = netlink.dump("list interfaces", libc::RTM_NEWLINK, |link| {
-            let is_ours = link.body[4..8] == ours[4..8];
-            link.attributes(ours.len()).find(|it| is_ours && *it == up).map(drop)
+            let adapter = crate::net::address::netlink::read_adapter(link)?;
+            link.attributes(16).find(|it| adapter.name == name && *it == up).map(drop)
         });
         !found.unwrap().is_empty()
     });
