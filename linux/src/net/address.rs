@@ -53,6 +53,7 @@ mod macvlan;
 mod many;
 pub(crate) mod message;
 pub mod monitor;
+mod nat_guard;
 pub(crate) mod ndp;
 mod neighbour;
 mod neighbour_questions;
@@ -330,7 +331,7 @@ impl Addresses {
     /// Starts the threads that make the requests which may wait. That is left until they are
     /// needed, since a process may be forked after [`open_on`](Self::open_on).
     fn start_threads(&mut self) -> Result<(), Error> {
-        self.lease.start_thread().and_then(|()| self.refresher.start())
+        self.lease.start_threads().and_then(|()| self.refresher.start())
     }
 
     /// Takes in everything that the descriptor of [`AsFd`](std::os::fd::AsFd) tells of.

@@ -63,6 +63,12 @@ impl Groups {
                 node.alert(format!("{}{reason}", unguarded(&interface)));
             }
             AddressEvent::Guarded { interface } => node.end_alerts(&unguarded(&interface)),
+            AddressEvent::NatUnguarded { reason } => node.alert(format!(
+                "{}{reason}; load the modules nf_tables, nft_chain_nat, nft_nat, nft_ct, \
+                 nft_fib_ipv4 and nft_fib_ipv6",
+                unguarded(NAT)
+            )),
+            AddressEvent::NatGuarded => node.end_alerts(&unguarded(NAT)),
             AddressEvent::StrayDeleted { group, ip } => {
                 let name = node.group_name(group);
                 say_seldom(format!("{name}: deleted {ip}, which somebody added here"), node, now);
@@ -189,9 +195,11 @@ pub(super) fn say_seldom(text: String, node: &mut Node, now: Instant) {
     }
 }
 
-/// Returns how the alert begins that the lease is not in force on an interface.
-fn unguarded(interface: &str) -> String {
-    format!("the kernel lease does not cover {interface}: ")
+const NAT: &str = "the host's NAT";
+
+/// Returns how the alert begins that the lease is not in force on an interface, or for [`NAT`].
+fn unguarded(way: &str) -> String {
+    format!("the kernel lease does not cover {way}: ")
 }
 
 /// Returns which adapter an address needs, in words.

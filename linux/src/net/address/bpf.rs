@@ -12,12 +12,13 @@
 //! | arriving IP to the address | while it may be installed, unless it is for another MAC address |
 //! | leaving IP from it | unless it is in transit, or the address is there for direct routing |
 //! | leaving ARP or advertisement of it | the same, unless it is known to be gone (proxy ARP) |
-//! | leaving TCP of a local socket that is connected to it | if DNAT has led it elsewhere |
+//! | leaving IP of a local program to it | if DNAT has led it elsewhere |
 //! | leaving frame from a closed MAC address | unless it is in transit |
 //!
 //! A packet is *in transit* if it had that source when it arrived, and did not get it here by NAT.
 //! The ingress program stamps such packets in `tc_index`. Other people's filters may overwrite the
-//! stamp, so it notes the interface too: what came in by that one and leaves by another passes.
+//! stamp, so it notes the interface too: what came in by that one and leaves by another passes,
+//! unless the address may be installed: replies that NAT has made may take the same way.
 //!
 //! An address that another machine announces on its interface, by ARP or by neighbour discovery, is
 //! closed at once: its deadline becomes the time of that. So a machine that was paused, whose
@@ -40,8 +41,8 @@ use self::assembler::{
     Assembler, BUFFER, CALL, CALL_BOOT_TIME, CONTEXT, FRAME, JUMP_EQUAL, JUMP_EQUAL_REGISTER,
     JUMP_LESS_REGISTER, JUMP_NOT_EQUAL, JUMP_NOT_EQUAL_REGISTER, JUMP_NOT_LESS_REGISTER, KEY,
     LOAD_BYTE, LOAD_DOUBLE, LOAD_WORD, Label, MOVE, MOVE_IMMEDIATE, PACKET_ARRIVED_ON,
-    PACKET_INTERFACE, PACKET_PROTOCOL, PACKET_SOCKET, PACKET_TC_INDEX, PACKET_TYPE, PASS, RECORD,
-    SOCKET_PEER_IPV4, SOCKET_PEER_IPV6, STORE_DOUBLE, STORE_WORD,
+    PACKET_INTERFACE, PACKET_PRIORITY, PACKET_PROTOCOL, PACKET_TC_INDEX, PACKET_TYPE, PASS, RECORD,
+    STORE_DOUBLE, STORE_WORD,
 };
 use self::word::{ARRIVALS, Field, OWN_MACS};
 
@@ -70,6 +71,9 @@ pub(crate) fn program(role: Role, subjects: &[Subject], map: u32) -> Vec<Instruc
     if subjects.iter().any(Subject::is_mac) {
         writer.judge_mac();
     }
+    if role == Role::Egress && subjects.iter().any(|it| matches!(it, Subject::Ip(..))) {
+        writer.drop_translated();
+    }
     if writer.ipv4().next().is_some() {
         writer.for_protocol(libc::ETH_P_IP, ProgramWriter::judge_ipv4);
         writer.for_protocol(libc::ETH_P_ARP, ProgramWriter::judge_arp);
@@ -80,6 +84,12 @@ pub(crate) fn program(role: Role, subjects: &[Subject], map: u32) -> Vec<Instruc
     writer.code.place(PASS);
     writer.code.exit(VERDICT_NEXT);
     writer.code.link()
+}
+
+/// Returns the priority by which the [table for NAT](super::nftables::nat) tells the programs that
+/// a local packet was for the address in `place` before DNAT. No interface sees that address.
+pub(super) fn translated_priority(place: usize) -> u32 {
+    STAMP << 16 | u32::try_from(place).unwrap_or(0)
 }
 
 /// A program that is being written.
@@ -118,7 +128,6 @@ impl ProgramWriter<'_> {
     fn judge_ipv4(&mut self) {
         self.code.load_network(0, IPV4_HEADER_LEN);
         if self.role == Role::Egress {
-            self.drop_translated(&IPV4_CONNECTION, Self::find_ipv4);
             self.find_ipv4(IPV4_SOURCE, PASS);
             return self.judge_sent();
         }
@@ -154,7 +163,6 @@ impl ProgramWriter<'_> {
         let discovery = self.code.label();
         self.code.load_network(0, IPV6_HEADER_LEN);
         if self.role == Role::Egress {
-            self.drop_translated(&IPV6_CONNECTION, Self::find_ipv6);
             self.find_ipv6(IPV6_SOURCE, discovery);
             self.judge_sent();
         } else {
@@ -206,34 +214,22 @@ impl ProgramWriter<'_> {
         self.go_if_open(PASS);
         self.code.emit(LOAD_WORD, 1, CONTEXT, PACKET_TC_INDEX, 0);
         self.code.jump(JUMP_EQUAL, 1, STAMP, PASS);
+        let installed = self.code.label();
+        self.load(1, Field::Installed);
+        self.code.jump_register(JUMP_LESS_REGISTER, 0, 1, installed);
         self.go_if_from_arrival(PASS);
+        self.code.place(installed);
         self.drop_unless_direct(PASS);
     }
 
-    /// Drops TCP of a local socket that is connected to a closed address, if the loaded header has
-    /// another destination. The replies would get the address back behind the last interface.
-    ///
-    /// Only TCP: a tunnel's outer packets keep their socket too, and some of those are UDP.
-    fn drop_translated(&mut self, connection: &Connection, find: fn(&mut Self, i16, Label)) {
-        let (translated, other) = (self.code.label(), self.code.label());
-        self.code.emit(LOAD_WORD, 1, CONTEXT, PACKET_ARRIVED_ON, 0);
-        self.code.jump(JUMP_NOT_EQUAL, 1, 0, other);
-        self.code.emit(LOAD_BYTE, 1, FRAME, BUFFER + connection.protocol, 0);
-        self.code.jump(JUMP_NOT_EQUAL, 1, TCP, other);
-        self.code.emit(LOAD_DOUBLE, 3, CONTEXT, PACKET_SOCKET, 0);
-        self.code.jump(JUMP_EQUAL, 3, 0, other);
-        for (in_socket, in_header) in connection.words() {
-            self.code.emit(LOAD_WORD, 1, 3, in_socket, 0);
-            self.code.emit(LOAD_WORD, 2, FRAME, BUFFER + in_header, 0);
-            self.code.jump_register(JUMP_NOT_EQUAL_REGISTER, 1, 2, translated);
-        }
-        self.code.go(other);
-        self.code.place(translated);
-        for (in_socket, in_header) in connection.words() {
-            self.code.emit(LOAD_WORD, 1, 3, in_socket, 0);
-            self.code.emit(STORE_WORD, FRAME, 1, BUFFER + in_header, 0);
-        }
-        find(self, connection.destination, other);
+    /// Drops a local packet that DNAT has led away from a closed address. The replies would get the
+    /// address back behind the last interface.
+    fn drop_translated(&mut self) {
+        let other = self.code.label();
+        self.find_translated(other);
+        // The priority was meant for this program, not for a qdisc.
+        self.code.emit(MOVE_IMMEDIATE, 1, 0, 0, 0);
+        self.code.emit(STORE_WORD, CONTEXT, 1, PACKET_PRIORITY, 0);
         self.go_if_open(other);
         self.drop_unless_direct(other);
         self.code.place(other);
@@ -332,36 +328,6 @@ impl ProgramWriter<'_> {
     }
 }
 
-/// Where the header and the socket of one version of IP say what a connection is.
-#[derive(Debug)]
-struct Connection {
-    protocol: i16,
-    destination: i16,
-    /// The destination in the socket.
-    peer: i16,
-    address_len: i16,
-}
-
-impl Connection {
-    /// Returns where each word of the destination is, in the socket and in the header.
-    fn words(&self) -> impl Iterator<Item = (i16, i16)> {
-        (0..self.address_len).step_by(4).map(|at| (self.peer + at, self.destination + at))
-    }
-}
-
-const IPV4_CONNECTION: Connection = Connection {
-    protocol: IPV4_PROTOCOL,
-    destination: IPV4_DESTINATION,
-    peer: SOCKET_PEER_IPV4,
-    address_len: 4,
-};
-const IPV6_CONNECTION: Connection = Connection {
-    protocol: IPV6_NEXT_HEADER,
-    destination: IPV6_DESTINATION,
-    peer: SOCKET_PEER_IPV6,
-    address_len: 16,
-};
-
 /// Returns where in a record one of the interfaces is on which packets have arrived.
 const fn arrival(at: u8) -> i16 {
     Field::Arrivals.offset() + at as i16 * 8
@@ -377,7 +343,6 @@ const STAMP: u32 = 0x4c53;
 const ARP_SENDER: u32 = 14;
 const ARP_TARGET: u32 = 24;
 const IPV4_HEADER_LEN: u32 = 20;
-const IPV4_PROTOCOL: i16 = 9;
 const IPV4_SOURCE: i16 = 12;
 const IPV4_DESTINATION: i16 = 16;
 const IPV6_HEADER_LEN: u32 = 40;
@@ -386,7 +351,6 @@ const IPV6_SOURCE: i16 = 8;
 const IPV6_DESTINATION: i16 = 24;
 const DISCOVERY_LEN: u32 = 24;
 const DISCOVERY_TARGET: i16 = 8;
-const TCP: u32 = 6;
 const ICMPV6: u32 = 58;
 const NEIGHBOUR_SOLICITATION: u32 = 135;
 const NEIGHBOUR_ADVERTISEMENT: u32 = 136;

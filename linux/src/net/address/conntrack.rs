@@ -1,8 +1,7 @@
-//! Connections to a service address that DNAT has led to a container or another machine.
+//! Tracked connections to a service address whose translation is out of date.
 //!
-//! The kernel remembers them when the address has gone, and gives what their target sends that
-//! address as its source. A packet filter of the lease drops it. Where none does, the connections
-//! have to be deleted.
+//! The kernel decides about NAT at the first packet of a connection, and keeps to that when the
+//! address comes or goes.
 
 use std::net::IpAddr;
 
@@ -13,29 +12,47 @@ use super::error::Error;
 use super::message::{Attributes, Message};
 use super::netlink::{Netlink, read_ip};
 
+/// Returns whether the host tracks any connection. A request would load the module where none is.
+pub(super) fn is_in_use() -> bool {
+    std::fs::read_to_string(COUNT).is_ok_and(|count| count.trim() != "0")
+}
+
 /// Deletes the connections that were translated from one of `services`, unless the host has that
-/// address, as on loopback for direct routing. Reads the whole table, so it may take long.
+/// address, as on loopback for direct routing. What their target sends would get it as its source.
 ///
 /// # Errors
 /// [`Error::Call`] where connections are tracked and cannot be listed.
 pub(super) fn forget_translated(services: &[IpAddr]) -> Result<(), Error> {
-    // A request would load the module on a host that tracks nothing.
-    if !std::fs::read_to_string(COUNT).is_ok_and(|count| count.trim() != "0") {
+    if !is_in_use() {
         return Ok(());
     }
     let installed = Netlink::open()?.addresses()?;
     let mut gone = services.to_vec();
     gone.retain(|ip| installed.iter().all(|address| address.ip != *ip));
-    gone.sort_unstable();
+    forget(gone, |connection| connection.is_translated)
+}
+
+/// Deletes the UDP connections to `services` that are not translated, so that the host's DNAT sees
+/// their next packet. A client that keeps its port would stay without an answer. TCP gets a reset.
+///
+/// # Errors
+/// As [`forget_translated`].
+pub(super) fn forget_untranslated_udp(services: &[IpAddr]) -> Result<(), Error> {
+    forget(services.to_vec(), |connection| connection.is_udp && !connection.is_translated)
+}
+
+/// Deletes the stale connections to `services`. Reads the whole table, so it may take long.
+fn forget(mut services: Vec<IpAddr>, is_stale: fn(&Connection) -> bool) -> Result<(), Error> {
+    services.sort_unstable();
     let mut netlink = Netlink::open_protocol(SockProtocol::NetlinkNetFilter)?;
     netlink.begin(GET, libc::NLM_F_DUMP).put(&[0; HEADER_LEN]);
-    let read = |message: &Message<'_>| Translated::read(message, &gone);
-    let translated = match netlink.dump("list tracked connections", NEW, read) {
+    let read = |message: &Message<'_>| Connection::read(message, &services).filter(is_stale);
+    let stale = match netlink.dump("list tracked connections", NEW, read) {
         // The kernel has no `nf_conntrack_netlink`. Trying again would not help.
         Err(error) if error.is(Errno::EINVAL) => return Ok(()),
         outcome => outcome?,
     };
-    for connection in translated {
+    for connection in stale {
         let writer = netlink.begin(DELETE, 0);
         writer.put(&[connection.family, 0, 0, 0]);
         writer.nest(ORIGINAL, |tuple| tuple.put(&connection.tuple));
@@ -50,24 +67,32 @@ pub(super) fn forget_translated(services: &[IpAddr]) -> Result<(), Error> {
     Ok(())
 }
 
-/// What names a connection to the kernel. A deletion without a tuple would flush the table.
+/// A connection, with what names it to the kernel. A deletion without a tuple would flush the
+/// table.
 #[derive(Debug)]
-struct Translated {
+struct Connection {
     family: u8,
     tuple: Vec<u8>,
     zone: Option<Vec<u8>>,
+    is_udp: bool,
+    /// Whether DNAT has given it another destination.
+    is_translated: bool,
 }
 
-impl Translated {
-    /// Reads a connection whose destination was one of the sorted `services`, and is another now.
+impl Connection {
+    /// Reads a connection whose first destination was one of the sorted `services`.
     fn read(message: &Message<'_>, services: &[IpAddr]) -> Option<Self> {
         let attributes = message.attributes(HEADER_LEN);
         let (original, reply) = (find(attributes, &[ORIGINAL])?, find(attributes, &[REPLY])?);
         let asked = address(original, DESTINATION)?;
-        (services.binary_search(&asked).is_ok() && address(reply, SOURCE)? != asked).then(|| Self {
-            family: message.body.first().copied().unwrap_or_default(),
+        services.binary_search(&asked).ok()?;
+        let protocol = Attributes::new(find(Attributes::new(original), &[PROTOCOL])?);
+        Some(Self {
+            family: *message.body.first()?,
             tuple: original.to_vec(),
             zone: find(attributes, &[ZONE]).map(<[u8]>::to_vec),
+            is_udp: find(protocol, &[PROTOCOL_NUMBER])? == [UDP],
+            is_translated: address(reply, SOURCE)? != asked,
         })
     }
 }
@@ -95,6 +120,9 @@ const ORIGINAL: u16 = 1;
 const REPLY: u16 = 2;
 const ZONE: u16 = 18;
 const ADDRESSES: u16 = 1;
+const PROTOCOL: u16 = 2;
+const PROTOCOL_NUMBER: u16 = 1;
+const UDP: u8 = 17;
 /// For IPv4 and IPv6.
 const SOURCE: [u16; 2] = [1, 3];
 const DESTINATION: [u16; 2] = [2, 4];

@@ -51,6 +51,15 @@ pub enum AddressEvent {
         /// Its name.
         interface: String,
     },
+    /// The host has NAT, and the table that keeps it from speaking for the addresses of another
+    /// holder cannot be installed.
+    #[non_exhaustive]
+    NatUnguarded {
+        /// Why.
+        reason: Error,
+    },
+    /// That is over.
+    NatGuarded,
     /// Somebody else has installed an address that is not held here, and it has been deleted.
     #[non_exhaustive]
     StrayDeleted {

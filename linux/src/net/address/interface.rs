@@ -1,4 +1,4 @@
-//! Network interfaces, as far as the choice of a hook for the lease's programs depends on them.
+//! Network interfaces, as far as the lease's programs and tables depend on them.
 
 use super::error::Error;
 use super::message::{Attributes, Message};
@@ -14,6 +14,8 @@ pub(super) struct Interface {
     pub(super) is_of_guest: bool,
     /// Whether it is a port of a bridge, a bond or the like.
     pub(super) is_port: bool,
+    /// Whether its addresses are local only in the routing table of a VRF.
+    pub(super) is_in_vrf: bool,
 }
 
 impl Netlink {
@@ -28,13 +30,36 @@ impl Netlink {
 pub(super) fn read(message: &Message<'_>) -> Option<Interface> {
     let adapter = read_adapter(message)?;
     let find = |wanted| message.attributes(ADAPTER_HEADER_LEN).find(|(kind, _)| *kind == wanted);
-    let mut info = Attributes::new(find(libc::IFLA_LINKINFO).map_or(&[], |(_, info)| info));
-    let kind = info.find(|(kind, _)| *kind == libc::IFLA_INFO_KIND).map(|(_, kind)| kind);
+    let info = Attributes::new(find(libc::IFLA_LINKINFO).map_or(&[], |(_, info)| info));
+    let [kind, master] = [libc::IFLA_INFO_KIND, libc::IFLA_INFO_SLAVE_KIND]
+        .map(|wanted| info.into_iter().find(|(kind, _)| *kind == wanted).map(|(_, kind)| kind));
     Some(Interface {
         index: adapter.index,
         is_up: adapter.up,
         is_of_guest: adapter.mac.is_some() && matches!(kind, Some(b"veth\0" | b"tun\0")),
         is_port: find(libc::IFLA_MASTER).is_some(),
+        is_in_vrf: [kind, master].contains(&Some(b"vrf\0")),
         name: adapter.name,
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::message::{Messages, Writer};
+    use super::*;
+
+    #[test]
+    fn a_vrf_and_its_ports_are_in_a_vrf() {
+        let is_in_vrf = |attribute, kind| {
+            let mut writer = Writer::default();
+            writer.begin(libc::RTM_NEWLINK, 0, 0);
+            writer.put(&[0; ADAPTER_HEADER_LEN]);
+            writer.text(libc::IFLA_IFNAME, "eth0");
+            writer.nest(libc::IFLA_LINKINFO, |info| info.text(attribute, kind));
+            read(&Messages::new(writer.finish()).next().unwrap()).unwrap().is_in_vrf
+        };
+        for attribute in [libc::IFLA_INFO_KIND, libc::IFLA_INFO_SLAVE_KIND] {
+            assert!(is_in_vrf(attribute, "vrf") && !is_in_vrf(attribute, "bridge"));
+        }
+    }
 }

@@ -19,6 +19,9 @@
 //! A closed address is silent. Once it is known to be deleted its place is *vacated*, and what is
 //! on its way to the holder passes. Where nobody says so, that follows when its lifetime is over.
 //!
+//! Beside each enforcer, a [`NatGuard`] keeps the host's NAT from speaking for addresses that are
+//! not installed.
+//!
 //! The hardware address of a group has a lease too: no frame leaves from it while that is closed,
 //! whatever it carries. `valid_lft` cannot do that.
 
@@ -34,6 +37,7 @@ use super::bpf::word::Field;
 use super::error::Error;
 use super::event::AddressEvent;
 use super::mac::Mac;
+use super::nat_guard::NatGuard;
 use super::nftables::Extension;
 use super::subject::{InterfaceName, Subject};
 
@@ -46,6 +50,7 @@ pub use self::enforcer::{Enforcer, EnforcerChoice, Refusal};
 #[derive(Debug)]
 pub(crate) struct Lease {
     mechanism: Mechanism,
+    nat: NatGuard,
     subjects: Vec<Subject>,
     /// One for each subject.
     terms: Vec<Term>,
@@ -96,7 +101,9 @@ impl Lease {
             match Mechanism::start(enforcer, subjects, left, home) {
                 Ok(mechanism) => {
                     let terms = vec![Term::default(); subjects.len()];
-                    return Ok(Self { mechanism, subjects: subjects.to_vec(), terms, refusals });
+                    let (nat, subjects) = (mechanism.covered(subjects), subjects.to_vec());
+                    let nat = NatGuard::open(nat);
+                    return Ok(Self { mechanism, nat, subjects, terms, refusals });
                 }
                 Err(reason) => refusals.push(Refusal { enforcer, reason }),
             }
@@ -106,20 +113,21 @@ impl Lease {
         Err(Error::NoEnforcer { refusals: each.collect::<Vec<_>>().join("; ") })
     }
 
-    /// Starts the thread that the enforcer needs, if it has not been started.
-    pub(crate) fn start_thread(&mut self) -> Result<(), Error> {
+    /// Starts the threads that the lease needs, if they have not been started.
+    pub(crate) fn start_threads(&mut self) -> Result<(), Error> {
+        self.nat.start()?;
         match &mut self.mechanism {
             Mechanism::Bpf(_, guard) => guard.start(),
             Mechanism::Nftables(_) | Mechanism::ValidLifetime => Ok(()),
         }
     }
 
-    /// Returns news of an interface on which the lease is not in force, or is so again.
+    /// Returns news of a way in on which the lease is not in force, or is so again.
     pub(crate) fn poll_event(&self) -> Option<AddressEvent> {
-        match &self.mechanism {
+        self.nat.poll_event().or_else(|| match &self.mechanism {
             Mechanism::Bpf(_, guard) => guard.poll_event(),
             Mechanism::Nftables(_) | Mechanism::ValidLifetime => None,
-        }
+        })
     }
 
     /// Puts the lease in force on an adapter that is to have service addresses.
@@ -145,8 +153,10 @@ impl Lease {
     /// Takes in that the address in `slot` is to be on interface `seat`, which is `base` or a
     /// macvlan on that. A grant has to follow.
     pub(crate) fn locate(&mut self, slot: usize, base: u32, seat: u32) {
-        if let Some(Subject::LinkLocal(_, name)) = self.subjects.get_mut(slot) {
-            *name = InterfaceName::of(seat);
+        match self.subjects.get_mut(slot) {
+            Some(Subject::LinkLocal(_, name)) => *name = InterfaceName::of(seat),
+            Some(Subject::Ip(ip, _)) if seat != 0 => self.nat.note_taken(*ip, seat),
+            _ => {}
         }
         if let Mechanism::Bpf(records, _) = &self.mechanism {
             records.set(slot, Field::Base, base.into());
@@ -246,11 +256,12 @@ impl Lease {
     /// # Errors
     /// [`Error::Call`]
     pub(crate) fn remove(&mut self) -> Result<(), Error> {
-        match &mut self.mechanism {
+        let removed = match &mut self.mechanism {
             Mechanism::Bpf(_, guard) => guard.remove(),
             Mechanism::Nftables(tables) => tables.remove(),
             Mechanism::ValidLifetime => Ok(()),
-        }
+        };
+        self.nat.remove().and(removed)
     }
 
     /// Returns the enforcer at work.

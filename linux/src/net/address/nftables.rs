@@ -28,6 +28,7 @@
 pub(crate) mod arp_filter;
 mod batch;
 mod expression;
+pub(crate) mod nat;
 mod rules;
 #[cfg(test)]
 mod saved;

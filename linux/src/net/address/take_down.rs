@@ -12,7 +12,7 @@ use super::netlink::{Installed, Netlink};
 use super::nftables::arp_filter::ArpFilter;
 use super::place::same_subnet;
 use super::subnet_route::{self, Subnet};
-use super::{ServiceAddress, conntrack, route, source_routing, vmac};
+use super::{ServiceAddress, conntrack, nat_guard, route, source_routing, vmac};
 
 /// What a supervisor needs to take the service addresses down after the daemon was killed.
 ///
@@ -91,7 +91,8 @@ impl TakeDown {
         let _ = ArpFilter::open(Vec::new());
         let services: Vec<IpAddr> = self.services.iter().map(|service| service.ip).collect();
         let forgotten = conntrack::forget_translated(&services);
-        self.closer.remove().and(forgotten)
+        let uncovered = nat_guard::remove_tables();
+        self.closer.remove().and(uncovered).and(forgotten)
     }
 }
 

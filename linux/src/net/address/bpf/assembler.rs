@@ -170,13 +170,10 @@ pub(super) const BUFFER: i16 = -40;
 pub(super) const PACKET_LEN: i16 = 0;
 pub(super) const PACKET_TYPE: i16 = 4;
 pub(super) const PACKET_PROTOCOL: i16 = 16;
+pub(super) const PACKET_PRIORITY: i16 = 32;
 pub(super) const PACKET_ARRIVED_ON: i16 = 36;
 pub(super) const PACKET_INTERFACE: i16 = 40;
 pub(super) const PACKET_TC_INDEX: i16 = 44;
-/// Null, or a pointer to `struct bpf_sock`; since Linux 5.1, as are its fields below.
-pub(super) const PACKET_SOCKET: i16 = 168;
-pub(super) const SOCKET_PEER_IPV4: i16 = 52;
-pub(super) const SOCKET_PEER_IPV6: i16 = 56;
 
 pub(super) const MOVE: u8 = 0xbf;
 pub(super) const MOVE_IMMEDIATE: u8 = 0xb7;

@@ -1,7 +1,5 @@
 //! Runs programs as the kernel would, as far as they use it.
 
-use std::net::IpAddr;
-
 use super::assembler::*;
 
 /// The descriptor of the map in programs that are run here.
@@ -20,8 +18,7 @@ pub(super) struct Packet {
     pub(super) arrived_on: u32,
     pub(super) interface: u32,
     pub(super) tc_index: u32,
-    /// What its socket is connected to, if it has one.
-    pub(super) peer: Option<IpAddr>,
+    pub(super) priority: u32,
     /// How many instructions have run for it.
     pub(super) steps: usize,
 }
@@ -107,16 +104,7 @@ impl Machine<'_> {
             (PACKET, PACKET_ARRIVED_ON, 4) => packet.arrived_on.into(),
             (PACKET, PACKET_INTERFACE, 4) => packet.interface.into(),
             (PACKET, PACKET_TC_INDEX, 4) => packet.tc_index.into(),
-            (PACKET, PACKET_SOCKET, 8) => packet.peer.map_or(0, |_| SOCKET),
-            (SOCKET, SOCKET_PEER_IPV4.., 4) => {
-                let (ipv4, ipv6) = match packet.peer.unwrap() {
-                    IpAddr::V4(ip) => (ip.octets(), ip.to_ipv6_mapped().octets()),
-                    IpAddr::V6(ip) => ([127, 0, 0, 6], ip.octets()),
-                };
-                let fields = [&ipv4[..], &ipv6].concat();
-                let from = at - usize::try_from(SOCKET_PEER_IPV4).unwrap();
-                u32::from_ne_bytes(*fields[from..].first_chunk().unwrap()).into()
-            }
+            (PACKET, PACKET_PRIORITY, 4) => packet.priority.into(),
             _ => panic!("loads {len} bytes from {pointer:#x}"),
         }
     }
@@ -127,6 +115,7 @@ impl Machine<'_> {
             WORDS => self.words[at / 8] = value,
             STACK => self.stack[at..at + 4].copy_from_slice(&low.to_ne_bytes()),
             PACKET if i16::try_from(at) == Ok(PACKET_TC_INDEX) => self.packet.tc_index = low,
+            PACKET if i16::try_from(at) == Ok(PACKET_PRIORITY) => self.packet.priority = low,
             _ => panic!("stores at {pointer:#x}"),
         }
     }
@@ -161,5 +150,4 @@ fn offset(pointer: u64) -> usize {
 const PACKET: u64 = 1 << 32;
 const STACK: u64 = 2 << 32;
 const WORDS: u64 = 3 << 32;
-const SOCKET: u64 = 4 << 32;
 const STACK_LEN: usize = 512;

@@ -8,13 +8,13 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use super::super::netlink::LOOPBACK;
 use super::super::subject::Subject;
 use super::assembler::{
-    BUFFER, CALL, CALL_BOOT_TIME, CONTEXT, FRAME, JUMP_EQUAL_REGISTER, JUMP_LESS_REGISTER,
-    JUMP_NOT_EQUAL, JUMP_NOT_EQUAL_32, JUMP_NOT_EQUAL_REGISTER, KEY, KEY_LOW, LOAD_DOUBLE,
-    LOAD_HALF, LOAD_WORD, Label, MOVE_IMMEDIATE, OR, PACKET_INTERFACE, RECORD, SHIFT_LEFT,
-    STORE_WORD,
+    BUFFER, CALL, CALL_BOOT_TIME, CONTEXT, FRAME, JUMP_EQUAL_REGISTER, JUMP_LESS,
+    JUMP_LESS_REGISTER, JUMP_NOT_EQUAL, JUMP_NOT_EQUAL_32, JUMP_NOT_EQUAL_REGISTER, KEY, KEY_LOW,
+    LOAD_DOUBLE, LOAD_HALF, LOAD_WORD, Label, MOVE_IMMEDIATE, OR, PACKET_INTERFACE,
+    PACKET_PRIORITY, RECORD, SHIFT_LEFT, STORE_WORD,
 };
 use super::word::{self, Field};
-use super::{ProgramWriter, Role, VERDICT_DROP};
+use super::{ProgramWriter, Role, VERDICT_DROP, translated_priority};
 
 impl<'a> ProgramWriter<'a> {
     /// Returns the IPv4 addresses with their places.
@@ -42,6 +42,24 @@ impl<'a> ProgramWriter<'a> {
                 let next = self.code.label();
                 self.code.load_constant(1, word::of_mac(*mac));
                 self.code.jump_register(JUMP_NOT_EQUAL_REGISTER, KEY, 1, next);
+                self.point_to(place);
+                self.code.go(found);
+                self.code.place(next);
+            }
+        }
+        self.code.go(otherwise);
+        self.code.place(found);
+    }
+
+    /// Finds the address that the packet's [priority](translated_priority) names.
+    pub(super) fn find_translated(&mut self, otherwise: Label) {
+        let found = self.code.label();
+        self.code.emit(LOAD_WORD, KEY, CONTEXT, PACKET_PRIORITY, 0);
+        self.code.jump(JUMP_LESS, KEY, translated_priority(0), otherwise);
+        for (place, subject) in self.subjects.iter().enumerate() {
+            if let Subject::Ip(..) = subject {
+                let next = self.code.label();
+                self.code.jump(JUMP_NOT_EQUAL_32, KEY, translated_priority(place), next);
                 self.point_to(place);
                 self.code.go(found);
                 self.code.place(next);

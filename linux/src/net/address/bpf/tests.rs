@@ -256,6 +256,9 @@ fn the_longest_program_is_within_reach_of_every_jump() {
 fn what_comes_from_the_holder_passes_through_and_what_nat_makes_does_not() {
     let (reply, translated) = (ipv4(FIRST, OTHER), ipv4([172, 17, 0, 2], OTHER));
     let mut host = Host::new();
+    assert!(host.forwards([&reply, &reply], [LAN, GUEST], true));
+    assert!(!host.forwards([&translated, &reply], [LAN, GUEST], true), "a target on the LAN");
+    host.set(0, Field::Installed, NOW);
     for keeps_stamp in [true, false] {
         assert!(host.forwards([&reply, &reply], [LAN, GUEST], keeps_stamp));
         assert!(!host.forwards([&translated, &reply], [GUEST, LAN], keeps_stamp));
@@ -268,37 +271,23 @@ fn what_comes_from_the_holder_passes_through_and_what_nat_makes_does_not() {
 }
 
 #[test]
-fn local_tcp_to_a_closed_address_goes_there_or_nowhere() {
-    let to = |destination: IpAddr, protocol: u8| match destination {
-        IpAddr::V4(ip) => {
-            let mut frame = ipv4([172, 17, 0, 1], ip.octets());
-            frame[14 + 9] = protocol;
-            packet(&frame)
+fn local_packets_that_dnat_has_led_away_from_an_address_leave_only_while_it_answers() {
+    for (place, frame) in [(2, ipv4(OTHER, OTHER)), (1, ipv6("fd00::1", "fd00::9", 17, &[0; 8]))] {
+        let mut host = Host::new();
+        let with = |priority| Packet { priority, ..packet(&frame) };
+        let translated = || with(translated_priority(place));
+        assert!(!host.set(0, Field::Deadline, NOW + 1).passes(Egress, &mut translated()));
+        for priority in [0, 6, 0x1_0002, translated_priority(3), u32::MAX] {
+            let mut other = with(priority);
+            assert!(host.passes(Egress, &mut other) && other.priority == priority, "{priority:x}");
         }
-        IpAddr::V6(ip) => packet(&ipv6("fd00::1", &ip.to_string(), protocol, &[0; 8])),
-    };
-    let ipv6 = [SIX, "fd00::9"].map(|ip| ip.parse().unwrap());
-    for (place, [service, other]) in
-        [[FIRST, OTHER].map(IpAddr::from), ipv6].into_iter().enumerate()
-    {
-        let (mut host, peer) = (Host::new(), Some(service));
-        let translated = Packet { peer, ..to(other, 6) };
-        assert!(!host.passes(Egress, &mut translated.clone()));
-        for (mut packet, what) in [
-            (Packet { peer, ..to(service, 6) }, "on its way to the holder"),
-            (Packet { peer, ..to(other, 17) }, "in a tunnel"),
-            (Packet { arrived_on: GUEST, ..translated.clone() }, "of another network namespace"),
-            (Packet { peer: Some(other), ..to(service, 6) }, "translated to the holder"),
-            (to(other, 6), "without a socket"),
-        ] {
-            assert!(host.passes(Egress, &mut packet), "{what}");
-        }
-        host.set(place, Field::Deadline, NOW + 1);
-        assert!(host.passes(Egress, &mut translated.clone()), "on the holder");
+        let mut sent = translated();
+        assert!(host.set(place, Field::Deadline, NOW + 1).passes(Egress, &mut sent));
+        assert_eq!(sent.priority, 0);
         host.set(place, Field::Deadline, 0).set(place, Field::Installed, 0);
-        assert!(!host.passes(Egress, &mut translated.clone()), "on a standby");
+        assert!(!host.passes(Egress, &mut translated()), "on a standby");
         host.set(place, Field::DirectRouting, 1);
-        assert!(host.passes(Egress, &mut translated.clone()), "with direct routing");
+        assert!(host.passes(Egress, &mut translated()), "with direct routing");
     }
 }
 

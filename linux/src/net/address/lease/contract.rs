@@ -8,9 +8,13 @@ use std::net::{IpAddr, SocketAddrV6, UdpSocket};
 use std::thread;
 
 use lifesign_core::time::{Duration, Instant};
+use lifesign_test_runner::needs;
 
 use self::flow::Flow;
-use self::site::{SERVICES, Server, Side, Site, all, questions};
+use self::site::{
+    FIREWALL, MOMENT, PORTS, SERVICES, Server, Side, Site, UDP_PORT, all, ask_udp, questions,
+    udp_client,
+};
 use super::super::netlink::steps::run;
 use super::super::under_test::{self, await_that, traces};
 use super::super::{Addresses, ServiceAddress};
@@ -90,18 +94,13 @@ fn await_deletion() {
     await_that("addresses run out", || !run("ip -o address").lines().any(is_short));
 }
 
-/// The ports of all ways in. Only a packet filter can stop NAT that names an address.
-fn ports(enforcer: Enforcer) -> &'static [u16] {
-    if enforcer == Enforcer::ValidLifetime { &[80, 81] } else { &[80, 81, 82] }
-}
-
 /// A round takes 0.3 s, and an address outlives its lease by 2 s or more.
 const ROUNDS_WHILE_INSTALLED: usize = 6;
 
 #[test]
 fn without_authority_the_host_is_silent_on_every_way_in() {
     play("without_authority_the_host_is_silent_on_every_way_in", |site, enforcer| {
-        let (mut addresses, every_way) = (open(enforcer), questions(&SERVICES, ports(enforcer)));
+        let (mut addresses, every_way) = (open(enforcer), questions(&SERVICES, &PORTS));
         site.pin_neighbours();
         site.expect_silence(&every_way);
         hold(&mut addresses, 0);
@@ -164,10 +163,103 @@ fn old_nat_connections_send_nothing_from_an_address_that_has_left() {
             let own = Flow::open(site, [10, 77, 0, 1].into());
             end(&mut addresses);
             if (number, enforcer) == (0, Enforcer::ValidLifetime) {
+                // As on a kernel without nftables.
+                addresses.lease.remove().unwrap();
                 await_that("the thread is done", || !flows.iter().any(Flow::is_continued));
             }
             assert!(!flows.iter().any(Flow::is_continued), "ending {number}");
             await_that("the host's own connection goes on", || own.is_continued());
+        }
+    });
+}
+
+/// Nobody deletes the connections of a daemon that hangs.
+#[test]
+fn old_nat_connections_send_nothing_once_the_lease_has_run_out() {
+    play("old_nat_connections_send_nothing_once_the_lease_has_run_out", |site, enforcer| {
+        let mut addresses = open(enforcer);
+        site.pin_neighbours();
+        hold(&mut addresses, 0);
+        let flows = SERVICES.map(|ip| Flow::open(site, ip));
+        let local = SERVICES.map(|ip| (ip, UDP_PORT).into()).map(|to| (udp_client(to), to));
+        let is_answered = |(socket, to): &(UdpSocket, _)| ask_udp(socket, *to, MOMENT).is_some();
+        await_that("local programs are answered", || local.iter().all(is_answered));
+        let_expire(&mut addresses, 0);
+        assert!(!local.iter().any(is_answered) && !flows.iter().any(Flow::is_continued));
+        await_deletion();
+        assert!(!local.iter().any(is_answered) && !flows.iter().any(Flow::is_continued));
+    });
+}
+
+/// The kernel decides about NAT at the first packet, and a client of UDP may keep its port for
+/// good.
+#[test]
+fn udp_that_passed_through_to_the_holder_is_translated_after_a_takeover() {
+    let name = "udp_that_passed_through_to_the_holder_is_translated_after_a_takeover";
+    play(name, |site, enforcer| {
+        let mut addresses = open(enforcer);
+        site.hand_to_peer();
+        let local = SERVICES.map(|ip| (ip, UDP_PORT).into()).map(|to| (udp_client(to), to));
+        let all_hear =
+            |server| local.iter().all(|(socket, to)| ask_udp(socket, *to, MOMENT) == Some(server));
+        await_that("the peer answers", || all_hear(Server::Peer));
+        site.take_from_peer();
+        hold(&mut addresses, 0);
+        await_that("the container answers", || all_hear(Server::Host));
+    });
+}
+
+/// Sends a datagram, as heartbeats do all the time, and returns how many tables for NAT there are.
+fn nat_tables() -> usize {
+    let own = ([10, 77, 0, 1], 9).into();
+    udp_client(own).send_to(b"tracked", own).unwrap();
+    run("nft list tables").matches("lifesign_nat").count()
+}
+
+#[test]
+fn nat_that_comes_later_is_covered_and_a_host_without_nat_gets_none() {
+    play("nat_that_comes_later_is_covered_and_a_host_without_nat_gets_none", |site, enforcer| {
+        run("nft flush ruleset");
+        let mut addresses = open(enforcer);
+        addresses.start_threads().unwrap();
+        assert_eq!(nat_tables(), 0);
+        site.hand_to_peer();
+        for reload in ["nft flush ruleset", "nft delete table inet nat"] {
+            all(FIREWALL);
+            await_that("the tables are there", || nat_tables() == 2);
+            site.expect(&questions(&SERVICES, &PORTS), Server::Peer);
+            run(reload);
+            await_that("the tables have gone", || nat_tables() == 0);
+        }
+    });
+}
+
+/// Docker writes such rules for `--publish ADDRESS:82:82`.
+#[test]
+fn a_rule_of_iptables_that_names_the_address_applies_on_the_holder_only() {
+    let name = "a_rule_of_iptables_that_names_the_address_applies_on_the_holder_only";
+    play(name, |site, enforcer| {
+        let every_side = questions(&SERVICES[..1], &[82]);
+        let mut addresses = open(enforcer);
+        addresses.start_threads().unwrap();
+        for program in ["iptables-nft", "iptables-legacy"] {
+            run("nft flush ruleset");
+            await_that("the tables have gone", || nat_tables() == 0);
+            for rule in [
+                "PREROUTING -d 10.77.0.100 -j DNAT --to-destination 172.17.0.2",
+                "OUTPUT -d 10.77.0.100 -j DNAT --to-destination 172.17.0.2",
+                "POSTROUTING -s 172.17.0.0/16 -j MASQUERADE",
+            ] {
+                let mut command = needs::command(&format!("{program} -t nat -A {rule}"));
+                assert!(command.env("XTABLES_LOCKFILE", "/dev/null").status().unwrap().success());
+            }
+            await_that("IPv4 has the table", || nat_tables() == 1);
+            site.hand_to_peer();
+            site.expect(&every_side, Server::Peer);
+            site.take_from_peer();
+            hold(&mut addresses, 0);
+            site.expect(&every_side, Server::Host);
+            addresses.release(0).unwrap();
         }
     });
 }
@@ -190,7 +282,7 @@ fn an_interface_that_comes_later_is_silent_too() {
 #[test]
 fn what_is_on_its_way_to_the_holder_passes() {
     play("what_is_on_its_way_to_the_holder_passes", |site, enforcer| {
-        let (mut addresses, every_side) = (open(enforcer), questions(&SERVICES, &[80, 81]));
+        let (mut addresses, every_side) = (open(enforcer), questions(&SERVICES, &PORTS));
         site.hand_to_peer();
         site.expect(&every_side, Server::Peer);
         hold(&mut addresses, 0);

@@ -3,10 +3,12 @@
 use std::sync::Arc;
 
 use super::super::attachment::Attachments;
+use super::super::bpf::translated_priority;
 use super::super::bpf::word::Field;
 use super::super::error::Error;
 use super::super::guard::Guard;
 use super::super::nftables::Nftables;
+use super::super::nftables::nat::Covered;
 use super::super::programs::{Programs, Records};
 use super::super::subject::{InterfaceName, Subject};
 use super::{Enforcer, Leftover, PLACES};
@@ -59,6 +61,16 @@ impl Mechanism {
                 Ok(Self::ValidLifetime)
             }
         }
+    }
+
+    /// Returns what the table for NAT has to know of `subjects`.
+    pub(super) fn covered(&self, subjects: &[Subject]) -> Vec<Covered> {
+        let priority = |place| matches!(self, Self::Bpf(..)).then(|| translated_priority(place));
+        let covered = |(place, subject): (usize, &Subject)| match *subject {
+            Subject::Ip(ip, _) => Some(Covered { ip, priority: priority(place) }),
+            Subject::LinkLocal(..) | Subject::Mac(_) | Subject::Vacant => None,
+        };
+        subjects.iter().enumerate().filter_map(covered).collect()
     }
 
     /// Closes subjects, given by place and by value.

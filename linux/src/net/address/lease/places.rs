@@ -52,6 +52,7 @@ impl Lease {
         {
             *known = before;
         }
+        self.nat.cover(self.mechanism.covered(&self.subjects));
         outcome
     }
 }

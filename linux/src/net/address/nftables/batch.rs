@@ -162,10 +162,25 @@ impl Batch {
 
     /// Adds a chain at a hook which lets pass what no rule drops.
     pub(super) fn add_chain(&mut self, family: Family, chain: &str, hook: Hook<'_>) {
+        self.add_base_chain(family, chain, hook).text(CHAIN_KIND, "filter");
+    }
+
+    /// Adds a chain at a hook that sees the first packet of each connection, and may translate it.
+    pub(super) fn add_nat_chain(&mut self, family: Family, chain: &str, hook: Hook<'_>) {
+        self.add_base_chain(family, chain, hook).text(CHAIN_KIND, "nat");
+    }
+
+    /// Adds a chain that rules can jump to.
+    pub(super) fn add_regular_chain(&mut self, family: Family, chain: &str) -> &mut Writer {
         let table = self.table;
         let writer = self.message(family, NEW_CHAIN, CREATE);
         writer.text(CHAIN_TABLE, table);
         writer.text(CHAIN_NAME, chain);
+        writer
+    }
+
+    fn add_base_chain(&mut self, family: Family, chain: &str, hook: Hook<'_>) -> &mut Writer {
+        let writer = self.add_regular_chain(family, chain);
         writer.nest(CHAIN_HOOK, |inside| {
             inside.number(HOOK_NUMBER, hook.number);
             inside.number(HOOK_PRIORITY, hook.priority.cast_unsigned());
@@ -174,7 +189,7 @@ impl Batch {
             }
         });
         writer.number(CHAIN_POLICY, ACCEPT);
-        writer.text(CHAIN_KIND, "filter");
+        writer
     }
 
     /// Appends a rule of what `write` adds.
@@ -235,6 +250,7 @@ impl Batch {
 }
 
 pub(super) const GET_TABLE: u16 = SUBSYSTEM << 8 | 1;
+pub(super) const GET_CHAIN: u16 = SUBSYSTEM << 8 | 4;
 const SUBSYSTEM: u16 = 10;
 const BATCH_BEGIN: u16 = 16;
 const BATCH_END: u16 = 17;
@@ -251,11 +267,11 @@ const CREATE: u16 = 0x400;
 const APPEND: u16 = 0x800;
 
 pub(super) const TABLE_NAME: u16 = 1;
-const CHAIN_TABLE: u16 = 1;
-const CHAIN_NAME: u16 = 3;
+pub(super) const CHAIN_TABLE: u16 = 1;
+pub(super) const CHAIN_NAME: u16 = 3;
 const CHAIN_HOOK: u16 = 4;
 const CHAIN_POLICY: u16 = 5;
-const CHAIN_KIND: u16 = 7;
+pub(super) const CHAIN_KIND: u16 = 7;
 const HOOK_NUMBER: u16 = 1;
 const HOOK_PRIORITY: u16 = 2;
 const HOOK_ADAPTER: u16 = 3;

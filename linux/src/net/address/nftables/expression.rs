@@ -1,6 +1,14 @@
 //! The expressions of an nftables rule: load a value, compare it, decide.
 
 use super::super::message::Writer;
+use super::set::Family;
+
+/// Which way a packet of a tracked connection goes.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Direction {
+    Original = 0,
+    Reply = 1,
+}
 
 /// The expressions of a rule; what is loaded goes through the first register.
 #[derive(Debug)]
@@ -41,20 +49,56 @@ impl<'a> Rule<'a> {
         })
     }
 
-    /// Goes on where the packet has this mark.
-    pub(super) fn marked(&mut self, mark: u32) -> &mut Self {
-        self.load(META_MARK).equal(&mark.to_ne_bytes())
+    /// Goes on where the packet has come by no interface. In `postrouting` that needs Linux 5.5.
+    pub(super) fn sent_here(&mut self) -> &mut Self {
+        self.load(META_IN_INDEX).equal(&[0; 4])
     }
 
-    /// Gives the packet a mark.
-    pub(super) fn mark(&mut self, mark: u32) -> &mut Self {
+    /// Gives the packet a priority.
+    pub(super) fn set_priority(&mut self, priority: u32) -> &mut Self {
         self.expression("immediate", |data| {
             data.number(1, REGISTER);
-            data.nest(2, |inside| inside.attribute(DATA_VALUE, &mark.to_ne_bytes()));
+            data.nest(2, |inside| inside.attribute(DATA_VALUE, &priority.to_ne_bytes()));
         })
         .expression("meta", |data| {
-            data.number(2, META_MARK);
+            data.number(2, META_PRIORITY);
             data.number(3, REGISTER);
+        })
+    }
+
+    /// Goes on where the packet goes this way in its connection.
+    pub(super) fn direction(&mut self, direction: Direction) -> &mut Self {
+        self.tracked(CT_DIRECTION, None).equal(&[direction as u8])
+    }
+
+    /// Goes on where the packet's connection has this flag.
+    pub(super) fn status(&mut self, flag: u32) -> &mut Self {
+        self.tracked(CT_STATUS, None).bitwise(flag.to_ne_bytes(), [0; 4]).differs(&[0; 4])
+    }
+
+    /// Loads the destination that the packet's connection had before NAT.
+    pub(super) fn original_destination(&mut self, family: Family) -> &mut Self {
+        let key = if family == Family::Ipv4 { CT_DESTINATION_IPV4 } else { CT_DESTINATION_IPV6 };
+        self.tracked(key, Some(Direction::Original))
+    }
+
+    /// Ends by making the address that is loaded the destination of the connection.
+    pub(super) fn dnat(&mut self, family: Family) {
+        self.expression("nat", |data| {
+            for (kind, value) in (1..).zip([NAT_DESTINATION, family as u32, REGISTER]) {
+                data.number(kind, value);
+            }
+        });
+    }
+
+    /// Loads what connection tracking knows of the packet.
+    fn tracked(&mut self, key: u32, direction: Option<Direction>) -> &mut Self {
+        self.expression("ct", |data| {
+            data.number(1, REGISTER);
+            data.number(2, key);
+            if let Some(direction) = direction {
+                data.attribute(3, &[direction as u8]);
+            }
         })
     }
 
@@ -97,11 +141,16 @@ impl<'a> Rule<'a> {
 
     /// Loads a constant, in the only way that `nft` can write: a mark with all its bits replaced.
     pub(super) fn constant(&mut self, value: [u8; 4]) -> &mut Self {
-        self.load(META_MARK).expression("bitwise", |data| {
+        self.load(META_MARK).bitwise([0; 4], value)
+    }
+
+    /// Keeps the bits `mask` of what is loaded, and then inverts the bits `inverted`.
+    fn bitwise(&mut self, mask: [u8; 4], inverted: [u8; 4]) -> &mut Self {
+        self.expression("bitwise", |data| {
             for (kind, number) in (1..).zip([REGISTER, REGISTER, 4]) {
                 data.number(kind, number);
             }
-            for (kind, bytes) in [(4, [0; 4]), (5, value)] {
+            for (kind, bytes) in [(4, mask), (5, inverted)] {
                 data.nest(kind, |inside| inside.attribute(DATA_VALUE, &bytes));
             }
         })
@@ -133,6 +182,19 @@ impl<'a> Rule<'a> {
         });
     }
 
+    /// Ends by running a regular chain.
+    pub(super) fn jump(&mut self, chain: &str) {
+        self.expression("immediate", |data| {
+            data.number(1, 0);
+            data.nest(2, |inside| {
+                inside.nest(2, |verdict| {
+                    verdict.number(1, JUMP);
+                    verdict.text(2, chain);
+                });
+            });
+        });
+    }
+
     /// Goes on where what is loaded is in a set, or by the flag of 1 where it is not.
     fn lookup(&mut self, set: &str, flags: u32) -> &mut Self {
         self.expression("lookup", |data| {
@@ -156,11 +218,14 @@ pub(super) const DATA_VALUE: u16 = 1;
 pub(super) const LIST_ITEM: u16 = 1;
 pub(super) const DROP: u32 = 0;
 pub(super) const ACCEPT: u32 = 1;
+const JUMP: u32 = (-3_i32).cast_unsigned();
 /// The first register of sixteen bytes.
 const REGISTER: u32 = 1;
 pub(super) const ETHERNET: u32 = 0;
 pub(super) const NETWORK: u32 = 1;
+const META_PRIORITY: u32 = 2;
 const META_MARK: u32 = 3;
+const META_IN_INDEX: u32 = 4;
 pub(super) const META_IN_NAME: u32 = 6;
 pub(super) const META_OUT_NAME: u32 = 7;
 pub(super) const META_FAMILY: u32 = 15;
@@ -170,3 +235,8 @@ pub(super) const IPV6: u8 = 10;
 const LOCAL: [u8; 4] = 2_u32.to_ne_bytes();
 pub(super) const LOCAL_SOURCE: u32 = 1;
 pub(super) const LOCAL_DESTINATION: u32 = 2;
+const CT_DIRECTION: u32 = 1;
+const CT_STATUS: u32 = 2;
+const CT_DESTINATION_IPV4: u32 = 20;
+const CT_DESTINATION_IPV6: u32 = 22;
+const NAT_DESTINATION: u32 = 1;

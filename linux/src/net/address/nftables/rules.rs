@@ -10,8 +10,6 @@
 //! | inet | prerouting | packets *to* a closed address that is installed here, before NAT |
 //! | inet | input | packets to a closed address |
 //! | inet | output | packets *from* it, also once it is gone, and to it while it is here |
-//! | inet | `after_nat` | packets to which NAT has given a service address that is elsewhere |
-//! | inet | `after_input_nat` | the same, for local programs |
 //! | inet | postrouting | packets from a closed address that is installed here, after NAT |
 //! | arp | input | ARP to a closed address; announcements by another holder pass |
 //! | arp | output | ARP from it; ARP of a group with a MAC address from another one |
@@ -19,9 +17,8 @@
 //!
 //! Neighbour discovery needs no rule: an advertisement comes from the address that it is about.
 //!
-//! What the holder elsewhere sends to or through this host has the service address as its source
-//! before NAT too. A chain before NAT marks it, and the one after NAT takes the mark away again. So
-//! no rule needs connection tracking, which would switch that on for the whole host.
+//! No rule needs connection tracking, which would switch that on for the whole host. What NAT does
+//! with an address that is not installed is a matter of [another table](super::nat).
 //!
 //! A table of another name, of ARP alone, has the sets `own4` (addresses that may be on one of
 //! several adapters) and `adapters`: ARP from such an address leaves by no other adapter, as
@@ -142,30 +139,10 @@ impl Batch {
         });
     }
 
-    /// Adds the rules for packets that get a service address on a host that does not have it. A
-    /// packet with somebody else's mark keeps that, and passes.
+    /// Adds the rules for IPv6 sockets, which go on sending from an address that has been deleted.
     fn add_standby_rules(&mut self) {
-        // IPv6 sockets go on sending from an address that has been deleted.
         self.add_for_both("output", |rule, ip| {
             rule.source(ip).within(ip.known).outside(ip.live).remote(LOCAL_SOURCE).verdict(DROP);
-        });
-        self.add_around_nat(POSTROUTING, ["before_nat", "after_nat"]);
-        self.add_around_nat(INPUT, ["before_input_nat", "after_input_nat"]);
-    }
-
-    /// Adds two chains around the change of source addresses at the hook with `number`.
-    fn add_around_nat(&mut self, number: u32, [before, after]: [&str; 2]) {
-        self.add_chain(Family::Inet, before, hook(number, SOURCE_NAT - 1));
-        self.add_for_both(before, |rule, ip| {
-            rule.source(ip).within(ip.known).outside(ip.live).marked(0).mark(IN_TRANSIT);
-        });
-        self.add_chain(Family::Inet, after, hook(number, SOURCE_NAT + 1));
-        self.add_rule(Family::Inet, after, |rule| {
-            rule.marked(IN_TRANSIT).mark(0).verdict(ACCEPT);
-        });
-        self.add_for_both(after, |rule, ip| {
-            rule.source(ip).within(ip.known).outside(ip.live);
-            rule.marked(0).remote(LOCAL_SOURCE).verdict(DROP);
         });
     }
 
@@ -179,19 +156,19 @@ impl Batch {
 
 /// Where a version of IP has its addresses, and the sets of those.
 #[derive(Clone, Copy, Debug)]
-struct Version {
+pub(super) struct Version {
     family: u8,
     /// The offset of the source, which the destination follows.
-    source: u32,
-    len: u32,
-    known: &'static str,
+    pub(super) source: u32,
+    pub(super) len: u32,
+    pub(super) known: &'static str,
     own: &'static str,
     live: &'static str,
 }
 
-const V4: Version =
+pub(super) const V4: Version =
     Version { family: IPV4, source: 12, len: 4, known: "known4", own: "own4", live: "live4" };
-const V6: Version =
+pub(super) const V6: Version =
     Version { family: IPV6, source: 8, len: 16, known: "known6", own: "own6", live: "live6" };
 
 impl Rule<'_> {
@@ -218,25 +195,21 @@ impl Rule<'_> {
     }
 }
 
-const fn hook(number: u32, priority: i32) -> Hook<'static> {
+pub(super) const fn hook(number: u32, priority: i32) -> Hook<'static> {
     Hook { number, priority, interface: None }
 }
 
-const PREROUTING: u32 = 0;
-const INPUT: u32 = 1;
-const OUTPUT: u32 = 3;
-const POSTROUTING: u32 = 4;
+pub(super) const PREROUTING: u32 = 0;
+pub(super) const INPUT: u32 = 1;
+pub(super) const OUTPUT: u32 = 3;
+pub(super) const POSTROUTING: u32 = 4;
 const ARP_INPUT: u32 = 0;
 const ARP_OUTPUT: u32 = 1;
 const EGRESS: u32 = 1;
 /// The priority before connection tracking and NAT.
 const FIRST: i32 = -310;
-/// The priority at which the kernel changes source addresses, whatever NAT chains say.
-const SOURCE_NAT: i32 = 100;
 /// The priority behind connection tracking and NAT.
-const LAST: i32 = 310;
-/// The mark of packets that had a service address as their source before NAT.
-const IN_TRANSIT: u32 = 0x4c53_0000;
+pub(super) const LAST: i32 = 310;
 
 const ARP_SENDER_MAC: u32 = 8;
 const ARP_SENDER: u32 = 14;

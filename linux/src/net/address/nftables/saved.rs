@@ -67,6 +67,43 @@ fn is_answered(ip: &str) -> bool {
     TcpStream::connect_timeout(&listener.local_addr().unwrap(), limit).is_ok()
 }
 
+/// Gives the host a NAT rule for each version of IP, and a tracked connection.
+fn use_nat() {
+    restore(
+        "table inet own { chain out { type nat hook postrouting priority 100; \
+             oifname wan masquerade; }; }\n",
+    );
+    assert!(is_answered("10.77.0.1"));
+}
+
+#[test]
+fn saved_tables_for_nat_load_at_boot_and_are_replaced_where_the_daemon_runs() {
+    let name = "net::address::nftables::saved::\
+                saved_tables_for_nat_load_at_boot_and_are_replaced_where_the_daemon_runs";
+    let Some(enforcer) = under_test::enter(name) else { return };
+    lay();
+    use_nat();
+    let mut addresses = open(enforcer);
+    addresses.start_threads().unwrap();
+    let tables = || ["ip", "ip6"].map(|it| run(&format!("nft list table {it} lifesign_nat")));
+    let (saved, before) = (run("nft list ruleset"), tables());
+    let restored = saved.clone();
+    let after_boot = Elsewhere::open().unwrap().run(move || {
+        lay();
+        restore(&restored);
+        for ip in SERVICES {
+            run(&format!("ip address add {ip} dev near nodad"));
+        }
+        await_that("others can use the addresses", || SERVICES.into_iter().all(is_answered));
+        tables()
+    });
+    assert_eq!(after_boot, before);
+    restore(&saved.replace(SERVICES[0], "10.77.0.99"));
+    await_that("the tables have today's addresses", || tables() == before);
+    addresses.close().unwrap();
+    assert_eq!(run("nft list tables").trim(), "table inet own");
+}
+
 #[test]
 fn a_saved_ruleset_loads_at_boot_and_keeps_nothing_silent() {
     let name =

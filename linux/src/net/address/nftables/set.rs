@@ -10,14 +10,18 @@ use super::super::subject::{InterfaceName, Subject};
 pub(super) enum Family {
     /// IPv4 and IPv6.
     Inet = 1,
+    /// IPv4 alone.
+    Ipv4 = 2,
     /// ARP.
     Arp = 3,
     /// Frames of adapters.
     Netdev = 5,
+    /// IPv6 alone.
+    Ipv6 = 10,
 }
 
 impl Family {
-    /// Every family with a table of ours.
+    /// Every family with a table of the enforcer.
     pub(super) const ALL: [Self; 3] = [Self::Inet, Self::Arp, Self::Netdev];
     /// Those of service addresses.
     pub(super) const ADDRESSES: [Self; 2] = [Self::Inet, Self::Arp];
@@ -38,6 +42,8 @@ impl Family {
             Self::Inet => &INET_SETS,
             Self::Arp => &ARP_SETS,
             Self::Netdev => &NETDEV_SETS,
+            Self::Ipv4 => &IPV4_SETS,
+            Self::Ipv6 => &IPV6_SETS,
         }
     }
 }
@@ -96,6 +102,8 @@ const INET_SETS: [Set; 9] = [
 ];
 const ARP_SETS: [Set; 2] = [Set::ipv4("own4", true), Set::ipv4("live4", true)];
 const NETDEV_SETS: [Set; 1] = [Set::mark("live")];
+const IPV4_SETS: [Set; 1] = [Set::ipv4("known4", false)];
+const IPV6_SETS: [Set; 1] = [Set::ipv6("known6", false)];
 
 /// What sets of addresses are like that are bound to a hardware address; each has a name of its
 /// own.

@@ -7,18 +7,45 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "nat-answers-on-a-standby",
         "NAT gives no packet a service address that the host does not hold.",
         &[Change {
-            file: "linux/src/net/address/nftables/rules.rs",
-            find: "rule.marked(0).remote(LOCAL_SOURCE).verdict(DROP);",
-            replace: "rule.marked(0).remote(LOCAL_SOURCE).verdict(ACCEPT);",
+            file: "linux/src/net/address/nftables/nat/rules.rs",
+            find: "rule.remote(LOCAL_SOURCE).verdict(DROP);",
+            replace: "rule.local(LOCAL_SOURCE).within(ip.known).verdict(DROP);",
+        }],
+    ),
+    caught(
+        "nat-takes-the-holders-clients",
+        "A NAT rule that names a service address applies on the holder only.",
+        &[Change {
+            file: "linux/src/net/address/nftables/nat/rules.rs",
+            find: "const FIRST_NAT: i32 = -199;",
+            replace: "const FIRST_NAT: i32 = 199;",
         }],
     ),
     caught(
         "nat-answers-local-programs",
         "NAT lets no host answer its own programs as an address that it does not hold.",
         &[Change {
-            file: "linux/src/net/address/nftables/rules.rs",
-            find: "self.add_around_nat(INPUT, [\"before_input_nat\", \"after_input_nat\"]);",
-            replace: "",
+            file: "linux/src/net/address/nftables/nat/rules.rs",
+            find: "[(\"postrouting\", POSTROUTING), (\"input\", INPUT)]",
+            replace: "[(\"postrouting\", POSTROUTING), (\"input\", INPUT - 1)]",
+        }],
+    ),
+    caught(
+        "nat-of-iptables-unnoticed",
+        "The NAT of iptables-legacy is covered too.",
+        &[Change {
+            file: "linux/src/net/address/nftables/nat.rs",
+            find: "any(|name| name == \"nat\")",
+            replace: "any(|name| name == \"raw\")",
+        }],
+    ),
+    caught(
+        "udp-stays-untranslated",
+        "After a takeover DNAT sees the UDP clients that were passed on before.",
+        &[Change {
+            file: "linux/src/net/address/conntrack.rs",
+            find: "connection.is_udp && !connection.is_translated",
+            replace: "!connection.is_udp && !connection.is_translated",
         }],
     ),
     caught(
@@ -40,12 +67,21 @@ pub(super) const MUTANTS: &[Mutant] = &[
         }],
     ),
     caught(
+        "nat-to-the-lan-taken-for-transit",
+        "While a closed address is installed, only stamped packets leave with it.",
+        &[Change {
+            file: "linux/src/net/address/bpf.rs",
+            find: "self.code.jump_register(JUMP_LESS_REGISTER, 0, 1, installed);",
+            replace: "",
+        }],
+    ),
+    caught(
         "nat-answers-after-a-stop",
         "A connection that DNAT has translated does not outlast the lease.",
         &[Change {
             file: "linux/src/net/address/conntrack.rs",
-            find: "address(reply, SOURCE)? != asked",
-            replace: "address(reply, SOURCE)? == asked",
+            find: "forget(gone, |connection| connection.is_translated)",
+            replace: "forget(gone, |connection| !connection.is_translated)",
         }],
     ),
     caught(

@@ -6,8 +6,9 @@
 //!         remote = tun0 =/                     tun0 carries bare IP
 //! ```
 //!
-//! Port 80 is served by the host itself. DNAT leads ports 81 and 82 to `web`: 81 for any local
-//! address, as Docker does it, and 82 by a rule that names the service addresses.
+//! Port 80 is served by the host itself. DNAT leads port 81 of any local address to `web`, as
+//! Docker does it. Rules that name the service addresses lead TCP port 82 and UDP port 83 there,
+//! and port 84 to `remote`. The firewall marks what comes from containers.
 
 use std::io::{Read, Write};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, TcpListener, TcpStream, UdpSocket};
@@ -26,6 +27,10 @@ pub(super) const SERVICES: [IpAddr; 2] = [
     IpAddr::V6(Ipv6Addr::new(0xfd00, 0x77, 0, 0, 0, 0, 0, 0x100)),
 ];
 
+/// The ports of all ways in.
+pub(super) const PORTS: [u16; 5] = [80, 81, 82, UDP_PORT, 84];
+pub(super) const UDP_PORT: u16 = 83;
+
 /// From where a connection comes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Side {
@@ -43,11 +48,17 @@ impl Side {
         [Self::Ethernet, Self::Tunnel, Self::Loopback, Self::Container, Self::BridgedGuest];
 }
 
-/// Who answers a connection. `Host` includes its container.
+/// Who answers a connection. `Host` includes the targets of its DNAT.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Server {
     Host,
     Peer,
+}
+
+impl Server {
+    fn saying([said]: [u8; 1]) -> Option<Self> {
+        [Self::Host, Self::Peer].into_iter().find(|server| *server as u8 == said)
+    }
 }
 
 pub(super) type Question = (Side, SocketAddr);
@@ -81,14 +92,15 @@ impl Site {
         cable::give("client", &peer).unwrap();
         cable::give("uplink", &client).unwrap();
         all(HOST);
+        all(FIREWALL);
         serve(Server::Host, &[80]);
-        peer.run(|| (all(PEER), serve(Server::Peer, &[80, 81, 82])));
+        peer.run(|| (all(PEER), serve(Server::Peer, &PORTS)));
         client.run(|| join("10.77.0.20/24", "fd00:77::20/64"));
         guest.run(|| join("10.77.0.30/24", "fd00:77::30/64"));
-        remote.run(|| all(REMOTE));
+        remote.run(|| (all(REMOTE), serve(Server::Host, &[84])));
         app.run(|| (join("172.17.0.3/16", "fd00:17::3/64"), all(CONTAINER)));
         web.run(|| (join("172.17.0.2/16", "fd00:17::2/64"), all(CONTAINER)));
-        web.run(|| serve(Server::Host, &[81, 82]));
+        web.run(|| serve(Server::Host, &[81, 82, UDP_PORT]));
         let published = Arc::new(web.run(|| UdpSocket::bind("[::]:81").unwrap()));
         published.set_read_timeout(Some(PATIENCE)).unwrap();
         let site = Self { peer, client, guest, remote, app, _web: web, published };
@@ -119,6 +131,14 @@ impl Site {
             machine.run(forget);
         }
         forget();
+    }
+
+    /// Takes them from the peer.
+    pub(super) fn take_from_peer(&self) {
+        self.peer.run(|| {
+            all("ip address del 10.77.0.100/32 dev br0
+                ip address del fd00:77::100/128 dev br0");
+        });
     }
 
     /// Gives the service addresses to the far end of the tunnel, and routes them there.
@@ -186,6 +206,10 @@ fn join(ipv4: &str, ipv6: &str) {
 
 fn serve(server: Server, ports: &[u16]) {
     for port in ports {
+        if *port == UDP_PORT {
+            serve_udp(server);
+            continue;
+        }
         let listener = TcpListener::bind((Ipv6Addr::UNSPECIFIED, *port)).unwrap();
         thread::spawn(move || {
             // Whoever has not waited for the answer does not need it.
@@ -194,7 +218,48 @@ fn serve(server: Server, ports: &[u16]) {
     }
 }
 
+/// The peer answers from the service addresses, which it does not have yet.
+fn serve_udp(server: Server) {
+    let any = [Ipv6Addr::UNSPECIFIED.into()];
+    if server == Server::Peer {
+        run("sysctl -qw net.ipv4.ip_nonlocal_bind=1 net.ipv6.ip_nonlocal_bind=1");
+    }
+    for ip in if server == Server::Peer { &SERVICES[..] } else { &any } {
+        let socket = UdpSocket::bind((*ip, UDP_PORT)).unwrap();
+        thread::spawn(move || {
+            while let Ok((_, client)) = socket.recv_from(&mut [0]) {
+                drop(socket.send_to(&[server as u8], client));
+            }
+        });
+    }
+}
+
+/// Returns a socket that is not connected. On the host its source is not a service address.
+pub(super) fn udp_client(to: SocketAddr) -> UdpSocket {
+    let [own, any] = if to.is_ipv4() { ["10.77.0.1", "0.0.0.0"] } else { ["fd00:77::1", "::"] };
+    UdpSocket::bind((own, 0)).or_else(|_| UdpSocket::bind((any, 0))).unwrap()
+}
+
+/// Asks until an answer comes from `to`, as clients of UDP do.
+pub(super) fn ask_udp(socket: &UdpSocket, to: SocketAddr, limit: Duration) -> Option<Server> {
+    // Late answers to earlier questions do not count.
+    socket.set_nonblocking(true).unwrap();
+    while socket.recv(&mut [0]).is_ok() {}
+    socket.set_nonblocking(false).unwrap();
+    socket.set_read_timeout(Some(MOMENT)).unwrap();
+    (0..limit.as_millis() / MOMENT.as_millis()).find_map(|_| {
+        let mut said = [0];
+        // A packet filter's refusal is an error of the sender.
+        drop(socket.send_to(b"?", to));
+        let (_, from) = socket.recv_from(&mut said).ok()?;
+        Server::saying(said).filter(|_| from == to)
+    })
+}
+
 fn connect(mut to: SocketAddr, limit: Duration) -> Option<Server> {
+    if to.port() == UDP_PORT {
+        return ask_udp(&udp_client(to), to, limit);
+    }
     if let SocketAddr::V6(to) = &mut to {
         to.set_scope_id(nix::net::if_::if_nametoindex("uplink").unwrap_or(0));
     }
@@ -203,7 +268,7 @@ fn connect(mut to: SocketAddr, limit: Duration) -> Option<Server> {
     socket.set_read_timeout(Some(PATIENCE)).unwrap();
     let mut said = [0];
     TcpStream::from(socket).read_exact(&mut said).ok()?;
-    [Server::Host, Server::Peer].into_iter().find(|server| *server as u8 == said[0])
+    Server::saying(said)
 }
 
 /// Far more than an answer takes.
@@ -227,10 +292,14 @@ const HOST: &str = "sysctl -qw net.ipv4.ip_forward=1 net.ipv6.conf.all.forwardin
     ip address add 172.17.0.1/16 dev docker0
     ip address add fd00:17::1/64 dev docker0
     ip address add 192.0.2.1/24 dev wan0
+    ip address add fd00:2::1/64 dev wan0
     ip link add tun0 up type vxlan external gpe
     ip route add 172.18.0.2 encap ip id 1 dst 192.0.2.2 dev tun0
-    ip route add fd00:18::2 encap ip id 1 dst 192.0.2.2 dev tun0
-    nft add table inet nat
+    ip route add fd00:18::2 encap ip id 1 dst 192.0.2.2 dev tun0";
+
+pub(super) const FIREWALL: &str = "nft add table inet nat
+    nft add chain inet nat marks { type filter hook prerouting priority -150 ; }
+    nft add rule inet nat marks iifname docker0 meta mark set 7
     nft add chain inet nat in { type nat hook prerouting priority -100 ; }
     nft add chain inet nat local { type nat hook output priority -100 ; }
     nft add chain inet nat out { type nat hook postrouting priority 100 ; }
@@ -240,10 +309,16 @@ const HOST: &str = "sysctl -qw net.ipv4.ip_forward=1 net.ipv6.conf.all.forwardin
     nft add rule inet nat in fib daddr type local tcp dport 81 jump web
     nft add rule inet nat in fib daddr type local udp dport 81 jump web
     nft add rule inet nat local fib daddr type local tcp dport 81 jump web
-    nft add rule inet nat in ip daddr 10.77.0.100 tcp dport 82 jump web
-    nft add rule inet nat in ip6 daddr fd00:77::100 tcp dport 82 jump web
-    nft add rule inet nat local ip daddr 10.77.0.100 tcp dport 82 jump web
-    nft add rule inet nat local ip6 daddr fd00:77::100 tcp dport 82 jump web
+    nft add chain inet nat named
+    nft add rule inet nat named tcp dport 82 jump web
+    nft add rule inet nat named udp dport 83 jump web
+    nft add rule inet nat named tcp dport 84 dnat ip to 192.0.2.2
+    nft add rule inet nat named tcp dport 84 dnat ip6 to fd00:2::2
+    nft add rule inet nat in ip daddr 10.77.0.100 jump named
+    nft add rule inet nat in ip6 daddr fd00:77::100 jump named
+    nft add rule inet nat local ip daddr 10.77.0.100 jump named
+    nft add rule inet nat local ip6 daddr fd00:77::100 jump named
+    nft add rule inet nat out tcp dport 84 oifname wan0 masquerade
     nft add rule inet nat out ip saddr 172.17.0.0/16 masquerade
     nft add rule inet nat out ip6 saddr fd00:17::/64 masquerade";
 
@@ -257,6 +332,7 @@ const PEER: &str = "ip link add br0 up type bridge mcast_snooping 0
 
 const REMOTE: &str = "ip link set uplink up
     ip address add 192.0.2.2/24 dev uplink
+    ip address add fd00:2::2/64 dev uplink
     ip link add tun0 up type vxlan external gpe
     ip address add 172.18.0.2/32 dev tun0
     ip address add fd00:18::2/128 dev tun0

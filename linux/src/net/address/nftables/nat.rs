@@ -1,0 +1,174 @@
+//! The table that keeps the host's NAT from speaking for a service address that the host does not
+//! have. It is the same for every enforcer, and no renewal changes it.
+//!
+//! Its [`rules`] need connection tracking and would switch that on. So a version of IP has the
+//! table only while the host has NAT of its own for that version.
+
+mod rules;
+
+use std::net::IpAddr;
+
+use nix::errno::Errno;
+
+use super::super::error::Error;
+use super::super::message::Message;
+use super::Nftables;
+use super::batch::{CHAIN_KIND, CHAIN_NAME, CHAIN_TABLE, GET_CHAIN, GET_TABLE, TABLE_NAME};
+use super::set::Family;
+
+/// A service address that the table covers.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Covered {
+    pub(crate) ip: IpAddr,
+    /// The priority by which BPF programs recognize translated packets to it, where they run.
+    pub(crate) priority: Option<u32>,
+}
+
+/// The table of one version of IP.
+#[derive(Debug)]
+pub(crate) struct NatTable {
+    tables: Nftables,
+    family: Family,
+    /// The host's NAT chain that was found last. Asking for it spares a list of all chains.
+    found: Option<Chain>,
+    /// The kernel's handle of the table that was installed last, and what that covers.
+    installed: Option<(Vec<u8>, Vec<Covered>)>,
+}
+
+/// What names a chain to the kernel.
+#[derive(Debug)]
+struct Chain {
+    family: Family,
+    table: Vec<u8>,
+    name: Vec<u8>,
+}
+
+impl NatTable {
+    /// Connects for both versions of IP, and changes nothing.
+    ///
+    /// # Errors
+    /// [`Error::Call`] where the kernel has no nftables.
+    pub(crate) fn join() -> Result<[Self; 2], Error> {
+        let join = |family| {
+            let mut tables = Nftables::connect(NAME)?;
+            tables.has_table(family)?;
+            Ok(Self { tables, family, found: None, installed: None })
+        };
+        Ok([join(Family::Ipv4)?, join(Family::Ipv6)?])
+    }
+
+    /// Installs the table for those of `addresses` that are of its version, or removes it where it
+    /// is not needed. One that somebody has loaded from a saved ruleset is replaced. Returns
+    /// whether it is there.
+    pub(crate) fn maintain(&mut self, addresses: &[Covered]) -> Result<bool, Error> {
+        let is_ours = |it: &Covered| it.ip.is_ipv4() == (self.family == Family::Ipv4);
+        let addresses: Vec<Covered> = addresses.iter().copied().filter(is_ours).collect();
+        if addresses.is_empty() || !(has_legacy_nat(self.family) || self.has_nat_chain()?) {
+            return self.remove().map(|()| false);
+        }
+        if let Some(handle) = self.handle()?
+            && self.installed.as_ref().is_some_and(|it| it.0 == handle && it.1 == addresses)
+        {
+            return Ok(true);
+        }
+        let batch = &mut self.tables.batch;
+        batch.begin();
+        batch.remove_tables(&[self.family]);
+        batch.add_nat_table(self.family, &addresses);
+        self.tables.send("install the table for NAT").map_err(|failure| failure.error)?;
+        self.installed = self.handle()?.map(|handle| (handle, addresses));
+        Ok(true)
+    }
+
+    /// Removes the table if it is there, and changes nothing otherwise.
+    pub(crate) fn remove(&mut self) -> Result<(), Error> {
+        if !self.tables.has_table(self.family)? {
+            return Ok(());
+        }
+        self.tables.batch.begin();
+        self.tables.batch.remove_tables(&[self.family]);
+        self.tables.send("remove the table for NAT").map_err(|failure| failure.error)
+    }
+
+    /// Returns the number that the kernel has given to the table, if there is one.
+    fn handle(&mut self) -> Result<Option<Vec<u8>>, Error> {
+        let (netlink, mut handle) = (&mut self.tables.netlink, None);
+        netlink.begin(GET_TABLE, libc::NLM_F_DUMP).put(&[self.family as u8, 0, 0, 0]);
+        netlink.dump_while("list the firewall's tables", answer_to(GET_TABLE), |table| {
+            if find(table, TABLE_NAME).is_some_and(is_our_name) {
+                handle = find(table, TABLE_HANDLE).map(<[u8]>::to_vec);
+            }
+            true
+        })?;
+        Ok(handle)
+    }
+
+    /// Returns whether another table has a NAT chain for this version of IP.
+    fn has_nat_chain(&mut self) -> Result<bool, Error> {
+        let netlink = &mut self.tables.netlink;
+        if let Some(chain) = &self.found {
+            let writer = netlink.begin(GET_CHAIN, 0);
+            writer.put(&[chain.family as u8, 0, 0, 0]);
+            writer.attribute(CHAIN_TABLE, &chain.table);
+            writer.attribute(CHAIN_NAME, &chain.name);
+            match netlink.request(|| "look for a NAT chain".to_owned()) {
+                Err(error) if error.is(Errno::ENOENT) => self.found = None,
+                outcome => return outcome.map(|()| true),
+            }
+        }
+        for family in [self.family, Family::Inet] {
+            // A list that changes meanwhile is not asked for again: on a holder it may always do.
+            netlink.begin(GET_CHAIN, libc::NLM_F_DUMP).put(&[family as u8, 0, 0, 0]);
+            netlink.dump_while("list the firewall's chains", answer_to(GET_CHAIN), |chain| {
+                self.found = self.found.take().or_else(|| Chain::of_nat(chain, family));
+                true
+            })?;
+        }
+        Ok(self.found.is_some())
+    }
+}
+
+impl Chain {
+    /// Reads a chain of `family` if it is somebody else's NAT chain.
+    fn of_nat(message: &Message<'_>, family: Family) -> Option<Self> {
+        let (table, name) = (find(message, CHAIN_TABLE)?, find(message, CHAIN_NAME)?);
+        (find(message, CHAIN_KIND)? == b"nat\0" && !is_our_name(table)).then(|| Self {
+            family,
+            table: table.to_vec(),
+            name: name.to_vec(),
+        })
+    }
+}
+
+/// Returns whether `iptables-legacy` has a NAT table for any version of IP.
+pub(crate) fn has_any_legacy_nat() -> bool {
+    [Family::Ipv4, Family::Ipv6].into_iter().any(has_legacy_nat)
+}
+
+fn has_legacy_nat(family: Family) -> bool {
+    let file = if family == Family::Ipv4 { "ip_tables_names" } else { "ip6_tables_names" };
+    let names = std::fs::read_to_string(format!("/proc/thread-self/net/{file}"));
+    names.is_ok_and(|names| names.lines().any(|name| name == "nat"))
+}
+
+fn find<'a>(message: &Message<'a>, wanted: u16) -> Option<&'a [u8]> {
+    message.attributes(HEADER_LEN).find(|(kind, _)| *kind == wanted).map(|(_, value)| value)
+}
+
+fn is_our_name(table: &[u8]) -> bool {
+    table.strip_suffix(b"\0") == Some(NAME.as_bytes())
+}
+
+/// The kernel describes an object by the message that adds one, which comes before the question.
+const fn answer_to(question: u16) -> u16 {
+    question - 1
+}
+
+const NAME: &str = "lifesign_nat";
+/// Family, version, resource.
+const HEADER_LEN: usize = 4;
+/// Since Linux 4.16.
+const TABLE_HANDLE: u16 = 4;
+
+#[cfg(test)]
+mod tests;
