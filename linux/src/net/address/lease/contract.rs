@@ -173,6 +173,29 @@ fn old_nat_connections_send_nothing_from_an_address_that_has_left() {
     });
 }
 
+#[test]
+fn snat_gives_no_packet_an_address_that_has_left() {
+    play("snat_gives_no_packet_an_address_that_has_left", |site, enforcer| {
+        all("nft add rule inet nat out udp dport 9 snat ip to 10.77.0.100
+            nft add rule inet nat out udp dport 9 snat ip6 to fd00:77::100");
+        let mut addresses = open(enforcer);
+        for to in ["10.77.0.20:9", "[fd00:77::20]:9"].map(|to| to.parse().unwrap()) {
+            let client = site.client.run(move || UdpSocket::bind(to).unwrap());
+            client.set_read_timeout(Some(MOMENT)).unwrap();
+            let is_heard = |number: u8| {
+                // A packet filter's refusal is an error of the sender.
+                let (mut heard, _) = ([0], udp_client(to).send_to(&[number], to));
+                while heard != [number] && client.recv(&mut heard).is_ok() {}
+                heard == [number]
+            };
+            hold(&mut addresses, 0);
+            await_that("the holder is heard", || is_heard(1));
+            addresses.release(0).unwrap();
+            assert!(!is_heard(2), "{to}");
+        }
+    });
+}
+
 /// Nobody deletes the connections of a daemon that hangs.
 #[test]
 fn old_nat_connections_send_nothing_once_the_lease_has_run_out() {

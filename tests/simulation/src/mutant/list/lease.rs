@@ -8,8 +8,17 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "NAT gives no packet a service address that the host does not hold.",
         &[Change {
             file: "linux/src/net/address/nftables/nat/rules.rs",
-            find: "rule.remote(LOCAL_SOURCE).verdict(DROP);",
-            replace: "rule.local(LOCAL_SOURCE).within(ip.known).verdict(DROP);",
+            find: "[(Direction::Reply, DNAT), (Direction::Original, SNAT)]",
+            replace: "[(Direction::Reply, SNAT), (Direction::Original, SNAT)]",
+        }],
+    ),
+    caught(
+        "snat-speaks-on-a-standby",
+        "SNAT gives no packet a service address that the host does not hold.",
+        &[Change {
+            file: "linux/src/net/address/nftables/nat/rules.rs",
+            find: "(Direction::Original, SNAT)]",
+            replace: "(Direction::Reply, SNAT)]",
         }],
     ),
     caught(

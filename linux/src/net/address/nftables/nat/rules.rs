@@ -3,8 +3,8 @@
 //! | chain | does |
 //! |-------|------|
 //! | prerouting, output | translates a service address that is elsewhere to itself |
-//! | postrouting, input | sends packets whose source NAT has changed to `translated` |
-//! | translated | drops packets from a service address that is elsewhere |
+//! | postrouting, input | sends packets from a service address to `translated` |
+//! | translated | drops them if NAT has given them that source, and the address is elsewhere |
 //! | local | tells BPF programs which service address a local packet had before DNAT |
 //!
 //! The kernel runs the NAT chains of nftables and of iptables by priority, until one has translated
@@ -36,17 +36,16 @@ impl Batch {
             });
         }
         self.add_regular_chain(family, "translated");
-        self.add_rule(family, "translated", |rule| {
-            rule.payload(NETWORK, ip.source, ip.len).within(ip.known);
-            rule.remote(LOCAL_SOURCE).verdict(DROP);
-        });
+        for (direction, nat) in [(Direction::Reply, DNAT), (Direction::Original, SNAT)] {
+            self.add_rule(family, "translated", |rule| {
+                rule.direction(direction).status(nat).remote(LOCAL_SOURCE).verdict(DROP);
+            });
+        }
         for (chain, number) in [("postrouting", POSTROUTING), ("input", INPUT)] {
             self.add_chain(family, chain, hook(number, LAST));
-            for (direction, nat) in [(Direction::Reply, DNAT), (Direction::Original, SNAT)] {
-                self.add_rule(family, chain, |rule| {
-                    rule.direction(direction).status(nat).jump("translated");
-                });
-            }
+            self.add_rule(family, chain, |rule| {
+                rule.payload(NETWORK, ip.source, ip.len).within(ip.known).jump("translated");
+            });
         }
         if addresses.iter().any(|address| address.priority.is_some()) {
             self.add_regular_chain(family, "local");
