@@ -1,5 +1,5 @@
 //! Makes the host's NAT follow the service addresses: keeps the [table](NatTable) for that in
-//! place, and after a takeover deletes the UDP connections that began without NAT.
+//! place, and deletes the tracked connections whose translation is out of date.
 //!
 //! A thread of its own does that, because the host's firewall may come, go and be loaded anew at
 //! any time, and its lists may be long.
@@ -45,6 +45,7 @@ impl NatGuard {
         let mut watcher = Watcher {
             tables: None,
             addresses,
+            dropped: BTreeSet::new(),
             in_vrf: BTreeSet::new(),
             taking: BTreeMap::new(),
             taken: Vec::new(),
@@ -104,6 +105,9 @@ pub(super) fn remove_tables() -> Result<(), Error> {
 struct Watcher {
     tables: Option<[NatTable; 2]>,
     addresses: Vec<Covered>,
+    /// Those that are no service addresses any more. The table has them until their connections
+    /// are deleted.
+    dropped: BTreeSet<IpAddr>,
     /// Those that were last taken in a VRF. The table would take them for another machine's.
     in_vrf: BTreeSet<IpAddr>,
     /// Those of which news has come, each with its interface.
@@ -140,9 +144,17 @@ impl Watcher {
     fn maintain(&mut self) -> Result<(), Error> {
         for news in lock(&self.news).try_iter() {
             match news {
-                News::Covered(addresses) => self.addresses = addresses,
-                News::Taken(ip, index) => drop(self.taking.insert(ip, index)),
+                News::Covered(addresses) => {
+                    self.dropped.extend(self.addresses.iter().map(|address| address.ip));
+                    addresses.iter().for_each(|address| _ = self.dropped.remove(&address.ip));
+                    self.addresses = addresses;
+                }
+                News::Taken(ip, index) => _ = self.taking.insert(ip, index),
             }
+        }
+        if !self.dropped.is_empty() {
+            conntrack::forget_translated(&self.dropped.iter().copied().collect::<Vec<_>>())?;
+            self.dropped.clear();
         }
         // An empty NAT table does not switch connection tracking on, and ours would.
         if !conntrack::is_in_use() {

@@ -174,6 +174,20 @@ fn old_nat_connections_send_nothing_from_an_address_that_has_left() {
 }
 
 #[test]
+fn old_nat_connections_send_nothing_from_an_address_that_has_left_the_settings() {
+    let name = "old_nat_connections_send_nothing_from_an_address_that_has_left_the_settings";
+    play(name, |site, enforcer| {
+        let mut addresses = open(enforcer);
+        hold(&mut addresses, 0);
+        let flows = SERVICES.map(|ip| Flow::open(site, ip));
+        addresses.change(0, &[]).unwrap();
+        assert!(!flows.iter().any(Flow::is_continued));
+        await_that("the tables have gone", || nat_tables() == 0);
+        assert!(!flows.iter().any(Flow::is_continued));
+    });
+}
+
+#[test]
 fn snat_gives_no_packet_an_address_that_has_left() {
     play("snat_gives_no_packet_an_address_that_has_left", |site, enforcer| {
         all("nft add rule inet nat out udp dport 9 snat ip to 10.77.0.100

@@ -94,6 +94,15 @@ pub(super) const MUTANTS: &[Mutant] = &[
         }],
     ),
     caught(
+        "nat-answers-after-a-change",
+        "Nor does it outlast its address in the settings.",
+        &[Change {
+            file: "linux/src/net/address/nat_guard.rs",
+            find: "self.dropped.extend(self.addresses.iter().map(|address| address.ip));",
+            replace: "",
+        }],
+    ),
+    caught(
         "closed-for-less-than-installed",
         "An address stays closed until the kernel has deleted it.",
         &[Change {
