@@ -19,7 +19,7 @@
 //! A closed address is silent. Once it is known to be deleted its place is *vacated*, and what is
 //! on its way to the holder passes. Where nobody says so, that follows when its lifetime is over.
 //!
-//! Beside each enforcer, a [`NatGuard`] keeps the host's NAT from speaking for addresses that are
+//! Beside each enforcer, a `NatGuard` keeps the host's NAT from speaking for addresses that are
 //! not installed.
 //!
 //! The hardware address of a group has a lease too: no frame leaves from it while that is closed,
