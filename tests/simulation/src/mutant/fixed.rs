@@ -38,7 +38,8 @@ pub const SET: &[Kill] = &[
     kill(
         "nat-answers-on-a-standby",
         Layer::Shell,
-        "net::address::lease::contract::without_authority_the_host_is_silent_on_every_way_in",
+        "net::address::lease::contract::\
+         old_nat_connections_send_nothing_from_an_address_that_has_left",
     ),
     kill(
         "score-of-an-earlier-election",
