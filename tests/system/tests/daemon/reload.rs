@@ -124,7 +124,11 @@ fn a_servers_own_settings_change_without_an_interruption_of_anything_else() {
         trial.await_that("the link is on its new adapter", |trial| {
             link(trial, 1)["adapter"] == "eth0" && link(trial, 1)["state"] == "up"
         });
-        assert!(link(trial, 0)["sent"].as_u64().unwrap() > sent_before, "the first one went on");
+        // All of that may take less than a heartbeat.
+        let sent = |trial: &Trial| link(trial, 0)["sent"].as_u64().unwrap();
+        let sent_after = sent(trial);
+        assert!(sent_after >= sent_before, "the first link was opened anew");
+        trial.await_that("the first link goes on", |trial| sent(trial) > sent_after);
         let records = trial.cluster().directory().join("alpha/alpha.record");
         trial.await_that("it records", |_| fs::read_dir(&records).is_ok_and(|all| all.count() > 0));
         pause(500);
