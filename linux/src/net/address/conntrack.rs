@@ -9,7 +9,7 @@ use nix::errno::Errno;
 use nix::sys::socket::SockProtocol;
 
 use super::error::Error;
-use super::message::{Attributes, Message};
+use super::message::{Attributes, Message, NETFILTER_HEADER_LEN};
 use super::netlink::{Netlink, read_ip};
 
 /// Returns whether the host tracks any connection. A request would load the module where none is.
@@ -45,7 +45,7 @@ pub(super) fn forget_untranslated_udp(services: &[IpAddr]) -> Result<(), Error> 
 fn forget(mut services: Vec<IpAddr>, is_stale: fn(&Connection) -> bool) -> Result<(), Error> {
     services.sort_unstable();
     let mut netlink = Netlink::open_protocol(SockProtocol::NetlinkNetFilter)?;
-    netlink.begin(GET, libc::NLM_F_DUMP).put(&[0; HEADER_LEN]);
+    netlink.begin(GET, libc::NLM_F_DUMP).put(&[0; NETFILTER_HEADER_LEN]);
     let read = |message: &Message<'_>| Connection::read(message, &services).filter(is_stale);
     let stale = match netlink.dump("list tracked connections", NEW, read) {
         // The kernel has no `nf_conntrack_netlink`. Trying again would not help.
@@ -82,16 +82,16 @@ struct Connection {
 impl Connection {
     /// Reads a connection whose first destination was one of the sorted `services`.
     fn read(message: &Message<'_>, services: &[IpAddr]) -> Option<Self> {
-        let attributes = message.attributes(HEADER_LEN);
-        let (original, reply) = (find(attributes, &[ORIGINAL])?, find(attributes, &[REPLY])?);
+        let attributes = message.attributes(NETFILTER_HEADER_LEN);
+        let (original, reply) = (attributes.value(ORIGINAL)?, attributes.value(REPLY)?);
         let asked = address(original, DESTINATION)?;
         services.binary_search(&asked).ok()?;
-        let protocol = Attributes::new(find(Attributes::new(original), &[PROTOCOL])?);
+        let protocol = Attributes::new(Attributes::new(original).value(PROTOCOL)?);
         Some(Self {
             family: *message.body.first()?,
             tuple: original.to_vec(),
-            zone: find(attributes, &[ZONE]).map(<[u8]>::to_vec),
-            is_udp: find(protocol, &[PROTOCOL_NUMBER])? == [UDP],
+            zone: attributes.value(ZONE).map(<[u8]>::to_vec),
+            is_udp: protocol.value(PROTOCOL_NUMBER)? == [UDP],
             is_translated: address(reply, SOURCE)? != asked,
         })
     }
@@ -99,12 +99,8 @@ impl Connection {
 
 /// Returns one of the addresses of a tuple.
 fn address(tuple: &[u8], kinds: [u16; 2]) -> Option<IpAddr> {
-    let addresses = find(Attributes::new(tuple), &[ADDRESSES])?;
-    read_ip(find(Attributes::new(addresses), &kinds)?)
-}
-
-fn find<'a>(mut attributes: Attributes<'a>, kinds: &[u16]) -> Option<&'a [u8]> {
-    attributes.find(|(kind, _)| kinds.contains(kind)).map(|(_, value)| value)
+    let addresses = Attributes::new(Attributes::new(tuple).value(ADDRESSES)?);
+    read_ip(kinds.into_iter().find_map(|kind| addresses.value(kind))?)
 }
 
 const COUNT: &str = "/proc/sys/net/netfilter/nf_conntrack_count";
@@ -114,8 +110,6 @@ const SUBSYSTEM: u16 = 1 << 8;
 const NEW: u16 = SUBSYSTEM;
 const GET: u16 = SUBSYSTEM | 1;
 const DELETE: u16 = SUBSYSTEM | 2;
-/// Family, version, resource.
-const HEADER_LEN: usize = 4;
 const ORIGINAL: u16 = 1;
 const REPLY: u16 = 2;
 const ZONE: u16 = 18;

@@ -29,15 +29,15 @@ impl Netlink {
 /// Reads a message about an interface.
 pub(super) fn read(message: &Message<'_>) -> Option<Interface> {
     let adapter = read_adapter(message)?;
-    let find = |wanted| message.attributes(ADAPTER_HEADER_LEN).find(|(kind, _)| *kind == wanted);
-    let info = Attributes::new(find(libc::IFLA_LINKINFO).map_or(&[], |(_, info)| info));
-    let [kind, master] = [libc::IFLA_INFO_KIND, libc::IFLA_INFO_SLAVE_KIND]
-        .map(|wanted| info.into_iter().find(|(kind, _)| *kind == wanted).map(|(_, kind)| kind));
+    let attributes = message.attributes(ADAPTER_HEADER_LEN);
+    let info = Attributes::new(attributes.value(libc::IFLA_LINKINFO).unwrap_or(&[]));
+    let [kind, master] =
+        [libc::IFLA_INFO_KIND, libc::IFLA_INFO_SLAVE_KIND].map(|it| info.value(it));
     Some(Interface {
         index: adapter.index,
         is_up: adapter.up,
         is_of_guest: adapter.mac.is_some() && matches!(kind, Some(b"veth\0" | b"tun\0")),
-        is_port: find(libc::IFLA_MASTER).is_some(),
+        is_port: attributes.value(libc::IFLA_MASTER).is_some(),
         is_in_vrf: [kind, master].contains(&Some(b"vrf\0")),
         name: adapter.name,
     })

@@ -178,6 +178,11 @@ impl<'a> Attributes<'a> {
     pub(crate) const fn new(value: &'a [u8]) -> Self {
         Self { rest: value }
     }
+
+    /// Returns the value of the first attribute of a kind.
+    pub(crate) fn value(mut self, wanted: u16) -> Option<&'a [u8]> {
+        self.find(|(kind, _)| *kind == wanted).map(|(_, value)| value)
+    }
 }
 
 impl<'a> Iterator for Attributes<'a> {
@@ -196,6 +201,9 @@ impl<'a> Iterator for Attributes<'a> {
 pub(crate) const ERROR: u16 = 2;
 /// The kind which ends a dump.
 pub(crate) const DONE: u16 = 3;
+
+/// The length of the fixed header in netfilter's messages: family, version, resource.
+pub(super) const NETFILTER_HEADER_LEN: usize = 4;
 
 /// The flag which asks for an answer also to a message that did what it should.
 const ACKNOWLEDGE: u16 = 4;

@@ -53,30 +53,27 @@ impl<'a> ProgramWriter<'a> {
 
     /// Finds the address that the packet's [priority](translated_priority) names.
     pub(super) fn find_translated(&mut self, otherwise: Label) {
-        let found = self.code.label();
         self.code.emit(LOAD_WORD, KEY, CONTEXT, PACKET_PRIORITY, 0);
         self.code.jump(JUMP_LESS, KEY, translated_priority(0), otherwise);
-        for (place, subject) in self.subjects.iter().enumerate() {
-            if let Subject::Ip(..) = subject {
-                let next = self.code.label();
-                self.code.jump(JUMP_NOT_EQUAL_32, KEY, translated_priority(place), next);
-                self.point_to(place);
-                self.code.go(found);
-                self.code.place(next);
-            }
-        }
-        self.code.go(otherwise);
-        self.code.place(found);
+        let addresses =
+            self.subjects.iter().enumerate().filter(|it| matches!(it.1, Subject::Ip(..)));
+        self.find_word(addresses.map(|(place, _)| (place, translated_priority(place))), otherwise);
     }
 
     /// Finds the IPv4 address at `offset` of the loaded bytes.
     pub(super) fn find_ipv4(&mut self, offset: i16, otherwise: Label) {
-        let found = self.code.label();
         self.code.emit(LOAD_WORD, KEY, FRAME, BUFFER + offset, 0);
-        for (place, ip) in self.ipv4() {
+        let keys = self.ipv4().map(|(place, ip)| (place, u32::from_ne_bytes(ip.octets())));
+        self.find_word(keys, otherwise);
+    }
+
+    /// Finds the place whose key is in [`KEY`].
+    fn find_word(&mut self, keys: impl Iterator<Item = (usize, u32)>, otherwise: Label) {
+        let found = self.code.label();
+        for (place, key) in keys {
             let next = self.code.label();
             // Compared in 32 bits: a key is never sign-extended, and the constant would be.
-            self.code.jump(JUMP_NOT_EQUAL_32, KEY, u32::from_ne_bytes(ip.octets()), next);
+            self.code.jump(JUMP_NOT_EQUAL_32, KEY, key, next);
             self.point_to(place);
             self.code.go(found);
             self.code.place(next);

@@ -10,7 +10,7 @@ use std::thread;
 use lifesign_core::time::{Duration, Instant};
 use lifesign_test_runner::needs;
 
-use self::flow::Flow;
+use self::flow::{Flow, hears};
 use self::site::{
     FIREWALL, MOMENT, PORTS, SERVICES, Server, Side, Site, UDP_PORT, all, ask_udp, questions,
     udp_client,
@@ -196,11 +196,10 @@ fn snat_gives_no_packet_an_address_that_has_left() {
         for to in ["10.77.0.20:9", "[fd00:77::20]:9"].map(|to| to.parse().unwrap()) {
             let client = site.client.run(move || UdpSocket::bind(to).unwrap());
             client.set_read_timeout(Some(MOMENT)).unwrap();
-            let is_heard = |number: u8| {
+            let is_heard = |number: u32| {
                 // A packet filter's refusal is an error of the sender.
-                let (mut heard, _) = ([0], udp_client(to).send_to(&[number], to));
-                while heard != [number] && client.recv(&mut heard).is_ok() {}
-                heard == [number]
+                drop(udp_client(to).send_to(&number.to_be_bytes(), to));
+                hears(&client, number)
             };
             hold(&mut addresses, 0);
             await_that("the holder is heard", || is_heard(1));

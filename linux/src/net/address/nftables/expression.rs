@@ -176,22 +176,22 @@ impl<'a> Rule<'a> {
 
     /// Ends with a verdict.
     pub(super) fn verdict(&mut self, verdict: u32) {
-        self.expression("immediate", |data| {
-            data.number(1, 0);
-            data.nest(2, |inside| inside.nest(2, |code| code.number(1, verdict)));
-        });
+        self.decide(verdict, None);
     }
 
     /// Ends by running a regular chain.
     pub(super) fn jump(&mut self, chain: &str) {
+        self.decide(JUMP, Some(chain));
+    }
+
+    fn decide(&mut self, code: u32, chain: Option<&str>) {
+        let write = |verdict: &mut Writer| {
+            verdict.number(1, code);
+            chain.into_iter().for_each(|chain| verdict.text(2, chain));
+        };
         self.expression("immediate", |data| {
             data.number(1, 0);
-            data.nest(2, |inside| {
-                inside.nest(2, |verdict| {
-                    verdict.number(1, JUMP);
-                    verdict.text(2, chain);
-                });
-            });
+            data.nest(2, |inside| inside.nest(2, write));
         });
     }
 

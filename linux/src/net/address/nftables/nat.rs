@@ -11,7 +11,7 @@ use std::net::IpAddr;
 use nix::errno::Errno;
 
 use super::super::error::Error;
-use super::super::message::Message;
+use super::super::message::{Message, NETFILTER_HEADER_LEN};
 use super::Nftables;
 use super::batch::{CHAIN_KIND, CHAIN_NAME, CHAIN_TABLE, GET_CHAIN, GET_TABLE, TABLE_NAME};
 use super::set::Family;
@@ -95,8 +95,9 @@ impl NatTable {
         let (netlink, mut handle) = (&mut self.tables.netlink, None);
         netlink.begin(GET_TABLE, libc::NLM_F_DUMP).put(&[self.family as u8, 0, 0, 0]);
         netlink.dump_while("list the firewall's tables", answer_to(GET_TABLE), |table| {
-            if find(table, TABLE_NAME).is_some_and(is_our_name) {
-                handle = find(table, TABLE_HANDLE).map(<[u8]>::to_vec);
+            let table = table.attributes(NETFILTER_HEADER_LEN);
+            if table.value(TABLE_NAME).is_some_and(is_our_name) {
+                handle = table.value(TABLE_HANDLE).map(<[u8]>::to_vec);
             }
             true
         })?;
@@ -131,8 +132,9 @@ impl NatTable {
 impl Chain {
     /// Reads a chain of `family` if it is somebody else's NAT chain.
     fn of_nat(message: &Message<'_>, family: Family) -> Option<Self> {
-        let (table, name) = (find(message, CHAIN_TABLE)?, find(message, CHAIN_NAME)?);
-        (find(message, CHAIN_KIND)? == b"nat\0" && !is_our_name(table)).then(|| Self {
+        let chain = message.attributes(NETFILTER_HEADER_LEN);
+        let (table, name) = (chain.value(CHAIN_TABLE)?, chain.value(CHAIN_NAME)?);
+        (chain.value(CHAIN_KIND)? == b"nat\0" && !is_our_name(table)).then(|| Self {
             family,
             table: table.to_vec(),
             name: name.to_vec(),
@@ -151,10 +153,6 @@ fn has_legacy_nat(family: Family) -> bool {
     names.is_ok_and(|names| names.lines().any(|name| name == "nat"))
 }
 
-fn find<'a>(message: &Message<'a>, wanted: u16) -> Option<&'a [u8]> {
-    message.attributes(HEADER_LEN).find(|(kind, _)| *kind == wanted).map(|(_, value)| value)
-}
-
 fn is_our_name(table: &[u8]) -> bool {
     table.strip_suffix(b"\0") == Some(NAME.as_bytes())
 }
@@ -165,8 +163,6 @@ const fn answer_to(question: u16) -> u16 {
 }
 
 const NAME: &str = "lifesign_nat";
-/// Family, version, resource.
-const HEADER_LEN: usize = 4;
 /// Since Linux 4.16.
 const TABLE_HANDLE: u16 = 4;
 

@@ -67,6 +67,22 @@ fn is_answered(ip: &str) -> bool {
     TcpStream::connect_timeout(&listener.local_addr().unwrap(), limit).is_ok()
 }
 
+/// Restores `saved` on a machine that has just booted, and sees that others can use the addresses
+/// there once `settle` has returned.
+fn after_boot<T: Send + 'static>(saved: &str, settle: fn() -> T) -> T {
+    let saved = saved.to_owned();
+    Elsewhere::open().unwrap().run(move || {
+        lay();
+        restore(&saved);
+        for ip in SERVICES {
+            run(&format!("ip address add {ip} dev near nodad"));
+        }
+        let settled = settle();
+        await_that("others can use the addresses", || SERVICES.into_iter().all(is_answered));
+        settled
+    })
+}
+
 /// Gives the host a NAT rule for each version of IP, and a tracked connection.
 fn use_nat() {
     restore(
@@ -87,17 +103,7 @@ fn saved_tables_for_nat_load_at_boot_and_are_replaced_where_the_daemon_runs() {
     addresses.start_threads().unwrap();
     let tables = || ["ip", "ip6"].map(|it| run(&format!("nft list table {it} lifesign_nat")));
     let (saved, before) = (run("nft list ruleset"), tables());
-    let restored = saved.clone();
-    let after_boot = Elsewhere::open().unwrap().run(move || {
-        lay();
-        restore(&restored);
-        for ip in SERVICES {
-            run(&format!("ip address add {ip} dev near nodad"));
-        }
-        await_that("others can use the addresses", || SERVICES.into_iter().all(is_answered));
-        tables()
-    });
-    assert_eq!(after_boot, before);
+    assert_eq!(after_boot(&saved, tables), before);
     restore(&saved.replace(SERVICES[0], "10.77.0.99"));
     await_that("the tables have today's addresses", || tables() == before);
     addresses.close().unwrap();
@@ -117,16 +123,9 @@ fn a_saved_ruleset_loads_at_boot_and_keeps_nothing_silent() {
     assert!(of_holder.contains("fe80::1 . \"near\""), "{of_holder}");
     addresses.close().unwrap();
     for saved in [of_standby, of_holder] {
-        let restored = saved.clone();
-        Elsewhere::open().unwrap().run(move || {
-            lay();
-            restore(&restored);
-            for ip in SERVICES {
-                run(&format!("ip address add {ip} dev near nodad"));
-            }
+        after_boot(&saved, || {
             let is_closed = || run("nft list set inet lifesign own4").contains("elements");
             await_that("what was held runs out", || !is_closed());
-            await_that("others can use the addresses", || SERVICES.into_iter().all(is_answered));
         });
         // A holder goes on whichever enforcer it has by now.
         let mut addresses = open(enforcer);

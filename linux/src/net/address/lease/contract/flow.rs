@@ -36,9 +36,15 @@ impl Flow {
 
     /// Has the container send, and returns whether that arrives from the address that was asked.
     pub(super) fn is_continued(&self) -> bool {
-        let (mut heard, number) = ([0; 4], self.next.replace(self.next.get() + 1).to_be_bytes());
-        self.container.send_to(&number, self.peer).unwrap();
-        while heard != number && self.client.recv(&mut heard).is_ok() {}
-        heard == number
+        let number = self.next.replace(self.next.get() + 1);
+        self.container.send_to(&number.to_be_bytes(), self.peer).unwrap();
+        hears(&self.client, number)
     }
+}
+
+/// Returns whether the datagram with this number arrives. Late ones are passed over.
+pub(super) fn hears(socket: &UdpSocket, number: u32) -> bool {
+    let mut heard = [0; 4];
+    std::iter::from_fn(|| socket.recv(&mut heard).ok().map(|_| heard))
+        .any(|heard| heard == number.to_be_bytes())
 }

@@ -36,9 +36,14 @@ fn families() -> Vec<String> {
     tables.lines().filter_map(family).collect()
 }
 
+/// Gives the host an interface, and an empty NAT chain for IPv4.
 fn lay() {
     cable::lay_silent("near", "far", &[([10, 77, 0, 1].into(), 24)]).unwrap();
+    run("nft add table ip own");
+    run("nft add chain ip own out { type nat hook postrouting priority 100 ; }");
 }
+
+const MASQUERADE: &str = "nft add rule ip own out oifname wan masquerade";
 
 #[test]
 fn connection_tracking_is_not_switched_on_for_a_version_without_nat() {
@@ -46,10 +51,8 @@ fn connection_tracking_is_not_switched_on_for_a_version_without_nat() {
                 connection_tracking_is_not_switched_on_for_a_version_without_nat";
     let Some(_) = enter(name, Users::New).unwrap() else { return };
     lay();
-    run("nft add table ip own");
-    run("nft add chain ip own out { type nat hook postrouting priority 100 ; }");
     assert_eq!(families(), [""; 0], "an empty chain");
-    run("nft add rule ip own out oifname wan masquerade");
+    run(MASQUERADE);
     assert_eq!(families(), ["ip"]);
     run("nft flush ruleset");
     run("nft add table inet own");
@@ -64,9 +67,7 @@ fn a_table_that_cannot_be_installed_is_reported_and_tried_again() {
                 a_table_that_cannot_be_installed_is_reported_and_tried_again";
     let Some(_) = enter(name, Users::New).unwrap() else { return };
     lay();
-    run("nft add table ip own");
-    run("nft add chain ip own out { type nat hook postrouting priority 100 ; }");
-    run("nft add rule ip own out oifname wan masquerade");
+    run(MASQUERADE);
     // Nobody else can change a table while its owner lives.
     let mut owner = needs::command("nft -i").stdin(Stdio::piped()).spawn().unwrap();
     writeln!(owner.stdin.as_ref().unwrap(), "add table ip {NAME} {{ flags owner; }}").unwrap();
