@@ -97,7 +97,7 @@ pub use self::take_down::TakeDown;
 use self::adapter_set::AdapterSet;
 use self::error::Error;
 use self::event::AddressEvent;
-use self::lease::{Enforcer, EnforcerChoice, Lease, Leftover};
+use self::lease::{EnforcerChoice, Lease, Leftover};
 use self::monitor::Change;
 use self::netlink::{Adapter, Installed, Netlink};
 use self::nftables::arp_filter::ArpFilter;
@@ -318,10 +318,7 @@ impl Addresses {
         let is_ours = |address: &Installed| services.iter().any(|it| it.covers(address));
         self.refresher.forget(|life| is_ours(&life.address));
         let deleted = take_down::delete_all(&mut self.netlink, &services);
-        // With a packet filter they stay: conntrackd would delete them on the next holder too.
-        if self.enforcer() == Enforcer::ValidLifetime {
-            self.refresher.forget_translated(services.iter().map(|service| service.ip));
-        }
+        self.lease.note_deleted(services.iter().map(|service| service.ip).collect());
         match self.netlink.addresses()?.into_iter().find(is_ours) {
             Some(left) => Err(deleted.err().unwrap_or(Error::NotGone { ip: left.ip })),
             None => Ok(()),

@@ -1,5 +1,7 @@
 //! Network interfaces, as far as the lease's programs and tables depend on them.
 
+use nix::errno::Errno;
+
 use super::error::Error;
 use super::message::{Attributes, Message};
 use super::netlink::{ADAPTER_HEADER_LEN, Netlink, read_adapter};
@@ -23,6 +25,22 @@ impl Netlink {
     pub(super) fn interfaces(&mut self) -> Result<Vec<Interface>, Error> {
         self.begin(libc::RTM_GETLINK, libc::NLM_F_DUMP).put(&[0; ADAPTER_HEADER_LEN]);
         self.dump("list interfaces", libc::RTM_NEWLINK, read)
+    }
+}
+
+/// Returns whether there is an interface with this index in a VRF.
+pub(super) fn is_in_vrf(index: u32) -> Result<bool, Error> {
+    let (mut netlink, mut found) = (Netlink::open()?, None);
+    netlink
+        .begin(libc::RTM_GETLINK, 0)
+        .put([[0; 4], index.to_ne_bytes(), [0; 4], [0; 4]].as_flattened());
+    let outcome = netlink.dump_while("look at an interface", libc::RTM_NEWLINK, |message| {
+        found = read(message);
+        false
+    });
+    match outcome {
+        Err(error) if !error.is(Errno::ENODEV) => Err(error),
+        _ => Ok(found.is_some_and(|interface| interface.is_in_vrf)),
     }
 }
 

@@ -32,12 +32,14 @@ mod enforcer;
 mod mechanism;
 mod places;
 
+use std::net::IpAddr;
+
 use self::mechanism::Mechanism;
 use super::bpf::word::Field;
 use super::error::Error;
 use super::event::AddressEvent;
 use super::mac::Mac;
-use super::nat_guard::NatGuard;
+use super::nat_guard::{NatGuard, Translated};
 use super::nftables::Extension;
 use super::subject::{InterfaceName, Subject};
 
@@ -236,6 +238,16 @@ impl Lease {
     pub(crate) fn revoke(&mut self, slots: &[usize]) -> Result<(), Error> {
         self.change_terms(slots, |term| term.until_us = 0);
         self.mechanism.close(slots, &self.subjects_of(slots))
+    }
+
+    /// Takes in that the kernel has been told to delete `ips`.
+    pub(crate) fn note_deleted(&self, ips: Vec<IpAddr>) {
+        let translated = match self.mechanism {
+            // conntrackd would delete them on the next holder too.
+            Mechanism::Bpf(..) | Mechanism::Nftables(_) => Translated::Keep,
+            Mechanism::ValidLifetime => Translated::Delete,
+        };
+        self.nat.note_left(ips, translated);
     }
 
     /// Takes in that the addresses `slots`, which are closed, have been seen to be deleted.

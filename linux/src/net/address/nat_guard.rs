@@ -14,7 +14,8 @@ use lifesign_core::time::{Duration, Instant};
 use super::conntrack;
 use super::error::Error;
 use super::event::AddressEvent;
-use super::netlink::Netlink;
+use super::interface;
+use super::netlink::{Installed, Netlink};
 use super::nftables::nat::{Covered, NatTable, has_any_legacy_nat};
 use crate::system::clock;
 use crate::system::worker::{Alarm, Worker, lock};
@@ -36,23 +37,22 @@ enum News {
     Covered(Vec<Covered>),
     /// An address is being installed on the interface with this index.
     Taken(IpAddr, u32),
+    /// Addresses have been deleted.
+    Left(Vec<IpAddr>, Translated),
+}
+
+/// What becomes of the connections that DNAT has led away from an address that has been deleted.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Translated {
+    Keep,
+    Delete,
 }
 
 impl NatGuard {
     /// Covers `addresses`. A failure is an event, and is tried again.
     pub(super) fn open(addresses: Vec<Covered>) -> Self {
         let ((news, heard), (told, events)) = (channel(), channel());
-        let mut watcher = Watcher {
-            tables: None,
-            addresses,
-            dropped: BTreeSet::new(),
-            in_vrf: BTreeSet::new(),
-            taking: BTreeMap::new(),
-            taken: Vec::new(),
-            has_failed: false,
-            news: Mutex::new(heard),
-            events: told,
-        };
+        let mut watcher = Watcher::new(addresses, heard, told);
         watcher.look();
         Self { watcher: Some(watcher), worker: None, news, events: Mutex::new(events) }
     }
@@ -76,6 +76,11 @@ impl NatGuard {
         self.tell(News::Taken(ip, index));
     }
 
+    /// Takes in that `ips` have been deleted.
+    pub(super) fn note_left(&self, ips: Vec<IpAddr>, translated: Translated) {
+        self.tell(News::Left(ips, translated));
+    }
+
     /// Returns news of a failure, or of its end.
     pub(super) fn poll_event(&self) -> Option<AddressEvent> {
         lock(&self.events).try_recv().ok()
@@ -87,10 +92,10 @@ impl NatGuard {
         remove_tables()
     }
 
-    /// The thread is not woken: it would compete with a takeover, and soon looks anyway.
     fn tell(&self, news: News) {
         // Nobody listens only while the daemon ends.
         let _ = self.news.send(news);
+        self.worker.iter().for_each(Worker::wake);
     }
 }
 
@@ -105,32 +110,54 @@ pub(super) fn remove_tables() -> Result<(), Error> {
 struct Watcher {
     tables: Option<[NatTable; 2]>,
     addresses: Vec<Covered>,
-    /// Those that are no service addresses any more. The table has them until their connections
-    /// are deleted.
-    dropped: BTreeSet<IpAddr>,
-    /// Those that were last taken in a VRF. The table would take them for another machine's.
-    in_vrf: BTreeSet<IpAddr>,
-    /// Those of which news has come, each with its interface.
-    taking: BTreeMap<IpAddr, u32>,
-    /// Those of the look before. By now their local routes are there.
-    taken: Vec<IpAddr>,
+    /// Those whose translated connections are to be deleted. One that has left the settings stays
+    /// in the table until then.
+    gone: BTreeSet<IpAddr>,
+    taken: BTreeMap<IpAddr, Taken>,
+    /// Asks the kernel about an interface.
+    is_in_vrf: fn(u32) -> Result<bool, Error>,
+    next_look: Instant,
     has_failed: bool,
     /// In a lock only so that `Addresses` is `Sync`.
     news: Mutex<Receiver<News>>,
     events: Sender<AddressEvent>,
 }
 
+/// An address that the host has taken and not given up.
+#[derive(Debug)]
+struct Taken {
+    index: u32,
+    /// By when it is installed and has its local route.
+    ready: Instant,
+    /// Whether the UDP connections from before are still to be deleted.
+    is_udp_stale: bool,
+}
+
 impl Watcher {
-    fn run(mut self, alarm: &Alarm) {
-        let mut next_look = clock::now();
-        while alarm.wait(None, Some(next_look)) {
-            next_look = self.look();
+    fn new(addresses: Vec<Covered>, news: Receiver<News>, events: Sender<AddressEvent>) -> Self {
+        Self {
+            tables: None,
+            addresses,
+            gone: BTreeSet::new(),
+            taken: BTreeMap::new(),
+            is_in_vrf: interface::is_in_vrf,
+            next_look: Instant::ZERO,
+            has_failed: false,
+            news: Mutex::new(news),
+            events,
         }
     }
 
-    /// Returns when to look again.
-    fn look(&mut self) -> Instant {
-        let outcome = self.maintain();
+    fn run(mut self, alarm: &Alarm) {
+        while alarm.wait(None, Some(self.next_look)) {
+            self.look();
+        }
+        // The table goes next, and nobody is left to try again.
+        let _ = self.take_news(clock::now());
+    }
+
+    fn look(&mut self) {
+        let outcome = self.maintain(clock::now());
         let pause = if outcome.is_ok() { LOOK_EVERY } else { AFTER_FAILURE };
         // A kernel without nftables has nothing to cover, unless iptables translates.
         let failure = outcome.err().filter(|_| self.tables.is_some() || has_any_legacy_nat());
@@ -138,62 +165,92 @@ impl Watcher {
             let unguarded = |reason| AddressEvent::NatUnguarded { reason };
             let _ = self.events.send(failure.map_or(AddressEvent::NatGuarded, unguarded));
         }
-        clock::now() + pause
+        self.next_look = clock::now() + pause;
     }
 
-    fn maintain(&mut self) -> Result<(), Error> {
+    /// Takes in the news, and deletes the connections of the addresses that are gone.
+    fn take_news(&mut self, now: Instant) -> Result<(), Error> {
         for news in lock(&self.news).try_iter() {
             match news {
                 News::Covered(addresses) => {
-                    self.dropped.extend(self.addresses.iter().map(|address| address.ip));
-                    addresses.iter().for_each(|address| _ = self.dropped.remove(&address.ip));
-                    self.addresses = addresses;
+                    let mut dropped = std::mem::replace(&mut self.addresses, addresses);
+                    dropped.retain(|old| self.addresses.iter().all(|new| new.ip != old.ip));
+                    self.gone.extend(dropped.iter().map(|address| address.ip));
                 }
-                News::Taken(ip, index) => _ = self.taking.insert(ip, index),
+                News::Taken(ip, index) => {
+                    self.taken
+                        .insert(ip, Taken { index, ready: now + LOOK_EVERY, is_udp_stale: true });
+                }
+                News::Left(ips, translated) => {
+                    ips.iter().for_each(|ip| _ = self.taken.remove(ip));
+                    if translated == Translated::Delete {
+                        self.gone.extend(ips);
+                    }
+                }
             }
         }
-        if !self.dropped.is_empty() {
-            conntrack::forget_translated(&self.dropped.iter().copied().collect::<Vec<_>>())?;
-            self.dropped.clear();
+        if !self.gone.is_empty() {
+            conntrack::forget_translated(&self.gone.iter().copied().collect::<Vec<_>>())?;
+            self.gone.clear();
         }
+        Ok(())
+    }
+
+    fn maintain(&mut self, now: Instant) -> Result<(), Error> {
+        self.take_news(now)?;
+        let has_nat = self.maintain_tables()?;
+        if has_nat {
+            let in_vrf = self.in_vrf(now)?;
+            self.tables.iter_mut().flatten().try_for_each(|it| it.know_in_vrf(&in_vrf, now))?;
+        }
+        let fresh = self.taken.iter_mut().filter(|(_, it)| it.is_udp_stale && it.ready <= now);
+        let (ips, fresh): (Vec<IpAddr>, Vec<&mut Taken>) = fresh.map(|(ip, it)| (*ip, it)).unzip();
+        if has_nat && !ips.is_empty() {
+            conntrack::forget_untranslated_udp(&ips)?;
+        }
+        fresh.into_iter().for_each(|taken| taken.is_udp_stale = false);
+        Ok(())
+    }
+
+    /// Returns whether there is a table.
+    fn maintain_tables(&mut self) -> Result<bool, Error> {
         // An empty NAT table does not switch connection tracking on, and ours would.
         if !conntrack::is_in_use() {
-            return Ok(());
+            return Ok(false);
         }
-        self.note_vrfs()?;
         let tables = match &mut self.tables {
             Some(tables) => tables,
             none => none.insert(NatTable::join()?),
         };
-        let mut addresses = self.addresses.clone();
-        addresses.retain(|address| !self.in_vrf.contains(&address.ip));
         let mut has_nat = false;
         for table in tables {
-            has_nat |= table.maintain(&addresses)?;
+            has_nat |= table.maintain(&self.addresses)?;
         }
-        if (has_nat || !self.in_vrf.is_empty()) && !self.taken.is_empty() {
-            conntrack::forget_untranslated_udp(&self.taken)?;
-        }
-        self.taken = std::mem::take(&mut self.taking).into_keys().collect();
-        Ok(())
+        Ok(has_nat)
     }
 
-    fn note_vrfs(&mut self) -> Result<(), Error> {
-        if self.taking.is_empty() {
-            return Ok(());
+    /// Returns the addresses that the host has in a VRF, or is installing there.
+    fn in_vrf(&self, now: Instant) -> Result<Vec<IpAddr>, Error> {
+        let mut indexes = BTreeSet::new();
+        for index in self.taken.values().map(|taken| taken.index).collect::<BTreeSet<_>>() {
+            indexes.extend((self.is_in_vrf)(index)?.then_some(index));
         }
-        let mut interfaces = Netlink::open()?.interfaces()?;
-        interfaces.retain(|interface| interface.is_in_vrf);
-        for (ip, index) in &self.taking {
-            match interfaces.iter().any(|interface| interface.index == *index) {
-                true => self.in_vrf.insert(*ip),
-                false => self.in_vrf.remove(ip),
-            };
+        if indexes.is_empty() {
+            return Ok(Vec::new());
         }
-        Ok(())
+        // An address also ends by its lifetime, when the decision thread hangs.
+        let installed = Netlink::open()?.addresses()?;
+        let is_there = |(ip, taken): &(&IpAddr, &Taken)| {
+            let is_it = |it: &Installed| (it.ip, it.index) == (**ip, taken.index);
+            indexes.contains(&taken.index) && (now < taken.ready || installed.iter().any(is_it))
+        };
+        Ok(self.taken.iter().filter(is_there).map(|(ip, _)| *ip).collect())
     }
 }
 
 const LOOK_EVERY: Duration = Duration::from_millis(250);
 /// Each attempt may have the kernel look for a module.
 const AFTER_FAILURE: Duration = Duration::from_millis(5_000);
+
+#[cfg(test)]
+mod tests;

@@ -1,18 +1,16 @@
-//! Makes the requests for addresses that may wait: their lifetimes, the routes to their subnets,
-//! and the deletion of tracked connections.
+//! Makes the requests for addresses that may wait: their lifetimes, and the routes to their
+//! subnets.
 //!
 //! An address has a lifetime a little longer than its lease, which has to be moved about once a
 //! second. A thread of its own does that, because each such request waits for the kernel's lock of
 //! all interfaces, which others may hold for longer than the lease lasts.
 
-use std::net::IpAddr;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 
 use lifesign_core::time::{Duration, Instant};
 use nix::errno::Errno;
 
-use super::conntrack;
 use super::error::Error;
 use super::lease::Enforcer;
 use super::netlink::{Installed, Netlink};
@@ -35,8 +33,6 @@ struct Shared {
     /// The lease of each group, in microseconds. A renewal takes no lock.
     deadlines: Vec<AtomicU64>,
     are_routes_due: AtomicBool,
-    /// Addresses that were given up, whose translated connections are still to be deleted.
-    left: Mutex<Vec<IpAddr>>,
     failures: AtomicU64,
     /// Locked during each request, so that nothing comes back that has been taken out of here.
     kept: Mutex<Kept>,
@@ -65,7 +61,6 @@ impl Refresher {
             enforcer,
             deadlines: (0..groups).map(|_| AtomicU64::new(0)).collect(),
             are_routes_due: AtomicBool::new(false),
-            left: Mutex::default(),
             failures: AtomicU64::new(0),
             kept: Mutex::new(kept),
         };
@@ -124,12 +119,6 @@ impl Refresher {
         self.worker.iter().for_each(Worker::wake);
     }
 
-    /// Has the connections deleted that DNAT has led away from addresses that are gone.
-    pub(super) fn forget_translated(&self, ips: impl Iterator<Item = IpAddr>) {
-        lock(&self.shared.left).extend(ips);
-        self.worker.iter().for_each(Worker::wake);
-    }
-
     /// Returns how many requests have failed.
     pub(super) fn take_failures(&self) -> u64 {
         self.shared.failures.swap(0, Ordering::SeqCst)
@@ -147,10 +136,6 @@ impl Shared {
             for (subnet, index) in routes {
                 self.count(netlink.add_subnet_route(*subnet, *index));
             }
-        }
-        let left = std::mem::take(&mut *lock(&self.left));
-        if !left.is_empty() {
-            self.count(conntrack::forget_translated(&left));
         }
     }
 

@@ -165,7 +165,6 @@ fn old_nat_connections_send_nothing_from_an_address_that_has_left() {
             if (number, enforcer) == (0, Enforcer::ValidLifetime) {
                 // As on a kernel without nftables.
                 addresses.lease.remove().unwrap();
-                await_that("the thread is done", || !flows.iter().any(Flow::is_continued));
             }
             assert!(!flows.iter().any(Flow::is_continued), "ending {number}");
             await_that("the host's own connection goes on", || own.is_continued());

@@ -90,16 +90,21 @@ impl Batch {
 
     /// Empties the sets that subjects of these kinds are in.
     pub(super) fn flush(&mut self, standing: Standing, kinds: &[Subject]) {
-        let table = self.table;
         for subject in kinds.iter().copied() {
             for family in Family::of(subject).iter().copied() {
                 if family.sets().iter().any(|set| set.name == standing.set(subject)) {
-                    let writer = self.message(family, DELETE_ELEMENT, 0);
-                    writer.text(ELEMENT_TABLE, table);
-                    writer.text(ELEMENT_SET, standing.set(subject));
+                    self.flush_set(family, standing.set(subject));
                 }
             }
         }
+    }
+
+    /// Empties a set.
+    pub(super) fn flush_set(&mut self, family: Family, set: &str) {
+        let table = self.table;
+        let writer = self.message(family, DELETE_ELEMENT, 0);
+        writer.text(ELEMENT_TABLE, table);
+        writer.text(ELEMENT_SET, set);
     }
 
     /// Adds subjects to, or deletes them from, their sets: one message for each

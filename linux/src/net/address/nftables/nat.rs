@@ -8,6 +8,7 @@ mod rules;
 
 use std::net::IpAddr;
 
+use lifesign_core::time::{Duration, Instant};
 use nix::errno::Errno;
 
 use super::super::error::Error;
@@ -33,6 +34,8 @@ pub(crate) struct NatTable {
     found: Option<Chain>,
     /// The kernel's handle of the table that was installed last, and what that covers.
     installed: Option<(Vec<u8>, Vec<Covered>)>,
+    /// The addresses that it knows to be in a VRF, and when it was last told.
+    in_vrf: (Vec<IpAddr>, Instant),
 }
 
 /// What names a chain to the kernel.
@@ -52,7 +55,13 @@ impl NatTable {
         let join = |family| {
             let mut tables = Nftables::connect(NAME)?;
             tables.has_table(family)?;
-            Ok(Self { tables, family, found: None, installed: None })
+            Ok(Self {
+                tables,
+                family,
+                found: None,
+                installed: None,
+                in_vrf: (Vec::new(), Instant::ZERO),
+            })
         };
         Ok([join(Family::Ipv4)?, join(Family::Ipv6)?])
     }
@@ -61,7 +70,7 @@ impl NatTable {
     /// is not needed. One that somebody has loaded from a saved ruleset is replaced. Returns
     /// whether it is there.
     pub(crate) fn maintain(&mut self, addresses: &[Covered]) -> Result<bool, Error> {
-        let is_ours = |it: &Covered| it.ip.is_ipv4() == (self.family == Family::Ipv4);
+        let is_ours = |it: &Covered| self.is_for(it.ip);
         let addresses: Vec<Covered> = addresses.iter().copied().filter(is_ours).collect();
         if addresses.is_empty() || !(has_legacy_nat(self.family) || self.has_nat_chain()?) {
             return self.remove().map(|()| false);
@@ -77,11 +86,33 @@ impl NatTable {
         batch.add_nat_table(self.family, &addresses);
         self.tables.send("install the table for NAT").map_err(|failure| failure.error)?;
         self.installed = self.handle()?.map(|handle| (handle, addresses));
+        self.in_vrf.0.clear();
         Ok(true)
+    }
+
+    /// Tells the table, if it is installed, which addresses the host has in a VRF. The kernel
+    /// forgets that unless it is repeated, so it does not outlast the address of a frozen daemon.
+    pub(crate) fn know_in_vrf(&mut self, ips: &[IpAddr], now: Instant) -> Result<(), Error> {
+        let ips: Vec<IpAddr> = ips.iter().copied().filter(|ip| self.is_for(*ip)).collect();
+        let (known, told) = &self.in_vrf;
+        let is_current = *known == ips && (ips.is_empty() || now < *told + REPEAT_VRF_EVERY);
+        if is_current || self.installed.is_none() {
+            return Ok(());
+        }
+        self.tables.batch.begin();
+        self.tables.batch.put_in_vrf(self.family, &ips, VRF_TIMEOUT_MS);
+        self.tables.send("change the table for NAT").map_err(|failure| failure.error)?;
+        self.in_vrf = (ips, now);
+        Ok(())
+    }
+
+    fn is_for(&self, ip: IpAddr) -> bool {
+        ip.is_ipv4() == (self.family == Family::Ipv4)
     }
 
     /// Removes the table if it is there, and changes nothing otherwise.
     pub(crate) fn remove(&mut self) -> Result<(), Error> {
+        self.installed = None;
         if !self.tables.has_table(self.family)? {
             return Ok(());
         }
@@ -163,6 +194,10 @@ const fn answer_to(question: u16) -> u16 {
 }
 
 const NAME: &str = "lifesign_nat";
+/// Not more than the time by which an address outlives its lease, closed by a packet filter.
+const VRF_TIMEOUT_MS: u64 = 2_000;
+/// Each time changes the ruleset, which makes `iptables-save` start again.
+const REPEAT_VRF_EVERY: Duration = Duration::from_millis(1_000);
 /// Since Linux 4.16.
 const TABLE_HANDLE: u16 = 4;
 

@@ -102,8 +102,8 @@ const INET_SETS: [Set; 9] = [
 ];
 const ARP_SETS: [Set; 2] = [Set::ipv4("own4", true), Set::ipv4("live4", true)];
 const NETDEV_SETS: [Set; 1] = [Set::mark("live")];
-const IPV4_SETS: [Set; 1] = [Set::ipv4("known4", false)];
-const IPV6_SETS: [Set; 1] = [Set::ipv6("known6", false)];
+const IPV4_SETS: [Set; 2] = [Set::ipv4("known4", false), Set::ipv4(IN_VRF, true)];
+const IPV6_SETS: [Set; 2] = [Set::ipv6("known6", false), Set::ipv6(IN_VRF, true)];
 
 /// What sets of addresses are like that are bound to a hardware address; each has a name of its
 /// own.
@@ -182,6 +182,8 @@ pub(super) fn key_of(mac: Mac) -> [u8; 4] {
 
 /// The set of the guards.
 pub(super) const GUARD: &str = "guard";
+/// The set of the service addresses that the host has in a VRF.
+pub(super) const IN_VRF: &str = "in_vrf";
 /// The set of the adapters by which ARP may leave.
 pub(super) const SPEAKERS: &str = "adapters";
 

@@ -98,8 +98,26 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "Nor does it outlast its address in the settings.",
         &[Change {
             file: "linux/src/net/address/nat_guard.rs",
-            find: "self.dropped.extend(self.addresses.iter().map(|address| address.ip));",
+            find: "self.gone.extend(dropped.iter().map(|address| address.ip));",
             replace: "",
+        }],
+    ),
+    caught(
+        "nat-answers-after-a-release-in-a-vrf",
+        "A NAT rule that names an address in a VRF applies on the holder only.",
+        &[Change {
+            file: "linux/src/net/address/nftables/nat/rules.rs",
+            find: "self.flush_set(family, IN_VRF);",
+            replace: "",
+        }],
+    ),
+    caught(
+        "nat-answers-for-a-frozen-daemon-in-a-vrf",
+        "That holds also where the daemon is frozen.",
+        &[Change {
+            file: "linux/src/net/address/nftables/nat/rules.rs",
+            find: "IN_VRF, &keys, Some(timeout_ms)",
+            replace: "IN_VRF, &keys, Some(timeout_ms * 1000)",
         }],
     ),
     caught(

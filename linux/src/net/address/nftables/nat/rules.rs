@@ -10,20 +10,22 @@
 //! The kernel runs the NAT chains of nftables and of iptables by priority, until one has translated
 //! the connection (`nf_nat_inet_fn`). So after the first two chains no rule of the host sees it,
 //! and it goes on to the holder. `translated` is for older connections, and for SNAT.
+//!
+//! An address is elsewhere if `fib` does not find it local. That does not look into VRFs, so a set
+//! names the addresses that the host has there.
 
 use std::net::IpAddr;
 
 use super::super::batch::{Batch, NEW_ELEMENT};
 use super::super::expression::{DROP, Direction, LOCAL_DESTINATION, LOCAL_SOURCE, NETWORK};
 use super::super::rules::{INPUT, LAST, OUTPUT, POSTROUTING, PREROUTING, V4, V6, hook};
-use super::super::set::{Family, octets};
+use super::super::set::{Family, IN_VRF, octets};
 use super::Covered;
 
 impl Batch {
     /// Adds the table of `family`, to which all `addresses` belong.
     pub(super) fn add_nat_table(&mut self, family: Family, addresses: &[Covered]) {
         let ip = if family == Family::Ipv4 { V4 } else { V6 };
-        let key = |ip: IpAddr| octets(ip.into());
         let keys: Vec<Vec<u8>> = addresses.iter().map(|address| key(address.ip)).collect();
         self.add_table(family, family.sets());
         self.change_set(family, NEW_ELEMENT, ip.known, &keys, None);
@@ -32,6 +34,7 @@ impl Batch {
             self.add_rule(family, chain, |rule| {
                 let destination = ip.source + ip.len;
                 rule.payload(NETWORK, destination, ip.len).within(ip.known);
+                rule.payload(NETWORK, destination, ip.len).outside(IN_VRF);
                 rule.remote(LOCAL_DESTINATION).payload(NETWORK, destination, ip.len).dnat(family);
             });
         }
@@ -44,7 +47,8 @@ impl Batch {
         for (chain, number) in [("postrouting", POSTROUTING), ("input", INPUT)] {
             self.add_chain(family, chain, hook(number, LAST));
             self.add_rule(family, chain, |rule| {
-                rule.payload(NETWORK, ip.source, ip.len).within(ip.known).jump("translated");
+                rule.payload(NETWORK, ip.source, ip.len).within(ip.known);
+                rule.payload(NETWORK, ip.source, ip.len).outside(IN_VRF).jump("translated");
             });
         }
         if addresses.iter().any(|address| address.priority.is_some()) {
@@ -60,6 +64,19 @@ impl Batch {
             });
         }
     }
+
+    /// Has the table take `ips` for the host's own during `timeout_ms`, in place of earlier ones.
+    pub(super) fn put_in_vrf(&mut self, family: Family, ips: &[IpAddr], timeout_ms: u64) {
+        self.flush_set(family, IN_VRF);
+        if !ips.is_empty() {
+            let keys: Vec<Vec<u8>> = ips.iter().copied().map(key).collect();
+            self.change_set(family, NEW_ELEMENT, IN_VRF, &keys, Some(timeout_ms));
+        }
+    }
+}
+
+fn key(ip: IpAddr) -> Vec<u8> {
+    octets(ip.into())
 }
 
 /// The first priority that the kernel allows for a NAT chain.
