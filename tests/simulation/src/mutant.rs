@@ -18,6 +18,7 @@ const SHELL_TESTS: &[&str] = &[
     "net::address::change::",
     "net::address::host::",
     "net::address::lease::",
+    "net::address::nat_guard::",
     "net::address::nftables::batch::",
     "net::address::nftables::rules::",
     "net::address::place::",
