@@ -4,9 +4,9 @@
 use lifesign_core::engine::Obstacle;
 use lifesign_core::group::{GroupId, GroupSet};
 use lifesign_core::time::Instant;
+use lifesign_node::lifecycle::Step;
 
 use super::Daemon;
-use super::groups::lifecycle::Step;
 use crate::net::standing::Standing;
 
 impl Daemon {

@@ -6,10 +6,8 @@
 
 mod adapters;
 mod conflict_check;
-mod failures;
 mod history;
 mod leases;
-pub(super) mod lifecycle;
 mod recovery;
 mod routes;
 mod routing;
@@ -18,10 +16,11 @@ mod take_up;
 
 use lifesign_core::group::{GroupId, GroupSet, Reason, Role, Token};
 use lifesign_core::time::Instant;
+use lifesign_node::failures::{Budget, Failures};
+use lifesign_node::lifecycle::{Lifecycle, Progress, Step};
+use lifesign_node::service::Probes;
 
-use self::failures::Failures;
 use self::history::History;
-use self::lifecycle::{Lifecycle, Progress, Step};
 use self::routing::RoutingState;
 use self::services::ServiceState;
 use super::jobs::RETRY;
@@ -68,10 +67,13 @@ struct Group {
 impl Group {
     fn new(settings: &settings::Group) -> Self {
         Self {
-            lifecycle: Lifecycle::new(&settings.services),
+            lifecycle: Lifecycle::new(&probes(settings), is_promotable(settings)),
             services: settings.services.iter().map(|_| ServiceState::default()).collect(),
             change_since: Instant::ZERO,
-            failures: Failures::new(settings),
+            failures: Failures::new(
+                budget(settings),
+                settings.services.iter().map(|it| it.restarts),
+            ),
             history: History::default(),
             may_conflict: false,
             held_elsewhere: None,
@@ -87,6 +89,20 @@ impl Group {
         self.forget_monitors();
         self.lifecycle.stop()
     }
+}
+
+/// Returns how often a group may move away from this node because something has failed.
+pub(super) fn budget(group: &settings::Group) -> Budget {
+    Budget::new(group.failure_window, group.moves, group.prefer.len())
+}
+
+fn probes(group: &settings::Group) -> Vec<Probes> {
+    let conventions = group.services.iter().map(|service| service.convention);
+    conventions.map(|it| Probes::new(it.is_asked_first(), it.is_verified())).collect()
+}
+
+fn is_promotable(group: &settings::Group) -> bool {
+    group.services.first().is_some_and(|service| service.replica.is_some())
 }
 
 impl Groups {

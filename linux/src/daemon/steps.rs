@@ -2,10 +2,10 @@
 
 use lifesign_core::group::GroupId;
 use lifesign_core::time::Instant;
+use lifesign_node::lifecycle::Step;
 
 use super::Daemon;
 use super::companions::watchdog::Readiness;
-use super::groups::lifecycle::Step;
 use crate::net::address::event::AddressEvent;
 use crate::net::address::mac::written;
 use crate::system::clock;
@@ -33,7 +33,8 @@ impl Daemon {
                 }
                 Step::Restarted => self.groups.arm_monitors(group, &node.settings, jobs, now),
                 Step::StartFailed => {
-                    if self.groups.give_up_start(group, node, now) {
+                    let is_counted = self.groups.give_up_start(group, node, now);
+                    if is_counted {
                         self.tell_able(group, now);
                     }
                 }
@@ -46,6 +47,7 @@ impl Daemon {
                     node.engine.handle_stopped(group, false, now);
                     self.groups.set_retry(group, now);
                 }
+                _ => {}
             }
         }
         self.groups.tell_supervisor(group, &mut self.node);

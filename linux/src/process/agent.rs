@@ -39,7 +39,6 @@ mod pacemaker;
 pub(crate) mod promotable;
 pub(crate) mod unit;
 
-use core::fmt;
 use std::fs::DirBuilder;
 use std::os::unix::fs::DirBuilderExt;
 use std::path::PathBuf;
@@ -54,6 +53,8 @@ use crate::process::executor::{GRACE, OUTPUT_LEN_MAX};
 use crate::settings::model::agent::OCF_ROOTS;
 use crate::settings::{Group, Service, Settings};
 use crate::system::error_text;
+
+pub use lifesign_node::service::Action;
 
 pub use crate::settings::model::agent::{Agent, Kind, Parameter, Places, instance};
 
@@ -116,52 +117,6 @@ impl Places {
                 "make {folder}: {}; agents keep their state there, or where HA_RSCTMP says",
                 error_text(&error)
             )
-        })
-    }
-}
-
-/// What a service is asked to do, or is asked about.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Action {
-    /// To say whether it runs, before it is started.
-    Look,
-    /// To start.
-    Start,
-    /// To stop.
-    Stop,
-    /// To say whether it runs, after it was stopped.
-    Verify,
-    /// To say whether it is well.
-    Monitor,
-}
-
-impl Action {
-    /// Returns the word that commands find in their environment.
-    #[must_use]
-    pub const fn word(self) -> &'static str {
-        match self {
-            Self::Start => "start",
-            Self::Stop => "stop",
-            Self::Look | Self::Verify | Self::Monitor => "monitor",
-        }
-    }
-
-    /// Returns whether it changes the service, rather than to ask about it.
-    #[must_use]
-    pub const fn is_change(self) -> bool {
-        matches!(self, Self::Start | Self::Stop)
-    }
-}
-
-/// What happens is told in these words.
-impl fmt::Display for Action {
-    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        formatter.write_str(match self {
-            Self::Look => "before start",
-            Self::Start => "start",
-            Self::Stop => "stop",
-            Self::Verify => "after stop",
-            Self::Monitor => "monitor",
         })
     }
 }

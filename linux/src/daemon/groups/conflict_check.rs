@@ -4,9 +4,9 @@
 use lifesign_core::frame::Phase;
 use lifesign_core::group::{GroupId, Reason, Role};
 use lifesign_core::time::Instant;
+use lifesign_node::lifecycle::Step;
 
 use super::Groups;
-use super::lifecycle::Step;
 use crate::daemon::journal::Alert;
 use crate::daemon::node::Node;
 

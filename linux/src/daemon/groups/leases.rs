@@ -2,9 +2,9 @@
 
 use lifesign_core::group::{GroupId, Role};
 use lifesign_core::time::{Duration, Instant};
+use lifesign_node::lifecycle::Step;
 
 use super::Groups;
-use super::lifecycle::Step;
 use crate::daemon::node::Node;
 use crate::net::address::error::Error;
 use crate::system::clock;

@@ -4,10 +4,10 @@ use lifesign_core::frame::Flags;
 use lifesign_core::group::GroupId;
 use lifesign_core::node::NodeId;
 use lifesign_core::time::Instant;
+use lifesign_node::failures::{Failures, Remedy};
+use lifesign_node::lifecycle::{Progress, Step};
 
 use super::Groups;
-use super::failures::Remedy;
-use super::lifecycle::{Progress, Step};
 use super::services::{abandon_monitors, service_name};
 use crate::control::explain::Penalty;
 use crate::control::report::{FailuresReport, RestartsReport};
@@ -15,7 +15,7 @@ use crate::daemon::jobs::Jobs;
 use crate::daemon::journal::Alert;
 use crate::daemon::node::Node;
 use crate::settings::Settings;
-use crate::system::text::times;
+use crate::system::text::{span, times};
 
 /// How alerts on failures begin.
 const FAILING: &str = "failing: ";
@@ -39,7 +39,7 @@ impl Groups {
             group.forget_monitors();
         }
         let (count, most) = group.failures.restarts(service, now);
-        let window = group.failures.window_text();
+        let window = window_text(&group.failures);
         abandon_monitors(id, jobs);
         let name = service_name(id.index(), service, node);
         node.decided(format!("restarts {name} in place: {count} of {most} times within {window}"));
@@ -119,7 +119,7 @@ impl Groups {
 
     /// Returns why a group is left alone because of its failures, if it is.
     pub(in crate::daemon) fn penalty(&self, id: GroupId, now: Instant) -> Option<Penalty> {
-        let mut penalty = self.all.get(id.index())?.failures.penalty(now)?;
+        let mut penalty = penalty(&self.all.get(id.index())?.failures, now)?;
         if !self.has_adapters(id) {
             penalty.what += "; an adapter it needs here is gone or has no carrier, too";
         }
@@ -145,7 +145,7 @@ impl Groups {
         let Some(failures) = self.all.get(id.index()).map(|group| &group.failures) else {
             return Vec::new();
         };
-        let (name, window) = (node.group_name(id.index()), failures.window_text());
+        let (name, window) = (node.group_name(id.index()), window_text(failures));
         let (mut texts, subject) = (Vec::new(), format!("{FAILING}{name}"));
         match (failures.count(now), failures.penalised_until(now)) {
             (0, _) => {}
@@ -203,6 +203,18 @@ impl Groups {
     }
 }
 
+/// Returns the penalty that is in force, in words.
+fn penalty(failures: &Failures, now: Instant) -> Option<Penalty> {
+    let until = failures.penalised_until(now)?;
+    let (count, window) = (times(failures.count(now) as u64), window_text(failures));
+    let last = failures.last().map(|last| format!("; last {last}")).unwrap_or_default();
+    Some(Penalty { what: format!("it has failed here {count} within {window}{last}"), until })
+}
+
+fn window_text(failures: &Failures) -> String {
+    span(failures.window().as_millis())
+}
+
 /// Returns whether no other node is alive that could take a group.
 fn is_last(id: GroupId, node: &Node) -> bool {
     let nodes = node.settings.groups.get(id.index()).map_or(&[][..], |group| &group.prefer);
@@ -211,4 +223,25 @@ fn is_last(id: GroupId, node: &Node) -> bool {
         peers.session(peer).is_some_and(|session| !session.body.flags.has(Flags::STANDBY))
     };
     !nodes.iter().any(|peer| *peer != node.id && is_free(*peer))
+}
+
+#[cfg(test)]
+mod tests {
+    use lifesign_core::time::Duration;
+    use lifesign_node::failures::Budget;
+
+    use super::*;
+
+    #[test]
+    fn a_penalty_says_what_has_failed_how_often() {
+        let (now, window) = (Instant::ZERO, Duration::from_millis(600_000));
+        let mut failures = Failures::new(Budget::new(window, 4, 4), []);
+        failures.handle_failed(now);
+        let what = "it has failed here once within 10 min 00 s";
+        assert_eq!(penalty(&failures, now).unwrap().what, what);
+        failures.note("db: start exit status 3");
+        let penalty = penalty(&failures, now).unwrap();
+        assert_eq!(penalty.what, format!("{what}; last db: start exit status 3"));
+        assert_eq!(penalty.until, now + window);
+    }
 }

@@ -3,8 +3,8 @@
 
 use lifesign_core::group::GroupId;
 use lifesign_core::time::{Duration, Instant};
+use lifesign_node::lifecycle::{Progress, Step};
 
-use super::lifecycle::{Progress, Step};
 use super::{Group, Groups};
 use crate::daemon::jobs::{Job, Jobs};
 use crate::daemon::journal::Alert;

@@ -6,11 +6,11 @@
 
 use lifesign_core::group::GroupId;
 use lifesign_core::time::{Duration, Instant};
+use lifesign_node::lifecycle::Progress;
 
 use super::history::History;
-use super::lifecycle::Progress;
 use super::services::ServiceState;
-use super::{Group, Groups};
+use super::{Group, Groups, budget, is_promotable, probes};
 use crate::daemon::node::Node;
 use crate::net::address::ServiceAddress;
 use crate::process::agent::Action;
@@ -96,9 +96,11 @@ impl Groups {
 
 impl Group {
     fn take_up(&mut self, old: &settings::Group, new: &settings::Group, now: Instant) {
-        self.failures.take_up(old, new);
+        let earlier = |new: &Service| old.services.iter().position(|old| old.name == new.name);
+        let restarts = new.services.iter().map(|service| (service.restarts, earlier(service)));
+        self.failures.set_limits(budget(new), restarts);
         let is_up = self.lifecycle.is_up();
-        self.lifecycle.set_services(&new.services);
+        self.lifecycle.set_services(&probes(new), is_promotable(new));
         if !is_up {
             self.services = new.services.iter().map(|_| ServiceState::default()).collect();
             return;

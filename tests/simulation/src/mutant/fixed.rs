@@ -10,11 +10,6 @@ use super::{Mutant, list};
 /// Those of the daemon come first: after a change of the core it would be built again.
 pub const SET: &[Kill] = &[
     kill(
-        "stop-not-asked-about",
-        Layer::Shell,
-        "daemon::groups::lifecycle::tests::a_stop_that_lies_is_a_failed_one",
-    ),
-    kill(
         "watchdog-fed-after-the-end",
         Layer::Shell,
         "process::watchdog::feeder::tests::\
@@ -56,6 +51,7 @@ pub const SET: &[Kill] = &[
         Layer::Shell,
         "daemon::loading::tests::a_new_agent_is_found_without_running_it",
     ),
+    kill("stop-not-asked-about", Layer::Node, "lifecycle::tests::a_stop_that_lies_is_a_failed_one"),
     kill(
         "tag-unchecked",
         Layer::Units,

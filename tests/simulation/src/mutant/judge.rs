@@ -25,19 +25,22 @@ pub enum Layer {
     Swarm,
     /// Everything that can happen in small clusters, as far as that is quick.
     Exhaustive,
+    /// The own tests of `core/node`.
+    Node,
     /// The daemon's own tests of what it does around the core.
     Shell,
 }
 
 impl Layer {
     /// The layers in their order.
-    pub const ALL: [Self; 5] =
-        [Self::Units, Self::Scenarios, Self::Swarm, Self::Exhaustive, Self::Shell];
+    pub const ALL: [Self; 6] =
+        [Self::Units, Self::Scenarios, Self::Swarm, Self::Exhaustive, Self::Node, Self::Shell];
 
     /// Returns whether this layer can tell what a change in `file` does.
     #[must_use]
     pub fn knows(self, file: &str) -> bool {
         (self == Self::Shell) == file.starts_with("linux/")
+            && (self == Self::Node) == file.starts_with("core/node/")
     }
 
     const fn targets(self) -> &'static [&'static str] {
@@ -46,6 +49,7 @@ impl Layer {
             Self::Scenarios | Self::Swarm | Self::Exhaustive => {
                 &["-p", "lifesign-tests", "--test", "all"]
             }
+            Self::Node => &["-p", "lifesign-node", "--lib"],
             Self::Shell => &["-p", "lifesign", "--lib"],
         }
     }
@@ -59,7 +63,7 @@ impl Layer {
     /// Returns how the tests begin that are run, all of them if there is nothing here.
     const fn tests(self) -> &'static [&'static str] {
         match self {
-            Self::Units => &[],
+            Self::Units | Self::Node => &[],
             Self::Scenarios => &["scenarios::", "rules::", "wires::", "places::", "changes::"],
             Self::Swarm => &["simulation::"],
             Self::Exhaustive => &["exhaustive::"],
@@ -75,6 +79,7 @@ impl fmt::Display for Layer {
             Self::Scenarios => "scenarios",
             Self::Swarm => "swarm",
             Self::Exhaustive => "exhaustive",
+            Self::Node => "node",
             Self::Shell => "shell",
         })
     }

@@ -16,7 +16,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "promoted-without-addresses-stays",
         "A start that fails after the promotion demotes.",
         &[Change {
-            file: "linux/src/daemon/groups/lifecycle.rs",
+            file: "core/node/src/lifecycle.rs",
             find: "self.stop_service(self.is_promoted.then_some(0))",
             replace: "self.stop_service(None)",
         }],

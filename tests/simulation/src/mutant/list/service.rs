@@ -7,8 +7,8 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "stop-not-asked-about",
         "An agent is asked after its stop whether anything runs.",
         &[Change {
-            file: "linux/src/daemon/groups/lifecycle.rs",
-            find: "if at == service && is_good && self.convention(at).is_verified() =>",
+            file: "core/node/src/lifecycle.rs",
+            find: "if at == service && is_good && self.convention(at).is_verified =>",
             replace: "if at == service && is_good && false =>",
         }],
     ),
@@ -34,7 +34,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "stop-failed-forgotten",
         "A group with a service that has not stopped is never called stopped.",
         &[Change {
-            file: "linux/src/daemon/groups/lifecycle.rs",
+            file: "core/node/src/lifecycle.rs",
             find: "self.is_failing |= !is_good;",
             replace: "self.is_failing |= false;",
         }],
@@ -43,7 +43,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "silenced-address-answers-again",
         "An address that was silenced stays silent while the services of its group stop.",
         &[Change {
-            file: "linux/src/daemon/groups/lifecycle.rs",
+            file: "core/node/src/lifecycle.rs",
             find: "fn silenced(&mut self) {\n        self.has_addresses = false;",
             replace: "fn silenced(&mut self) {\n        self.has_addresses |= false;",
         }],
@@ -52,7 +52,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "restarted-beside-itself",
         "A service that has not stopped is not started again in place.",
         &[Change {
-            file: "linux/src/daemon/groups/lifecycle.rs",
+            file: "core/node/src/lifecycle.rs",
             find: "        let first = self.restarted?;\n        if !is_good {",
             replace: "        let first = self.restarted?;\n        if false {",
         }],
@@ -61,7 +61,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "script-started-without-a-look",
         "A script is asked before its start whether it runs already.",
         &[Change {
-            file: "linux/src/daemon/groups/lifecycle.rs",
+            file: "core/node/src/lifecycle.rs",
             find: "if is_asked_first { Action::Look } else { Action::Start }",
             replace: "if is_asked_first && false { Action::Look } else { Action::Start }",
         }],
@@ -70,7 +70,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "what-runs-started-again",
         "A script that runs already is left alone.",
         &[Change {
-            file: "linux/src/daemon/groups/lifecycle.rs",
+            file: "core/node/src/lifecycle.rs",
             find: "(Progress::Starting(at), Action::Look) if at == service && !is_good =>",
             replace: "(Progress::Starting(at), Action::Look) if at == service =>",
         }],
@@ -79,7 +79,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "restarts-without-end",
         "A service is restarted in place as often as the settings allow, and no more.",
         &[Change {
-            file: "linux/src/daemon/groups/failures.rs",
+            file: "core/node/src/failures.rs",
             find: "Some(restarts) if restarts.at.len() < restarts.most => {",
             replace: "Some(restarts) if restarts.at.len() < usize::MAX => {",
         }],
@@ -88,9 +88,9 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "moves-not-shared",
         "The nodes share the moves that a group that fails everywhere may make.",
         &[Change {
-            file: "linux/src/daemon/groups/failures.rs",
-            find: "(count(group.moves) / group.prefer.len().max(1)).max(1)",
-            replace: "count(group.moves).max(1)",
+            file: "core/node/src/failures.rs",
+            find: "(count(moves) / nodes.max(1)).max(1)",
+            replace: "count(moves).max(nodes.min(1))",
         }],
     ),
     caught(
@@ -115,7 +115,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "share-exceeded",
         "A node whose share of the moves is used up leaves the group alone.",
         &[Change {
-            file: "linux/src/daemon/groups/failures.rs",
+            file: "core/node/src/failures.rs",
             find: "let counted = self.failed.len().checked_sub(self.share)?;",
             replace: "let counted = self.failed.len().checked_sub(self.share + 1)?;",
         }],
@@ -124,7 +124,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "tried-alone-again-and-again",
         "A node that is alone tries what has failed too often once within the window.",
         &[Change {
-            file: "linux/src/daemon/groups/failures.rs",
+            file: "core/node/src/failures.rs",
             find: "self.tried_alone.is_none_or(|at| !self.counts(at, now));",
             replace: "true;",
         }],

@@ -1,26 +1,20 @@
 //! A group on its way up and down, step by step.
 
+use alloc::{format, vec};
+
 use super::*;
 
 /// Returns the lifecycle of a group with services of plain commands.
 fn lifecycle(services: usize) -> Lifecycle {
-    lifecycle_of(&vec![Convention::Command; services])
+    lifecycle_of(&vec![Probes::default(); services])
 }
 
-fn lifecycle_of(services: &[Convention]) -> Lifecycle {
-    Lifecycle {
-        progress: Progress::Down,
-        services: services.iter().map(|it| Conventions { present: *it, next: *it }).collect(),
-        is_failing: false,
-        restarted: None,
-        is_promotable: false,
-        is_promoted: false,
-        has_addresses: false,
-    }
+fn lifecycle_of(services: &[Probes]) -> Lifecycle {
+    Lifecycle::new(services, false)
 }
 
-const VERIFIED: Convention = Convention::Ocf;
-const SCRIPT: Convention = Convention::Lsb;
+const VERIFIED: Probes = Probes::new(false, true);
+const SCRIPT: Probes = Probes::new(true, true);
 
 /// Returns a group whose services are all up.
 fn up(services: usize) -> Lifecycle {

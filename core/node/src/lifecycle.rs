@@ -11,13 +11,14 @@
 //! A promotable service is the first one, and is promoted before the addresses are taken: no client
 //! reaches a replica that is not promoted yet.
 
-use crate::process::agent::Action;
-use crate::process::agent::convention::Convention;
-use crate::settings::Service;
+use alloc::vec::Vec;
+
+use crate::service::{Action, Probes};
 
 /// Something to do for a group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(in crate::daemon) enum Step {
+#[non_exhaustive]
+pub enum Step {
     /// Ask on the wire whether another machine has the addresses.
     Probe,
     /// Take the addresses.
@@ -44,7 +45,8 @@ pub(in crate::daemon) enum Step {
 
 /// How far a group is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Progress {
+#[non_exhaustive]
+pub enum Progress {
     /// Nothing of it is up.
     Down,
     /// The wire is being asked whether another machine has the addresses.
@@ -67,7 +69,7 @@ pub(super) enum Progress {
 
 /// How far one group is on its way up or down.
 #[derive(Clone, Debug)]
-pub(super) struct Lifecycle {
+pub struct Lifecycle {
     progress: Progress,
     /// By which each service is asked before its start and after its stop, or not.
     services: Vec<Conventions>,
@@ -85,20 +87,21 @@ pub(super) struct Lifecycle {
 #[derive(Clone, Copy, Debug, Default)]
 struct Conventions {
     /// That of what runs, or ran last.
-    present: Convention,
+    present: Probes,
     /// That of the next start.
-    next: Convention,
+    next: Probes,
 }
 
 impl Lifecycle {
-    /// Returns the lifecycle of a group that is down.
-    pub(super) fn new(services: &[Service]) -> Self {
+    /// Returns the lifecycle of a group that is down. Only its first service can be promotable.
+    #[must_use]
+    pub fn new(services: &[Probes], is_promotable: bool) -> Self {
         Self {
             progress: Progress::Down,
-            services: services.iter().map(Conventions::new).collect(),
+            services: services.iter().copied().map(Conventions::new).collect(),
             is_failing: false,
             restarted: None,
-            is_promotable: is_promotable(services),
+            is_promotable,
             is_promoted: false,
             has_addresses: false,
         }
@@ -106,38 +109,42 @@ impl Lifecycle {
 
     /// Starts the group with these services from now on. While any of it is up, they are as many as
     /// before.
-    pub(super) fn set_services(&mut self, services: &[Service]) {
+    pub fn set_services(&mut self, services: &[Probes], is_promotable: bool) {
         if !self.is_up() {
-            self.services = services.iter().map(Conventions::new).collect();
-            self.is_promotable = is_promotable(services);
+            self.services = services.iter().copied().map(Conventions::new).collect();
+            self.is_promotable = is_promotable;
         }
-        for (conventions, service) in self.services.iter_mut().zip(services) {
-            conventions.next = service.convention;
+        for (conventions, probes) in self.services.iter_mut().zip(services) {
+            conventions.next = *probes;
         }
     }
 
     /// Returns how far the group is.
-    pub(super) const fn progress(&self) -> Progress {
+    #[must_use]
+    pub const fn progress(&self) -> Progress {
         self.progress
     }
 
     /// Returns whether any of it may be up.
-    pub(super) fn is_up(&self) -> bool {
+    #[must_use]
+    pub fn is_up(&self) -> bool {
         !matches!(self.progress, Progress::Down | Progress::Probing)
     }
 
     /// Returns whether the addresses are answered for.
-    pub(super) const fn has_addresses(&self) -> bool {
+    #[must_use]
+    pub const fn has_addresses(&self) -> bool {
         self.has_addresses
     }
 
     /// The addresses have fallen silent before their turn.
-    pub(super) const fn silenced(&mut self) {
+    pub const fn silenced(&mut self) {
         self.has_addresses = false;
     }
 
     /// Returns whether all of it is being stopped, or could not be.
-    pub(super) const fn is_stopping(&self) -> bool {
+    #[must_use]
+    pub const fn is_stopping(&self) -> bool {
         match self.progress {
             Progress::Cancelling(_) | Progress::Releasing | Progress::Stuck => true,
             // A service that is being restarted in place need not be stopped.
@@ -147,7 +154,7 @@ impl Lifecycle {
     }
 
     /// Begins to start; if it `needs_probe`, the wire is asked before the addresses are taken.
-    pub(super) fn start(&mut self, needs_probe: bool) -> Option<Step> {
+    pub fn start(&mut self, needs_probe: bool) -> Option<Step> {
         if self.progress != Progress::Down {
             return None;
         }
@@ -162,7 +169,7 @@ impl Lifecycle {
     }
 
     /// Goes on after the probe, which has found the addresses free or not.
-    pub(super) fn probed(&mut self, is_free: bool) -> Option<Step> {
+    pub fn probed(&mut self, is_free: bool) -> Option<Step> {
         if self.progress != Progress::Probing {
             return None;
         }
@@ -171,17 +178,18 @@ impl Lifecycle {
     }
 
     /// Returns whether the start waits for word that the first service is to be promoted.
-    pub(super) fn awaits_promotion(&self) -> bool {
+    #[must_use]
+    pub fn awaits_promotion(&self) -> bool {
         self.progress == Progress::Acquiring && self.is_promotable && !self.is_promoted
     }
 
     /// The first service is to be promoted, or not.
-    pub(super) fn elected(&mut self, is_elected: bool) -> Option<Step> {
+    pub fn elected(&mut self, is_elected: bool) -> Option<Step> {
         if is_elected { self.start_service(0) } else { self.acquired(false) }
     }
 
     /// The addresses were taken, or not.
-    pub(super) fn acquired(&mut self, is_taken: bool) -> Option<Step> {
+    pub fn acquired(&mut self, is_taken: bool) -> Option<Step> {
         if self.progress != Progress::Acquiring {
             return None;
         }
@@ -196,7 +204,7 @@ impl Lifecycle {
     }
 
     /// A command of a service has ended, and all is as it should be, or not.
-    pub(super) fn done(&mut self, service: usize, action: Action, is_good: bool) -> Option<Step> {
+    pub fn done(&mut self, service: usize, action: Action, is_good: bool) -> Option<Step> {
         match (self.progress, action) {
             (Progress::Starting(at), Action::Look) if at == service && !is_good => {
                 Some(Step::Run(at, Action::Start))
@@ -217,7 +225,7 @@ impl Lifecycle {
                 self.stop_service(Some(at))
             }
             (Progress::Stopping(at), Action::Stop)
-                if at == service && is_good && self.convention(at).is_verified() =>
+                if at == service && is_good && self.convention(at).is_verified =>
             {
                 Some(Step::Run(at, Action::Verify))
             }
@@ -236,7 +244,7 @@ impl Lifecycle {
 
     /// Begins to stop `service` and those after it, and to start them again; the addresses and the
     /// services before it stay as they are.
-    pub(super) fn restart(&mut self, service: usize) -> Option<Step> {
+    pub fn restart(&mut self, service: usize) -> Option<Step> {
         if self.progress != Progress::Up || service >= self.services.len() {
             return None;
         }
@@ -245,7 +253,7 @@ impl Lifecycle {
     }
 
     /// Begins to stop, from wherever it is.
-    pub(super) fn stop(&mut self) -> Option<Step> {
+    pub fn stop(&mut self) -> Option<Step> {
         self.is_failing = false;
         self.restarted = None;
         match self.progress {
@@ -266,7 +274,7 @@ impl Lifecycle {
     }
 
     /// No command was running when one was to be cancelled.
-    pub(super) fn nothing_to_cancel(&mut self) -> Option<Step> {
+    pub fn nothing_to_cancel(&mut self) -> Option<Step> {
         match self.progress {
             Progress::Cancelling(at) => self.stop_service(Some(at)),
             _ => None,
@@ -274,7 +282,7 @@ impl Lifecycle {
     }
 
     /// The addresses were given up, or not.
-    pub(super) fn released(&mut self, is_gone: bool) -> Option<Step> {
+    pub fn released(&mut self, is_gone: bool) -> Option<Step> {
         if self.progress != Progress::Releasing {
             return None;
         }
@@ -304,7 +312,7 @@ impl Lifecycle {
             if let Some(conventions) = self.services.get_mut(at) {
                 conventions.present = conventions.next;
             }
-            let is_asked_first = self.convention(at).is_asked_first();
+            let is_asked_first = self.convention(at).is_asked_first;
             return Some(Step::Run(at, if is_asked_first { Action::Look } else { Action::Start }));
         }
         self.progress = Progress::Up;
@@ -324,18 +332,14 @@ impl Lifecycle {
         }
     }
 
-    fn convention(&self, at: usize) -> Convention {
+    fn convention(&self, at: usize) -> Probes {
         self.services.get(at).copied().unwrap_or_default().present
     }
 }
 
-fn is_promotable(services: &[Service]) -> bool {
-    services.first().is_some_and(|service| service.replica.is_some())
-}
-
 impl Conventions {
-    const fn new(service: &Service) -> Self {
-        Self { present: service.convention, next: service.convention }
+    const fn new(probes: Probes) -> Self {
+        Self { present: probes, next: probes }
     }
 }
 
