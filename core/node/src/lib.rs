@@ -6,12 +6,14 @@
 //! | [`service`] | nothing: what a service can be asked to do |
 //! | [`lifecycle`] | in which order a group starts and stops |
 //! | [`failures`] | whether a dead service is restarted, and when a server leaves a group alone |
+//! | [`damping`] | when health checks do not move a group, because they flap |
 
 #![no_std]
 #![forbid(unsafe_code)]
 
 extern crate alloc;
 
+pub mod damping;
 pub mod failures;
 pub mod lifecycle;
 pub mod service;

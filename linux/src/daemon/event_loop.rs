@@ -237,6 +237,7 @@ impl Daemon {
             match event {
                 Event::Group { group, role, reason } => {
                     self.reachability.ip_side.handle_role((group, role, reason), now);
+                    self.count_move(group, (role, reason), now);
                     self.tell_able(group, now);
                     let step = self.groups.handle_role(group, (role, reason), &mut self.node);
                     self.take_steps(group.index(), step, now);
@@ -246,6 +247,7 @@ impl Daemon {
                 Event::Settings(version) => self.take_up_agreed(version, now),
                 Event::Decreed(_) => {
                     self.operators.admin_state.save(&self.node, &mut self.jobs, now);
+                    self.take_moved_group(now);
                 }
                 Event::FenceNeeded { group, node: server, boot } => {
                     let up = self.reachability.links_up();

@@ -2,11 +2,13 @@
 //! say of theirs.
 
 use lifesign_core::engine::Obstacle;
-use lifesign_core::group::{GroupId, GroupSet};
+use lifesign_core::group::{Failback, GroupId, GroupSet, Reason, Role};
 use lifesign_core::time::Instant;
+use lifesign_node::damping::Health;
 use lifesign_node::lifecycle::Step;
 
 use super::Daemon;
+use super::groups::budget;
 use crate::net::standing::Standing;
 
 impl Daemon {
@@ -45,9 +47,59 @@ impl Daemon {
 
     /// Returns why this server leaves a group to another one that would take it, if it does.
     pub(super) fn why_unready(&self, group: GroupId) -> Option<String> {
+        if self.readiness.keeps(group, &self.node) {
+            return None;
+        }
         let lost = self.readiness.lost_weight(group);
         let lacking = self.readiness.lacking(group, &self.node);
-        lacking.or_else(|| self.standings.outweighed(group, lost, &self.node))
+        lacking.or_else(|| self.standings.outweighed(group, lost, &self.node)).or_else(|| {
+            let why = "its checks have recovered less than `hold_off` ago";
+            self.awaits_hold_off(group).then(|| why.to_owned())
+        })
+    }
+
+    /// Returns whether a group would return to this server, and is not to do so yet.
+    fn awaits_hold_off(&self, id: GroupId) -> bool {
+        let until = || {
+            let group = self.node.settings.groups.get(id.index())?;
+            let Failback::After(hold_off) = group.failback else { return None };
+            let holder = self.view().holder(id)?;
+            let rank = |node| group.prefer.iter().position(|it| *it == node);
+            let mut others = self.standings.of_others(id, &self.node).into_iter();
+            let (_, it) = others.find(|it| it.0 == holder && rank(self.node.id) < rank(holder))?;
+            let health = if it.is_willing { Health::Serves(it.lost_weight) } else { Health::Unfit };
+            self.readiness.damper(id)?.waits_until(health, hold_off, self.node.engine.now())
+        };
+        until().is_some()
+    }
+
+    /// Counts it if this server hands a group over because of its checks.
+    pub(super) fn count_move(&mut self, id: GroupId, (role, reason): (Role, Reason), now: Instant) {
+        if matches!((role, reason), (Role::Stopping(_), Reason::HandedTo(_)))
+            && self.node.engine.is_unready(id)
+            && let Some(group) = self.node.settings.groups.get(id.index())
+            && let Some(damper) = self.readiness.damper_mut(id)
+        {
+            damper.handle_moved(budget(group), now);
+        }
+    }
+
+    /// Forgets how the checks of a group have flapped, because the operator wants it here.
+    pub(super) fn clear_damping(&mut self, group: GroupId, now: Instant) {
+        self.readiness.damper_mut(group).into_iter().for_each(|damper| damper.clear());
+        self.tell_ready(group, now);
+    }
+
+    /// Takes the group that the operator moves here, if only `hold_off` has been in the way.
+    pub(super) fn take_moved_group(&mut self, now: Instant) {
+        let state = self.node.engine.admin_state();
+        if let Some(group) = state.and_then(|state| state.group_to_take(self.node.id, now)) {
+            let has_waited = self.awaits_hold_off(group);
+            self.clear_damping(group, now);
+            if has_waited && !self.node.engine.is_unready(group) {
+                self.node.engine.handle_takeover(Some(group), now);
+            }
+        }
     }
 
     /// Tells the engine whether this server is ready for a group, if that has changed.

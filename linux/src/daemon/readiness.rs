@@ -6,7 +6,9 @@
 
 use lifesign_core::group::{GroupId, Role};
 use lifesign_core::time::{Duration, Instant};
+use lifesign_node::damping::{Damper, Health};
 
+use super::groups::budget;
 use super::jobs::{Job, Jobs};
 use super::journal::Alert;
 use super::loading::Order;
@@ -39,6 +41,7 @@ pub(super) struct Readiness {
 struct GroupChecks {
     checks: Vec<Tried>,
     is_ready: bool,
+    damper: Damper,
 }
 
 /// One check, and what has come of it.
@@ -113,12 +116,19 @@ impl GroupChecks {
     }
 
     /// Looks whether all checks without a weight are well. What is not known yet changes nothing.
-    fn look(&mut self) {
-        if self.failed(false).next().is_some() {
+    fn look(&mut self, now: Instant) {
+        let has_failed = self.failed(false).next().is_some();
+        if has_failed {
             self.is_ready = false;
         } else if self.checks.iter().all(|tried| tried.verdict.is_some()) {
             self.is_ready = true;
         }
+        let health = if has_failed { Health::Unfit } else { Health::Serves(self.lost_weight()) };
+        self.damper.handle_health(health, now);
+    }
+
+    fn lost_weight(&self) -> u16 {
+        self.failed(true).filter_map(|tried| tried.check.weight).sum()
     }
 }
 
@@ -139,9 +149,10 @@ impl Readiness {
         let mut before = std::mem::take(&mut self.groups).into_iter();
         for group in &node.settings.groups {
             let checks = ours(group);
-            let mut known = before.next().unwrap_or(GroupChecks {
+            let mut known = before.next().unwrap_or_else(|| GroupChecks {
                 checks: Vec::new(),
                 is_ready: !is_start || checks.is_empty(),
+                damper: Damper::default(),
             });
             let mut tried = Vec::new();
             for check in checks {
@@ -151,8 +162,8 @@ impl Readiness {
                     Tried::new(check, self.last, now)
                 }));
             }
-            let mut group = GroupChecks { checks: tried, is_ready: known.is_ready };
-            group.look();
+            let mut group = GroupChecks { checks: tried, ..known };
+            group.look(now);
             self.groups.push(group);
         }
         let numbers: Vec<u32> = self.all().map(|tried| tried.number).collect();
@@ -186,7 +197,7 @@ impl Readiness {
                     Err(_) => tried.due = now + tried.check.interval,
                 }
             }
-            group.look();
+            group.look(now);
         }
     }
 
@@ -199,7 +210,7 @@ impl Readiness {
         if let Some(tried) = group.checks.iter_mut().find(|tried| is_it(tried)) {
             tried.handle_answer(how.0, how.1, now);
         }
-        group.look();
+        group.look(now);
     }
 
     /// Returns whether this server is ready for a group.
@@ -214,8 +225,24 @@ impl Readiness {
 
     /// Returns the weights of the checks of a group that have failed, in sum.
     pub(super) fn lost_weight(&self, group: GroupId) -> u16 {
-        let failed = self.groups.get(group.index()).into_iter().flat_map(|it| it.failed(true));
-        failed.filter_map(|tried| tried.check.weight).sum()
+        self.groups.get(group.index()).map_or(0, GroupChecks::lost_weight)
+    }
+
+    /// Returns what the checks of a group have lately done here.
+    pub(super) fn damper(&self, group: GroupId) -> Option<&Damper> {
+        self.groups.get(group.index()).map(|group| &group.damper)
+    }
+
+    pub(super) fn damper_mut(&mut self, group: GroupId) -> Option<&mut Damper> {
+        self.groups.get_mut(group.index()).map(|group| &mut group.damper)
+    }
+
+    /// Returns whether this server holds a group that its checks have moved away too often.
+    pub(super) fn keeps(&self, id: GroupId, node: &Node) -> bool {
+        let role = node.engine.group(id).map(|state| state.role());
+        let known = self.damper(id).zip(node.settings.groups.get(id.index()));
+        let until = known.and_then(|(it, group)| it.keeps_until(budget(group), node.engine.now()));
+        matches!(role, Some(Role::Starting(_) | Role::Holding { .. })) && until.is_some()
     }
 
     /// Returns why this server is not ready for a group, if it is not.
@@ -240,8 +267,16 @@ impl Readiness {
             let state = node.engine.group(id);
             let is_held = state.is_some_and(|it| matches!(it.role(), Role::Holding { .. }));
             let is_long = state.is_some_and(|it| now.since(it.reason().1) >= SLACK);
-            let text = format!("{stays}on this server, which is not ready: no other one takes it");
-            let alert = (lacking.is_some() && is_held && is_long).then_some(text);
+            let is_ailing = lacking.is_some() || group.lost_weight() > 0;
+            let alert = if is_ailing && self.keeps(id, node) {
+                Some(format!(
+                    "{stays}on this server: failed checks have moved it as often as `moves` allows; \
+                     `lifesign takeover` on another server moves it"
+                ))
+            } else {
+                let text = "on this server, which is not ready: no other one takes it";
+                (lacking.is_some() && is_held && is_long).then(|| format!("{stays}{text}"))
+            };
             node.replace_alerts(&stays, alert.into_iter().collect());
         }
     }

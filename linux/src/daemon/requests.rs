@@ -117,6 +117,7 @@ impl Daemon {
         let asked = group.map_or_else(|| self.groups.ids(), |group| [group].into_iter().collect());
         for id in asked.iter() {
             self.groups.clear_failures(id);
+            self.clear_damping(id, now);
             self.tell_able(id, now);
         }
         self.groups.look_at_failures(&mut self.node, now);

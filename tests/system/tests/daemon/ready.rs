@@ -29,9 +29,14 @@ impl Drop for Program {
 }
 
 fn checked(body: impl FnOnce(&mut Trial)) {
+    checked_with("", body);
+}
+
+/// The same for a group with further `keys`.
+fn checked_with(keys: &str, body: impl FnOnce(&mut Trial)) {
     let check = "[[group.ready]]\ncommand = [\"DIRECTORY/check\"]\ninterval = \"100ms\"\n\
                  limit = \"500ms\"\nrise = 1\nfall = 1\n";
-    trial::run(PROGRAM, Setup::pair().with_services(check), |trial| {
+    trial::run(PROGRAM, Setup::pair().with_services(&format!("{keys}{check}")), |trial| {
         trial.write_script("check", CHECK);
         trial.begin();
         for name in ["alpha", "beta"] {
@@ -103,6 +108,61 @@ fn an_address_stays_while_no_server_is_ready() {
         remove(trial, "bad.alpha");
         trial.await_that("nothing is wrong", |trial| !trial.has_alert("alpha", "ready"));
         trial.expect_to_stay("beta", 500);
+    });
+}
+
+/// Has the check fail on `from` until the group is on `to`, and recover.
+fn flap(trial: &Trial, from: &str, to: &str) {
+    trial.write(&format!("bad.{from}"), "");
+    trial.await_holder(to);
+    remove(trial, &format!("bad.{from}"));
+    trial.await_that("it has recovered", |trial| is_ready(trial, from));
+}
+
+#[test]
+fn checks_move_a_group_no_more_often_than_allowed() {
+    checked_with("moves = 2\n", |trial| {
+        flap(trial, "alpha", "beta");
+        flap(trial, "beta", "alpha");
+        trial.write("bad.alpha", "");
+        let alert = "as often as `moves` allows";
+        trial.await_that("people know", |trial| trial.has_alert("alpha", alert));
+        trial.expect_to_stay("alpha", 1_000);
+        trial.order("beta", &["takeover", "www"]);
+        trial.await_holder("beta");
+        trial.await_that("that is over", |trial| !trial.has_alert("alpha", alert));
+    });
+}
+
+#[test]
+fn a_group_does_not_return_to_a_server_whose_check_flaps() {
+    checked_with("failback = \"on\"\nhold_off = \"3s\"\n", |trial| {
+        flap(trial, "alpha", "beta");
+        // Longer than `hold_off` in all, and well for most of the time.
+        for _ in 0..12 {
+            trial.write("bad.alpha", "");
+            trial.await_that("it fails", |trial| !is_ready(trial, "alpha"));
+            remove(trial, "bad.alpha");
+            trial.expect_to_stay("beta", 600);
+        }
+        trial.await_holder("alpha");
+    });
+}
+
+#[test]
+fn hold_off_keeps_a_group_neither_from_the_operator_nor_on_a_worse_holder() {
+    checked_with("failback = \"on\"\nhold_off = \"1h\"\nmoves = 100\n", |trial| {
+        for (name, words) in
+            [("alpha", &["takeover", "www"][..]), ("beta", &["move", "www", "alpha"])]
+        {
+            flap(trial, "alpha", "beta");
+            let waits = |trial: &Trial| trial.ask("alpha", &["why", "www"]).contains("hold_off");
+            trial.await_that("it waits", waits);
+            trial.order(name, words);
+            trial.await_holder("alpha");
+        }
+        flap(trial, "alpha", "beta");
+        flap(trial, "beta", "alpha");
     });
 }
 

@@ -85,6 +85,24 @@ pub(super) const MUTANTS: &[Mutant] = &[
         }],
     ),
     caught(
+        "checks-move-without-end",
+        "Failed checks move a group as often as the settings allow, and no more.",
+        &[Change {
+            file: "core/node/src/damping.rs",
+            find: "checked_sub(budget.share)?",
+            replace: "checked_sub(budget.share + 1)?",
+        }],
+    ),
+    caught(
+        "hold-off-keeps-a-worse-holder",
+        "A server that has just recovered takes a group from a holder that is worse.",
+        &[Change {
+            file: "core/node/src/damping.rs",
+            find: "holder <= self.health?",
+            replace: "holder >= self.health?",
+        }],
+    ),
+    caught(
         "moves-not-shared",
         "The nodes share the moves that a group that fails everywhere may make.",
         &[Change {
