@@ -11,6 +11,7 @@
 
 pub mod agent;
 pub mod executor;
+mod output;
 pub mod probe;
 pub mod supervisor;
 pub mod watchdog;

@@ -17,6 +17,7 @@ use nix::sys::socket::{MsgFlags, recv, send};
 
 use crate::system::clock;
 use crate::system::socket_pair::pair;
+use crate::system::text::is_steering;
 
 /// How much a record matters.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -236,9 +237,7 @@ impl<'a> Record<'a> {
 /// Appends `text` so that it stays one line, and no terminal takes part of it for a command.
 fn escape(to: &mut String, text: &str) {
     for character in text.chars() {
-        // Besides control characters, those that change the direction of the text beside them.
-        let is_direction = matches!(character, '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}');
-        if character.is_control() || is_direction {
+        if is_steering(character) {
             to.extend(character.escape_default());
         } else {
             to.push(character);

@@ -144,6 +144,12 @@ pub fn unknown<'a>(kind: &str, name: &str, known: impl Iterator<Item = &'a str>)
     format!("there is no {kind} {name:?}; known: {}", list(&known))
 }
 
+/// Returns whether a terminal would take `character` for a command, or change the direction of the
+/// text beside it.
+pub(crate) fn is_steering(character: char) -> bool {
+    character.is_control() || matches!(character, '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

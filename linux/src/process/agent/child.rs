@@ -11,6 +11,7 @@ use nix::sys::signal::{Signal, killpg};
 use nix::unistd::Pid;
 
 use crate::process::executor::{bare, has_exited, stdin};
+use crate::process::output::plain;
 use crate::system::{clock, error_text};
 
 /// What a program said before it ended.
@@ -65,7 +66,7 @@ pub(super) fn ask(
     // The number is the group's own until its first process is reaped.
     let _gone = killpg(group, Signal::SIGKILL);
     let status = child.wait().map_err(failed)?;
-    let text = String::from_utf8_lossy(&heard?).into_owned();
+    let text = plain(&String::from_utf8_lossy(&heard?));
     Ok(Answer { status, text })
 }
 

@@ -13,6 +13,7 @@ use nix::sys::signal::{Signal, killpg};
 use nix::sys::wait::{Id, WaitPidFlag, WaitStatus, waitid};
 use nix::unistd::Pid;
 
+use super::super::output::plain;
 use super::message::{Command, Outcome};
 use super::secret::{self, Veil};
 use super::{INPUT_LEN_MAX, OUTPUT_LEN_MAX, PATH};
@@ -150,7 +151,7 @@ impl Running {
         let text = String::from_utf8_lossy(&bytes);
         // A character cut in two at the front says nothing.
         let text = text.trim_start_matches(char::REPLACEMENT_CHARACTER).to_owned();
-        self.veil.over(text, self.tail_len_max)
+        plain(&self.veil.over(text, self.tail_len_max))
     }
 
     /// Returns when [`step`](Self::step) next has work, if neither output nor exit comes first.

@@ -10,7 +10,7 @@ use crate::PROGRAM;
 /// A check that fails while there is a file `bad.NODE`, and hangs while there is `hang.NODE`.
 const CHECK: &str = "#!/bin/sh\ncd DIRECTORY\n\
     if [ -e hang.$LIFESIGN_NODE ]; then sleep 600 & echo $! >left; wait; fi\n\
-    if [ -e bad.$LIFESIGN_NODE ]; then echo \"$LIFESIGN_GROUP has no backend\"; exit 1; fi\n";
+    if [ -e bad.$LIFESIGN_NODE ]; then printf \"$LIFESIGN_GROUP has \\033[31mno backend\"; exit 1; fi\n";
 
 /// A program that ends with its test.
 struct Program(Child);
