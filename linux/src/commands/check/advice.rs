@@ -1,5 +1,6 @@
 //! Warnings about settings that are allowed but not wise, and assumptions.
 
+use std::net::IpAddr;
 use std::path::Path;
 
 use lifesign_core::group::Guard;
@@ -13,6 +14,7 @@ use crate::net::address::mac::MacOn;
 use crate::net::address::{ServiceAddress, same_subnet};
 use crate::net::link::udp::Delivery;
 use crate::process::agent::fence::means_against;
+use crate::settings::ready::Probe;
 use crate::settings::{Group, Link, Settings};
 use crate::system::text::list;
 
@@ -62,6 +64,7 @@ pub(super) fn warnings(settings: &Settings) -> Vec<String> {
     }
     warnings.extend(shared_firewall(settings));
     warnings.extend(subnets(settings));
+    warnings.extend(checks_of_service_addresses(settings));
     warnings.extend(unfenced(settings));
     warnings.extend(absent_clients(settings));
     warnings.extend(watchdog::warnings(settings));
@@ -118,6 +121,41 @@ fn subnets(settings: &Settings) -> Vec<String> {
         }
     }
     said
+}
+
+/// Returns a warning for each health check that asks an address of its own group.
+fn checks_of_service_addresses(settings: &Settings) -> Vec<String> {
+    let mut said = Vec::new();
+    for group in &settings.groups {
+        let is_own = |ip: &IpAddr| group.addresses.iter().any(|address| address.ip == *ip);
+        for (check, node) in group.ready.iter().zip(group.prefer.first().into_iter().cycle()) {
+            if let Some(ip) = named_addresses(&check.probe).into_iter().find(is_own) {
+                said.push(format!(
+                    "group {}: the check {} asks the service address {ip}, so every server tests the \
+                     holder and not itself; ask 127.0.0.1 or the server's own address",
+                    group.name,
+                    check.probe.name(*node)
+                ));
+            }
+        }
+    }
+    said
+}
+
+/// Returns the addresses that a check names; those of a command as words or in URLs.
+fn named_addresses(probe: &Probe) -> Vec<IpAddr> {
+    let in_text = |text: &str| -> Vec<IpAddr> {
+        let words = text.split(|it: char| !it.is_ascii_hexdigit() && !".:".contains(it));
+        let address =
+            |word: &str| word.parse().ok().or_else(|| word.split(':').next()?.parse().ok());
+        words.filter_map(address).collect()
+    };
+    match probe {
+        Probe::Tcp(address) => vec![address.ip()],
+        Probe::Http(address) => in_text(&address.host),
+        Probe::Command(words) => words.iter().flat_map(|word| in_text(word)).collect(),
+        Probe::Process(_) | Probe::Unit(_) | Probe::File(_) | Probe::Adapter(_) => Vec::new(),
+    }
 }
 
 /// Returns warnings about networks: failures that cannot be told apart, and missing standby

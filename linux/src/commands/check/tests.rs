@@ -373,3 +373,26 @@ fn what_cannot_be_told_apart_on_a_network_is_said() {
         "{shared}"
     );
 }
+
+#[test]
+fn a_health_check_that_asks_the_service_address_gets_a_warning() {
+    let is_warned = |check: &str| {
+        let addresses = "addresses = [\"10.77.0.100/24\", \"fd00::100/64\"]";
+        let head = &EXAMPLE[..EXAMPLE.find("[[group]]").unwrap()];
+        let text = format!("{head}[[group]]\nname = 'www'\n{addresses}\n[[group.ready]]\n{check}");
+        let warnings = advice::warnings(&Settings::parse("test.toml", &text).unwrap());
+        warnings.iter().any(|it| it.contains("asks the service address"))
+    };
+    for check in [
+        "http = 'http://10.77.0.100:8080/health'",
+        "http = 'http://[FD00:0::100]/'",
+        "tcp = '10.77.0.100:53'",
+        "command = ['/usr/bin/curl', 'https://10.77.0.100:443/']",
+        "command = ['/usr/bin/dig', '@fd00::100']",
+    ] {
+        assert!(is_warned(check), "{check}");
+    }
+    for check in ["tcp = '53'", "http = 'http://10.77.0.10/10.77.0.100'", "process = 'nginx'"] {
+        assert!(!is_warned(check), "{check}");
+    }
+}
