@@ -173,3 +173,65 @@ tests:
               description: >-
                 The machine, lifesign or lifesign-web does not run there, or a firewall is on the
                 way.
+
+  # In "web" the checks fail everywhere. In "half" they fail on one server. In "work" there is maintenance.
+  - interval: 15s
+    input_series:
+      - series: lifesign_group_ready{cluster="web",node="alpha",group="www"}
+        values: 1x3 0x16
+      - series: lifesign_group_ready{cluster="web",node="beta",group="www"}
+        values: 0x20
+      - series: lifesign_group_ready{cluster="half",node="alpha",group="www"}
+        values: 1x20
+      - series: lifesign_group_ready{cluster="half",node="beta",group="www"}
+        values: 0x20
+      - series: lifesign_group_ready{cluster="work",node="alpha",group="www"}
+        values: 0x20
+      - series: lifesign_maintenance_seconds{cluster="work",node="alpha",group="www"}
+        values: 3600-15x20
+    alert_rule_test:
+      - alertname: LifesignNoServerReady
+        eval_time: 1m30s
+      - alertname: LifesignNoServerReady
+        eval_time: 4m
+        exp_alerts:
+          - exp_labels: {severity: critical, cluster: web, group: www}
+            exp_annotations:
+              summary: The health checks of www fail on every server of web
+              description: 'Run: lifesign why www'
+
+  # In "web" both servers go. In "half" one stays.
+  - interval: 15s
+    input_series:
+      - series: lifesign_quorum{cluster="web",node="alpha"}
+        values: 1x3 stale
+      - series: lifesign_quorum{cluster="web",node="beta"}
+        values: 1x7 stale
+      - series: lifesign_quorum{cluster="half",node="alpha"}
+        values: 1x3 stale
+      - series: lifesign_quorum{cluster="half",node="beta"}
+        values: 1x80
+    alert_rule_test:
+      - alertname: LifesignNoServerReports
+        eval_time: 2m30s
+      - alertname: LifesignNoServerReports
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: critical, cluster: web}
+            exp_annotations:
+              summary: No server of web reports
+              description: Its groups may be down. Look whether lifesign and lifesign-web run on the servers.
+
+  # No server has ever reported.
+  - interval: 15s
+    input_series:
+      - series: up{job="lifesign",instance="10.77.0.9:6941"}
+        values: 1x20
+    alert_rule_test:
+      - alertname: LifesignNoServerReports
+        eval_time: 4m
+        exp_alerts:
+          - exp_labels: {severity: critical}
+            exp_annotations:
+              summary: No server of any cluster reports
+              description: Its groups may be down. Look whether lifesign and lifesign-web run on the servers.

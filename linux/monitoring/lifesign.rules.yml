@@ -28,6 +28,29 @@ groups:
           summary: '{{ $labels.group }} of {{ $labels.cluster }} is up on no server'
           description: 'Run: lifesign why {{ $labels.group }}'
 
+      - alert: LifesignNoServerReady
+        expr: |
+          max by (cluster, group) (lifesign_group_ready) == 0
+            unless max by (cluster, group) (lifesign_maintenance_seconds) > 0
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: 'The health checks of {{ $labels.group }} fail on every server of {{ $labels.cluster }}'
+          description: 'Run: lifesign why {{ $labels.group }}'
+
+      - alert: LifesignNoServerReports
+        # The series of a cluster end with its last server, and so would the alerts above.
+        expr: |
+          (count by (cluster) (max_over_time(lifesign_quorum[1d])) unless count by (cluster) (lifesign_quorum))
+            or on () absent(lifesign_quorum)
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: 'No server of {{ or $labels.cluster "any cluster" }} reports'
+          description: 'Its groups may be down. Look whether lifesign and lifesign-web run on the servers.'
+
       - alert: LifesignNextFailureIsOutage
         expr: min by (cluster) (lifesign_failures_survivable) == 0
         # A server that restarts is back by then.

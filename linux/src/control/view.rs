@@ -16,7 +16,7 @@ use lifesign_core::node::NodeId;
 use lifesign_core::time::Instant;
 
 use crate::control::explain::{self, Names, Penalty};
-use crate::control::report::{GroupReport, GroupRole, ServiceReport, millis};
+use crate::control::report::{GroupReport, GroupRole, ServiceReport, StandingReport, millis};
 use crate::net::address::mac::GroupMac;
 use crate::settings::{Group, Settings};
 use crate::system::text::{list, span};
@@ -45,6 +45,11 @@ pub trait Surroundings {
     /// Returns why the replica of `group` could not be promoted on this node, if it could not.
     fn unpromotable(&self, _group: GroupId) -> Option<String> {
         None
+    }
+
+    /// Returns the checks and replicas of `group` on the living nodes that have any.
+    fn standings(&self, _group: GroupId) -> Vec<StandingReport> {
+        Vec::new()
     }
 
     /// Returns a known reason why no heartbeats arrive from a member.
@@ -317,7 +322,7 @@ impl View<'_> {
             watched: group.watchdog,
             failures: None,
             readiness: None,
-            standings: Vec::new(),
+            standings: self.around.standings(id),
             history: None,
             services: named
                 .map(|(service, state)| ServiceReport {

@@ -70,8 +70,7 @@ impl Daemon {
             let failures = self.groups.failures_report(id, settings, now);
             let readiness = self.readiness.report(id, &self.node, now);
             let history = self.groups.history_report(id);
-            let standings = self.standings.report(id, &self.node);
-            Some(GroupReport { failures, readiness, standings, history, ..told })
+            Some(GroupReport { failures, readiness, history, ..told })
         });
         groups.collect()
     }

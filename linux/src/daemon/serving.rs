@@ -8,6 +8,7 @@ use lifesign_core::time::Instant;
 
 use super::Daemon;
 use crate::control::explain::Penalty;
+use crate::control::report::StandingReport;
 use crate::control::view::{Surroundings, View};
 use crate::state::recording::entry::Note;
 
@@ -181,6 +182,10 @@ impl Surroundings for Daemon {
 
     fn unpromotable(&self, group: GroupId) -> Option<String> {
         self.replicas.refusal(group)
+    }
+
+    fn standings(&self, group: GroupId) -> Vec<StandingReport> {
+        self.standings.report(group, &self.node)
     }
 
     fn unheard(&self, member: NodeId) -> Option<String> {

@@ -7,6 +7,14 @@ use serde::{Deserialize, Serialize};
 pub struct FailoverReport {
     /// The node that would take the group.
     pub successor: Option<String>,
-    /// Why no node would take it: a sentence, without a full stop.
+    /// Why no node would take it, or why the successor may not serve it: a sentence, without a
+    /// full stop.
     pub obstacle: Option<String>,
+}
+
+impl FailoverReport {
+    /// Returns whether clients would be served afterwards.
+    pub(crate) const fn is_served(&self) -> bool {
+        self.successor.is_some() && self.obstacle.is_none()
+    }
 }

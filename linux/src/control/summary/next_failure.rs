@@ -8,7 +8,7 @@ use crate::system::text::list;
 /// What the next failure would do.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct NextFailure {
-    /// Whether every group would be held afterwards, whichever member fails.
+    /// Whether every group would be served afterwards, whichever member fails.
     pub survived: bool,
     /// What would happen: one sentence for each holder, and one for members who hold nothing and
     /// are needed all the same.
@@ -22,7 +22,7 @@ impl NextFailure {
         let mut survived = true;
         let mut told: Vec<(&str, &FailoverReport)> = Vec::new();
         for (holder, failover) in report.groups.iter().filter_map(prospect) {
-            survived &= failover.successor.is_some();
+            survived &= failover.is_served();
             if told.contains(&(holder, failover)) {
                 continue;
             }
@@ -57,7 +57,10 @@ fn prospect(group: &GroupReport) -> Option<(&str, &FailoverReport)> {
 
 fn effect(holder: &str, groups: &str, failover: &FailoverReport) -> String {
     match (&failover.successor, &failover.obstacle) {
-        (Some(successor), _) => format!("if {holder} fails, {successor} takes {groups}"),
+        (Some(successor), Some(why)) => {
+            format!("if {holder} fails, {successor} takes {groups}, but {why}")
+        }
+        (Some(successor), None) => format!("if {holder} fails, {successor} takes {groups}"),
         (None, Some(why)) => format!("if {holder} fails, nobody takes {groups}: {why}"),
         (None, None) => format!("if {holder} fails, nobody takes {groups}"),
     }

@@ -10,18 +10,31 @@ use lifesign_core::node::{NodeId, NodeSet};
 use lifesign_core::time::Instant;
 
 use super::View;
-use crate::control::report::FailoverReport;
+use crate::control::report::{FailoverReport, StandingReport};
 use crate::settings::Group;
 use crate::system::text::list;
 
 /// Whether a node could take a group from a holder that has failed.
 enum Readiness {
-    /// It could.
-    Ready,
-    /// It would if no other could: it is on standby, or something is wrong with it.
-    LastResort,
+    /// It could, and its failed checks have this weight.
+    Ready(u16),
+    /// It would if no other could.
+    Standby,
+    /// It would if no other could, and may not serve: a sentence.
+    Doubtful(String),
     /// It could not: a sentence.
     Unable(String),
+}
+
+impl Readiness {
+    /// Returns in which order nodes come to a group that has no holder.
+    const fn rank(&self) -> (u8, u16) {
+        match self {
+            Self::Ready(lost_weight) => (0, *lost_weight),
+            Self::Standby | Self::Doubtful(_) => (1, 0),
+            Self::Unable(_) => (2, 0),
+        }
+    }
 }
 
 impl View<'_> {
@@ -64,20 +77,24 @@ impl View<'_> {
             let have = if left.len() == 1 { "alone has" } else { "have" };
             return Some(refused(format!("{} {have} no quorum", list(&left))));
         }
-        let mut last_resort = None;
+        let standings = self.around.standings(id);
+        let others = group.prefer.iter().copied().filter(|node| *node != holder);
+        let mut candidates: Vec<(Readiness, String)> = others
+            .map(|node| (self.readiness(id, node, &standings, now), self.settings.name_of(node)))
+            .collect();
+        // Among equals the order of the settings stays.
+        candidates.sort_by_key(|(readiness, _)| readiness.rank());
         let mut why = Vec::new();
-        for node in group.prefer.iter().copied().filter(|node| *node != holder) {
-            let name = self.settings.name_of(node);
-            match self.readiness(id, node, now) {
-                Readiness::Ready => {
-                    return Some(FailoverReport { successor: Some(name), obstacle: None });
+        for (readiness, name) in candidates {
+            let obstacle = match readiness {
+                Readiness::Ready(_) | Readiness::Standby => None,
+                Readiness::Doubtful(doubt) => Some(doubt),
+                Readiness::Unable(reason) => {
+                    why.push(reason);
+                    continue;
                 }
-                Readiness::LastResort => last_resort = last_resort.or(Some(name)),
-                Readiness::Unable(reason) => why.push(reason),
-            }
-        }
-        if last_resort.is_some() {
-            return Some(FailoverReport { successor: last_resort, obstacle: None });
+            };
+            return Some(FailoverReport { successor: Some(name), obstacle });
         }
         if why.is_empty() {
             why.push("the settings allow the group on no other node".to_owned());
@@ -85,30 +102,49 @@ impl View<'_> {
         Some(refused(why.join(", ")))
     }
 
-    fn readiness(&self, group: GroupId, node: NodeId, now: Instant) -> Readiness {
-        if node == self.me() {
-            return self.own_readiness(group);
-        }
+    fn readiness(
+        &self,
+        group: GroupId,
+        node: NodeId,
+        standings: &[StandingReport],
+        now: Instant,
+    ) -> Readiness {
         let name = self.settings.name_of(node);
-        match self.engine.condition(node) {
-            Condition::Alive(_) if self.says(node, Flags::BOOTING) => {
-                Readiness::Unable(format!("{name} has just started"))
-            }
-            Condition::Alive(_)
-                if self.says(node, Flags::STANDBY) || self.says(node, Flags::IMPAIRED) =>
-            {
-                Readiness::LastResort
-            }
-            Condition::Alive(_) => Readiness::Ready,
-            _ => {
-                let state = self.peer_report(node, now).state;
-                Readiness::Unable(format!("{name} is {}", state.word()))
-            }
+        let standing = standings.iter().find(|standing| standing.node == name);
+        let is_standby = match self.standby_or_obstacle(group, node, now) {
+            Ok(is_standby) => is_standby,
+            Err(why) => return Readiness::Unable(why),
+        };
+        let is_unready_here = node == self.me() && self.engine.is_unready(group);
+        if standing.map_or(is_unready_here, |standing| !standing.ready) {
+            Readiness::Doubtful(format!("{name} is not ready"))
+        } else if self.says(node, Flags::IMPAIRED) {
+            Readiness::Doubtful(format!("{name} cannot serve or stop a group"))
+        } else if is_standby {
+            Readiness::Standby
+        } else {
+            Readiness::Ready(standing.map_or(0, |standing| standing.lost_weight))
         }
     }
 
-    /// Returns whether this node, which does not hold the group, could take it.
-    fn own_readiness(&self, group: GroupId) -> Readiness {
+    /// Returns whether a node that does not hold the group is on standby, or why it could not take
+    /// the group.
+    fn standby_or_obstacle(
+        &self,
+        group: GroupId,
+        node: NodeId,
+        now: Instant,
+    ) -> Result<bool, String> {
+        let name = self.settings.name_of(node);
+        if node != self.me() {
+            return match self.engine.condition(node) {
+                Condition::Alive(_) if self.says(node, Flags::BOOTING) => {
+                    Err(format!("{name} has just started"))
+                }
+                Condition::Alive(_) => Ok(self.says(node, Flags::STANDBY)),
+                _ => Err(format!("{name} is {}", self.peer_report(node, now).state.word())),
+            };
+        }
         match self.engine.obstacle(group) {
             // What stands in the way only as long as the holder lives.
             None
@@ -116,13 +152,11 @@ impl View<'_> {
                 Obstacle::HeldBy(_)
                 | Obstacle::ClaimedBy(_)
                 | Obstacle::Promised(_)
-                | Obstacle::Rank(_),
-            ) => Readiness::Ready,
-            Some(Obstacle::Standby | Obstacle::Unready) => Readiness::LastResort,
-            Some(obstacle) => {
-                let why = self.explained(group, &obstacle).what;
-                Readiness::Unable(format!("{}: {why}", self.settings.name_of(self.me())))
-            }
+                | Obstacle::Rank(_)
+                | Obstacle::Unready,
+            ) => Ok(false),
+            Some(Obstacle::Standby) => Ok(true),
+            Some(obstacle) => Err(format!("{name}: {}", self.explained(group, &obstacle).what)),
         }
     }
 }

@@ -49,7 +49,7 @@ pub(super) fn of_itself(report: &Report) -> [Family<'_>; 5] {
 }
 
 /// Returns the metrics of the groups.
-pub(super) fn of_groups<'r>(report: &'r Report) -> [Family<'r>; 6] {
+pub(super) fn of_groups<'r>(report: &'r Report) -> [Family<'r>; 7] {
     let groups = || report.groups.iter();
     let of = |group: &'r GroupReport| labels(report, [("group", &group.name)]);
     let histories = || groups().filter_map(|group| Some((group, group.history.as_ref()?)));
@@ -73,6 +73,11 @@ pub(super) fn of_groups<'r>(report: &'r Report) -> [Family<'r>; 6] {
             "lifesign_group_down",
             "Whether the group is up nowhere, as far as this server knows; 0 for a disabled group.",
             groups().map(|group| (of(group), is_down(group).into())),
+        ),
+        Family::gauge(
+            "lifesign_group_ready",
+            "Whether the health checks of the group are well on this server, which may hold it.",
+            groups().filter_map(|group| Some((of(group), is_ready(report, group)?.into()))),
         ),
         Family::counter(
             "lifesign_group_moves",
@@ -109,7 +114,7 @@ fn survivable(report: &Report) -> Option<u64> {
     let movable = report.groups.iter().filter(|group| group.nodes.len() > 1 && !group.disabled);
     let spare = movable.map(|group| {
         // Whoever is next may have a reason not to take it.
-        if group.failover.as_ref().is_some_and(|failover| failover.successor.is_none()) {
+        if group.failover.as_ref().is_some_and(|failover| !failover.is_served()) {
             return 0;
         }
         let able = group.nodes.iter().filter(|name| can_serve(name)).count();
@@ -123,6 +128,12 @@ fn do_settings_agree(report: &Report) -> bool {
     // Earlier releases do not say what was agreed on.
     let are_known = agreed.known || agreed.digest.is_empty();
     are_known && report.peers.iter().all(|peer| peer.settings_agree != Some(false))
+}
+
+/// Returns nothing for a group that this server is not to serve.
+fn is_ready(report: &Report, group: &GroupReport) -> Option<bool> {
+    let is_wanted = group.nodes.contains(&report.node) && !group.disabled;
+    is_wanted.then(|| group.readiness.as_ref().is_none_or(|readiness| readiness.ready))
 }
 
 const fn is_held(group: &GroupReport) -> bool {

@@ -161,6 +161,25 @@ fn the_next_failure_is_one_too_many_without_a_second_server_for_a_group() {
 }
 
 #[test]
+fn a_server_says_whether_it_is_ready_for_the_groups_that_it_is_to_serve() {
+    let ready = |change: fn(&mut Report)| {
+        let mut report = good();
+        change(&mut report);
+        let text = rendered(report);
+        of_alpha(&text, "lifesign_group_ready", ",group=\"www\"").map(str::to_owned)
+    };
+    let failed = |it: &mut Report| {
+        let readiness =
+            crate::control::report::ReadinessReport { ready: false, checks: Vec::new() };
+        it.groups[0].readiness = Some(readiness);
+    };
+    assert_eq!(ready(|_| {}).as_deref(), Some("1"), "it has no checks");
+    assert_eq!(ready(failed).as_deref(), Some("0"));
+    assert_eq!(ready(|it| it.groups[0].disabled = true), None);
+    assert_eq!(ready(|it| it.groups[0].nodes = vec!["beta".to_owned()]), None);
+}
+
+#[test]
 fn settings_differ_if_one_server_has_others() {
     let mut report = good();
     report.peers[0].settings_agree = Some(false);

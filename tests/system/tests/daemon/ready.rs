@@ -95,6 +95,11 @@ fn an_address_stays_while_no_server_is_ready() {
         trial.await_that("alpha knows it", |trial| {
             trial.ask("alpha", &["status"]).contains("alpha ready; beta not ready")
         });
+        for name in ["alpha", "beta"] {
+            let next = &trial.status(name)["summary"]["next_failure"];
+            assert_eq!(next["effects"][0], "if alpha fails, beta takes www, but beta is not ready");
+            assert_eq!(next["survived"], false);
+        }
         trial.write("bad.alpha", "");
         let alert = "www: stays on this server, which is not ready";
         trial.await_that("people know", |trial| trial.has_alert("alpha", alert));
@@ -216,6 +221,7 @@ fn a_group_goes_where_the_least_weight_is_lost() {
             trial.await_that(shown, |trial| trial.ask("alpha", &["status"]).contains(shown));
         };
         fail(trial, "beta.10", "beta ready, has lost weight 10");
+        assert_eq!(trial.status("beta")["summary"]["next_failure"]["survived"], true);
         fail(trial, "alpha.10", "alpha ready, has lost weight 10");
         trial.expect_to_stay("alpha", 500);
         fail(trial, "alpha.30", "alpha ready, has lost weight 40");
