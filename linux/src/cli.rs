@@ -295,6 +295,11 @@ fn fail(why: &str) -> ExitCode {
 }
 
 fn status(args: &StatusArgs) -> ExitCode {
+    if args.check {
+        let (status, line) = status::for_monitoring(operate::status(&args.at.control));
+        print_text(&line);
+        return ExitCode::from(status);
+    }
     let page = Page::of(&io::stdout());
     loop {
         let report = match operate::status(&args.at.control) {

@@ -316,6 +316,7 @@ const STATUS_EXAMPLES: &str = "\
 Examples:
   lifesign status
   lifesign status --watch
+  lifesign status --check
   lifesign status --json | jq .groups
   lifesign status --control /run/lifesign/witness         ask a quorum server";
 
@@ -376,6 +377,9 @@ pub(super) struct StatusArgs {
     /// Refresh the display every second, until interrupted
     #[arg(long, conflicts_with = "json")]
     pub(super) watch: bool,
+    /// Print one line for monitoring; exit status 0 GOOD, 1 DEGRADED, 2 DOWN, 3 no answer
+    #[arg(long, conflicts_with_all = ["json", "watch"])]
+    pub(super) check: bool,
 }
 
 #[derive(Debug, Args)]

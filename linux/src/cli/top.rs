@@ -31,7 +31,12 @@ pub(super) fn main(args: &TopArgs) -> ExitCode {
     let is_dumb = std::env::var("TERM").is_ok_and(|term| term == "dumb");
     if is_dumb || !io::stdout().is_terminal() || !io::stdin().is_terminal() {
         eprintln!("`lifesign top` needs a terminal; `lifesign status` prints this once");
-        return status(&StatusArgs { at: args.at.clone(), json: false, watch: false });
+        return status(&StatusArgs {
+            at: args.at.clone(),
+            json: false,
+            watch: false,
+            check: false,
+        });
     }
     match run(&args.at.control) {
         Ok(()) => ExitCode::SUCCESS,

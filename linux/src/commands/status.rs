@@ -11,6 +11,7 @@ pub mod witness;
 use core::fmt::Write;
 
 use super::check::restless;
+use crate::control::protocol::Picture;
 use crate::control::report::{
     FailuresReport, GroupRole, IpSideReport, NodeState, PeerKind, PeerReport, PeerState,
     RecordingReport, Report, RestartsReport, ServiceReport,
@@ -18,6 +19,22 @@ use crate::control::report::{
 use crate::system::text::{Page, Paint, WIDTH, span, times, wrap};
 
 pub use crate::control::verdict::{Health, judge};
+
+/// Returns the exit status and the line of a monitoring plugin, as Nagios and its kin read them.
+pub(crate) fn for_monitoring(answer: Result<Picture, impl std::fmt::Display>) -> (u8, String) {
+    let (health, why) = match answer {
+        Ok(Picture::Report(report)) => judge(&report),
+        Ok(Picture::Witness(report)) => witness::judge(&report),
+        Err(error) => return (3, format!("UNKNOWN: {error}")),
+    };
+    let status = match health {
+        Health::Good => 0,
+        Health::Degraded => 1,
+        Health::Down => 2,
+    };
+    // Such programs take what follows a bar for figures.
+    (status, format!("{}: {}", health.word(), why.replace('|', "/")))
+}
 
 /// Returns `report` as a page.
 #[must_use]

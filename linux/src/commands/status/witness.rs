@@ -3,22 +3,27 @@
 use core::fmt::Write;
 
 use crate::control::report::witness::{ClusterReport, WitnessReport};
+use crate::control::verdict::Health;
 use crate::system::text::{Page, Paint, span};
+
+/// Returns how the quorum server is, and why.
+pub(super) fn judge(report: &WitnessReport) -> (Health, String) {
+    let clusters = report.clusters.len();
+    let plural = if clusters == 1 { "" } else { "s" };
+    let (health, why) = match report.clusters.iter().map(|it| it.booting_ms).max().unwrap_or(0) {
+        0 => (Health::Good, "makes promises".to_owned()),
+        left => (Health::Degraded, format!("makes no promises for another {}", span(left))),
+    };
+    (health, format!("{why} to {clusters} cluster{plural}"))
+}
 
 /// Returns the page for `report`.
 #[must_use]
 pub fn render(report: &WitnessReport, page: Page) -> String {
     let mut text = String::new();
-    let clusters = report.clusters.len();
-    let plural = if clusters == 1 { "" } else { "s" };
-    let booting = report.clusters.iter().map(|cluster| cluster.booting_ms).max().unwrap_or(0);
-    let (paint, word, why) = match booting {
-        0 => (Paint::Good, "GOOD", "makes promises".to_owned()),
-        left => {
-            (Paint::Warning, "BOOTING", format!("makes no promises for another {}", span(left)))
-        }
-    };
-    let _ = writeln!(text, "{}: {why} to {clusters} cluster{plural}", page.paint(paint, word));
+    let (health, why) = judge(report);
+    let word = if health == Health::Good { health.word() } else { "BOOTING" };
+    let _ = writeln!(text, "{}: {why}", page.paint(health.paint(), word));
     let (up, longest) = (span(report.uptime_ms), span(report.longest_promise_ms));
     let _ = writeln!(text, "quorum server, up {up}, promises at most {longest}");
     for cluster in &report.clusters {

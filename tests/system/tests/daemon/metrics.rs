@@ -105,3 +105,25 @@ fn an_outage_does_not_begin_while_the_witness_hears_the_holder() {
         assert!(long < most + 4_000.0, "{long} of {most} ms");
     });
 }
+
+#[test]
+fn the_exit_status_of_a_check_is_the_verdict() {
+    trial::run(PROGRAM, Setup::pair(), |trial| {
+        trial.begin();
+        let says = |trial: &Trial, name: &str, status: i32, word: &str| {
+            trial.await_that(word, |trial| {
+                let output = trial.cluster().ask(name, &["status", "--check"]).unwrap();
+                let line = String::from_utf8(output.stdout).unwrap();
+                assert_eq!(line.lines().count(), 1, "{line}");
+                output.status.code() == Some(status) && line.starts_with(word)
+            });
+        };
+        says(trial, "beta", 0, "GOOD: alpha holds www");
+        says(trial, WITNESS, 0, "GOOD: makes promises");
+        trial.stop(WITNESS);
+        says(trial, "beta", 1, "DEGRADED: ");
+        trial.crash("alpha");
+        says(trial, "beta", 2, "DOWN: nobody holds www");
+        says(trial, "alpha", 3, "UNKNOWN: ");
+    });
+}
