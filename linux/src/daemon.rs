@@ -50,6 +50,7 @@ mod groups;
 mod jobs;
 mod journal;
 mod kept;
+mod keys;
 mod leaving;
 mod loading;
 mod node;

@@ -46,6 +46,8 @@ pub(super) enum Job {
     Fence { target: NodeId, boot: Option<BootId> },
     /// Switch a server on again, by this one of the devices against it.
     PowerOn { target: NodeId, device: u8 },
+    /// Read the keys, and which reset lines work.
+    LoadKeys,
     /// Read and judge the file of settings.
     LoadSettings,
     /// Read, judge or install another file of settings.

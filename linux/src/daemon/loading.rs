@@ -13,6 +13,7 @@ use lifesign_core::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use super::companions::clients::{Users, find_users};
+use super::keys::KeyOrder;
 use super::leaving::longest_end;
 use super::startup::{self, Options};
 use super::{StartError, preflight};
@@ -39,6 +40,8 @@ pub(super) enum Order {
     },
     /// Put the file that was written beside this one into its place.
     Install(PathBuf),
+    /// Read the keys, and which reset lines work.
+    Keys(KeyOrder),
     /// Try a check, which has nothing to do with a file; [`read_answer`] reads what comes of it.
     Try(Try),
 }
@@ -64,6 +67,7 @@ pub(super) type Outcome = Result<Option<Loaded>, String>;
 pub(super) fn work(order: &[u8]) -> Vec<u8> {
     let outcome = match postcard::from_bytes(order) {
         Ok(Order::Try(attempt)) => return written(&attempt.run()),
+        Ok(Order::Keys(order)) => return written(&order.read()),
         Ok(Order::Parse(options)) => parse(&options).map(Some).map_err(|error| line(&error)),
         Ok(Order::Load { options, overshoot, beside }) => load_beside(&options, overshoot, beside),
         Ok(Order::Install(path)) => persist::install(&path).map(|()| None),

@@ -14,6 +14,7 @@ use lifesign_core::time::{Duration, Instant};
 use super::agreement::Known;
 use super::companions::clients::Users;
 use super::jobs::Job;
+use super::keys::KeyReload;
 use super::loading::{Loaded, Order, read_outcome};
 use super::startup::Options;
 use super::{Daemon, agreement, startup};
@@ -43,6 +44,7 @@ const OTHER_ADAPTERS: &str = "the settings in force have other networks, MAC add
 #[derive(Debug)]
 pub(super) struct Reload {
     pub(super) options: Options,
+    pub(super) keys: KeyReload,
     /// What the executor has said of the file so far.
     said: Vec<u8>,
     /// Another reload was asked for while the file was being read.
@@ -60,6 +62,7 @@ impl Reload {
     pub(super) fn new(options: Options, file: Loaded) -> Self {
         Self {
             options,
+            keys: KeyReload::default(),
             said: Vec::new(),
             is_to_repeat: false,
             file: Some(Box::new(file)),
@@ -94,11 +97,8 @@ impl Reload {
 }
 
 impl Daemon {
-    /// Reads everything again that can change while the daemon runs.
-    pub(super) fn reload(&mut self) {
-        self.companions.manager.handle_reload();
-        self.reload_keys();
-        self.reload_tested_lines();
+    /// Has the file of settings read again.
+    pub(super) fn reload_settings(&mut self) {
         // Settings that were made of other files come with the command line.
         if self.reload.options.text.is_some() || self.node.engine.is_leaving() {
             return self.companions.manager.handle_reloaded();
@@ -123,7 +123,7 @@ impl Daemon {
         }
         let said = std::mem::take(&mut self.reload.said);
         if std::mem::take(&mut self.reload.is_to_repeat) {
-            return self.reload();
+            return self.reload_settings();
         }
         match read_outcome(&said) {
             Err(why) => self.node.replace_alerts(WRONG, vec![format!("{WRONG}{why}")]),

@@ -37,6 +37,9 @@ impl Daemon {
                 (Job::EndConnections, Reply::Destroyed { result, .. }) => {
                     self.companions.connections.handle_ended(result, &mut self.node, now);
                 }
+                (Job::LoadKeys, Reply::Worked { part, is_last, .. }) => {
+                    self.handle_keys_loaded(&part, is_last);
+                }
                 (Job::LoadSettings, Reply::Worked { part, is_last, .. }) => {
                     self.handle_loaded(&part, is_last, now);
                 }
@@ -87,6 +90,7 @@ impl Daemon {
             | Job::SaveAdminState(_)
             | Job::ListConnections
             | Job::EndConnections
+            | Job::LoadKeys
             | Job::LoadSettings
             | Job::LoadText => {}
         }

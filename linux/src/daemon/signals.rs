@@ -4,10 +4,7 @@ use lifesign_core::time::Instant;
 use nix::sys::signal::Signal;
 use nix::sys::wait::{WaitPidFlag, WaitStatus, waitpid};
 
-use super::groups::UNSUPERVISED;
-use super::{Daemon, startup};
-use crate::settings::key;
-use crate::state::tested_lines::TestedLines;
+use super::Daemon;
 
 impl Daemon {
     pub(super) fn handle_signals(&mut self, now: Instant) {
@@ -18,35 +15,6 @@ impl Daemon {
                 Signal::SIGCHLD => self.reap(),
                 _ => {}
             }
-        }
-    }
-
-    /// Reads the key file again. The old keys stay in use if it is wrong.
-    pub(super) fn reload_keys(&mut self) {
-        let settings = &self.node.settings;
-        let keyring = match key::load_for(settings) {
-            Ok(keyring) => keyring,
-            Err(error) => return self.node.alert(format!("the old keys stay in use: {error}")),
-        };
-        let ids: Vec<String> = keyring.ids().map(|id| id.0.to_string()).collect();
-        let (verb, signer) = (key::verb(&keyring), keyring.signer().0);
-        self.reachability.dongles.set_keyring(&keyring);
-        self.companions.connections.set_keyring(&keyring);
-        self.texts.set_keyring(&keyring);
-        self.node.engine.set_keyring(keyring);
-        let is_told = startup::leave_farewells(&self.node.engine, &mut self.groups.supervisor);
-        self.node.decided(format!("accepts the keys {} and {verb} with {signer}", ids.join(", ")));
-        if !is_told {
-            self.node.alert(UNSUPERVISED.to_owned());
-        }
-    }
-
-    /// Reads again which reset lines work, because one may have been tested.
-    pub(super) fn reload_tested_lines(&mut self) {
-        let settings = &self.node.settings;
-        match TestedLines::new(&settings.state_dir, &self.node.name()).load(settings) {
-            Ok(tested) => self.fencing.set_tested_lines(tested),
-            Err(error) => self.node.alert(format!("tested reset lines stay as they were: {error}")),
         }
     }
 

@@ -78,11 +78,7 @@ impl KeyFile {
     /// # Errors
     /// Says who else may read it, or what is wrong in it.
     pub fn load(path: &Path) -> Result<Self, KeyError> {
-        let text = private::read(path, LONGEST).map_err(|error| KeyError {
-            path: path.to_owned(),
-            kind: KeyErrorKind::Private(error),
-        })?;
-        Self::parse(path, &text)
+        Self::parse(path, &read_text(path)?)
     }
 
     /// Reads the text of a key file, which came from `path`.
@@ -277,9 +273,7 @@ impl fmt::Debug for KeyFile {
 /// # Errors
 /// Says who else may read it, or what is wrong in it.
 pub fn load(path: &Path, cluster: &str) -> Result<Keyring, KeyError> {
-    let keyring = KeyFile::load(path)?.keyring(cluster);
-    let wrong = |error| KeyError { path: path.to_owned(), kind: KeyErrorKind::Keys(error) };
-    keyring.map_err(wrong)
+    keyring(path, &read_text(path)?, cluster)
 }
 
 /// Reads the key file at `path` as [`load`] does, for a cluster that has a dongle.
@@ -287,7 +281,10 @@ pub fn load(path: &Path, cluster: &str) -> Result<Keyring, KeyError> {
 /// # Errors
 /// The same as those of [`load`]; or the key in use encrypts, which a dongle cannot read.
 pub fn load_for_dongle(path: &Path, cluster: &str) -> Result<Keyring, KeyError> {
-    let keyring = load(path, cluster)?;
+    for_dongle(path, load(path, cluster)?)
+}
+
+fn for_dongle(path: &Path, keyring: Keyring) -> Result<Keyring, KeyError> {
     let id = keyring.signer();
     if keyring.encrypts(id) {
         return Err(KeyError { path: path.to_owned(), kind: KeyErrorKind::Dongle(id) });
@@ -301,10 +298,26 @@ pub fn load_for_dongle(path: &Path, cluster: &str) -> Result<Keyring, KeyError> 
 /// The same as those of [`load_for_dongle`] where the settings name a dongle, otherwise of
 /// [`load`].
 pub fn load_for(settings: &Settings) -> Result<Keyring, KeyError> {
+    parse_for(settings, &read_text(&settings.key_file)?)
+}
+
+/// Does what [`load_for`] does with a `text` that has been read.
+pub(crate) fn parse_for(settings: &Settings, text: &str) -> Result<Keyring, KeyError> {
     let mut lines = settings.links.iter().filter_map(|link| link.serial());
+    let keyring = keyring(&settings.key_file, text, &settings.cluster)?;
     let has_dongle = lines.any(|line| line.witness.is_some());
-    let load = if has_dongle { load_for_dongle } else { load };
-    load(&settings.key_file, &settings.cluster)
+    if has_dongle { for_dongle(&settings.key_file, keyring) } else { Ok(keyring) }
+}
+
+/// Returns the text of a key file that nobody else may read.
+pub(crate) fn read_text(path: &Path) -> Result<String, KeyError> {
+    let unread = |error| KeyError { path: path.to_owned(), kind: KeyErrorKind::Private(error) };
+    private::read(path, LONGEST).map_err(unread)
+}
+
+fn keyring(path: &Path, text: &str, cluster: &str) -> Result<Keyring, KeyError> {
+    let wrong = |error| KeyError { path: path.to_owned(), kind: KeyErrorKind::Keys(error) };
+    KeyFile::parse(path, text)?.keyring(cluster).map_err(wrong)
 }
 
 /// Returns what the key in use does, in a word.

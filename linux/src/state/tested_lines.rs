@@ -61,7 +61,7 @@ impl TestedLines {
         &self.path
     }
 
-    fn names(&self) -> Result<Vec<String>, StateError> {
+    pub(crate) fn names(&self) -> Result<Vec<String>, StateError> {
         let Some(text) = read(&self.path)? else { return Ok(Vec::new()) };
         let servers = text.lines().filter_map(|line| line.strip_prefix("tested "));
         let names: Vec<String> = servers.map(str::to_owned).collect();

@@ -95,6 +95,21 @@ fn a_wrong_file_changes_nothing_and_is_told_until_it_is_right() {
 }
 
 #[test]
+fn the_alert_on_a_key_file_ends_with_its_cause() {
+    tried(|trial| {
+        let key = trial.cluster().directory().join("key");
+        for (mode, is_told) in [(0o644, true), (0o600, false)] {
+            fs::set_permissions(&key, fs::Permissions::from_mode(mode)).unwrap();
+            trial.reload("alpha");
+            trial.await_that("the alert follows", |trial| {
+                trial.has_alert("alpha", "the old keys stay in use") == is_told
+            });
+        }
+        trial.await_that("all is well", |trial| trial.is_good("alpha"));
+    });
+}
+
+#[test]
 fn a_servers_own_settings_change_without_an_interruption_of_anything_else() {
     tried(|trial| {
         let client = trial.client();
