@@ -13,6 +13,7 @@
 //! | `Agreement` | the settings on which the servers agree, and the file that was read |
 //! | `Texts`, `Apply` | files of settings from and to other servers, and what becomes of them |
 //! | `Groups` | the groups on this node, their addresses and leases, the way to the supervisor |
+//! | `Strays` | services that run here without their group |
 //! | `Fencing` | who is being fenced, by agents and by reset lines |
 //! | `Reachability` | links, dongles, the IP side, networks with several adapters |
 //! | `Readiness` | the checks that say whether this server is ready for its groups |
@@ -70,6 +71,7 @@ mod single_instance;
 mod standings;
 mod startup;
 mod steps;
+mod strays;
 mod texts;
 mod tokens;
 mod wake_ups;
@@ -90,6 +92,7 @@ use self::reload::Reload;
 use self::replicas::Replicas;
 use self::single_instance::SingleInstance;
 use self::standings::Standings;
+use self::strays::Strays;
 use self::texts::Texts;
 use self::tokens::Tokens;
 use self::wake_ups::WakeUps;
@@ -107,6 +110,7 @@ struct Daemon {
     texts: Texts,
     apply: Apply,
     groups: Groups,
+    strays: Strays,
     fencing: Fencing,
     reachability: Reachability,
     readiness: Readiness,

@@ -7,6 +7,7 @@
 //! | [`lifecycle`] | in which order a group starts and stops |
 //! | [`failures`] | whether a dead service is restarted, and when a server leaves a group alone |
 //! | [`damping`] | when health checks do not move a group, because they flap |
+//! | [`sweep`] | which services are stopped because they run without their group |
 
 #![no_std]
 #![forbid(unsafe_code)]
@@ -17,3 +18,4 @@ pub mod damping;
 pub mod failures;
 pub mod lifecycle;
 pub mod service;
+pub mod sweep;

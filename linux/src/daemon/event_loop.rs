@@ -75,6 +75,7 @@ impl Daemon {
             }
             self.send();
             self.tell_standings(now);
+            self.strays.handle_timeout(here.up, &self.node, &mut self.jobs, now);
             self.look(now);
             self.companions.clients.handle_timeout(&mut self.node, &mut self.jobs, now);
             let connections = &mut self.companions.connections;
@@ -329,6 +330,7 @@ impl Daemon {
         self.note_surroundings();
         self.tell_peers();
         self.readiness.look(&mut self.node, now);
+        self.strays.look(&mut self.node);
         self.replicas.look(&mut self.node);
         self.companions.recording.look(&mut self.node);
         self.groups.look_at_failures(&mut self.node, now);
@@ -354,6 +356,7 @@ impl Daemon {
             self.groups.addresses.poll_timeout(),
             self.groups.gateway.poll_timeout(),
             self.groups.poll_timeout(),
+            self.strays.poll_timeout(),
             self.readiness.poll_timeout(),
             self.standings.poll_timeout(),
             self.tokens.poll_timeout(),

@@ -97,8 +97,7 @@ pub(super) fn budget(group: &settings::Group) -> Budget {
 }
 
 fn probes(group: &settings::Group) -> Vec<Probes> {
-    let conventions = group.services.iter().map(|service| service.convention);
-    conventions.map(|it| Probes::new(it.is_asked_first(), it.is_verified())).collect()
+    group.services.iter().map(|service| service.convention.probes()).collect()
 }
 
 fn is_promotable(group: &settings::Group) -> bool {

@@ -30,6 +30,8 @@ pub(super) enum Job {
     SaveAdminState(Stamp),
     /// Run a service's command.
     Service { group: usize, service: usize, action: Action },
+    /// Ask or stop a service of a group that is not up here.
+    Sweep(GroupId),
     /// Tell a target what has happened.
     Notify { target: usize },
     /// List the connections of clients.

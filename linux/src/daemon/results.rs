@@ -66,6 +66,10 @@ impl Daemon {
                 let step = self.groups.handle_service_ended(which, how, node, jobs, now);
                 self.take_steps(group, step, now);
             }
+            Job::Sweep(group) => {
+                self.strays.handle_ended(group, how, node, jobs);
+                self.groups.retry_acquiring(now);
+            }
             Job::Notify { target } => {
                 self.operators.notifications.handle_ended(target, how, node, now);
             }

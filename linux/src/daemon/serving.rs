@@ -39,6 +39,7 @@ impl Daemon {
         };
         let is_impaired = self.tokens.is_failing
             || self.groups.is_any_stuck()
+            || self.strays.is_any_stuck()
             || self.groups.has_routing_alerts()
             || self.groups.ids().iter().any(is_lacking);
         self.node.engine.set_impaired(is_impaired);

@@ -34,6 +34,7 @@ use super::reload::Reload;
 use super::replicas::Replicas;
 use super::single_instance::SingleInstance;
 use super::standings::Standings;
+use super::strays::{Strays, longest_sweep};
 use super::texts::Texts;
 use super::tokens::Tokens;
 use super::wake_ups::{Source, WakeUps};
@@ -125,7 +126,9 @@ pub fn run(options: &Options) -> Result<(), StartError> {
     let outset = Outset::new(own, (me, &name), memory, |text| remembered(text, me))?;
     let promises = (reserved, outset.longest_promise());
     let kept = Kept::load(&outset.running(), &name, promises)?;
-    let means = Means { file, notifier, instance, keyring, kept, reservation, agreed };
+    configure(&outset, obtainable(outset.running().enforcer)?)?;
+    let boot = draw_boot()?;
+    let means = Means { boot, file, notifier, instance, keyring, kept, reservation, agreed };
     let mut daemon = prepare(outset, means, (recorder, writer), options)?;
     let unknown = daemon.operators.admin_state.take_warnings();
     for text in advice.into_iter().chain(warnings).chain(forgotten).chain(unknown) {
@@ -178,6 +181,7 @@ fn remembered(text: &str, me: NodeId) -> Result<(Settings, Routing), StartError>
 
 /// What a daemon has before it starts a process.
 struct Means {
+    boot: BootId,
     notifier: Option<Notifier>,
     instance: SingleInstance,
     keyring: Keyring,
@@ -191,13 +195,11 @@ struct Means {
 /// Starts the daemon's processes, touches the kernel, and makes each part of the daemon.
 fn prepare(
     outset: Outset,
-    Means { notifier, instance, keyring, kept, reservation, agreed, file }: Means,
+    Means { boot, mut notifier, instance, keyring, kept, reservation, agreed, file }: Means,
     (recorder, writer): (Recorder, Writer),
     options: &Options,
 ) -> Result<Daemon, StartError> {
-    let boot = draw_boot()?;
     let (settings, me) = (outset.running(), outset.me);
-    configure(&outset, obtainable(settings.enforcer)?)?;
     let processes = Processes::start(&settings, me, writer)?;
     let sockets = Sockets::open(&settings, me)?;
     let config = configure(&outset, sockets.addresses.enforcer())?;
@@ -207,6 +209,8 @@ fn prepare(
     let Sockets { links, control, mut addresses, mut gateway } = sockets;
     drop((executor.supervisor, feeding));
     clean_up(&mut addresses, &mut gateway, &executor.logger)?;
+    let mut jobs = Jobs::new(executor.daemon);
+    let strays = stop_strays(&outset, &kept, notifier.as_mut(), &mut jobs, &executor.logger)?;
     let now = clock::now();
     let reachability = Reachability::new(links, (&settings, me), &keyring, now)
         .map_err(failed("prepare to ping"))?;
@@ -224,7 +228,8 @@ fn prepare(
     let wake_ups = WakeUps::new(signals).map_err(failed_call("wait for events"))?;
     let journal = Journal::new(executor.logger, settings.name_of(me), settings.cluster.clone());
     let mut daemon = Daemon {
-        jobs: Jobs::new(executor.daemon),
+        jobs,
+        strays,
         tokens: Tokens::new(reservation, kept.promises),
         agreement: Agreement::new(outset, agreed),
         texts,
@@ -247,6 +252,21 @@ fn prepare(
     };
     daemon.begin(now).map_err(failed_call("wait for events"))?;
     Ok(daemon)
+}
+
+/// Stops the guarded services that run here, for which the service manager is asked for time.
+fn stop_strays(
+    outset: &Outset,
+    kept: &Kept,
+    manager: Option<&mut Notifier>,
+    jobs: &mut Jobs,
+    logger: &Logger,
+) -> Result<Strays, StartError> {
+    let settings = outset.running();
+    if let Some(manager) = manager {
+        manager.extend(longest_sweep(&settings));
+    }
+    Strays::stop_all((&settings, outset.me), kept.reserved, jobs, logger).map_err(refused)
 }
 
 /// Returns an engine with its recorder, which begins if the settings want it to.

@@ -60,6 +60,10 @@ impl Daemon {
     /// clients. A promotable service is promoted first.
     fn acquire(&mut self, group: GroupId) -> Option<Step> {
         let (now, here) = (clock::now(), self.groups.here());
+        if self.strays.holds_up(group, &mut self.jobs) {
+            self.groups.set_retry(group, now);
+            return None;
+        }
         let watchdog = &mut self.companions.watchdog;
         match watchdog.readiness(group.index(), here, &self.node, now) {
             Readiness::Ready => {}

@@ -40,6 +40,7 @@ mod starts;
 mod steady;
 mod stopping;
 mod stranger;
+mod strays;
 mod switches;
 mod watch;
 mod watchdog;

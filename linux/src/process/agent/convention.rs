@@ -16,6 +16,7 @@
 //! is [no answer](Judgement::is_no_answer), and what is known of the change before it counts.
 
 use lifesign_core::time::{Duration, Instant};
+use lifesign_node::service::Probes;
 
 use super::{Action, ocf};
 use crate::process::executor::message::Outcome;
@@ -33,6 +34,10 @@ impl Convention {
     #[must_use]
     pub const fn is_verified(self) -> bool {
         !matches!(self, Self::Command)
+    }
+
+    pub(crate) const fn probes(self) -> Probes {
+        Probes::new(self.is_asked_first(), self.is_verified())
     }
 
     /// Returns whether `action` is the first of those that make up a change.

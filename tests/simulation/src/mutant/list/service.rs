@@ -85,6 +85,33 @@ pub(super) const MUTANTS: &[Mutant] = &[
         }],
     ),
     caught(
+        "stray-without-an-answer-spared",
+        "A starting daemon stops a guarded service that gives no answer.",
+        &[Change {
+            file: "core/node/src/sweep.rs",
+            find: "Finding::Unknown => self.occasion != Occasion::Routine,",
+            replace: "Finding::Unknown => false,",
+        }],
+    ),
+    caught(
+        "stray-called-stopped",
+        "A service that runs without its group has stopped only if its agent says so.",
+        &[Change {
+            file: "core/node/src/sweep.rs",
+            find: "if probes.is_verified =>",
+            replace: "if probes.is_verified && false =>",
+        }],
+    ),
+    caught(
+        "started-beside-the-stop-of-a-stray",
+        "A start waits for the stop of a service that ran without its group.",
+        &[Change {
+            file: "core/node/src/sweep.rs",
+            find: ".filter(|_| self.action != Action::Look);",
+            replace: ".filter(|_| false);",
+        }],
+    ),
+    caught(
         "checks-move-without-end",
         "Failed checks move a group as often as the settings allow, and no more.",
         &[Change {

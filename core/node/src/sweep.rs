@@ -1,0 +1,169 @@
+//! Finding and stopping the services of a group that run where the group is not: left by a daemon
+//! that was killed with all its processes, or started by somebody else.
+//!
+//! Services are asked from the last to the first, the order in which they stop.
+
+use alloc::vec::Vec;
+
+use crate::service::{Action, Probes};
+
+/// What a command has shown of a service. A stop that has succeeded shows that it is down.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Finding {
+    /// It does not run.
+    Down,
+    /// It runs, or is on its way.
+    Runs,
+    /// The command has failed, or has not ended in time.
+    Unknown,
+    /// There is no way to ask it.
+    Mute,
+}
+
+/// Why a sweep is made, which decides what counts as a reason to stop a service.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Occasion {
+    /// The group is elsewhere. Only what says that it runs is stopped.
+    Routine,
+    /// The first daemon of this node starts. What gives no answer is stopped too.
+    FirstStart,
+    /// The group may have been up here. What cannot be asked is stopped too.
+    Suspicion,
+}
+
+/// What has become of a service that was not found to be down.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Fate {
+    /// It was stopped.
+    Stopped,
+    /// It was stopped, and its monitor succeeds all the same: that tells nothing on a standby.
+    AlwaysWell,
+    /// It may still run.
+    Stuck,
+}
+
+/// One pass over the services of a group.
+#[derive(Clone, Debug)]
+pub struct Sweep {
+    occasion: Occasion,
+    /// Those that are not done with, each with its place in the group. The last has its turn.
+    services: Vec<(usize, Probes)>,
+    action: Action,
+}
+
+impl Sweep {
+    /// Begins a pass over `services`, which are in the order of their start.
+    #[must_use]
+    pub const fn new(occasion: Occasion, services: Vec<(usize, Probes)>) -> Self {
+        Self { occasion, services, action: Action::Look }
+    }
+
+    /// Returns which command of which service is to run, until the pass is over.
+    #[must_use]
+    pub fn command(&self) -> Option<(usize, Action)> {
+        self.services.last().map(|(at, _)| (*at, self.action))
+    }
+
+    /// Takes in what that command has shown, and returns what has become of its service.
+    pub fn handle(&mut self, finding: Finding) -> Option<Fate> {
+        let (_, probes) = self.services.last()?;
+        let fate = match (self.action, finding) {
+            (Action::Look, _) if self.is_suspect(finding) => {
+                self.action = Action::Stop;
+                return None;
+            }
+            (Action::Look, _) => None,
+            (Action::Stop, Finding::Down) => {
+                self.action = Action::Verify;
+                return None;
+            }
+            (Action::Stop, _) => Some(Fate::Stuck),
+            (_, Finding::Runs | Finding::Unknown) if probes.is_verified => Some(Fate::Stuck),
+            (_, Finding::Runs) => Some(Fate::AlwaysWell),
+            _ => Some(Fate::Stopped),
+        };
+        self.services.pop();
+        self.action = Action::Look;
+        fate
+    }
+
+    /// Ends the pass, because the group is to start. A stop that has begun is brought to its end,
+    /// and the start has to wait while there is a [`command`](Self::command).
+    pub fn interrupt(&mut self) {
+        let stopping = self.services.pop().filter(|_| self.action != Action::Look);
+        self.services = stopping.into_iter().collect();
+    }
+
+    fn is_suspect(&self, finding: Finding) -> bool {
+        match finding {
+            Finding::Down => false,
+            Finding::Runs => true,
+            Finding::Unknown => self.occasion != Occasion::Routine,
+            Finding::Mute => self.occasion == Occasion::Suspicion,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use alloc::vec;
+
+    use super::*;
+
+    const AGENT: Probes = Probes::new(false, true);
+    const PLAIN: Probes = Probes::new(false, false);
+
+    /// Returns the fate of one service that gives these answers, all of which are asked for.
+    fn fate(occasion: Occasion, probes: Probes, findings: &[Finding]) -> Option<Fate> {
+        let mut sweep = Sweep::new(occasion, vec![(0, probes)]);
+        let mut fate = None;
+        for (finding, action) in findings.iter().zip([Action::Look, Action::Stop, Action::Verify]) {
+            assert_eq!(sweep.command(), Some((0, action)));
+            fate = sweep.handle(*finding);
+        }
+        assert_eq!(sweep.command(), None);
+        fate
+    }
+
+    #[test]
+    fn no_answer_is_no_good_news_at_a_start_and_no_verdict_on_a_standby() {
+        let stop = |first| [first, Finding::Down, Finding::Down];
+        for (occasion, stopped, spared) in [
+            (Occasion::Routine, Finding::Runs, Finding::Unknown),
+            (Occasion::FirstStart, Finding::Unknown, Finding::Mute),
+            (Occasion::Suspicion, Finding::Mute, Finding::Down),
+        ] {
+            assert_eq!(fate(occasion, AGENT, &stop(stopped)), Some(Fate::Stopped));
+            assert_eq!(fate(occasion, AGENT, &[spared]), None);
+        }
+    }
+
+    #[test]
+    fn what_does_not_stop_is_never_called_stopped() {
+        let after = |probes, findings: &[_]| fate(Occasion::Routine, probes, findings).unwrap();
+        assert_eq!(after(PLAIN, &[Finding::Runs, Finding::Unknown]), Fate::Stuck);
+        assert_eq!(after(AGENT, &[Finding::Runs, Finding::Down, Finding::Runs]), Fate::Stuck);
+        assert_eq!(after(AGENT, &[Finding::Runs, Finding::Down, Finding::Unknown]), Fate::Stuck);
+        assert_eq!(after(PLAIN, &[Finding::Runs, Finding::Down, Finding::Runs]), Fate::AlwaysWell);
+    }
+
+    #[test]
+    fn a_start_waits_for_a_stop_and_not_for_a_question() {
+        let mut sweep = Sweep::new(Occasion::Routine, vec![(0, AGENT), (1, AGENT), (3, AGENT)]);
+        assert_eq!(sweep.command(), Some((3, Action::Look)));
+        sweep.handle(Finding::Down);
+        let mut asking = sweep.clone();
+        asking.interrupt();
+        assert_eq!(asking.command(), None);
+        sweep.handle(Finding::Runs);
+        for action in [Action::Stop, Action::Verify] {
+            sweep.interrupt();
+            assert_eq!(sweep.command(), Some((1, action)));
+            sweep.handle(Finding::Down);
+        }
+        assert_eq!(sweep.command(), None);
+    }
+}
