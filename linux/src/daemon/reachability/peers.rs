@@ -10,7 +10,7 @@ use crate::system::text::list;
 
 /// How the alert on frames with a wrong tag begins.
 const WRONG_TAGS: &str = "frames with a wrong signature arrive";
-/// For how long the loss of a peer counts.
+/// For how long the loss of a peer counts, and a frame with a wrong tag.
 const MINUTE: Duration = Duration::from_millis(60_000);
 /// How many losses of a peer within a minute are worth an alert.
 const MANY_LOSSES: usize = 5;
@@ -20,6 +20,8 @@ const MANY_LOSSES: usize = 5;
 pub(in crate::daemon) struct PeerAlerts {
     /// How many frames with a wrong tag each member had counted, this node included.
     suspicious: Vec<(NodeId, u16)>,
+    /// When one of those counts last changed.
+    last_suspicious: Option<Instant>,
     /// Which peers were lost within the last minute, and when.
     losses: Vec<(Instant, NodeId)>,
 }
@@ -65,7 +67,9 @@ impl PeerAlerts {
         let all: Vec<(NodeId, u16)> = all.filter(|(_, count)| *count != 0).collect();
         let is_news = all.iter().any(|one| !self.suspicious.contains(one));
         self.suspicious = all;
+        let now = node.engine.now();
         if is_news {
+            self.last_suspicious = Some(now);
             let counts = self.suspicious.iter();
             let counts: Vec<String> = counts
                 .map(|(member, count)| format!("{count} at {}", node.settings.name_of(*member)))
@@ -76,6 +80,8 @@ impl PeerAlerts {
                 list(&counts)
             );
             node.alert(Alert { condition: WRONG_TAGS.to_owned(), text });
+        } else if self.last_suspicious.take_if(|at| now.since(*at) >= MINUTE).is_some() {
+            node.end_alerts(WRONG_TAGS);
         }
     }
 }

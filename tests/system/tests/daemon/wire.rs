@@ -103,6 +103,22 @@ fn one_node_has_the_wrong_key() {
 }
 
 #[test]
+fn the_alert_on_wrong_signatures_ends_a_minute_after_the_last() {
+    with(Setup::pair(), |trial| {
+        trial.write("other-key", OTHER_KEY);
+        let settings = trial.write_changed("beta.toml", "/key\"", "/other-key\"");
+        trial.start("alpha");
+        trial.start(WITNESS);
+        trial.start_with("beta", &settings);
+        let is_told = |trial: &Trial| trial.has_alert("alpha", "possible break-in");
+        trial.await_that("it is told", is_told);
+        trial.stop("beta");
+        trial.expect_throughout(55_000, "it is still told", is_told);
+        trial.await_that("it is over", |trial| !is_told(trial));
+    });
+}
+
+#[test]
 fn one_node_is_of_another_cluster() {
     with(Setup::pair(), |trial| {
         let settings = trial.write_changed("beta.toml", "\"trial\"", "\"error\"");
