@@ -14,6 +14,7 @@ use super::journal::Alert;
 use super::loading::Order;
 use super::node::Node;
 use crate::control::report::{CheckReport, ReadinessReport};
+use crate::process::agent::unit::has_answered;
 use crate::process::executor::message::{Command, Outcome, Request, last_words};
 use crate::process::probe::Try;
 use crate::settings::Group;
@@ -59,12 +60,24 @@ struct Tried {
     due: Instant,
     /// When it was asked, if it has not answered.
     asked: Option<Instant>,
+    /// Whether systemd has not answered the last time.
+    is_unanswered: bool,
 }
 
 impl Tried {
     const fn new(check: Check, number: u32, now: Instant) -> Self {
         let said = String::new();
-        Self { check, number, verdict: None, since: now, against: 0, said, due: now, asked: None }
+        Self {
+            check,
+            number,
+            verdict: None,
+            since: now,
+            against: 0,
+            said,
+            due: now,
+            asked: None,
+            is_unanswered: false,
+        }
     }
 
     /// Returns how long a program that runs is watched before the next answer.
@@ -93,7 +106,7 @@ impl Tried {
     }
 
     fn handle_answer(&mut self, is_good: bool, said: String, now: Instant) {
-        self.asked = None;
+        (self.asked, self.is_unanswered) = (None, false);
         self.judge(is_good, said, now);
         // A program that runs is watched without a pause.
         let pause =
@@ -213,6 +226,23 @@ impl Readiness {
         group.look(now);
     }
 
+    /// Takes in how the command of a check has ended. Where systemd has not told how a unit is, the
+    /// verdict stays.
+    pub(super) fn handle_ended(&mut self, number: u32, how: (&Outcome, &str), now: Instant) {
+        let (outcome, output) = how;
+        let said = format!("{outcome}{}", last_words(output));
+        let mut all = self.groups.iter_mut().flat_map(|group| &mut group.checks);
+        match all.find(|tried| tried.number == number) {
+            Some(tried)
+                if matches!(tried.check.probe, Probe::Unit(_)) && !has_answered(outcome) =>
+            {
+                (tried.said, tried.asked, tried.is_unanswered) = (said, None, true);
+                tried.due = now + tried.check.interval;
+            }
+            _ => self.handle_answer(number, (outcome.is_success(), said), now),
+        }
+    }
+
     /// Returns whether this server is ready for a group.
     pub(super) fn is_ready(&self, group: GroupId) -> bool {
         self.groups.get(group.index()).is_none_or(|group| group.is_ready)
@@ -257,6 +287,11 @@ impl Readiness {
     pub(super) fn look(&self, node: &mut Node, now: Instant) {
         for (id, group) in GroupId::all().zip(&self.groups) {
             let name = node.group_name(id.index());
+            let silent = format!("{name}: systemd gives no answer for ");
+            let unanswered = group.checks.iter().filter(|tried| tried.is_unanswered);
+            let alerts = unanswered.map(|it| format!("{silent}{}", it.check.probe.name(node.id)));
+            let alerts: Vec<String> = alerts.collect();
+            node.replace_alerts(&silent, alerts);
             let lighter = format!("{name}: has lost weight here: ");
             let alert = group.complaints(true, node).map(|why| Alert::about(&lighter, &why));
             node.replace_alerts(&lighter, alert.into_iter().collect());
@@ -321,9 +356,4 @@ fn request(id: u32, tried: &Tried, group: &str, node: &Node) -> Request {
         ..Command::default()
     };
     Request::Run { id, command }
-}
-
-/// Returns what the end of a command says of its check.
-pub(super) fn judged(outcome: &Outcome, output: &str) -> (bool, String) {
-    (outcome.is_success(), format!("{outcome}{}", last_words(output)))
 }

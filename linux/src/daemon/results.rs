@@ -6,7 +6,6 @@ use super::Daemon;
 use super::fencing::{self, Fencing};
 use super::jobs::Job;
 use super::loading::read_answer;
-use super::readiness;
 use crate::process::executor::message::{Outcome, Reply};
 
 impl Daemon {
@@ -74,7 +73,7 @@ impl Daemon {
                 self.operators.notifications.handle_ended(target, how, node, now);
             }
             Job::Check(number) => {
-                self.readiness.handle_answer(number, readiness::judged(how.0, how.1), now);
+                self.readiness.handle_ended(number, how, now);
             }
             Job::Replica(group) => {
                 self.replicas.handle_ended(group, how, node, now);

@@ -11,7 +11,7 @@ use crate::daemon::journal::Alert;
 use crate::daemon::node::Node;
 use crate::process::agent::convention::{self, Convention, Judgement, Patience};
 use crate::process::agent::promotable::{self, Task};
-use crate::process::agent::{self, Action, Call};
+use crate::process::agent::{self, Action, Call, unit};
 use crate::process::executor::message::{Outcome, Request, last_words};
 use crate::settings::{Service, Settings};
 
@@ -179,6 +179,12 @@ impl Groups {
         let settings = node.settings.groups.get(at).and_then(|group| group.services.get(service));
         let group = self.all.get_mut(at)?;
         let settings = settings.map(|in_force| group.settings_for(service, action, in_force));
+        let is_unit = settings.is_some_and(|it| it.convention == Convention::Systemd);
+        if is_unit && action == Action::Monitor && !unit::has_answered(outcome) {
+            let text = format!("systemd gives no answer: {outcome}{}", last_words(output));
+            node.alert(Alert::about(&format!("{}: ", service_name(at, service, node)), &text));
+            return self.handle_monitored(GroupId::at(at)?, service, true, node, jobs, now);
+        }
         let (judgement, limit) = match settings {
             Some(it) => (agent::judge(it, action, (outcome, output)), it.start_limit),
             None => {

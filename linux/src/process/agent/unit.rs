@@ -21,6 +21,7 @@ use lifesign_core::node::NodeId;
 use lifesign_core::time::Duration;
 
 use super::{Kind, child};
+use crate::process::executor::message::Outcome;
 use crate::settings::Settings;
 use crate::settings::model::agent::SYSTEMCTL;
 use crate::system::error_text;
@@ -70,6 +71,13 @@ pub(crate) fn stop(unit: &str) -> String {
     }
     let error = Command::new(SYSTEMCTL).args(["stop", "--", unit]).exec();
     format!("run {SYSTEMCTL}: {}", error_text(&error))
+}
+
+/// Returns whether `systemctl is-active` has told how a unit is. It has not if systemd was too busy
+/// to answer in time, or could not be reached: that says nothing of the unit.
+pub(crate) const fn has_answered(outcome: &Outcome) -> bool {
+    // Active, not active, no such unit. A missing `systemctl` will not answer later either.
+    matches!(outcome, Outcome::Exited(0 | 3 | 4) | Outcome::NotStarted(_))
 }
 
 /// Takes the drop-in of a unit away if there is one that holds its stop back, and returns whether

@@ -184,6 +184,43 @@ fn a_check_that_hangs_has_failed_and_leaves_nothing_behind() {
 }
 
 #[test]
+fn a_slow_systemd_is_no_verdict() {
+    let tables = "[[group.ready]]\nunit = \"proxy.service\"\ninterval = \"100ms\"\n\
+        limit = \"500ms\"\n[[group.service]]\nname = \"db\"\nagent = \"systemd:db.service\"\n\
+        monitor_interval = \"100ms\"\nmonitor_limit = \"500ms\"\n";
+    let systemctl = "#!/bin/sh\ncd DIRECTORY\ncase $1 in\n\
+        start) echo >>starts; : >runs.$LIFESIGN_NODE;;\nstop) rm -f runs.$LIFESIGN_NODE;;\n\
+        is-active) [ -e slow.$LIFESIGN_NODE ] && sleep 600\n\
+        case $* in *proxy*) ! [ -e bad.$LIFESIGN_NODE ];; *) [ -e runs.$LIFESIGN_NODE ];; esac ||\n\
+        { echo inactive; exit 3; };;\nshow) echo LoadState=loaded;;\nesac\n";
+    trial::run(PROGRAM, Setup::pair().with_services(tables), |trial| {
+        let place = trial.cluster().directory().to_owned();
+        fs::create_dir(place.join("sbin")).unwrap();
+        trial.write_script("sbin/systemctl", systemctl);
+        // The first folder of the fixed `PATH` of commands, for this daemon alone.
+        let wrapper = "#!/bin/sh\nexec unshare --mount sh -c \
+            'mount --bind DIRECTORY/sbin /usr/local/sbin && exec \"$@\"' sh \"$@\"\n";
+        trial.write_script("machine", wrapper);
+        trial.cluster_mut().set_wrapper(&place.join("machine"));
+        trial.begin();
+        trial.await_that("all is well", |trial| trial.is_good("alpha"));
+        trial.write("slow.alpha", "");
+        for alert in
+            ["www: systemd gives no answer for unit proxy", "www/db: systemd gives no answer"]
+        {
+            trial.await_that(alert, |trial| trial.has_alert("alpha", alert));
+        }
+        trial.expect_to_stay("alpha", 1_500);
+        remove(trial, "slow.alpha");
+        trial.await_that("all is well again", |trial| trial.is_good("alpha"));
+        let starts = fs::read_to_string(trial.cluster().directory().join("starts")).unwrap();
+        assert_eq!(starts, "\n", "it was not restarted");
+        trial.write("bad.alpha", "");
+        trial.await_holder("beta");
+    });
+}
+
+#[test]
 fn a_reload_takes_up_checks_and_moves_nothing() {
     checked(|trial| {
         let path = trial.settings();
