@@ -61,10 +61,10 @@ impl Netlink {
 
 /// The kernel lists all settings as one array, which begins with number 1.
 fn read(message: &Message<'_>, setting: Ipv4Setting) -> Option<u32> {
-    let mut attributes = message.attributes(ADAPTER_HEADER_LEN);
-    let (_, families) = attributes.find(|(kind, _)| *kind == libc::IFLA_AF_SPEC)?;
-    let (_, ipv4) = Attributes::new(families).find(|(kind, _)| *kind == IPV4)?;
-    let (_, values) = Attributes::new(ipv4).find(|(kind, _)| *kind == CONF)?;
+    let attributes = message.attributes(ADAPTER_HEADER_LEN);
+    let families = attributes.value(libc::IFLA_AF_SPEC)?;
+    let ipv4 = Attributes::new(families).value(IPV4)?;
+    let values = Attributes::new(ipv4).value(CONF)?;
     number(values.chunks(4).nth(setting as usize - 1)?)
 }
 

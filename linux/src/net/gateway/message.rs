@@ -118,9 +118,9 @@ pub(super) fn read_route(message: &Message<'_>) -> Option<Listed> {
 
 /// Returns the priority of a rule, if it is one of ours.
 pub(super) fn read_own_rule(message: &Message<'_>) -> Option<u32> {
-    let value = |wanted| message.attributes(HEADER_LEN).find(|(it, _)| *it == wanted);
-    value(FRA_PROTOCOL).filter(|(_, protocol)| *protocol == [PROTOCOL])?;
-    number(value(FRA_PRIORITY)?.1)
+    let attributes = message.attributes(HEADER_LEN);
+    attributes.value(FRA_PROTOCOL).filter(|protocol| *protocol == [PROTOCOL])?;
+    number(attributes.value(FRA_PRIORITY)?)
 }
 
 const RTNH_F_ONLINK: u32 = 4;

@@ -196,7 +196,7 @@ fn read_header(message: &Message<'_>) -> Option<[u32; 4]> {
 
 fn read_qdisc(message: &Message<'_>) -> Option<(u32, Qdisc)> {
     let [index, ..] = read_header(message)?;
-    match message.attributes(HEADER_LEN).find(|(attribute, _)| *attribute == KIND)?.1 {
+    match message.attributes(HEADER_LEN).value(KIND)? {
         b"clsact\0" => Some((index, Qdisc::Clsact)),
         b"ingress\0" => Some((index, Qdisc::Ingress)),
         _ => None,
@@ -207,14 +207,14 @@ fn read_qdisc(message: &Message<'_>) -> Option<(u32, Qdisc)> {
 /// priority.
 fn read_filter(message: &Message<'_>) -> Option<Filter> {
     let [_, handle, _, info] = read_header(message)?;
-    let find = |wanted| message.attributes(HEADER_LEN).find(|(kind, _)| *kind == wanted);
-    let is_bpf = find(KIND).is_some_and(|(_, kind)| kind == b"bpf\0");
+    let attributes = message.attributes(HEADER_LEN);
+    let is_bpf = attributes.value(KIND) == Some(b"bpf\0");
     if is_bpf && handle == 0 {
         return None;
     }
-    let mut options = Attributes::new(find(OPTIONS).map_or(&[], |(_, options)| options));
-    let id = options.find(|(kind, _)| *kind == BPF_ID).and_then(|(_, id)| number(id));
-    let is_in_first_chain = find(CHAIN).and_then(|(_, chain)| number(chain)).unwrap_or(0) == 0;
+    let options = Attributes::new(attributes.value(OPTIONS).unwrap_or(&[]));
+    let id = options.value(BPF_ID).and_then(number);
+    let is_in_first_chain = attributes.value(CHAIN).and_then(number).unwrap_or(0) == 0;
     Some(Filter { handle, info, is_in_first_chain, program: is_bpf.then(|| id.unwrap_or(0)) })
 }
 
