@@ -286,6 +286,7 @@ impl View<'_> {
         let needs = state.role().needs_authority();
         let end = self.engine.authority_end(id).filter(|_| needs);
         let named = group.services.iter().zip(services);
+        let standings = self.around.standings(id);
         let name = |node: &NodeId| self.settings.name_of(*node);
         Some(GroupReport {
             name: group.name.clone(),
@@ -313,7 +314,7 @@ impl View<'_> {
             voters: self.voters(id, state, now),
             obstacle: obstacle.as_ref().map(|explained| explained.what.clone()),
             would_change: obstacle.map(|explained| explained.would_change).unwrap_or_default(),
-            failover: self.failover(id, group, now),
+            failover: self.failover(id, group, &standings, now),
             disabled: self.engine.is_disabled(id),
             maintenance_left_ms: self
                 .engine
@@ -322,7 +323,7 @@ impl View<'_> {
             watched: group.watchdog,
             failures: None,
             readiness: None,
-            standings: self.around.standings(id),
+            standings,
             history: None,
             services: named
                 .map(|(service, state)| ServiceReport {

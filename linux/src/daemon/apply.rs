@@ -280,7 +280,7 @@ impl Daemon {
     /// Has the file put into its place that was written beside that of this server.
     fn install(&mut self, now: Instant) -> bool {
         let order = Order::Install(self.reload.options.file.clone());
-        let order = postcard::to_extend(&order, Vec::new()).unwrap_or_default();
+        let order = order.to_bytes();
         self.submit_order(Purpose::Install, order, now)
     }
 

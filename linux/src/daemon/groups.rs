@@ -67,7 +67,7 @@ struct Group {
 impl Group {
     fn new(settings: &settings::Group) -> Self {
         Self {
-            lifecycle: Lifecycle::new(&probes(settings), is_promotable(settings)),
+            lifecycle: Lifecycle::new(&probes(settings), settings.promotable().is_some()),
             services: settings.services.iter().map(|_| ServiceState::default()).collect(),
             change_since: Instant::ZERO,
             failures: Failures::new(
@@ -98,10 +98,6 @@ pub(super) fn budget(group: &settings::Group) -> Budget {
 
 fn probes(group: &settings::Group) -> Vec<Probes> {
     group.services.iter().map(|service| service.convention.probes()).collect()
-}
-
-fn is_promotable(group: &settings::Group) -> bool {
-    group.services.first().is_some_and(|service| service.replica.is_some())
 }
 
 impl Groups {

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::groups::UNSUPERVISED;
 use super::jobs::Job;
-use super::loading::Order;
+use super::loading::{Order, read_reply};
 use super::{Daemon, startup};
 use crate::process::executor::message::Request;
 use crate::settings::key;
@@ -74,7 +74,7 @@ impl Daemon {
             state_dir: self.node.settings.state_dir.clone(),
             node: self.node.name(),
         });
-        let order = postcard::to_extend(&order, Vec::new()).unwrap_or_default();
+        let order = order.to_bytes();
         if let Err(error) = self.jobs.submit(Job::LoadKeys, |id| Request::Work { id, order }) {
             self.end_key_reload(Err(format!("{error}; reload again")));
         }
@@ -84,8 +84,8 @@ impl Daemon {
     pub(super) fn handle_keys_loaded(&mut self, part: &[u8], is_last: bool) {
         self.reload.keys.said.extend_from_slice(part);
         if is_last {
-            let files = postcard::from_bytes(&std::mem::take(&mut self.reload.keys.said));
-            self.end_key_reload(files.map_err(|error| format!("the executor has said {error}")));
+            let files = read_reply(&std::mem::take(&mut self.reload.keys.said));
+            self.end_key_reload(files);
         }
     }
 

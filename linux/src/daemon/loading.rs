@@ -10,6 +10,7 @@ use std::path::PathBuf;
 use lifesign_core::group::Token;
 use lifesign_core::node::NodeId;
 use lifesign_core::time::Duration;
+use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use super::companions::clients::{Users, find_users};
@@ -44,6 +45,13 @@ pub(super) enum Order {
     Keys(KeyOrder),
     /// Try a check, which has nothing to do with a file; [`read_answer`] reads what comes of it.
     Try(Try),
+}
+
+impl Order {
+    /// Returns the order as the executor gets it.
+    pub(super) fn to_bytes(&self) -> Vec<u8> {
+        written(self)
+    }
 }
 
 /// A file without a mistake, for this machine.
@@ -100,7 +108,12 @@ fn load_beside(options: &Options, overshoot: Duration, beside: Option<PathBuf>) 
 
 /// Returns what has come of an order from all that the executor has said.
 pub(super) fn read_outcome(said: &[u8]) -> Outcome {
-    postcard::from_bytes(said).unwrap_or_else(|error| Err(format!("the executor has said {error}")))
+    read_reply(said)?
+}
+
+/// Reads all that the executor has said, or says in one line why that cannot be done.
+pub(super) fn read_reply<T: DeserializeOwned>(said: &[u8]) -> Result<T, String> {
+    postcard::from_bytes(said).map_err(|error| format!("the executor has said {error}"))
 }
 
 /// Returns what has come of a check: whether it is well, and what there is to say.

@@ -341,7 +341,7 @@ fn request(id: u32, tried: &Tried, group: &str, node: &Node) -> Request {
         Probe::Process(_) | Probe::Tcp(_) | Probe::Http(_) | Probe::File(_) | Probe::Adapter(_) => {
             let (probe, me, watch) = (probe.clone(), node.id, tried.watch());
             let order = Order::Try(Try { probe, me, limit: *limit, watch });
-            let order = postcard::to_extend(&order, Vec::new()).unwrap_or_default();
+            let order = order.to_bytes();
             return Request::Work { id, order };
         }
     };

@@ -147,7 +147,7 @@ impl Daemon {
         let options = Options { node: Some(self.node.name()), ..options };
         let (options, overshoot) = (Box::new(options), self.overshoot());
         let order = Order::Load { options, overshoot, beside };
-        postcard::to_extend(&order, Vec::new()).unwrap_or_default()
+        order.to_bytes()
     }
 
     /// Takes up what has waited until a group is down.

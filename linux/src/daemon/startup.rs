@@ -125,11 +125,12 @@ pub fn run(options: &Options) -> Result<(), StartError> {
     let file = Loaded { settings, routing, source, users, advice: Vec::new() };
     let outset = Outset::new(own, (me, &name), memory, |text| remembered(text, me))?;
     let promises = (reserved, outset.longest_promise());
-    let kept = Kept::load(&outset.running(), &name, promises)?;
-    configure(&outset, obtainable(outset.running().enforcer)?)?;
+    let running = outset.running();
+    let kept = Kept::load(&running, &name, promises)?;
+    configure(&outset, obtainable(running.enforcer)?)?;
     let boot = draw_boot()?;
     let means = Means { boot, file, notifier, instance, keyring, kept, reservation, agreed };
-    let mut daemon = prepare(outset, means, (recorder, writer), options)?;
+    let mut daemon = prepare((outset, running), means, (recorder, writer), options)?;
     let unknown = daemon.operators.admin_state.take_warnings();
     for text in advice.into_iter().chain(warnings).chain(forgotten).chain(unknown) {
         daemon.node.journal.log(Level::Warning, format_args!("{text}"));
@@ -194,12 +195,12 @@ struct Means {
 
 /// Starts the daemon's processes, touches the kernel, and makes each part of the daemon.
 fn prepare(
-    outset: Outset,
+    (outset, settings): (Outset, Settings),
     Means { boot, mut notifier, instance, keyring, kept, reservation, agreed, file }: Means,
     (recorder, writer): (Recorder, Writer),
     options: &Options,
 ) -> Result<Daemon, StartError> {
-    let (settings, me) = (outset.running(), outset.me);
+    let me = outset.me;
     let processes = Processes::start(&settings, me, writer)?;
     let sockets = Sockets::open(&settings, me)?;
     let config = configure(&outset, sockets.addresses.enforcer())?;
@@ -210,7 +211,7 @@ fn prepare(
     drop((executor.supervisor, feeding));
     clean_up(&mut addresses, &mut gateway, &executor.logger)?;
     let mut jobs = Jobs::new(executor.daemon);
-    let strays = stop_strays(&outset, &kept, notifier.as_mut(), &mut jobs, &executor.logger)?;
+    let strays = stop_strays(&settings, me, &kept, notifier.as_mut(), &mut jobs, &executor.logger)?;
     let now = clock::now();
     let reachability = Reachability::new(links, (&settings, me), &keyring, now)
         .map_err(failed("prepare to ping"))?;
@@ -256,17 +257,17 @@ fn prepare(
 
 /// Stops the guarded services that run here, for which the service manager is asked for time.
 fn stop_strays(
-    outset: &Outset,
+    settings: &Settings,
+    me: NodeId,
     kept: &Kept,
     manager: Option<&mut Notifier>,
     jobs: &mut Jobs,
     logger: &Logger,
 ) -> Result<Strays, StartError> {
-    let settings = outset.running();
     if let Some(manager) = manager {
-        manager.extend(longest_sweep(&settings));
+        manager.extend(longest_sweep(settings));
     }
-    Strays::stop_all((&settings, outset.me), kept.reserved, jobs, logger).map_err(refused)
+    Strays::stop_all((settings, me), kept.reserved, jobs, logger).map_err(refused)
 }
 
 /// Returns an engine with its recorder, which begins if the settings want it to.

@@ -244,8 +244,8 @@ impl Daemon {
 
     fn parse_text(&mut self, received: Received, source: String, now: Instant) {
         let options = Options { text: Some(source), ..self.reload.options.clone() };
-        let order = postcard::to_extend(&Order::Parse(Box::new(options)), Vec::new());
-        self.submit_order(Purpose::Parse(received), order.unwrap_or_default(), now);
+        let order = Order::Parse(Box::new(options)).to_bytes();
+        self.submit_order(Purpose::Parse(received), order, now);
     }
 
     /// Has a parsed text loaded if this server accepts it. No other way leads from the network to

@@ -128,7 +128,8 @@ fn checks_of_service_addresses(settings: &Settings) -> Vec<String> {
     let mut said = Vec::new();
     for group in &settings.groups {
         let is_own = |ip: &IpAddr| group.addresses.iter().any(|address| address.ip == *ip);
-        for (check, node) in group.ready.iter().zip(group.prefer.first().into_iter().cycle()) {
+        let Some(node) = group.prefer.first() else { continue };
+        for check in &group.ready {
             if let Some(ip) = named_addresses(&check.probe).into_iter().find(is_own) {
                 said.push(format!(
                     "group {}: the check {} asks the service address {ip}, so every server tests the \

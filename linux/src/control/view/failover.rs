@@ -63,6 +63,7 @@ impl View<'_> {
         &self,
         id: GroupId,
         group: &Group,
+        standings: &[StandingReport],
         now: Instant,
     ) -> Option<FailoverReport> {
         let holder = self.holder(id)?;
@@ -77,10 +78,9 @@ impl View<'_> {
             let have = if left.len() == 1 { "alone has" } else { "have" };
             return Some(refused(format!("{} {have} no quorum", list(&left))));
         }
-        let standings = self.around.standings(id);
         let others = group.prefer.iter().copied().filter(|node| *node != holder);
         let mut candidates: Vec<(Readiness, String)> = others
-            .map(|node| (self.readiness(id, node, &standings, now), self.settings.name_of(node)))
+            .map(|node| (self.readiness(id, node, standings, now), self.settings.name_of(node)))
             .collect();
         // Among equals the order of the settings stays.
         candidates.sort_by_key(|(readiness, _)| readiness.rank());

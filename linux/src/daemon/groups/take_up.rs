@@ -10,7 +10,7 @@ use lifesign_node::lifecycle::Progress;
 
 use super::history::History;
 use super::services::ServiceState;
-use super::{Group, Groups, budget, is_promotable, probes};
+use super::{Group, Groups, budget, probes};
 use crate::daemon::node::Node;
 use crate::net::address::ServiceAddress;
 use crate::process::agent::Action;
@@ -100,7 +100,7 @@ impl Group {
         let restarts = new.services.iter().map(|service| (service.restarts, earlier(service)));
         self.failures.set_limits(budget(new), restarts);
         let is_up = self.lifecycle.is_up();
-        self.lifecycle.set_services(&probes(new), is_promotable(new));
+        self.lifecycle.set_services(&probes(new), new.promotable().is_some());
         if !is_up {
             self.services = new.services.iter().map(|_| ServiceState::default()).collect();
             return;

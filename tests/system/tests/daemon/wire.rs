@@ -83,11 +83,16 @@ fn three_of_ten_frames_are_lost() {
     });
 }
 
+/// Writes settings for beta that name another key file.
+fn settings_with_other_key(trial: &Trial) -> std::path::PathBuf {
+    trial.write("other-key", OTHER_KEY);
+    trial.write_changed("beta.toml", "/key\"", "/other-key\"")
+}
+
 #[test]
 fn one_node_has_the_wrong_key() {
     with(Setup::pair(), |trial| {
-        trial.write("other-key", OTHER_KEY);
-        let settings = trial.write_changed("beta.toml", "/key\"", "/other-key\"");
+        let settings = settings_with_other_key(trial);
         trial.start("alpha");
         trial.start(WITNESS);
         trial.await_holder("alpha");
@@ -105,8 +110,7 @@ fn one_node_has_the_wrong_key() {
 #[test]
 fn the_alert_on_wrong_signatures_ends_a_minute_after_the_last() {
     with(Setup::pair(), |trial| {
-        trial.write("other-key", OTHER_KEY);
-        let settings = trial.write_changed("beta.toml", "/key\"", "/other-key\"");
+        let settings = settings_with_other_key(trial);
         trial.start("alpha");
         trial.start(WITNESS);
         trial.start_with("beta", &settings);
