@@ -181,9 +181,9 @@ impl Server {
         let mut ready = [EpollEvent::empty(); 16];
         let mut count = 0;
         loop {
+            self.receive();
             let now = clock::now();
             let has = |source| ready[..count].iter().any(|event| event.data() == source);
-            self.receive(now);
             if has(EXECUTOR) {
                 self.handle_replies(now);
             }
@@ -226,7 +226,9 @@ impl Server {
         }
     }
 
-    fn receive(&mut self, now: Instant) {
+    /// Takes in frames. The clock is read after each has been received: a promise that counted from
+    /// an earlier reading could end before its holder expects, if this process stalls in between.
+    fn receive(&mut self) {
         let mut buffer = [0; MAX_FRAME_LEN + 1];
         for (at, socket) in self.sockets.iter_mut().enumerate() {
             for _ in 0..BATCH {
@@ -239,7 +241,7 @@ impl Server {
                         match place.and_then(|place| self.clusters.touch(place)) {
                             Some(served) => {
                                 self.is_set_back |=
-                                    served.handle_frame(&buffer[..len], (at, ends), now);
+                                    served.handle_frame(&buffer[..len], (at, ends), clock::now());
                             }
                             None => self.strangers = self.strangers.saturating_add(1),
                         }
