@@ -6,8 +6,10 @@ use std::os::fd::{AsFd, AsRawFd, BorrowedFd};
 
 use lifesign_core::time::{Duration, Instant};
 use nix::errno::Errno;
-use nix::sys::socket::{ControlMessage, MsgFlags, SockaddrStorage, recvmsg, sendmsg};
-use socket2::{Domain, InterfaceIndexOrAddress, Protocol, SockFilter, Socket, Type};
+use nix::sys::socket::{MsgFlags, SockaddrStorage, recvmsg};
+use socket2::{
+    Domain, InterfaceIndexOrAddress, MsgHdr, Protocol, SockAddr, SockFilter, Socket, Type,
+};
 
 use super::{Delivery, UdpSpec, membership};
 use crate::net::link::adapter::{
@@ -25,7 +27,8 @@ pub(in crate::net::link) struct Opened {
     socket: Socket,
     index: u32,
     accepted: Vec<IpAddr>,
-    source: Origin,
+    /// The control message that says from which address a frame is sent.
+    source: Vec<u8>,
     destinations: Vec<Destination>,
     control: Vec<u8>,
     drops: u32,
@@ -35,16 +38,9 @@ pub(in crate::net::link) struct Opened {
 
 #[derive(Debug)]
 struct Destination {
-    socket_address: SockaddrStorage,
+    socket_address: SockAddr,
     address: IpAddr,
     is_witness: bool,
-}
-
-/// From which address a frame is sent.
-#[derive(Clone, Copy, Debug)]
-enum Origin {
-    V4(libc::in_pktinfo),
-    V6(libc::in6_pktinfo),
 }
 
 impl Carrier for Opened {
@@ -89,20 +85,17 @@ impl Carrier for Opened {
         }
         *due = now + REPORT;
         membership::report(group, spec.own, &spec.adapter, self.index)
-            .map_err(|error| error.raw_os_error().map_or(Errno::UnknownErrno, Errno::from_raw))
+            .map_err(|error| errno(&error))
     }
 
     fn send(&self, audience: Audience, frame: &[u8], tell: &mut Outcomes<'_>) {
-        let control = match &self.source {
-            Origin::V4(information) => ControlMessage::Ipv4PacketInfo(information),
-            Origin::V6(information) => ControlMessage::Ipv6PacketInfo(information),
-        };
-        let flags = MsgFlags::MSG_DONTWAIT | MsgFlags::MSG_NOSIGNAL;
+        let (parts, flags) = ([IoSlice::new(frame)], libc::MSG_DONTWAIT | libc::MSG_NOSIGNAL);
         let is_meant = |it: &&Destination| audience == Audience::Everybody || !it.is_witness;
         for Destination { socket_address, address, .. } in self.destinations.iter().filter(is_meant)
         {
-            let (frame, to) = ([IoSlice::new(frame)], Some(socket_address));
-            tell(Some(*address), sendmsg(self.socket.as_raw_fd(), &frame, &[control], flags, to));
+            let message = MsgHdr::new().with_addr(socket_address).with_buffers(&parts);
+            let sent = self.socket.sendmsg(&message.with_control(&self.source), flags);
+            tell(Some(*address), sent.map_err(|error| errno(&error)));
         }
     }
 
@@ -262,18 +255,24 @@ fn scoped(address: IpAddr, port: u16, index: u32) -> SocketAddr {
     }
 }
 
-fn source(own: IpAddr, index: u32) -> Origin {
-    match own {
-        IpAddr::V4(address) => Origin::V4(libc::in_pktinfo {
-            ipi_ifindex: index.cast_signed(),
-            ipi_spec_dst: libc::in_addr { s_addr: address.to_bits().to_be() },
-            ipi_addr: libc::in_addr { s_addr: 0 },
-        }),
-        IpAddr::V6(address) => Origin::V6(libc::in6_pktinfo {
-            ipi6_addr: libc::in6_addr { s6_addr: address.octets() },
-            ipi6_ifindex: index,
-        }),
-    }
+/// Returns the control message `IP_PKTINFO` (ip(7)) or `IPV6_PKTINFO` (RFC 3542, 6.1) as cmsg(3)
+/// lays it out. It is made once: nix would allocate it for each frame.
+fn source(own: IpAddr, index: u32) -> Vec<u8> {
+    let index = index.to_ne_bytes();
+    let (level, kind, data) = match own {
+        IpAddr::V4(it) => {
+            (libc::IPPROTO_IP, libc::IP_PKTINFO, [index, it.octets(), [0; 4]].concat())
+        }
+        IpAddr::V6(it) => {
+            (libc::IPPROTO_IPV6, libc::IPV6_PKTINFO, [&it.octets()[..], &index].concat())
+        }
+    };
+    let len = size_of::<libc::cmsghdr>() + data.len();
+    [&len.to_ne_bytes()[..], &level.to_ne_bytes(), &kind.to_ne_bytes(), &data].concat()
+}
+
+fn errno(error: &io::Error) -> Errno {
+    error.raw_os_error().map_or(Errno::UnknownErrno, Errno::from_raw)
 }
 
 /// Returns an address of IPv4 or IPv6 as the standard library has it.
