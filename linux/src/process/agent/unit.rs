@@ -6,12 +6,12 @@
 //! and the daemon has stopped the units by then, in the order of their group.
 //!
 //! The same order would hold back what the daemon itself has stopped while its own unit is being
-//! stopped. So [`stop`] takes the drop-in away in that case. The next start of the daemon writes it
-//! anew.
+//! stopped. So [`stop`] has systemd ignore the order in that case.
 //!
 //! Systemd reads a drop-in when it reads all of its files again. By that it forgets for how much
 //! time the daemon has asked, so the daemon's own unit gets a drop-in with that time.
 
+use std::collections::BTreeSet;
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -63,14 +63,40 @@ pub(crate) fn claim(settings: &Settings, me: NodeId, longest: Duration) -> Resul
 
 /// Stops a unit, and becomes the program that does: returns only why that cannot be run.
 pub(crate) fn stop(unit: &str) -> String {
-    let is_held_back = || own_unit().is_some_and(|own| has_job(&own));
-    let released = release(Path::new(FOLDER), unit, is_held_back);
-    let released = released.map_err(|error| error_text(&error));
-    if let Err(why) = released.and_then(|is_news| if is_news { reload() } else { Ok(()) }) {
-        return format!("let systemd stop {unit} before the daemon: {why}");
+    let own = own_unit().filter(|own| path(Path::new(FOLDER), unit).exists() && has_job(own));
+    let mut command = Command::new(SYSTEMCTL);
+    command.arg("stop");
+    if let Some(own) = own {
+        // In this mode systemd stops no other unit, so those that need this one are stopped here.
+        const MODE: &str = "--job-mode=ignore-dependencies";
+        for other in stop_order(unit, &own, &dependents).iter().filter(|other| *other != unit) {
+            let _ = Command::new(SYSTEMCTL).args(["stop", MODE, "--", other]).status();
+        }
+        command.arg(MODE);
     }
-    let error = Command::new(SYSTEMCTL).args(["stop", "--", unit]).exec();
-    format!("run {SYSTEMCTL}: {}", error_text(&error))
+    format!("run {SYSTEMCTL}: {}", error_text(&command.args(["--", unit]).exec()))
+}
+
+/// Returns a unit behind all that systemd would stop with it, except the daemon's `own`.
+fn stop_order(unit: &str, own: &str, dependents: &dyn Fn(&str) -> Vec<String>) -> Vec<String> {
+    let mut seen = BTreeSet::from([own.to_owned(), unit.to_owned()]);
+    let (mut order, mut open) = (Vec::new(), vec![(unit.to_owned(), dependents(unit))]);
+    while let Some((_, rest)) = open.last_mut() {
+        match rest.pop() {
+            Some(next) if seen.insert(next.clone()) => open.push((next.clone(), dependents(&next))),
+            Some(_) => {}
+            None => order.extend(open.pop().map(|(unit, _)| unit)),
+        }
+    }
+    order
+}
+
+/// Returns the units to which systemd passes on the stop of a unit.
+fn dependents(unit: &str) -> Vec<String> {
+    let properties = "--property=RequiredBy,RequisiteOf,BoundBy,ConsistsOf";
+    let question = [SYSTEMCTL, "show", properties, "--value", "--", unit];
+    let answer = child::ask(&question, &[], b"", PATIENCE, LONGEST);
+    answer.map(|it| it.text.split_whitespace().map(str::to_owned).collect()).unwrap_or_default()
 }
 
 /// Returns whether `systemctl is-active` has told how a unit is. It has not if systemd was too busy
@@ -78,17 +104,6 @@ pub(crate) fn stop(unit: &str) -> String {
 pub(crate) const fn has_answered(outcome: &Outcome) -> bool {
     // Active, not active, no such unit. A missing `systemctl` will not answer later either.
     matches!(outcome, Outcome::Exited(0 | 3 | 4) | Outcome::NotStarted(_))
-}
-
-/// Takes the drop-in of a unit away if there is one that holds its stop back, and returns whether
-/// it did.
-fn release(folder: &Path, unit: &str, is_held_back: impl FnOnce() -> bool) -> io::Result<bool> {
-    let path = path(folder, unit);
-    let is_held_back = path.exists() && is_held_back();
-    if is_held_back {
-        fs::remove_file(path)?;
-    }
-    Ok(is_held_back)
 }
 
 /// Writes the drop-ins of `units` and of the daemon's `own` unit, and returns whether any is new.
@@ -179,15 +194,17 @@ mod tests {
     }
 
     #[test]
-    fn a_unit_is_released_only_where_its_stop_would_wait_for_the_daemon() {
-        let folder = Folder::new("units");
-        let unit = "nginx.service";
-        assert!(!release(&folder.path, unit, || panic!("nothing holds it back")).unwrap());
-        write(&folder.path, &[unit], ("lifesign.service", Duration::ZERO)).unwrap();
-        assert!(!release(&folder.path, unit, || false).unwrap());
-        assert!(path(&folder.path, unit).exists());
-        assert!(release(&folder.path, unit, || true).unwrap());
-        assert!(!path(&folder.path, unit).exists());
+    fn what_needs_a_unit_stops_before_it_and_only_once() {
+        let dependents = |unit: &str| {
+            let all: &[&str] = match unit {
+                "db" => &["app", "lifesign", "backup"],
+                "app" => &["proxy", "db"],
+                "backup" => &["app"],
+                _ => &[],
+            };
+            all.iter().map(|&it| it.to_owned()).collect()
+        };
+        assert_eq!(stop_order("db", "lifesign", &dependents), ["proxy", "app", "backup", "db"]);
     }
 
     #[test]
