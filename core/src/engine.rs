@@ -56,7 +56,7 @@ use serde::{Deserialize, Serialize};
 use crate::auth::Keyring;
 use crate::config::{Config, Timing};
 use crate::frame::{Body, MAX_ECHOES, Want};
-use crate::group::{GroupConfig, GroupId, MAX_GROUPS, Reason, Role, Token};
+use crate::group::{GroupConfig, GroupId, GroupSet, MAX_GROUPS, Reason, Role, Token};
 use crate::member::{AcceptedFrame, Identity, Member, Names, Rejected, Spans};
 use crate::node::{BootId, LinkId, MAX_LINKS, MAX_MEMBERS, NodeId, NodeSet};
 use crate::peer::Accepted;
@@ -284,6 +284,14 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
     pub fn handle_reserved(&mut self, reserved: Token, now: Instant) {
         self.check_authority(now);
         self.member.voter.handle_reserved(reserved);
+        self.decide();
+    }
+
+    /// Claims and promises `groups` under tokens that are not saved from now on, and no others.
+    /// After a restart their tokens may repeat. A snapshot leaves this out.
+    pub fn allow_unsaved_tokens(&mut self, groups: GroupSet, now: Instant) {
+        self.check_authority(now);
+        self.member.voter.allow_unsaved(groups);
         self.decide();
     }
 

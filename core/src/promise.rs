@@ -9,7 +9,8 @@
 //! - A voter that has just started makes no promise until the longest promise of its earlier starts
 //!   would have expired, because it may have forgotten one. Its caller remembers how long that is.
 //! - A voter makes promises only under tokens that are saved as used. So after a restart it can
-//!   distinguish every earlier token from a new one.
+//!   distinguish every earlier token from a new one. Its caller may exempt groups from this rule
+//!   while the disk fails: their tokens can then repeat, and they still have one holder.
 //!
 //! The same [`Voter`] runs in a server, in a quorum server and in a dongle.
 
@@ -21,7 +22,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::change::{Counted, Digest, LOCK};
 use crate::frame::{Phase, SPEAKS_2, Want};
-use crate::group::{GroupId, MAX_GROUPS, Token};
+use crate::group::{GroupId, GroupSet, MAX_GROUPS, Token};
 use crate::node::{BootId, NodeId};
 use crate::time::{Duration, Instant};
 
@@ -94,6 +95,9 @@ pub struct Voter<const GROUPS: usize = MAX_GROUPS> {
     /// The change lock, if it is not among the groups.
     #[serde(skip)]
     lock: Slot,
+    /// The groups that are promised under tokens that are not saved.
+    #[serde(skip)]
+    unsaved: GroupSet,
 }
 
 /// How many tokens are saved as used in advance, so that a claim need not wait for a disk.
@@ -124,6 +128,7 @@ impl<const GROUPS: usize> Voter<GROUPS> {
             seen: saved,
             groups: [slot; GROUPS],
             lock: Slot::default(),
+            unsaved: GroupSet::EMPTY,
         }
     }
 
@@ -158,7 +163,7 @@ impl<const GROUPS: usize> Voter<GROUPS> {
         if length == Duration::ZERO {
             return Err(Refusal::TooShort);
         }
-        if want.token > self.saved {
+        if !self.may_use(want.group, want.token) {
             return Err(Refusal::Unsaved);
         }
         let slot = self.slot_mut(want.group).ok_or(Refusal::NoRoom)?;
@@ -249,6 +254,16 @@ impl<const GROUPS: usize> Voter<GROUPS> {
     /// Handles that all tokens up to `saved` are saved as used.
     pub fn handle_reserved(&mut self, saved: Token) {
         self.saved = self.saved.max(saved);
+    }
+
+    /// Promises `groups` under any token from now on, and no others.
+    pub(crate) const fn allow_unsaved(&mut self, groups: GroupSet) {
+        self.unsaved = groups;
+    }
+
+    /// Returns whether `group` may be claimed or promised under `token`.
+    pub(crate) fn may_use(&self, group: GroupId, token: Token) -> bool {
+        token <= self.saved || self.unsaved.contains(group)
     }
 
     /// Returns the largest token that is saved as used.

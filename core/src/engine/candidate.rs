@@ -128,7 +128,7 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
 
     fn claim(&mut self, group: GroupId, asked: bool, reason: Reason) {
         let Some(token) =
-            self.next_token(group).filter(|token| *token <= self.member.voter.saved())
+            self.next_token(group).filter(|token| self.member.voter.may_use(group, *token))
         else {
             return;
         };

@@ -143,7 +143,7 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
             Some(Obstacle::Waiting(state.retry))
         } else {
             let token = self.next_token(group)?;
-            (token > self.member.voter.saved()).then_some(Obstacle::Unreserved(token))
+            (!self.member.voter.may_use(group, token)).then_some(Obstacle::Unreserved(token))
         }
     }
 

@@ -129,7 +129,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "A voter promises under no token beyond those saved as used.",
         &[Change {
             file: "core/src/promise.rs",
-            find: "if want.token > self.saved {",
+            find: "if !self.may_use(want.group, want.token) {",
             replace: "if false {",
         }],
     ),
