@@ -115,6 +115,12 @@ impl<
 {
     const LENGTHS: () = assert!(HELD + 2 == LINE, "what comes in can go out");
 
+    /// Returns a dongle in the same state that keeps its events in `ring`.
+    #[must_use]
+    pub fn clone_with(&self, ring: &'r mut Ring) -> Self {
+        Self { deframers: self.deframers.clone(), desk: self.desk.clone_with(ring) }
+    }
+
     /// Starts a dongle. `seed` is as random as the board can make it, and `ring` holds what earlier
     /// starts have written, if memory has kept it.
     #[must_use]

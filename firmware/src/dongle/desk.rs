@@ -78,6 +78,12 @@ impl<
     const LINE: usize,
 > Desk<'r, PORTS, MEMBERS, ECHOES, GROUPS, SLOTS, LINE>
 {
+    pub(super) fn clone_with(&self, ring: &'r mut Ring) -> Self {
+        ring.clone_from(self.ring);
+        let (relay, post, offered) = (self.relay.clone(), self.post.clone(), self.offered.clone());
+        Self { ring, relay, post, offered, ..*self }
+    }
+
     pub(super) fn idle(board: Board, ring: &'r mut Ring, seed: u64, now: Instant) -> Self {
         Self {
             ring,

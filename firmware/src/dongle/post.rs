@@ -27,7 +27,7 @@ pub(super) enum Judged {
 }
 
 /// A witness with its settings.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Post<
     const PORTS: usize,
     const MEMBERS: usize,
