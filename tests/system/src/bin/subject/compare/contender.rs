@@ -27,6 +27,8 @@ pub(crate) enum Contender {
     KeepalivedMac,
     /// lifesign with the profile `fast`.
     LifesignFast,
+    /// lifesign with the outage of keepalived after a crash.
+    LifesignMatched,
     /// lifesign with the profile `standard`.
     LifesignStandard,
     /// lifesign with the profile `fast` and a MAC address that moves.
@@ -36,11 +38,12 @@ pub(crate) enum Contender {
 }
 
 impl Contender {
-    const ALL: [Self; 7] = [
+    const ALL: [Self; 8] = [
         Self::Keepalived,
         Self::KeepalivedRealtime,
         Self::KeepalivedMac,
         Self::LifesignFast,
+        Self::LifesignMatched,
         Self::LifesignStandard,
         Self::LifesignMac,
         Self::LifesignEncrypted,
@@ -56,6 +59,7 @@ impl Contender {
             Self::KeepalivedRealtime => "keepalived-realtime",
             Self::KeepalivedMac => "keepalived-mac",
             Self::LifesignFast => "lifesign-fast",
+            Self::LifesignMatched => "lifesign-matched",
             Self::LifesignStandard => "lifesign-standard",
             Self::LifesignMac => "lifesign-mac",
             Self::LifesignEncrypted => "lifesign-encrypted",
@@ -79,6 +83,7 @@ impl Contender {
             Self::LifesignStandard => {
                 QUORUM_SERVER.replace("\"fast\"", "\"standard\"").replace("\"400ms\"", "\"1s\"")
             }
+            Self::LifesignMatched => format!("{QUORUM_SERVER}{MATCHED_PACE}"),
             _ if is_realtime() => QUORUM_SERVER.to_owned(),
             _ => format!("{QUORUM_SERVER}{CALM_PACE}"),
         };
@@ -97,6 +102,10 @@ impl Contender {
         let text = format!("{PAIR}{mac}{SECOND_NETWORK}");
         let text = match self {
             Self::LifesignStandard => text.replace("\"fast\"", "\"standard\""),
+            Self::LifesignMatched => {
+                let timing = format!("[timing]\n{MATCHED_PACE}promise = \"33ms\"\n[[node]]");
+                text.replacen("[[node]]", &timing, 1)
+            }
             _ if is_realtime() => text,
             _ => text.replacen("[[node]]", CALM_TIMING, 1),
         };
@@ -190,6 +199,9 @@ const STOP_LIMIT: Duration = Duration::from_secs(10);
 const CALM_TIMING: &str =
     "[timing]\nheartbeat = \"20ms\"\ndead = \"200ms\"\npromise = \"250ms\"\n[[node]]";
 const CALM_PACE: &str = "heartbeat = \"20ms\"\ndead = \"200ms\"\n";
+
+/// The slowest heartbeat at which a cluster with the outage of keepalived becomes steady.
+const MATCHED_PACE: &str = "heartbeat = \"7750us\"\ndead = \"31ms\"\n";
 
 /// A link over the second network, which only the servers have.
 const SECOND_NETWORK: &str = r#"[[link]]
