@@ -17,5 +17,7 @@ extern crate alloc;
 pub mod damping;
 pub mod failures;
 pub mod lifecycle;
+pub mod outlook;
 pub mod service;
 pub mod sweep;
+pub mod verdict;

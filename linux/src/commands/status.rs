@@ -16,6 +16,7 @@ use crate::control::report::{
     FailuresReport, GroupRole, IpSideReport, NodeState, PeerKind, PeerReport, PeerState,
     RecordingReport, Report, RestartsReport, ServiceReport,
 };
+use crate::control::verdict::judge_witness;
 use crate::system::text::{Page, Paint, WIDTH, span, times, wrap};
 
 pub use crate::control::verdict::{Health, judge};
@@ -24,7 +25,7 @@ pub use crate::control::verdict::{Health, judge};
 pub(crate) fn for_monitoring(answer: Result<Picture, impl std::fmt::Display>) -> (u8, String) {
     let (health, why) = match answer {
         Ok(Picture::Report(report)) => judge(&report),
-        Ok(Picture::Witness(report)) => witness::judge(&report),
+        Ok(Picture::Witness(report)) => judge_witness(&report),
         Err(error) => return (3, format!("UNKNOWN: {error}")),
     };
     let status = match health {

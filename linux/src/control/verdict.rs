@@ -1,13 +1,13 @@
-//! The verdict on a cluster: GOOD, DEGRADED or DOWN, and why.
+//! The verdict on a cluster in words: GOOD, DEGRADED or DOWN, and why.
 
-mod colocation;
 pub(crate) mod maintenance;
-mod members;
 
+use lifesign_node::verdict::{Facts, GroupFacts, MemberFacts, Problem, Verdict};
 use serde::Serialize;
 
+use crate::control::report::witness::WitnessReport;
 use crate::control::report::{GroupReport, GroupRole, IpSideReport, NodeState, PeerState, Report};
-use crate::system::text::{Paint, list};
+use crate::system::text::{Paint, list, span};
 
 /// The state of the cluster in one word.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
@@ -32,6 +32,15 @@ impl Health {
         }
     }
 
+    /// Returns its number for monitoring programs.
+    pub(crate) const fn number(self) -> u8 {
+        match self {
+            Self::Good => 0,
+            Self::Degraded => 1,
+            Self::Down => 2,
+        }
+    }
+
     /// Returns its colour on a terminal.
     #[must_use]
     pub const fn paint(self) -> Paint {
@@ -46,35 +55,89 @@ impl Health {
 /// Returns the state of the cluster, and the reason as a sentence.
 #[must_use]
 pub fn judge(report: &Report) -> (Health, String) {
-    let unheld: Vec<&GroupReport> = report
-        .groups
-        .iter()
-        .filter(|group| group.holder.is_none() && !group.role.is_up() && !group.disabled)
-        .filter(|group| !colocation::makes_way(report, group))
-        .collect();
-    if let Some(first) = unheld.first() {
-        let names: Vec<&str> = unheld.iter().map(|group| group.name.as_str()).collect();
-        let nobody = format!("nobody holds {}", list(&names));
-        return match (report.state, &first.obstacle) {
-            (NodeState::Booting, _) => (
-                Health::Degraded,
-                format!("{} has just started and knows no holder of {}", report.node, list(&names)),
-            ),
-            (_, Some(obstacle)) => (Health::Down, format!("{nobody}: {obstacle}")),
-            (_, None) => {
-                (Health::Down, format!("{nobody} ({} is {})", report.node, first.role.word()))
-            }
-        };
-    }
-    let mut problems = problems(report);
-    match problems.len() {
-        0 => (Health::Good, good_text(report)),
-        1 | 2 => (Health::Degraded, problems.join("; ")),
-        more => {
-            problems.truncate(2);
-            (Health::Degraded, format!("{}; and {} more", problems.join("; "), more - 2))
+    let names = |groups: &[usize]| {
+        list(&groups.iter().map(|at| report.groups[*at].name.as_str()).collect::<Vec<&str>>())
+    };
+    let (me, of_host) = (&report.node, host_problems(report));
+    match facts(report, !of_host.is_empty()).judge() {
+        Verdict::Good => (Health::Good, good_text(report)),
+        Verdict::Unknown(groups) => (
+            Health::Degraded,
+            format!("{me} has just started and knows no holder of {}", names(&groups)),
+        ),
+        Verdict::Down(groups) => {
+            let first = &report.groups[groups[0]];
+            let role = || format!(" ({me} is {})", first.role.word());
+            let why = first.obstacle.as_ref().map_or_else(role, |it| format!(": {it}"));
+            (Health::Down, format!("nobody holds {}{why}", names(&groups)))
         }
+        Verdict::Degraded(problems) => {
+            let mut all = Vec::new();
+            for problem in problems {
+                match problem {
+                    Problem::Alerts => all.extend(of_host.iter().cloned()),
+                    problem => all.extend(sentence(problem, report).filter(|it| !all.contains(it))),
+                }
+            }
+            let more = (all.len() > 2).then(|| format!("and {} more", all.len() - 2));
+            all.truncate(2);
+            all.extend(more);
+            (Health::Degraded, all.join("; "))
+        }
+        _ => (Health::Degraded, String::new()),
     }
+}
+
+/// Returns the state of a quorum server, and the reason as a sentence without a subject.
+pub(crate) fn judge_witness(report: &WitnessReport) -> (Health, String) {
+    let count = report.clusters.len();
+    let clusters = format!("{count} cluster{}", if count == 1 { "" } else { "s" });
+    let left = report.clusters.iter().map(|it| it.booting_ms).max().unwrap_or(0);
+    let gone = report.clusters.iter().filter(|cluster| {
+        !cluster.nodes.is_empty() && cluster.nodes.iter().all(|node| node.state != "alive")
+    });
+    let gone: Vec<&str> = gone.map(|cluster| cluster.name.as_str()).collect();
+    if left > 0 {
+        (Health::Degraded, format!("makes no promises for another {} to {clusters}", span(left)))
+    } else if gone.is_empty() {
+        (Health::Good, format!("makes promises to {clusters}"))
+    } else {
+        (Health::Degraded, format!("hears no server of {}", list(&gone)))
+    }
+}
+
+/// Returns what the verdict rests on. The reporting server is member 0, and its peers follow.
+fn facts(report: &Report, has_alerts: bool) -> Facts {
+    let member = |name: &String| {
+        let peer = report.peers.iter().position(|peer| peer.name == *name);
+        peer.map(|at| at + 1).or_else(|| (*name == report.node).then_some(0))
+    };
+    let group = |name: &String| report.groups.iter().position(|group| group.name == *name);
+    let (mut facts, mut me) = (Facts::default(), MemberFacts::default());
+    (me.is_alive, me.is_booting) = (true, report.state == NodeState::Booting);
+    facts.members.push(me);
+    facts.members.extend(report.peers.iter().map(|peer| {
+        let mut it = MemberFacts::default();
+        (it.is_alive, it.is_booting) = (peer.state == PeerState::Alive, peer.waits);
+        (it.is_impaired, it.disagrees) = (peer.impaired, peer.settings_agree == Some(false));
+        it
+    }));
+    facts.groups.extend(report.groups.iter().map(|told| {
+        let mut it = GroupFacts::default();
+        it.holder =
+            told.holder.as_ref().and_then(member).or_else(|| told.role.is_up().then_some(0));
+        it.is_changing = matches!(told.role, GroupRole::Starting | GroupRole::Stopping);
+        (it.is_stuck, it.is_disabled) = (told.role == GroupRole::Stuck, told.disabled);
+        it.nodes = told.nodes.iter().filter_map(member).collect();
+        it.with = told.with.as_ref().and_then(group);
+        it.apart = told.apart.iter().filter_map(group).collect();
+        it
+    }));
+    (facts.has_quorum, facts.has_alerts) = (report.quorum.have, has_alerts);
+    facts.has_maintenance = maintenance::sentence(report).is_some();
+    facts.is_standby = report.state == NodeState::Standby;
+    facts.is_leaving = report.state == NodeState::Leaving;
+    facts
 }
 
 fn good_text(report: &Report) -> String {
@@ -88,34 +151,70 @@ fn good_text(report: &Report) -> String {
     }
 }
 
-/// Returns what is missing, the worst first.
-fn problems(report: &Report) -> Vec<String> {
-    let mut problems = maintenance::problems(report);
-    for group in report.groups.iter().filter(|group| group.role == GroupRole::Stuck) {
-        problems.push(format!("{} could not be stopped on {}", group.name, report.node));
+fn sentence(problem: Problem, report: &Report) -> Option<String> {
+    let me = &report.node;
+    let group = |at: usize| report.groups.get(at);
+    let peer = |at: usize| report.peers.get(at.checked_sub(1)?);
+    Some(match problem {
+        Problem::Maintenance => maintenance::sentence(report)?,
+        Problem::Disabled(at) => format!("{} is disabled", group(at)?.name),
+        Problem::Stuck(at) => format!("{} could not be stopped on {me}", group(at)?.name),
+        Problem::Changing(at) => {
+            format!("{} is {} on {me}", group(at)?.name, group(at)?.role.word())
+        }
+        Problem::Displaced(at) => {
+            let GroupReport { name, with, apart, .. } = group(at)?;
+            let firsts: Vec<&str> = with.iter().chain(apart).map(String::as_str).collect();
+            format!("{name} is stopped to make room for {}", list(&firsts))
+        }
+        Problem::NoQuorum => format!("{me} has no quorum"),
+        Problem::Absent(at) => absent(peer(at)?.state, report),
+        Problem::Waiting(at) => {
+            format!("{} has just started and makes no promises yet", peer(at)?.name)
+        }
+        Problem::Impaired(at) => impaired(&peer(at)?.name, report),
+        Problem::Disagrees(at) => format!("{} has other settings", peer(at)?.name),
+        Problem::Leaving => format!("{me} is leaving the cluster"),
+        Problem::Booting => format!("{me} has just started"),
+        Problem::Standby => format!("{me} is on standby"),
+        _ => return None,
+    })
+}
+
+/// Returns what is known here of why a server says that it is impaired.
+fn impaired(server: &str, report: &Report) -> String {
+    let unready = report.groups.iter().filter(|group| {
+        group.standings.iter().any(|it| it.node == server && (!it.ready || it.lost_weight > 0))
+    });
+    match unready.map(|group| group.name.as_str()).collect::<Vec<&str>>().as_slice() {
+        [] => format!("{server} cannot serve or stop a group: `lifesign status` there says why"),
+        groups => format!("health checks of {} fail on {server}", list(groups)),
     }
-    problems.extend(colocation::problems(report));
-    if !report.quorum.have {
-        problems.push(format!("{} has no quorum", report.node));
-    }
-    problems.extend(report.ip_side.iter().filter_map(|side| side.why.clone()));
-    problems.extend(members::problems(report));
+}
+
+/// Returns one sentence on all members that are absent in the same way.
+fn absent(state: PeerState, report: &Report) -> String {
+    let these = report.peers.iter().filter(|peer| peer.state == state);
+    let names: Vec<&str> = these.map(|peer| peer.name.as_str()).collect();
+    let (one, many) = match state {
+        PeerState::OneWay => ("does not receive our heartbeats", "do not receive our heartbeats"),
+        PeerState::Unmet => ("has not been in contact yet", "have not been in contact yet"),
+        PeerState::Left => ("has left the cluster", "have left the cluster"),
+        PeerState::Lost | PeerState::Alive => ("is lost", "are lost"),
+    };
+    format!("{} {}", list(&names), if names.len() == 1 { one } else { many })
+}
+
+/// Returns what is wrong with the network and the links of the reporting server, and its alerts.
+fn host_problems(report: &Report) -> Vec<String> {
+    let mut problems: Vec<String> = report.ip_side.iter().filter_map(|it| it.why.clone()).collect();
     for link in report.links.iter().filter(|link| !link.is_up()) {
         problems.push(format!("link {} is {}", link.name, link.state));
-    }
-    for peer in report.peers.iter().filter(|peer| peer.settings_agree == Some(false)) {
-        problems.push(format!("{} has other settings", peer.name));
     }
     for peer in report.peers.iter().filter(|peer| peer.state == PeerState::Alive) {
         for link in peer.links.iter().filter(|link| !(link.heard && link.hears_us)) {
             problems.push(format!("link {} to {} is broken", link.link, peer.name));
         }
-    }
-    match report.state {
-        NodeState::Online => {}
-        NodeState::Booting => problems.push(format!("{} has just started", report.node)),
-        NodeState::Standby => problems.push(format!("{} is on standby", report.node)),
-        NodeState::Leaving => problems.push(format!("{} is leaving the cluster", report.node)),
     }
     let is_new = |text: &str| !report.ip_side.iter().any(|side| repeats(side, text));
     problems

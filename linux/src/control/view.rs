@@ -10,7 +10,6 @@ mod voter;
 
 use lifesign_core::admin::{AdminCommand, Maintenance, Moving, Stamp};
 use lifesign_core::engine::{Condition, Engine, Event, Group as State, Obstacle};
-use lifesign_core::frame::Body;
 use lifesign_core::group::{GroupId, GroupSet, Guard, Reason, Role, Token};
 use lifesign_core::node::NodeId;
 use lifesign_core::time::Instant;
@@ -50,6 +49,11 @@ pub trait Surroundings {
     /// Returns the checks and replicas of `group` on the living nodes that have any.
     fn standings(&self, _group: GroupId) -> Vec<StandingReport> {
         Vec::new()
+    }
+
+    /// Returns whether `node` could be fenced without a person.
+    fn can_fence(&self, _node: NodeId) -> bool {
+        true
     }
 
     /// Returns a known reason why no heartbeats arrive from a member.
@@ -314,7 +318,7 @@ impl View<'_> {
             voters: self.voters(id, state, now),
             obstacle: obstacle.as_ref().map(|explained| explained.what.clone()),
             would_change: obstacle.map(|explained| explained.would_change).unwrap_or_default(),
-            failover: self.failover(id, group, &standings, now),
+            failover: self.failover(id, now),
             disabled: self.engine.is_disabled(id),
             maintenance_left_ms: self
                 .engine
@@ -337,12 +341,7 @@ impl View<'_> {
     /// Returns who holds `group`, as far as this node knows.
     #[must_use]
     pub fn holder(&self, group: GroupId) -> Option<NodeId> {
-        if self.engine.group(group)?.role().is_up() {
-            return Some(self.me());
-        }
-        let mut sessions = self.engine.member().peers.sessions();
-        let holds = |body: &Body| body.want(group).is_some_and(|want| want.phase.is_held());
-        sessions.find_map(|(node, session)| holds(&session.body).then_some(node))
+        lifesign_node::outlook::holder(self.engine, group)
     }
 }
 

@@ -3,26 +3,16 @@
 use core::fmt::Write;
 
 use crate::control::report::witness::{ClusterReport, WitnessReport};
-use crate::control::verdict::Health;
+use crate::control::verdict::judge_witness;
 use crate::system::text::{Page, Paint, span};
-
-/// Returns how the quorum server is, and why.
-pub(super) fn judge(report: &WitnessReport) -> (Health, String) {
-    let clusters = report.clusters.len();
-    let plural = if clusters == 1 { "" } else { "s" };
-    let (health, why) = match report.clusters.iter().map(|it| it.booting_ms).max().unwrap_or(0) {
-        0 => (Health::Good, "makes promises".to_owned()),
-        left => (Health::Degraded, format!("makes no promises for another {}", span(left))),
-    };
-    (health, format!("{why} to {clusters} cluster{plural}"))
-}
 
 /// Returns the page for `report`.
 #[must_use]
 pub fn render(report: &WitnessReport, page: Page) -> String {
     let mut text = String::new();
-    let (health, why) = judge(report);
-    let word = if health == Health::Good { health.word() } else { "BOOTING" };
+    let (health, why) = judge_witness(report);
+    let is_booting = report.clusters.iter().any(|cluster| cluster.booting_ms > 0);
+    let word = if is_booting { "BOOTING" } else { health.word() };
     let _ = writeln!(text, "{}: {why}", page.paint(health.paint(), word));
     let (up, longest) = (span(report.uptime_ms), span(report.longest_promise_ms));
     let _ = writeln!(text, "quorum server, up {up}, promises at most {longest}");
@@ -78,7 +68,7 @@ mod tests {
             is_favoured,
             hears,
         };
-        let report = WitnessReport {
+        let mut report = WitnessReport {
             version: VERSION,
             release: None,
             uptime_ms: 61_000,
@@ -108,5 +98,7 @@ scheduling  real-time (FIFO 50)
 foreign     3 frames of other clusters
 ";
         assert_eq!(render(&report, Page::PLAIN), expected);
+        report.clusters[0].nodes.iter_mut().for_each(|node| node.state = "lost".to_owned());
+        assert!(render(&report, Page::PLAIN).starts_with("DEGRADED: hears no server of web\n"));
     }
 }

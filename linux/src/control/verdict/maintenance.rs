@@ -1,4 +1,4 @@
-//! Maintenance and disabled groups, as far as the verdict mentions them.
+//! Maintenance, as far as the verdict mentions it.
 
 use crate::control::report::Report;
 use crate::system::text::{list, span};
@@ -9,11 +9,4 @@ pub(crate) fn sentence(report: &Report) -> Option<String> {
     let left = span(word.maintenance_left_ms?);
     let names: Vec<&str> = word.maintenance.iter().map(String::as_str).collect();
     Some(format!("maintenance of {}: no automatic actions for another {left}", list(&names)))
-}
-
-/// Returns a sentence about maintenance, and one for each disabled group.
-pub(super) fn problems(report: &Report) -> Vec<String> {
-    let disabled = report.groups.iter().filter(|group| group.disabled);
-    let disabled = disabled.map(|group| format!("{} is disabled", group.name));
-    sentence(report).into_iter().chain(disabled).collect()
 }

@@ -2,6 +2,7 @@
 
 use super::exposition::{Family, Histogram, Labels, Number};
 use crate::control::report::{GroupReport, GroupRole, PeerReport, PeerState, Report};
+use crate::control::verdict::judge;
 
 /// Returns the labels that every series of a server has, and `own`.
 pub(super) fn labels<'r, const OWN: usize>(
@@ -13,7 +14,7 @@ pub(super) fn labels<'r, const OWN: usize>(
 }
 
 /// Returns the metrics of the server as a whole.
-pub(super) fn of_itself(report: &Report) -> [Family<'_>; 5] {
+pub(super) fn of_itself(report: &Report) -> [Family<'_>; 6] {
     let gauge = |name, help, value: Option<Number>| {
         Family::gauge(name, help, value.into_iter().map(|value| (labels(report, []), value)))
     };
@@ -23,6 +24,11 @@ pub(super) fn of_itself(report: &Report) -> [Family<'_>; 5] {
             "lifesign_build",
             "The release of lifesign that runs.",
             release.map(|release| labels(report, [("version", release)])),
+        ),
+        gauge(
+            "lifesign_verdict",
+            "The first word of the status of this server: 0 is GOOD, 1 DEGRADED, 2 DOWN.",
+            Some(Number::Whole(judge(report).0.number().into())),
         ),
         gauge(
             "lifesign_quorum",
@@ -113,12 +119,10 @@ fn survivable(report: &Report) -> Option<u64> {
     // A group that has one server by its settings cannot lose another.
     let movable = report.groups.iter().filter(|group| group.nodes.len() > 1 && !group.disabled);
     let spare = movable.map(|group| {
-        // Whoever is next may have a reason not to take it.
-        if group.failover.as_ref().is_some_and(|failover| !failover.is_served()) {
-            return 0;
-        }
         let able = group.nodes.iter().filter(|name| can_serve(name)).count();
-        u64::try_from(able.saturating_sub(1)).unwrap_or(u64::MAX)
+        let spare = u64::try_from(able.saturating_sub(1)).unwrap_or(u64::MAX);
+        // Of the next failure the daemon knows more than a count, and all displays follow it.
+        group.failover.as_ref().map_or(spare, |it| if it.is_served() { spare.max(1) } else { 0 })
     });
     Some(spare.fold(report.quorum.survivable?.into(), u64::min))
 }

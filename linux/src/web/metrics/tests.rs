@@ -74,6 +74,7 @@ fn a_server_tells_what_it_holds_and_whom_it_hears() {
     let text = rendered(report());
     for (name, own, expected) in [
         ("lifesign_build_info", concat!(",version=\"", env!("CARGO_PKG_VERSION"), "\""), "1"),
+        ("lifesign_verdict", "", "0"),
         ("lifesign_quorum", "", "1"),
         ("lifesign_failures_survivable", "", "1"),
         ("lifesign_settings_agree", "", "1"),
@@ -108,6 +109,15 @@ fn a_server_tells_what_it_holds_and_whom_it_hears() {
     assert_eq!(counts, [Some("90"), Some("99"), Some("99"), Some("100")]);
     assert!(!text.contains("lateness_seconds_count"), "without a sum there is no count");
     assert!(text.ends_with("\n# EOF\n"));
+}
+
+#[test]
+fn the_verdict_is_that_of_the_status() {
+    let mut report = good();
+    report.peers[0].impaired = true;
+    assert_eq!(of_alpha(&rendered(report.clone()), "lifesign_verdict", ""), Some("1"));
+    (report.groups[0].holder, report.groups[0].role) = (None, GroupRole::Idle);
+    assert_eq!(of_alpha(&rendered(report), "lifesign_verdict", ""), Some("2"));
 }
 
 #[test]

@@ -5,19 +5,13 @@ use core::fmt::Write;
 use super::text::Text;
 use super::{Verdict, heading};
 use crate::control::report::witness::{ClusterReport, WitnessReport};
-use crate::control::verdict::Health;
+use crate::control::verdict::judge_witness;
 use crate::system::text::span;
 
 /// Writes the state of a quorum server.
 pub(super) fn write(html: &mut String, report: &WitnessReport) {
-    let booting = report.clusters.iter().map(|cluster| cluster.booting_ms).max().unwrap_or(0);
-    let (health, why) = match booting {
-        0 => (Health::Good, "this quorum server makes promises".to_owned()),
-        left => {
-            let left = span(left);
-            (Health::Degraded, format!("this quorum server makes no promises for another {left}"))
-        }
-    };
+    let (health, why) = judge_witness(report);
+    let why = format!("this quorum server {why}");
     let seen = format!("Quorum server, up {}", span(report.uptime_ms));
     Verdict::new(health, &why).write(html, &seen);
     for (number, cluster) in report.clusters.iter().enumerate() {

@@ -1,0 +1,173 @@
+//! Who would take a group if its holder failed now.
+//!
+//! A server knows the others by their last heartbeats and notes, so it can be wrong about what
+//! keeps another one from a group. The simulator tries what is predicted here.
+
+use alloc::vec::Vec;
+
+use lifesign_core::engine::{Engine, Obstacle};
+use lifesign_core::frame::Flags;
+use lifesign_core::group::{GroupId, Guard};
+use lifesign_core::node::{NodeId, NodeSet};
+
+/// What would follow if the holder of a group failed.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Outlook {
+    /// This server would take the group; it may not serve it if there is a doubt.
+    Successor(NodeId, Option<Doubt>),
+    /// The group is in maintenance, so it is not moved.
+    Maintenance,
+    /// The voters that would be left have no quorum.
+    NoQuorum(NodeSet),
+    /// No other server could take it, for these reasons.
+    Nobody(Vec<(NodeId, Hindrance)>),
+}
+
+/// Why a successor may not serve.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Doubt {
+    /// Its health checks fail.
+    Unready,
+    /// It says that it cannot serve or stop some group.
+    Impaired,
+    /// It would have to fence the holder, and cannot do so by itself.
+    Unfenced,
+}
+
+/// Why a server could not take a group.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Hindrance {
+    /// It is not alive.
+    Absent,
+    /// It has just started.
+    Booting,
+    /// This group, apart from which the other runs, is there and has precedence.
+    Apart(GroupId),
+    /// It is this server, and has this in its way.
+    Own(Obstacle),
+}
+
+/// Facts from outside the engine.
+pub trait Prospects {
+    /// Returns whether a server is ready for the group and which weight it has lost, if that is
+    /// known.
+    fn standing(&self, group: GroupId, server: NodeId) -> Option<(bool, u16)>;
+
+    /// Returns whether a server could be fenced without a person.
+    fn can_fence(&self, server: NodeId) -> bool;
+}
+
+/// Returns who holds `group`, as far as this server knows.
+#[must_use]
+pub fn holder(engine: &Engine, group: GroupId) -> Option<NodeId> {
+    if engine.group(group)?.role().is_up() {
+        return Some(engine.config().me);
+    }
+    let mut sessions = engine.member().peers.sessions();
+    let held =
+        sessions.find(|(_, it)| it.body.want(group).is_some_and(|want| want.phase.is_held()));
+    held.map(|(server, _)| server)
+}
+
+/// Returns the living members of whom each one is needed for a quorum.
+#[must_use]
+pub fn needed(engine: &Engine) -> NodeSet {
+    let voters = voting(engine);
+    voters.iter().filter(|it| !engine.config().quorum.is_met_by(voters.without(*it))).collect()
+}
+
+/// Returns what would follow if the holder of `group` failed, if it has one.
+#[must_use]
+pub fn outlook(engine: &Engine, group: GroupId, around: &dyn Prospects) -> Option<Outlook> {
+    let (holder, config) = (holder(engine, group)?, engine.config().groups.get(group.index())?);
+    if engine.maintenance_end(group).is_some() {
+        return Some(Outlook::Maintenance);
+    }
+    let voters = voting(engine).without(holder);
+    if !engine.config().quorum.is_met_by(voters) {
+        return Some(Outlook::NoQuorum(voters));
+    }
+    let is_unfenced = config.guard == Guard::Fence && !around.can_fence(holder);
+    let unfenced = is_unfenced.then_some(Doubt::Unfenced);
+    if let Some(leader) = config.with {
+        return Some(match outlook(engine, leader, around)? {
+            Outlook::Successor(server, doubt) => {
+                let first =
+                    config.apart.iter().find(|it| self::holder(engine, *it) == Some(server));
+                let own = engine.obstacle(group).filter(|_| server == engine.config().me);
+                match first {
+                    _ if own == Some(Obstacle::Unable) => {
+                        Outlook::Nobody([(server, Hindrance::Own(Obstacle::Unable))].into())
+                    }
+                    Some(first) => Outlook::Nobody([(server, Hindrance::Apart(first))].into()),
+                    None if !config.order.contains(&server) => Outlook::Nobody(Vec::new()),
+                    None => Outlook::Successor(server, doubt.or(unfenced)),
+                }
+            }
+            other => other,
+        });
+    }
+    let (mut able, mut hindered) = (Vec::new(), Vec::new());
+    for server in config.order.iter().copied().filter(|server| *server != holder) {
+        let first = config.apart.iter().find(|first| self::holder(engine, *first) == Some(server));
+        let room = first.map_or(Ok(()), |first| Err(Hindrance::Apart(first)));
+        let is_standby = match room.and_then(|()| is_standby(engine, group, server)) {
+            Ok(is_standby) => is_standby,
+            Err(hindrance) => {
+                hindered.push((server, hindrance));
+                continue;
+            }
+        };
+        let is_ready_here = server != engine.config().me || !engine.is_unready(group);
+        let (is_ready, lost_weight) = around.standing(group, server).unwrap_or((is_ready_here, 0));
+        let is_impaired = says(engine, server, Flags::IMPAIRED);
+        let doubt = (!is_ready)
+            .then_some(Doubt::Unready)
+            .or_else(|| is_impaired.then_some(Doubt::Impaired));
+        let rank = if doubt.is_some() || is_standby { (1, 0) } else { (0, lost_weight) };
+        able.push((rank, server, doubt.or(unfenced)));
+    }
+    // Among equals the first of the configuration is taken.
+    Some(match able.into_iter().min_by_key(|(rank, ..)| *rank) {
+        Some((_, server, doubt)) => Outlook::Successor(server, doubt),
+        None => Outlook::Nobody(hindered),
+    })
+}
+
+/// Returns the living members that make promises.
+fn voting(engine: &Engine) -> NodeSet {
+    let alive = engine.member().peers.alive().with(engine.config().me);
+    alive.iter().filter(|member| !says(engine, *member, Flags::BOOTING)).collect()
+}
+
+fn says(engine: &Engine, peer: NodeId, flag: Flags) -> bool {
+    engine.member().peers.session(peer).is_some_and(|session| session.body.flags.has(flag))
+}
+
+/// Returns whether a server that does not hold the group is on standby, or why it could not take
+/// the group.
+fn is_standby(engine: &Engine, group: GroupId, server: NodeId) -> Result<bool, Hindrance> {
+    if server != engine.config().me {
+        let session = engine.member().peers.session(server).ok_or(Hindrance::Absent)?;
+        if session.body.flags.has(Flags::BOOTING) {
+            return Err(Hindrance::Booting);
+        }
+        return Ok(session.body.flags.has(Flags::STANDBY));
+    }
+    match engine.obstacle(group) {
+        // What stands in the way only as long as the holder lives.
+        None
+        | Some(
+            Obstacle::HeldBy(_)
+            | Obstacle::ClaimedBy(_)
+            | Obstacle::Promised(_)
+            | Obstacle::Rank(_)
+            | Obstacle::Unready,
+        ) => Ok(false),
+        Some(Obstacle::Standby) => Ok(true),
+        Some(obstacle) => Err(Hindrance::Own(obstacle)),
+    }
+}
