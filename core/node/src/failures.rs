@@ -19,6 +19,11 @@ use alloc::vec::Vec;
 
 use lifesign_core::time::{Duration, Instant};
 
+use crate::service::Action;
+
+/// The service and the command that have failed, unless it was a route, and what they have said.
+type Cause = (Option<(usize, Action)>, String);
+
 /// How often a group may move away from one node because something has failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Budget {
@@ -45,7 +50,7 @@ pub struct Failures {
     /// When the group failed here, the earliest first; at most `share` of them.
     failed: Vec<Instant>,
     /// What was seen to fail last.
-    last: String,
+    last: Option<Cause>,
     /// Whether a penalty was in force when that was last asked.
     was_penalised: bool,
     /// When the group was last tried in spite of a penalty, because nobody else was alive.
@@ -84,7 +89,7 @@ impl Failures {
             share: budget.share,
             services: restarts.into_iter().map(none).collect(),
             failed: Vec::new(),
-            last: String::new(),
+            last: None,
             was_penalised: false,
             tried_alone: None,
             is_reprieved: false,
@@ -109,9 +114,15 @@ impl Failures {
         self.failed.drain(..surplus);
     }
 
-    /// Remembers what fails, in words, as the last cause.
-    pub fn note(&mut self, what: &str) {
-        what.clone_into(&mut self.last);
+    /// Remembers the last cause: a command of a service, or a route.
+    pub fn note(&mut self, command: Option<(usize, Action)>, said: &str) {
+        self.last = Some((command, said.to_owned()));
+    }
+
+    /// Returns whether nothing has failed or was restarted within the window.
+    pub(crate) fn is_clear(&self, now: Instant) -> bool {
+        let restarts = self.services.iter().flat_map(|restarts| &restarts.at);
+        !self.failed.iter().chain(restarts).any(|at| self.counts(*at, now))
     }
 
     /// Decides what becomes of a service that was found dead, and counts that.
@@ -211,10 +222,11 @@ impl Failures {
         self.window
     }
 
-    /// Returns what was seen to fail last, if anything was.
+    /// Returns what was seen to fail last: the service and its command unless it was a route, and
+    /// what was said.
     #[must_use]
-    pub fn last(&self) -> Option<&str> {
-        Some(self.last.as_str()).filter(|last| !last.is_empty())
+    pub fn last(&self) -> Option<(Option<(usize, Action)>, &str)> {
+        self.last.as_ref().map(|(command, said)| (*command, said.as_str()))
     }
 
     fn counts(&self, at: Instant, now: Instant) -> bool {

@@ -1,23 +1,66 @@
-//! What a server decides around the engine of [`lifesign_core`]. It may allocate, which the engine
-//! may not, and it has neither I/O nor a clock: events and time go in, and steps come out.
+//! All that a server decides around the engine of [`lifesign_core`]. It may allocate, which the
+//! engine may not, and it has neither I/O nor a clock.
+//!
+//! A [`Node`] takes [inputs](input) and time, and returns [effects](effect) in the order in which
+//! they must be carried out. The daemon and the simulator run the same loop:
+//!
+//! ```text
+//! loop {
+//!     node.wake(cause, now)
+//!     loop {
+//!         match node.poll(clock, buffer) {
+//!             Sleep(until) => break       wait for that moment, or for something to read
+//!             effect => carry it out      and give the node its answer before the next poll
+//!         }
+//!     }
+//! }
+//! ```
+//!
+//! Any time may pass between two effects. The node knows groups, services and servers by their
+//! numbers; texts in it are what programs have said, and decide nothing.
 //!
 //! | module | decides |
 //! |---|---|
-//! | [`service`] | nothing: what a service can be asked to do |
 //! | [`lifecycle`] | in which order a group starts and stops |
 //! | [`failures`] | whether a dead service is restarted, and when a server leaves a group alone |
-//! | [`damping`] | when health checks do not move a group, because they flap |
-//! | [`sweep`] | which services are stopped because they run without their group |
+//! | [`sweep`], [`first_sweep`] | which services are stopped because they run without their group |
+//! | [`checks`], [`damping`] | what health checks say, and when they flap too much to move a group |
+//! | [`interface`] | whether clients can reach this server |
+//! | [`standing`] | which server is the fittest |
+//! | [`replica`], [`election`] | what is done with a replica, and which one is promoted |
+//! | [`fencing`], [`reset_line`] | by what a server is fenced, and whether that has worked |
+//! | [`watchdog`] | until when the machine is fed |
+//! | [`reload`], [`apply`] | the steps by which a changed configuration becomes active |
+//! | [`alert`], [`outlook`], [`verdict`] | what is wrong, and what the next failure would do |
 
 #![no_std]
 #![forbid(unsafe_code)]
 
 extern crate alloc;
 
+pub mod alert;
+pub mod apply;
+pub mod checks;
+pub mod config;
 pub mod damping;
+pub mod effect;
+pub mod election;
+pub mod engine;
 pub mod failures;
+pub mod fencing;
+pub mod first_sweep;
+pub mod input;
+pub mod interface;
 pub mod lifecycle;
+mod node;
 pub mod outlook;
+pub mod reload;
+pub mod replica;
+pub mod reset_line;
 pub mod service;
+pub mod standing;
 pub mod sweep;
 pub mod verdict;
+pub mod watchdog;
+
+pub use self::node::{Group, Node, Refusal, Start, Wake};

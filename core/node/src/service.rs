@@ -1,6 +1,14 @@
-//! A service, as far as the order of starts and stops depends on it.
+//! A service: what it can be asked to do, and what follows from its answers.
 
+use alloc::format;
+use alloc::string::String;
+use alloc::vec::Vec;
 use core::fmt;
+
+use lifesign_core::time::{Duration, Instant};
+
+use crate::config::ServiceConfig;
+use crate::input::{Outcome, Said};
 
 /// When a service is asked whether it runs.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -61,5 +69,215 @@ impl fmt::Display for Action {
             Self::Verify => "after stop",
             Self::Monitor => "monitor",
         })
+    }
+}
+
+/// How a service is.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum State {
+    /// It does not run.
+    Stopped,
+    /// It is being started or stopped.
+    Busy(Action),
+    /// It runs. Mostly there is nothing else to say.
+    Started(String),
+    /// It was started, and its script has never said that it runs.
+    Unmonitored,
+    /// A command has failed, as the text says.
+    Failed(Action, String),
+}
+
+/// How long a service has been on its way from one state to the other, by its regular answers.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Transition {
+    since: Option<Instant>,
+}
+
+impl Transition {
+    /// Takes in an answer, and returns whether the service has been on its way for `limit`: one
+    /// that dies again and again as it starts is not well.
+    pub fn is_overdue(&mut self, is_changing: bool, limit: Duration, now: Instant) -> bool {
+        self.since = is_changing.then(|| self.since.unwrap_or(now));
+        self.since.take_if(|since| now.since(*since) >= limit).is_some()
+    }
+}
+
+/// What is wrong with a service.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Fault {
+    Failed(Action),
+    Unanswered,
+}
+
+/// What follows from the end of a command.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Judged {
+    /// All is as it should be, or nothing else is known.
+    Good,
+    /// It is not; with what was said, if that is news.
+    Failed(Option<String>),
+    /// The service cannot be monitored.
+    Unmonitored,
+}
+
+/// One service on this server.
+#[derive(Clone, Debug)]
+pub struct Service {
+    /// By which it was started last. What runs is watched and stopped as it was started.
+    pub(crate) present: ServiceConfig,
+    /// By which it is started next.
+    next: ServiceConfig,
+    state: State,
+    /// What has gone wrong since it was last well, with what was said.
+    pub(crate) faults: Vec<(Fault, String)>,
+    transition: Transition,
+    /// Whether it has ever said that it runs: if not, its script may know no `status`.
+    has_answered: bool,
+    /// Whether its last start has done nothing, because its program is not here.
+    pub(crate) is_missing: bool,
+    /// How often in a row its stop has been begun.
+    pub(crate) stops: u32,
+    /// When it is next asked whether it is well.
+    pub(crate) monitor_due: Option<Instant>,
+}
+
+impl Service {
+    pub(crate) fn new(config: ServiceConfig) -> Self {
+        Self {
+            present: config,
+            next: config,
+            state: State::Stopped,
+            faults: Vec::new(),
+            transition: Transition::default(),
+            has_answered: false,
+            is_missing: false,
+            stops: 0,
+            monitor_due: None,
+        }
+    }
+
+    /// Returns how it is.
+    #[must_use]
+    pub const fn state(&self) -> &State {
+        &self.state
+    }
+
+    pub(crate) fn is_unmonitored(&self) -> bool {
+        self.state == State::Unmonitored
+    }
+
+    /// Takes another configuration while it may run. Limits and monitors count from now on, unless
+    /// another program may be meant.
+    pub(crate) fn configure(&mut self, new: ServiceConfig, is_monitored: bool, now: Instant) {
+        self.next = new;
+        if new.program != self.present.program {
+            return;
+        }
+        let before = core::mem::replace(&mut self.present, new);
+        let pace = |it: ServiceConfig| (it.has_monitor, it.monitor_interval);
+        if is_monitored && pace(before) != pace(new) {
+            self.arm_monitor(now);
+        }
+    }
+
+    pub(crate) fn arm_monitor(&mut self, now: Instant) {
+        self.monitor_due = self.present.has_monitor.then(|| now + self.present.monitor_interval);
+    }
+
+    /// Notes that a command begins, and returns whether a change begins with it.
+    pub(crate) fn begin(&mut self, action: Action) -> bool {
+        if matches!(action, Action::Look | Action::Start) {
+            self.present = self.next;
+        }
+        if action.is_change() {
+            self.state = State::Busy(action);
+            self.stops = if action == Action::Stop { self.stops.wrapping_add(1) } else { 0 };
+        }
+        match action {
+            Action::Look | Action::Stop => true,
+            Action::Start => !self.present.probes.is_asked_first,
+            Action::Verify | Action::Monitor => false,
+        }
+    }
+
+    /// Takes in how a command has ended.
+    pub(crate) fn handle_ended(
+        &mut self,
+        action: Action,
+        outcome: Outcome,
+        mut said: Said,
+        now: Instant,
+    ) -> Judged {
+        let limit = self.present.start_limit;
+        let is_changing = action == Action::Monitor && outcome == Outcome::Changing;
+        let is_good = match (action, outcome) {
+            (Action::Monitor, Outcome::Refused) => return Judged::Good,
+            (Action::Monitor, Outcome::Unanswered) => {
+                self.set_fault(Fault::Unanswered, said.whole());
+                return Judged::Good;
+            }
+            (Action::Monitor, Outcome::Mute) if !self.has_answered => {
+                self.state = State::Unmonitored;
+                return Judged::Unmonitored;
+            }
+            _ if self.transition.is_overdue(is_changing, limit, now) => {
+                said.brief = format!("still {} after {limit}", said.brief);
+                false
+            }
+            // It never ran here, so there is nothing that could still run.
+            (Action::Stop | Action::Verify, Outcome::Missing) => self.is_missing,
+            _ => is_changing || outcome == Outcome::Good,
+        };
+        if action == Action::Start {
+            self.is_missing = outcome == Outcome::Missing;
+        }
+        if is_good {
+            self.handle_good(action, said.brief);
+            return Judged::Good;
+        } else if action == Action::Look {
+            // That something does not run before it is started is no news.
+            return Judged::Failed(None);
+        }
+        self.state = State::Failed(action, said.brief.clone());
+        let news = (outcome != Outcome::Cancelled).then(|| said.whole());
+        news.iter().for_each(|said| self.set_fault(Fault::Failed(action), said.clone()));
+        Judged::Failed(news)
+    }
+
+    fn handle_good(&mut self, action: Action, said: String) {
+        self.has_answered |= matches!(action, Action::Look | Action::Monitor);
+        self.state = match action {
+            Action::Stop | Action::Verify => return self.state = State::Stopped,
+            Action::Monitor => State::Started(said),
+            Action::Look | Action::Start => State::Started(String::new()),
+        };
+        self.faults.clear();
+    }
+
+    fn set_fault(&mut self, fault: Fault, said: String) {
+        self.faults.retain(|(other, _)| *other != fault);
+        self.faults.push((fault, said));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_changed_interval_counts_from_now_on_unless_another_program_is_meant() {
+        let every = |millis| ServiceConfig {
+            has_monitor: true,
+            monitor_interval: Duration::from_millis(millis),
+            ..ServiceConfig::default()
+        };
+        let other = ServiceConfig { program: 1.into(), ..every(3) };
+        for (new, due) in [(every(10), 10), (every(3), 4), (other, 10)] {
+            let mut service = Service::new(every(10));
+            service.arm_monitor(Instant::ZERO);
+            service.configure(new, true, Instant::from_micros(1000));
+            assert_eq!(service.monitor_due, Some(Instant::from_micros(due * 1000)));
+        }
     }
 }

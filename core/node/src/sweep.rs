@@ -5,6 +5,11 @@
 
 use alloc::vec::Vec;
 
+use lifesign_core::group::GroupId;
+use lifesign_core::time::Instant;
+
+use crate::config::{GroupConfig, ServiceConfig, Site};
+use crate::effect::ServiceCommand;
 use crate::service::{Action, Probes};
 
 /// What a command has shown of a service. A stop that has succeeded shows that it is down.
@@ -23,7 +28,6 @@ pub enum Finding {
 
 /// Why a sweep is made, which decides what counts as a reason to stop a service.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Occasion {
     /// The group is elsewhere. Only what says that it runs is stopped.
     Routine,
@@ -45,7 +49,7 @@ pub enum Fate {
     Stuck,
 }
 
-/// One pass over the services of a group.
+/// Which command of which service comes next.
 #[derive(Clone, Debug)]
 pub struct Sweep {
     occasion: Occasion,
@@ -56,13 +60,11 @@ pub struct Sweep {
 
 impl Sweep {
     /// Begins a pass over `services`, which are in the order of their start.
-    #[must_use]
     pub const fn new(occasion: Occasion, services: Vec<(usize, Probes)>) -> Self {
         Self { occasion, services, action: Action::Look }
     }
 
     /// Returns which command of which service is to run, until the pass is over.
-    #[must_use]
     pub fn command(&self) -> Option<(usize, Action)> {
         self.services.last().map(|(at, _)| (*at, self.action))
     }
@@ -105,6 +107,77 @@ impl Sweep {
             Finding::Mute => self.occasion == Occasion::Suspicion,
         }
     }
+}
+
+/// One pass over the services of a group.
+#[derive(Clone, Debug)]
+pub(crate) struct Pass {
+    pub(crate) group: GroupId,
+    sweep: Sweep,
+    /// The services that cannot be asked.
+    mute: Vec<usize>,
+    /// When the present question, or the stop that is being verified, has begun.
+    since: Instant,
+}
+
+impl Pass {
+    /// Begins a pass over those services of a group that are on this machine and `is_swept`.
+    pub(crate) fn new(
+        group: GroupId,
+        config: &GroupConfig,
+        occasion: Occasion,
+        is_swept: impl Fn(usize) -> bool,
+    ) -> Self {
+        let all = config.services.iter().enumerate();
+        let swept = all.filter(|(at, service)| is_local(service) && is_swept(*at));
+        let mute = swept.clone().filter(|(_, it)| !it.has_monitor).map(|(at, _)| at).collect();
+        let sweep = Sweep::new(occasion, swept.map(|(at, it)| (at, it.probes)).collect());
+        Self { group, sweep, mute, since: Instant::ZERO }
+    }
+
+    /// Returns the command that is to run now, until the pass is over.
+    pub(crate) fn poll_command(&mut self, now: Instant) -> Option<ServiceCommand> {
+        while self.asked().is_some_and(|service| self.mute.contains(&service)) {
+            self.sweep.handle(Finding::Mute);
+        }
+        let (service, action) = self.sweep.command()?;
+        if action != Action::Verify {
+            self.since = now;
+        }
+        let elapsed = now.since(self.since);
+        Some(ServiceCommand { group: self.group, service, action, elapsed, is_forced: false })
+    }
+
+    /// Takes in what that command has shown, and returns what has become of its service.
+    pub(crate) fn handle(&mut self, finding: Finding) -> Option<(usize, Fate)> {
+        let (service, _) = self.sweep.command()?;
+        let is_unverifiable = |it| it == (service, Action::Verify) && self.mute.contains(&service);
+        let mut fate = self.sweep.handle(finding);
+        if self.sweep.command().is_some_and(is_unverifiable) {
+            fate = self.sweep.handle(Finding::Mute);
+        }
+        Some((service, fate?))
+    }
+
+    /// Returns the service that is being asked whether it runs, before any stop.
+    pub(crate) fn asked(&self) -> Option<usize> {
+        self.sweep.command().filter(|(_, action)| *action == Action::Look).map(|(at, _)| at)
+    }
+
+    /// Runs nothing more than the rest of a stop that has begun.
+    pub(crate) fn interrupt(&mut self) {
+        self.sweep.interrupt();
+    }
+
+    /// Runs nothing more.
+    pub(crate) fn clear(&mut self) {
+        self.sweep.services.clear();
+    }
+}
+
+/// Returns whether a service can run on this machine without its group.
+pub(crate) fn is_local(service: &ServiceConfig) -> bool {
+    service.site == Site::Local
 }
 
 #[cfg(test)]

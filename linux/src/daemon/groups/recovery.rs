@@ -197,7 +197,7 @@ impl Groups {
             next_attempt_ms: failures
                 .penalised_until(now)
                 .map(|until| until.since(now).as_millis()),
-            last: failures.last().map(str::to_owned),
+            last: failures.last().map(|(_, last)| last.to_owned()),
             restarts,
         })
     }
@@ -207,7 +207,7 @@ impl Groups {
 fn penalty(failures: &Failures, now: Instant) -> Option<Penalty> {
     let until = failures.penalised_until(now)?;
     let (count, window) = (times(failures.count(now) as u64), window_text(failures));
-    let last = failures.last().map(|last| format!("; last {last}")).unwrap_or_default();
+    let last = failures.last().map(|(_, last)| format!("; last {last}")).unwrap_or_default();
     Some(Penalty { what: format!("it has failed here {count} within {window}{last}"), until })
 }
 
@@ -239,7 +239,7 @@ mod tests {
         failures.handle_failed(now);
         let what = "it has failed here once within 10 min 00 s";
         assert_eq!(penalty(&failures, now).unwrap().what, what);
-        failures.note("db: start exit status 3");
+        failures.note(None, "db: start exit status 3");
         let penalty = penalty(&failures, now).unwrap();
         assert_eq!(penalty.what, format!("{what}; last db: start exit status 3"));
         assert_eq!(penalty.until, now + window);

@@ -170,7 +170,7 @@ impl Groups {
     fn set_routing_failure(&mut self, id: GroupId, fault: Option<Fault>, now: Instant) {
         let Some(group) = self.all.get_mut(id.index()) else { return };
         if let Some(fault) = &fault {
-            group.failures.note(&fault.to_string());
+            group.failures.note(None, &fault.to_string());
             group.failures.handle_failed(now);
         }
         group.routing.failure = fault;

@@ -207,7 +207,7 @@ impl Groups {
         if !is_good && *outcome != Outcome::Cancelled && action != Action::Look {
             let what = format!("{action} {}{}", judgement.said, last_words(output));
             let alert = Alert::about(&format!("{name}: "), &what);
-            group.failures.note(&alert.text);
+            group.failures.note(None, &alert.text);
             node.alert(alert);
         }
         if let Some(state) = group.services.get_mut(service)

@@ -1,0 +1,76 @@
+//! What is wrong on a server. An alert follows from the node's state, so it ends with its cause.
+
+use lifesign_core::group::GroupId;
+use lifesign_core::node::{LinkId, NodeId};
+
+use crate::replica::Task;
+use crate::reset_line::Status;
+use crate::service::Action;
+
+/// The kind of a problem, with its subject. Services and health checks are named by their indices.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Alert {
+    /// A command of a service has failed, and the service has not been well since.
+    ServiceFailed(GroupId, usize, Action),
+    /// The service manager does not say how a service is.
+    ServiceUnanswered(GroupId, usize),
+    /// The script of a service does not say that it runs, so it is not monitored.
+    ServiceUnmonitored(GroupId, usize),
+    /// A service was lately restarted in place.
+    ServiceRestarted(GroupId, usize),
+    /// A service may run without its group, and cannot be stopped.
+    Stray(GroupId, usize),
+    /// A group has lately failed here.
+    GroupFailed(GroupId),
+    /// Another machine has a virtual IP of a group.
+    Conflict(GroupId),
+    /// The watchdog is not fed any more, because a group has not stopped.
+    Unfed(GroupId),
+
+    /// The service manager does not answer a health check.
+    CheckUnanswered(GroupId, usize),
+    /// Health checks with a weight have failed.
+    WeightLost(GroupId),
+    /// Health checks without a weight have failed.
+    Unready(GroupId),
+    /// A group stays although its checks fail, because they have moved it too often.
+    Damped(GroupId),
+    /// A group stays although its checks fail, because no other server takes it.
+    Untaken(GroupId),
+
+    /// A task of a replica has failed.
+    ReplicaFailed(GroupId, Task),
+    /// A replica is promoted without its group.
+    ReplicaPromoted(GroupId),
+    /// A replica does not run.
+    ReplicaDown(GroupId),
+
+    /// A group waits for a server that nothing can fence.
+    Unfenceable(GroupId, NodeId),
+    /// A group waits for a server against which this device has failed.
+    FenceFailed(GroupId, NodeId, u8),
+    /// A group waits for a server that the dongle on a link does not reset.
+    ResetFailed(GroupId, NodeId, LinkId, Status),
+    /// A server was not switched on again by this device.
+    LeftOff(NodeId, u8),
+    /// A group needs the reset line of a server, which is not known to work.
+    LineUntested(NodeId),
+    /// A server went on after its reset line was pulled.
+    LineBroken(NodeId),
+    /// The daemon of a server was killed, and has not started again.
+    Killed(NodeId),
+
+    /// Tokens cannot be saved.
+    TokensUnsaved,
+    /// A change of the configuration cannot be saved.
+    RecordUnsaved,
+    /// The admin state cannot be saved.
+    AdminStateUnsaved,
+    /// It cannot be saved that a reset line does not work.
+    LinesUnsaved,
+    /// The configuration file is wrong, so the old configuration stays.
+    FileWrong,
+    /// The servers have agreed on a configuration that this one does not have.
+    SettingsUnknown,
+}

@@ -1,0 +1,183 @@
+//! What a node has to know of the configuration, besides what its engine knows. Begin with
+//! `default()` and set the fields.
+
+use alloc::vec::Vec;
+
+use lifesign_core::fence::FenceDevice;
+use lifesign_core::group::{GroupId, Guard};
+use lifesign_core::node::{LinkId, NodeId, NodeSet};
+use lifesign_core::time::Duration;
+
+use crate::failures::Budget;
+use crate::service::Probes;
+
+/// Stands for a part of the configuration that a node only compares with an earlier one, such as a
+/// command line.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Fingerprint(u64);
+
+impl From<u64> for Fingerprint {
+    fn from(bits: u64) -> Self {
+        Self(bits)
+    }
+}
+
+/// The configuration of one server.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Config {
+    /// The groups by their numbers; a vacant number has the default.
+    pub groups: Vec<GroupConfig>,
+    /// How long a step that has failed waits until it is tried again.
+    pub retry: Duration,
+    /// By how much a limit of the watchdog or of a route is later than what it covers.
+    pub granularity: Duration,
+    /// Whether a group that wants a watchdog does not start without one.
+    pub requires_watchdog: bool,
+    /// What fences each server, by the server's number.
+    pub fences: Vec<FenceConfig>,
+    /// The dongles that have reset lines, in the order in which they are asked.
+    pub dongles: Vec<DongleConfig>,
+    /// The servers that give way to this one if both apply a file at the same time.
+    pub outranked: NodeSet,
+    /// Whether the configuration has a file that can be read again or replaced.
+    pub has_file: bool,
+}
+
+/// One group.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct GroupConfig {
+    /// The servers that may hold it, the preferred first.
+    pub nodes: Vec<NodeId>,
+    /// What keeps it from running twice.
+    pub guard: Guard,
+    /// The group that it follows.
+    pub with: Option<GroupId>,
+    /// How long a preferred server waits before the group returns to it, if it does.
+    pub hold_off: Option<Duration>,
+    /// How often it may move because something has failed.
+    pub budget: Budget,
+    /// Whether it has virtual IPs.
+    pub has_addresses: bool,
+    /// How long the network is asked whether another machine has them.
+    pub conflict_probe: Duration,
+    /// How long its stop may take before the watchdog resets the machine, if it wants one.
+    pub watchdog: Option<Duration>,
+    /// Its services, in the order in which they start.
+    pub services: Vec<ServiceConfig>,
+    /// Its health checks on this server.
+    pub checks: Vec<CheckConfig>,
+    /// Its first service, if that is promotable.
+    pub replica: Option<ReplicaConfig>,
+}
+
+impl Default for GroupConfig {
+    fn default() -> Self {
+        Self {
+            nodes: Vec::new(),
+            guard: Guard::Address,
+            with: None,
+            hold_off: None,
+            budget: Budget::new(Duration::ZERO, 1, 1),
+            has_addresses: false,
+            conflict_probe: Duration::ZERO,
+            watchdog: None,
+            services: Vec::new(),
+            checks: Vec::new(),
+            replica: None,
+        }
+    }
+}
+
+/// Where the effect of a service is.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Site {
+    /// On this machine.
+    #[default]
+    Local,
+    /// Elsewhere, such as a name in the DNS: a standby cannot tell whose it is.
+    Remote,
+    /// In a router, where the supervisor withdraws it if the lease is not renewed.
+    Route,
+}
+
+/// One service.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct ServiceConfig {
+    /// Its name, with that of its group.
+    pub name: Fingerprint,
+    /// How it is started. If that changes, another program may be meant.
+    pub program: Fingerprint,
+    /// When it is asked whether it runs.
+    pub probes: Probes,
+    /// Where its effect is.
+    pub site: Site,
+    /// Whether it can be asked how it is.
+    pub has_monitor: bool,
+    /// How often it is asked.
+    pub monitor_interval: Duration,
+    /// How long its start may take.
+    pub start_limit: Duration,
+    /// How often it may be restarted in place.
+    pub restarts: u32,
+}
+
+/// One health check.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct CheckConfig {
+    /// All of its configuration.
+    pub fingerprint: Fingerprint,
+    /// How often it is run.
+    pub interval: Duration,
+    /// After how long an answer is not waited for any more.
+    pub timeout: Duration,
+    /// How many good answers in a row make it well.
+    pub rise: u32,
+    /// How many bad answers in a row make it fail.
+    pub fall: u32,
+    /// What its failure weighs; without a weight the server is not ready then.
+    pub weight: Option<u16>,
+    /// Whether it can watch for a whole interval, and answer at once when something fails.
+    pub can_watch: bool,
+}
+
+/// A promotable service.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct ReplicaConfig {
+    /// Whether it can say how advanced it is.
+    pub has_score: bool,
+    /// Whether it is told where the promoted replica is.
+    pub has_follow: bool,
+}
+
+/// What fences one server.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct FenceConfig {
+    /// How the devices are called.
+    pub fingerprint: Fingerprint,
+    /// The devices, reset lines included.
+    pub devices: Vec<FenceDevice>,
+}
+
+/// A dongle with reset lines.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct DongleConfig {
+    pub(crate) link: LinkId,
+    pub(crate) resets: NodeSet,
+    pub(crate) interval: Duration,
+}
+
+impl DongleConfig {
+    /// Returns the dongle on `link` that `resets` these servers. A request that it has not answered
+    /// is repeated after `interval`.
+    #[must_use]
+    pub const fn new(link: LinkId, resets: NodeSet, interval: Duration) -> Self {
+        Self { link, resets, interval }
+    }
+}

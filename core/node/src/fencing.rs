@@ -1,0 +1,458 @@
+//! A server that could still be holding a group is made silent before the group starts here.
+//!
+//! The engine says which start of which server a claim waits for, and [`FenceOperation`] what to
+//! try next against it: a fence agent, which is a job, or a [reset line](crate::reset_line).
+
+use alloc::string::String;
+use alloc::vec::Vec;
+
+use lifesign_core::engine::{Condition, Engine};
+use lifesign_core::fence::{AgentAnswer, FenceAction, FenceOperation, Stage};
+use lifesign_core::group::{GroupId, Role, Token};
+use lifesign_core::node::{BootId, LinkId, LinkSet, NodeId, NodeSet};
+use lifesign_core::reset::{self, Arm, ResetAnswer};
+use lifesign_core::time::{Duration, Instant};
+
+use crate::alert::Alert;
+use crate::config::{Config, DongleConfig};
+use crate::effect::{Effect, Effects, Job, News};
+use crate::input::Outcome;
+use crate::reset_line::{Reset, ResetLines, Status};
+
+/// How many times a step is repeated before the dongle counts as silent.
+const SILENT_AFTER: u64 = 5;
+
+/// A server with the start that is meant, if one is known.
+pub(crate) type Start = (NodeId, Option<BootId>);
+
+/// Who is being fenced, and how.
+#[derive(Clone, Debug)]
+pub struct Fencing {
+    targets: Vec<Target>,
+    lines: ResetLines,
+    pub(crate) links_up: LinkSet,
+    /// The starts of servers that a dongle was believed to have reset.
+    believed: Vec<(NodeId, BootId)>,
+    /// The servers that went on all the same, until their lines are tested again.
+    survivors: NodeSet,
+    /// The devices that have not switched their servers on again, with what they have said.
+    left_off: Vec<(NodeId, u8, String)>,
+    attempts: Vec<Attempt>,
+}
+
+/// One start of one server that is being fenced, for those claims that wait for it.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Target {
+    /// What is tried next.
+    pub operation: FenceOperation,
+    /// The claims.
+    pub claims: Vec<(GroupId, Token)>,
+    /// The group that began it.
+    pub group: GroupId,
+    /// The last failure of each means, the latest last.
+    pub failures: Vec<Attempt>,
+    /// When what is being done began.
+    pub since: Instant,
+    is_running: bool,
+    /// The agent was told to end, because the server is back.
+    is_cancelled: bool,
+}
+
+/// What tries to fence a server.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Means {
+    /// The agent of this device.
+    Agent(u8),
+    /// The dongle on this link, with what it has made of it.
+    Dongle(LinkId, Status),
+    /// A person who has made certain that it is off.
+    Operator,
+}
+
+/// An attempt to fence a server that is over.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Attempt {
+    /// The server.
+    pub server: NodeId,
+    /// For which group.
+    pub group: GroupId,
+    /// What has tried it.
+    pub by: Means,
+    /// Whether it has worked.
+    pub is_fenced: bool,
+    /// What an agent has said.
+    pub said: String,
+    /// When it ended.
+    pub at: Instant,
+    /// How long it took.
+    pub took: Duration,
+}
+
+impl Target {
+    const fn start(&self) -> Start {
+        (self.operation.target(), self.operation.boot())
+    }
+
+    fn attempt(&self, by: Means, is_fenced: bool, said: String, now: Instant) -> Attempt {
+        let (server, group, took) = (self.operation.target(), self.group, now.since(self.since));
+        Attempt { server, group, by, is_fenced, said, at: now, took }
+    }
+
+    fn fail(&mut self, attempt: &Attempt) {
+        self.failures.retain(|other| other.by != attempt.by);
+        self.failures.push(attempt.clone());
+    }
+
+    fn is_waited_for(&self, engine: &Engine) -> bool {
+        let server = self.operation.target();
+        self.claims.iter().any(|(group, token)| engine.waits_for_fence(*group, *token, server))
+    }
+
+    fn is_meant(&self, engine: &Engine) -> bool {
+        engine.condition(self.operation.target()).start_to_fence() == Some(self.operation.boot())
+    }
+}
+
+impl Fencing {
+    /// Begins with no server to fence. The reset lines of the servers `tested` were seen to work.
+    pub(crate) const fn new(boot: BootId, tested: NodeSet) -> Self {
+        Self {
+            targets: Vec::new(),
+            lines: ResetLines::new(boot, tested),
+            links_up: LinkSet::EMPTY,
+            believed: Vec::new(),
+            survivors: NodeSet::EMPTY,
+            left_off: Vec::new(),
+            attempts: Vec::new(),
+        }
+    }
+
+    /// Returns who is being fenced.
+    #[must_use]
+    pub fn targets(&self) -> &[Target] {
+        &self.targets
+    }
+
+    /// Returns the resets whose turn has come.
+    pub fn resets(&self) -> impl Iterator<Item = &Reset> {
+        self.lines.resets.iter().filter(|reset| is_at_line(&self.targets, reset.asker.arm()))
+    }
+
+    /// Returns the last attempt against each server that is over.
+    #[must_use]
+    pub fn attempts(&self) -> &[Attempt] {
+        &self.attempts
+    }
+
+    pub(crate) fn set_tested(&mut self, tested: NodeSet) {
+        self.lines.tested = tested;
+        self.survivors = self.survivors.difference(tested);
+    }
+
+    /// Forgets the failures of devices that are called in another way now.
+    pub(crate) fn configure(&mut self, before: &Config, config: &Config) {
+        for target in &mut self.targets {
+            let at = target.operation.target().index();
+            if before.fences.get(at) != config.fences.get(at) {
+                target.failures.clear();
+            }
+        }
+    }
+
+    /// Begins to fence a server for the claim of `group`.
+    pub(crate) fn handle_needed(
+        &mut self,
+        group: GroupId,
+        (server, boot): Start,
+        (engine, config): (&Engine, &Config),
+        out: &mut Effects,
+    ) {
+        let Some(token) = engine.group(group).and_then(|it| it.role().token()) else { return };
+        let devices = config.fences.get(server.index()).map_or(&[][..], |it| &it.devices);
+        let dongles = || config.dongles.iter().filter(|dongle| dongle.resets.contains(server));
+        let is_up = |dongle: &&DongleConfig| self.links_up.contains(dongle.link);
+        if let Some(dongle) = dongles().find(is_up).or_else(|| dongles().next()) {
+            let claim = (engine.config().me, group, token);
+            self.lines.begin(dongle.link, claim, (server, boot), dongle.interval, engine.now());
+            if devices.len() == 1 {
+                out.tell(News::Resetting(group, server));
+            }
+        }
+        match self.targets.iter_mut().find(|target| target.start() == (server, boot)) {
+            Some(target) if target.claims.contains(&(group, token)) => {}
+            Some(target) => target.claims.push((group, token)),
+            None => self.targets.push(Target {
+                operation: FenceOperation::new(server, boot, devices.iter().copied()),
+                claims: [(group, token)].into(),
+                group,
+                failures: Vec::new(),
+                since: engine.now(),
+                is_running: false,
+                is_cancelled: false,
+            }),
+        }
+    }
+
+    /// Goes on with everybody who is being fenced.
+    pub(crate) fn handle_timeout(
+        &mut self,
+        (engine, config): (&Engine, &Config),
+        out: &mut Effects,
+        now: Instant,
+    ) {
+        self.forget_needless(engine, out);
+        for at in 0..self.targets.len() {
+            self.run_agent(at, engine, out, now);
+        }
+        self.lines.keep(|arm| {
+            is_claiming(engine, arm.group, arm.token)
+                && engine.condition(arm.target).start_to_fence() == Some(arm.target_boot)
+        });
+        let may_ask = |arm: &Arm| {
+            is_at_line(&self.targets, arm)
+                && engine.waits_for_fence(arm.group, arm.token, arm.target)
+        };
+        self.lines.pause(|arm| !may_ask(arm), now);
+        while let Some((link, step, arm)) = self.lines.poll_transmit(now) {
+            out.push(Effect::Reset(link, step, arm));
+        }
+        let longest = config.dongles.iter().map(|dongle| dongle.interval).max();
+        self.judge_resets(longest.unwrap_or_default().times(SILENT_AFTER), out, now);
+        self.left_off.retain(|(server, ..)| engine.member().peers.session(*server).is_none());
+    }
+
+    /// Forgets the servers for which no claim waits any more, and ends agents against those that
+    /// have come back.
+    fn forget_needless(&mut self, engine: &Engine, out: &mut Effects) {
+        self.targets.retain_mut(|target| {
+            let start = target.start();
+            target.claims.retain(|(group, token)| is_claiming(engine, *group, *token));
+            let is_back =
+                matches!(engine.condition(start.0), Condition::Alive(_) | Condition::Left(_));
+            if target.is_running && is_back && !target.is_waited_for(engine) && !target.is_cancelled
+            {
+                let is_it =
+                    |job: &Job| matches!(*job, Job::Fence(_, it, boot, _) if (it, boot) == start);
+                target.is_cancelled = out.cancel(is_it);
+            }
+            target.is_running || (target.is_meant(engine) && !target.claims.is_empty())
+        });
+    }
+
+    /// Returns whether a claim waits for nothing but this, and no other start of the server is
+    /// being fenced.
+    fn is_wanted(&self, target: &Target, engine: &Engine) -> bool {
+        let is_rival = |other: &Target| {
+            other.is_running
+                && other.start().0 == target.start().0
+                && other.start() != target.start()
+        };
+        target.is_meant(engine)
+            && target.is_waited_for(engine)
+            && !self.targets.iter().any(is_rival)
+    }
+
+    fn run_agent(&mut self, at: usize, engine: &Engine, out: &mut Effects, now: Instant) {
+        let is_wanted = self.targets.get(at).is_some_and(|target| self.is_wanted(target, engine));
+        let Some(target) = self.targets.get_mut(at) else { return };
+        let order = target.operation.poll_order(is_wanted, now);
+        let Some(order) = order.filter(|_| !target.is_running) else { return };
+        let (server, boot) = target.start();
+        target.group = target.claims.first().map_or(target.group, |(group, _)| *group);
+        (target.is_running, target.is_cancelled) = (true, false);
+        out.run(Job::Fence(target.group, server, boot, order));
+        if order.deed != FenceAction::Status {
+            target.since = now;
+        }
+    }
+
+    /// Notes how an agent has ended, and returns who is silent for certain.
+    pub(crate) fn handle_agent_ended(
+        &mut self,
+        start: Start,
+        (outcome, said): (Outcome, String),
+        engine: &Engine,
+        out: &mut Effects,
+    ) -> Option<Start> {
+        let at = self.targets.iter().position(|target| target.start() == start)?;
+        let (target, now) = (self.targets.get_mut(at)?, engine.now());
+        target.is_running = false;
+        let Stage::Running(order, _) = target.operation.stage() else { return None };
+        if outcome == Outcome::Refused {
+            target.operation.handle_not_begun();
+            return None;
+        }
+        let answer =
+            if let Outcome::Fence(answer) = outcome { answer } else { AgentAnswer::Failed };
+        target.operation.handle_answer(answer, now);
+        let stage = target.operation.stage();
+        if stage == Stage::Ready && matches!(answer, AgentAnswer::Done | AgentAnswer::IsOff) {
+            return None;
+        }
+        let attempt = target.attempt(Means::Agent(order.means), stage == Stage::Done, said, now);
+        remember(&mut self.attempts, &attempt);
+        if target.is_cancelled && outcome == Outcome::Cancelled {
+            out.tell(News::FenceCancelled(attempt));
+            return None;
+        }
+        if !attempt.is_fenced {
+            target.fail(&attempt);
+            return None;
+        }
+        let operation = self.targets.swap_remove(at).operation;
+        for device in operation.to_switch_on() {
+            out.run(Job::PowerOn(start.0, device));
+        }
+        let proof = operation.proof(engine.condition(start.0));
+        out.tell(if proof.is_some() {
+            News::Fenced(attempt)
+        } else {
+            News::FencedTooLate(attempt)
+        });
+        proof
+    }
+
+    /// Notes how switching a server on again has ended.
+    pub(crate) fn handle_switched_on(
+        &mut self,
+        (server, device): (NodeId, u8),
+        (outcome, said): (Outcome, String),
+        out: &mut Effects,
+    ) {
+        self.left_off.retain(|other| (other.0, other.1) != (server, device));
+        if outcome == Outcome::Fence(AgentAnswer::Done) {
+            out.tell(News::SwitchedOn(server, device));
+        } else {
+            self.left_off.push((server, device, said));
+        }
+    }
+
+    /// Notes a dongle's answer, and returns who is silent for certain.
+    pub(crate) fn handle_answer(
+        &mut self,
+        answer: &ResetAnswer,
+        out: &mut Effects,
+        now: Instant,
+    ) -> Option<Start> {
+        let fenced = self.lines.handle_answer(answer, now);
+        self.judge_resets(Duration::from_micros(u64::MAX), out, now);
+        let (server, boot) = fenced?;
+        self.believed.retain(|(other, _)| *other != server);
+        self.believed.extend(boot.map(|boot| (server, boot)));
+        fenced
+    }
+
+    /// Acts on what has become of resets. A dongle is silent after `timeout` without an answer.
+    fn judge_resets(&mut self, timeout: Duration, out: &mut Effects, now: Instant) {
+        while let Some((link, arm, status)) = self.lines.poll_news(timeout, now) {
+            if !status.is_failure() {
+                out.tell(News::Reset(arm.group, arm.target, link, status));
+            }
+            let is_pulled = match status {
+                Status::Answered(reset::Outcome::Done) => true,
+                // What will not be otherwise by waiting makes way for what comes next.
+                Status::Untested
+                | Status::Answered(reset::Outcome::Refused(
+                    reset::Refusal::NoLine | reset::Refusal::LineStuck,
+                )) => false,
+                Status::Silent | Status::Answered(_) => continue,
+            };
+            let start = (arm.target, arm.target_boot);
+            let Some(target) = self.targets.iter_mut().find(|it| it.start() == start) else {
+                continue;
+            };
+            target.operation.handle_line(is_pulled, now);
+            let attempt =
+                target.attempt(Means::Dongle(link, status), is_pulled, String::new(), now);
+            let attempt = Attempt { group: arm.group, ..attempt };
+            remember(&mut self.attempts, &attempt);
+            if is_pulled {
+                self.targets.retain(|other| other.start() != start || other.is_running);
+                out.tell(News::Fenced(attempt));
+            } else {
+                target.fail(&attempt);
+            }
+        }
+    }
+
+    /// Returns the fencing of `server` that a claim waits for, if there is one.
+    #[must_use]
+    pub fn awaited(&self, server: NodeId, engine: &Engine) -> Option<&Target> {
+        self.targets.iter().find(|it| it.start().0 == server && self.is_wanted(it, engine))
+    }
+
+    /// Takes a person's word that a server is off, and returns the start that is meant.
+    pub(crate) fn confirm(
+        &mut self,
+        server: NodeId,
+        engine: &Engine,
+        out: &mut Effects,
+    ) -> Option<Start> {
+        let target = self.awaited(server, engine)?;
+        let start = target.start();
+        let attempt = target.attempt(Means::Operator, true, String::new(), engine.now());
+        remember(&mut self.attempts, &attempt);
+        out.tell(News::Fenced(attempt));
+        Some(start)
+    }
+
+    /// Trusts a reset line no more whose server was believed to be reset and goes on in the same
+    /// start. Returns the lines that are still trusted, if that has changed.
+    pub(crate) fn distrust(&mut self, engine: &Engine) -> Option<NodeSet> {
+        let goes_on = |(server, boot): &_| engine.condition(*server) == Condition::Alive(*boot);
+        let at = self.believed.iter().position(goes_on)?;
+        let (server, _) = self.believed.swap_remove(at);
+        self.lines.tested.remove(server);
+        self.survivors.insert(server);
+        Some(self.lines.tested)
+    }
+
+    pub(crate) fn poll_timeout(&self) -> Option<Instant> {
+        let agents = self.targets.iter().filter_map(|target| target.operation.poll_timeout());
+        agents.chain(self.lines.poll_timeout()).min()
+    }
+
+    /// Adds the alerts on fencing. A group needs the reset lines of the servers `needed`.
+    pub(crate) fn alerts<'a>(&'a self, needed: NodeSet, all: &mut Vec<(Alert, &'a str)>) {
+        for target in &self.targets {
+            let server = target.operation.target();
+            if !target.operation.has_devices() {
+                all.extend(target.claims.iter().map(|it| (Alert::Unfenceable(it.0, server), "")));
+            }
+            for attempt in target.failures.iter().filter(|_| !target.claims.is_empty()) {
+                if let Means::Agent(device) = attempt.by {
+                    all.push((Alert::FenceFailed(attempt.group, server, device), &attempt.said));
+                }
+            }
+        }
+        for reset in &self.lines.resets {
+            let Some(status) = reset.told.filter(|status| status.is_failure()) else { continue };
+            let arm = reset.asker.arm();
+            all.push((Alert::ResetFailed(arm.group, arm.target, reset.link, status), ""));
+        }
+        all.extend(self.left_off.iter().map(|it| (Alert::LeftOff(it.0, it.1), it.2.as_str())));
+        let untested = needed.difference(self.lines.tested);
+        all.extend(untested.iter().map(|server| (Alert::LineUntested(server), "")));
+        all.extend(self.survivors.iter().map(|server| (Alert::LineBroken(server), "")));
+    }
+}
+
+fn remember(attempts: &mut Vec<Attempt>, attempt: &Attempt) {
+    attempts.retain(|other| other.server != attempt.server);
+    attempts.push(attempt.clone());
+}
+
+/// Returns whether the dongle's turn has come to reset the start that a request names.
+fn is_at_line(targets: &[Target], arm: &Arm) -> bool {
+    let target = targets.iter().find(|target| target.start() == (arm.target, arm.target_boot));
+    target.is_some_and(|target| matches!(target.operation.stage(), Stage::Line(_)))
+}
+
+/// Returns whether `group` is claimed here under `token`.
+fn is_claiming(engine: &Engine, group: GroupId, token: Token) -> bool {
+    let role = engine.group(group).map(|state| state.role());
+    matches!(role, Some(Role::Claiming(claim)) if claim.token == token)
+}

@@ -1,0 +1,334 @@
+//! The node: its parts, and which input goes to which of them.
+
+mod agreement;
+mod alerts;
+mod fitness;
+mod group;
+mod leases;
+mod orders;
+mod saving;
+mod services;
+mod status;
+mod steps;
+mod strays;
+mod turn;
+
+use alloc::vec::Vec;
+
+use lifesign_core::frame;
+use lifesign_core::group::GroupId;
+use lifesign_core::member::{AcceptedFrame, Rejected};
+use lifesign_core::node::{LinkId, NodeId, NodeSet};
+use lifesign_core::peer::Accepted;
+use lifesign_core::time::Instant;
+
+pub use self::group::Group;
+pub use self::orders::Refusal;
+use self::saving::Saving;
+use self::turn::Turn;
+pub use self::turn::Wake;
+use crate::apply::{Application, Apply};
+use crate::config::Config;
+use crate::effect::{Effects, Job, JobId, Note};
+use crate::engine::{Call, Driven};
+use crate::fencing::Fencing;
+use crate::first_sweep::Swept;
+use crate::input::{Input, Outcome, Said};
+use crate::interface::Interfaces;
+use crate::reload::{File, Reload};
+use crate::standing::Standings;
+use crate::watchdog::{Device, Limit};
+
+/// What a node begins with, besides its engine and its configuration.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Start {
+    swept: Swept,
+    /// The servers whose reset lines were seen to work.
+    pub tested_lines: NodeSet,
+    /// How the watchdog is.
+    pub watchdog: Device,
+    /// The plain digest of the file that was read last, and the epoch in which it was read first.
+    pub last_read: (u32, u32),
+    /// The configuration that the engine has beside the one in force.
+    pub offered: Option<File>,
+}
+
+impl Start {
+    /// Begins after the first sweep, with no reset line and no watchdog.
+    #[must_use]
+    pub const fn new(swept: Swept) -> Self {
+        Self {
+            swept,
+            tested_lines: NodeSet::EMPTY,
+            watchdog: Device::Unusable,
+            last_read: (0, 0),
+            offered: None,
+        }
+    }
+}
+
+/// One server of a cluster, with all that it decides. The [crate] says how it is run.
+#[derive(Clone, Debug)]
+pub struct Node<E> {
+    engine: E,
+    config: Config,
+    out: Effects,
+    turn: Turn,
+    /// The time of this turn, by which all is decided.
+    now: Instant,
+    /// The latest reading of the clock, by which leases are judged.
+    clock: Instant,
+    started: Instant,
+    /// By their numbers.
+    groups: Vec<Group>,
+    standings: Standings,
+    interfaces: Interfaces,
+    fencing: Fencing,
+    saving: Saving,
+    reload: Reload,
+    apply: Apply,
+    watchdog: Device,
+    /// What the watchdog was told last: its limit, and whether it is needed.
+    fed: (Option<Limit>, bool),
+    /// The servers whose supervisors have said farewell for them.
+    killed: NodeSet,
+    /// Whether the host says that something is wrong with it.
+    is_ailing: bool,
+}
+
+impl<E: Driven> Node<E> {
+    /// Makes the node around an `engine` that has just started.
+    #[must_use]
+    pub fn new(engine: E, config: Config, start: Start) -> Self {
+        let (now, boot) = (engine.now(), engine.member().sequence.boot());
+        let running = engine.config().digest;
+        let mut node = Self {
+            interfaces: Interfaces::new(now + engine.config().timing.settle),
+            engine,
+            config: Config::default(),
+            out: Effects::default(),
+            turn: Turn::new(now),
+            now,
+            clock: now,
+            started: now,
+            groups: Vec::new(),
+            standings: Standings::default(),
+            fencing: Fencing::new(boot, start.tested_lines),
+            saving: Saving::default(),
+            reload: Reload {
+                running,
+                last_read: start.last_read,
+                offered: start.offered,
+                ..Reload::default()
+            },
+            apply: Apply::default(),
+            watchdog: start.watchdog,
+            fed: (None, false),
+            killed: NodeSet::EMPTY,
+            is_ailing: false,
+        };
+        node.configure(config);
+        node.take_in_first_sweep(&start.swept);
+        node
+    }
+
+    /// Takes in the bytes that have arrived over `link`. Read the clock for `now` after the bytes:
+    /// a promise counts from then, and must not end before the authority that rests on it.
+    ///
+    /// # Errors
+    /// Why the frame is rejected.
+    pub fn handle_frame(
+        &mut self,
+        link: LinkId,
+        bytes: &[u8],
+        now: Instant,
+    ) -> Result<AcceptedFrame, Rejected> {
+        self.turn.has_events = true;
+        self.now = self.now.max(now);
+        let heard = self.engine.handle_frame(link, bytes, self.now);
+        match heard {
+            Err(Rejected::SetBack) => self.turn.is_set_back = true,
+            // The farewell that a daemon leaves with its supervisor has the last number.
+            Ok(AcceptedFrame { from, accepted: Accepted::Farewell, .. })
+                if frame::peek(bytes).is_ok_and(|header| header.sequence == u64::MAX) =>
+            {
+                self.killed.insert(from);
+            }
+            Ok(AcceptedFrame { from, accepted: Accepted::Opened, .. }) => self.killed.remove(from),
+            _ => {}
+        }
+        heard
+    }
+
+    /// Takes in something that has happened, or the answer to an effect.
+    pub fn handle(&mut self, input: Input, now: Instant) {
+        self.begin_input(now);
+        match input {
+            Input::Other => {}
+            Input::Note(from, note) => self.handle_note(from, note),
+            Input::Reset(answer) => {
+                let fenced = self.fencing.handle_answer(&answer, &mut self.out, self.now);
+                self.tell_fenced(fenced);
+            }
+            Input::Links(up) => self.fencing.links_up = up,
+            Input::Ended(id, outcome, said) => self.handle_ended(id, outcome, said),
+            Input::Saved(save, result) => self.handle_saved(save, result),
+            Input::ExecutorGone => self.turn.is_executor_gone = true,
+            Input::Leased(lease, result) => self.handle_leased(lease, result),
+            Input::Released(id, is_gone) => self.advance(id, |it| it.lifecycle.released(is_gone)),
+            Input::Free(id) => self.advance(id, |group| group.handle_probed(None)),
+            Input::Conflict(id, said) => self.advance(id, |group| group.handle_probed(Some(said))),
+            Input::ProbeFailed(id) => self.advance(id, |group| group.lifecycle.probed(false)),
+            Input::Displaced(id) => self.restore(id),
+            Input::Equipped(id, is_equipped) => self.handle_equipped(id, is_equipped),
+            Input::RouteFailed(id, said) => self.handle_route_failed(id, &said),
+            Input::Ailing(is_ailing) => self.is_ailing = is_ailing,
+            Input::Mended(id) => self.forgive(id),
+            Input::Interfaces(all) => self.interfaces.configure(all, self.now),
+            Input::Answered(at, is_answered) => {
+                self.interfaces.observe(at, is_answered, &self.engine, self.now);
+            }
+            Input::Watchdog(device) => self.handle_watchdog(device),
+            Input::Leave => self.leave(),
+            Input::Reload => self.begin_reload(),
+            Input::KeysRead => self.handle_keys_read(),
+            Input::TestedLines(tested) => self.fencing.set_tested(tested),
+            Input::FileRead(result) => self.handle_file_read(result),
+            Input::Config(config) => self.configure(config),
+            Input::WaitsForGroup(waits) => self.reload.waits_for_group = waits,
+            Input::Narrowed(is_gone) => self.turn.has_kept_address |= !is_gone,
+            Input::Apply(input) => {
+                if self.apply.handle(input, &self.engine, &mut self.out, self.now) {
+                    self.begin_reload();
+                }
+            }
+        }
+    }
+
+    /// Returns the engine.
+    #[must_use]
+    pub const fn engine(&self) -> &E {
+        &self.engine
+    }
+
+    /// Returns the engine, for what is none of the node's business, such as keys and the recording.
+    pub const fn engine_mut(&mut self) -> &mut E {
+        self.turn.has_events = true;
+        &mut self.engine
+    }
+
+    /// Returns what this server has of a group.
+    #[must_use]
+    pub fn group(&self, id: GroupId) -> Option<&Group> {
+        self.groups.get(id.index())
+    }
+
+    /// Returns all groups, those with vacant numbers included.
+    pub fn groups(&self) -> impl Iterator<Item = (GroupId, &Group)> {
+        GroupId::all().zip(&self.groups)
+    }
+
+    /// Returns how the interfaces are.
+    #[must_use]
+    pub const fn interfaces(&self) -> &Interfaces {
+        &self.interfaces
+    }
+
+    /// Returns who is being fenced.
+    #[must_use]
+    pub const fn fencing(&self) -> &Fencing {
+        &self.fencing
+    }
+
+    /// Returns the last file that was given to this server to apply.
+    #[must_use]
+    pub const fn application(&self) -> Option<&Application> {
+        self.apply.own.as_ref()
+    }
+
+    /// Returns whether the daemon of a server was killed, and has not been heard since.
+    #[must_use]
+    pub const fn is_killed(&self, server: NodeId) -> bool {
+        self.killed.contains(server)
+    }
+
+    /// Returns whether this server has just started, and neither promises nor claims anything.
+    #[must_use]
+    pub fn is_booting(&self) -> bool {
+        let (member, settle) = (self.engine.member(), self.engine.config().timing.settle);
+        let ready = member.voter.ready().max(self.started + settle);
+        !self.engine.now().has_reached(ready) || member.change.is_new()
+    }
+
+    fn me(&self) -> NodeId {
+        self.engine.config().me
+    }
+
+    fn ids(&self) -> impl Iterator<Item = GroupId> + use<E> {
+        GroupId::all().take(self.groups.len())
+    }
+
+    fn call(&mut self, call: Call) {
+        self.turn.has_events = true;
+        self.engine.call(call, self.now);
+    }
+
+    fn configure(&mut self, mut config: Config) {
+        let me = self.me();
+        let groups = core::mem::take(&mut config.groups);
+        self.groups.resize_with(groups.len(), Group::default);
+        for ((id, group), new) in GroupId::all().zip(&mut self.groups).zip(groups) {
+            group.configure(id, new, me, &mut self.out, self.now);
+        }
+        self.fencing.configure(&self.config, &config);
+        self.config = config;
+        self.ids().for_each(|id| self.assess(id));
+        self.allow_unsaved_tokens();
+    }
+
+    fn handle_note(&mut self, from: NodeId, note: Note) {
+        match note {
+            Note::Standings(digest, groups) => {
+                self.standings.handle_heard(from, digest, groups, &self.engine, self.now);
+            }
+            Note::Offer { file, install } => {
+                let out = &mut self.out;
+                self.apply.handle_offer(from, (file, install), &self.config, out, self.now);
+            }
+            Note::Answer { file, install, refusal } => {
+                self.apply.handle_answer(from, (file, install), refusal);
+            }
+        }
+    }
+
+    fn handle_ended(&mut self, id: JobId, outcome: Outcome, said: Said) {
+        let Some(job) = self.out.end(id) else { return };
+        match job {
+            Job::Service(command, _) => self.handle_service_ended(command, outcome, said),
+            Job::Sweep(command) => self.handle_swept(command.group, outcome),
+            Job::Check(group, ..) => {
+                if let Some(group) = self.groups.get_mut(group.index()) {
+                    group.checks.handle_ended(id, outcome, said.whole(), self.now);
+                }
+            }
+            Job::Replica(group, ..) => self.handle_replica_ended(group, outcome, said),
+            Job::Fence(_, server, boot, _) => {
+                let (end, out) = ((outcome, said.whole()), &mut self.out);
+                let fenced =
+                    self.fencing.handle_agent_ended((server, boot), end, &self.engine, out);
+                self.tell_fenced(fenced);
+            }
+            Job::PowerOn(server, device) => {
+                let end = (outcome, said.whole());
+                self.fencing.handle_switched_on((server, device), end, &mut self.out);
+            }
+        }
+    }
+
+    fn tell_fenced(&mut self, fenced: Option<crate::fencing::Start>) {
+        if let Some((server, boot)) = fenced {
+            self.call(Call::Fenced(server, boot));
+        }
+    }
+}

@@ -1,0 +1,284 @@
+//! Whether this server can serve a group, and whether another one is fitter: where failures,
+//! interfaces, health checks and replicas meet what the other servers say of theirs.
+
+use alloc::vec::Vec;
+
+use lifesign_core::engine::Obstacle;
+use lifesign_core::group::{GroupId, Reason, Role};
+use lifesign_core::node::NodeId;
+
+use super::{Group, Node};
+use crate::damping::Health;
+use crate::effect::{Effect, Job, News};
+use crate::engine::{Call, Driven};
+use crate::input::{Outcome, Said};
+use crate::lifecycle::Progress;
+use crate::replica::{Situation, Task, Verdict};
+use crate::standing::{ReplicaRole, Standing, Unready};
+use crate::watchdog::Device;
+
+impl<E: Driven> Node<E> {
+    /// Returns the standings of the other living servers for a group, as far as they are known.
+    #[must_use]
+    pub fn standings_of_others(&self, id: GroupId) -> Vec<(NodeId, Standing)> {
+        self.standings.of_others(id, &self.engine)
+    }
+
+    /// Returns the standing of this server for a group that has checks or a replica here.
+    #[must_use]
+    pub fn standing(&self, id: GroupId) -> Option<Standing> {
+        let (group, state) =
+            (self.group(id).filter(|it| it.has_standing())?, self.engine.group(id)?);
+        let is_kept_away = self.engine.is_leaving()
+            || self.engine.is_standby()
+            || state.is_standby()
+            || matches!(self.engine.obstacle(id), Some(Obstacle::Apart(_) | Obstacle::NotInOrder));
+        let is_ready = group.checks.is_ready();
+        Some(Standing {
+            group: id,
+            is_ready,
+            is_willing: is_ready && !is_kept_away && group.is_able,
+            lost_weight: group.checks.lost_weight(),
+            replica: group.replica.as_ref().map(|replica| replica.role(state.role())),
+            score: group.replica.as_ref().and_then(|replica| replica.score),
+        })
+    }
+
+    /// Returns why this server leaves a group to another one that would take it, if it does.
+    #[must_use]
+    pub fn why_unready(&self, id: GroupId) -> Option<Unready> {
+        let group = self.group(id).filter(|it| it.has_standing() && !self.is_damped(id))?;
+        if !group.checks.is_ready() {
+            return Some(Unready::Checks);
+        }
+        let (others, lost) = (self.standings_of_others(id), group.checks.lost_weight());
+        let better = others.iter().filter(|(_, it)| it.is_willing && it.lost_weight < lost);
+        match better.min_by_key(|(_, it)| it.lost_weight) {
+            Some((server, standing)) => Some(Unready::Outweighed(*server, standing.lost_weight)),
+            None => self.awaits_hold_off(id).then_some(Unready::HoldOff),
+        }
+    }
+
+    /// Returns whether this server holds a group that its checks have moved away too often.
+    pub(super) fn is_damped(&self, id: GroupId) -> bool {
+        let role = self.engine.group(id).map(|state| state.role());
+        let keeps = |it: &Group| it.checks.damper.keeps_until(it.config.budget, self.now).is_some();
+        matches!(role, Some(Role::Starting(_) | Role::Holding { .. }))
+            && self.group(id).is_some_and(keeps)
+    }
+
+    /// Returns whether a group would return to this server, and is not to do so yet.
+    fn awaits_hold_off(&self, id: GroupId) -> bool {
+        let until = || {
+            let (group, holder) = (self.group(id)?, crate::outlook::holder(&self.engine, id)?);
+            let hold_off = group.config.hold_off?;
+            let rank = |server| group.config.nodes.iter().position(|it| *it == server);
+            let mut others = self.standings_of_others(id).into_iter();
+            let (_, it) = others.find(|it| it.0 == holder && rank(self.me()) < rank(holder))?;
+            let health = if it.is_willing { Health::Serves(it.lost_weight) } else { Health::Unfit };
+            group.checks.damper.waits_until(health, hold_off, self.now)
+        };
+        until().is_some()
+    }
+
+    /// Counts it if this server hands a group over because of its checks.
+    pub(super) fn count_move(&mut self, id: GroupId, role: Role, reason: Reason) {
+        if matches!((role, reason), (Role::Stopping(_), Reason::HandedTo(_)))
+            && self.engine.is_unready(id)
+            && let Some(group) = self.groups.get_mut(id.index())
+        {
+            group.checks.damper.handle_moved(group.config.budget, self.now);
+        }
+    }
+
+    /// Forgets how the checks of a group have flapped, because the operator wants it here.
+    pub(super) fn clear_damping(&mut self, id: GroupId) {
+        if let Some(group) = self.groups.get_mut(id.index()) {
+            group.checks.damper.clear();
+        }
+        self.tell_ready(id);
+    }
+
+    /// Takes the group that the operator moves here, if only `hold_off` has been in the way.
+    pub(super) fn take_moved_group(&mut self) {
+        let state = self.engine.admin_state();
+        if let Some(id) = state.and_then(|state| state.group_to_take(self.me(), self.now)) {
+            let has_waited = self.awaits_hold_off(id);
+            self.clear_damping(id);
+            if has_waited && !self.engine.is_unready(id) {
+                self.call(Call::Takeover(Some(id)));
+            }
+        }
+    }
+
+    pub(super) fn handle_equipped(&mut self, id: GroupId, is_equipped: bool) {
+        if let Some(group) = self.groups.get_mut(id.index()) {
+            group.is_equipped = is_equipped;
+        }
+        self.tell_able(id);
+    }
+
+    /// Acts on how the interfaces are, and on penalties that have ended.
+    pub(super) fn judge_interfaces(&mut self) {
+        let has_recovered = self.interfaces.has_peer_recovered(&self.engine);
+        for (id, group) in GroupId::all().zip(&mut self.groups) {
+            self.interfaces.update(id, &mut group.fallback, has_recovered, &self.engine);
+        }
+        self.ids().for_each(|id| self.tell_able(id));
+    }
+
+    /// Tells the engine what has changed of this server's fitness for a group.
+    pub(super) fn assess(&mut self, id: GroupId) {
+        self.tell_ready(id);
+        self.tell_able(id);
+    }
+
+    /// Acts on what checks, the replica and other servers have said of a group.
+    pub(super) fn weigh(&mut self, id: GroupId) {
+        if self.group(id).is_some_and(Group::has_standing) {
+            self.tell_ready(id);
+            self.tend_replica(id);
+            if self.group(id).is_some_and(|group| group.lifecycle.awaits_promotion()) {
+                self.resume_start(id);
+            }
+        }
+    }
+
+    pub(super) fn tell_able(&mut self, id: GroupId) {
+        let Some(group) = self.groups.get_mut(id.index()) else { return };
+        let lacks_watchdog = self.config.requires_watchdog
+            && group.config.watchdog.is_some()
+            && matches!(self.watchdog, Device::Unusable | Device::Opening);
+        let is_able = group.is_equipped
+            && !lacks_watchdog
+            && group.failures.penalised_until(self.now).is_none()
+            && group.replica.as_ref().is_none_or(|replica| replica.obstacle().is_none())
+            && self.interfaces.reaches(id, &group.fallback, &self.engine);
+        if core::mem::replace(&mut group.is_able, is_able) != is_able {
+            self.out.tell(News::Fitness);
+            self.call(Call::Able(id, is_able));
+        }
+    }
+
+    fn tell_ready(&mut self, id: GroupId) {
+        let is_ready = self.why_unready(id).is_none();
+        let is_leader = self.group(id).is_some_and(|group| group.config.with.is_none());
+        if is_leader && self.engine.is_unready(id) == is_ready {
+            self.out.tell(News::Fitness);
+            self.call(Call::Ready(id, is_ready));
+        }
+    }
+
+    /// Tells the other servers of this one's checks and replicas, if that is news or due.
+    pub(super) fn tell_standings(&mut self) {
+        let own = self.ids().filter_map(|id| self.standing(id)).collect();
+        if let Some(note) = self.standings.set_own(own, &self.engine, self.now) {
+            self.out.push(Effect::Note(note));
+        }
+    }
+
+    /// Returns whether something keeps this server from serving a group that it has or may have,
+    /// or from stopping one. Peers say so in their status, before the group needs this server.
+    pub(super) fn is_impaired(&self) -> bool {
+        let is_failing = |(id, group): (GroupId, &Group)| {
+            let is_unfit = !group.is_able || group.checks.has_failed();
+            let is_unserved = match group.lifecycle.progress() {
+                Progress::Up => group.services.iter().any(|service| !service.faults.is_empty()),
+                Progress::Down => false,
+                _ => self.has_long_been_changing(id),
+            };
+            (group.is_ours && is_unfit && !self.engine.is_disabled(id))
+                || is_unserved
+                || !group.strays.stuck.is_empty()
+        };
+        self.is_ailing || self.saving.tokens_error().is_some() || self.groups().any(is_failing)
+    }
+
+    /// Returns whether a start, a restart or a stop takes longer than a failover would.
+    fn has_long_been_changing(&self, id: GroupId) -> bool {
+        let dead = self.engine.config().timing.dead;
+        self.engine.group(id).is_some_and(|state| self.now.since(state.reason().1) >= dead)
+    }
+
+    /// Begins what the replica of a group needs now.
+    fn tend_replica(&mut self, id: GroupId) {
+        let others = self.replicas_of_others(id);
+        let Some(situation) = self.situation(id, &others) else { return };
+        let replica = self.groups.get_mut(id.index()).and_then(|group| group.replica.as_mut());
+        let Some(replica) = replica else { return };
+        if replica.is_in_vain(&situation) {
+            self.out.cancel(|job| matches!(job, Job::Replica(group, ..) if *group == id));
+        }
+        if let Some(task) = replica.poll_task(&situation) {
+            let promoted = situation.promoted().filter(|_| task == Task::Follow);
+            self.out.run(Job::Replica(id, task, promoted.map(|(_, server)| server)));
+        }
+    }
+
+    pub(super) fn handle_replica_ended(&mut self, id: GroupId, outcome: Outcome, said: Said) {
+        if let Some(group) = self.groups.get_mut(id.index())
+            && let Some((replica, service)) =
+                group.replica.as_mut().zip(group.config.services.first())
+        {
+            replica.handle_ended(outcome, said.whole(), self.now + service.monitor_interval);
+        }
+        self.tell_able(id);
+    }
+
+    /// Returns whether the replica of a group that this server has won is to be promoted, or `None`
+    /// while that is not known.
+    pub(super) fn elect(&mut self, id: GroupId) -> Option<bool> {
+        let others = self.replicas_of_others(id);
+        let Some(situation) = self.situation(id, &others) else { return Some(false) };
+        let (_, since) = self.engine.group(id)?.reason();
+        let group = self.groups.get_mut(id.index())?;
+        let is_late = self.now.since(since) >= group.config.services.first()?.start_limit;
+        let replica = group.replica.as_mut()?;
+        let verdict = Some(replica.judge(&situation, is_late)).filter(|it| *it != Verdict::Wait)?;
+        self.out.tell(News::Election(id, replica.score.and_then(|score| score.value), verdict));
+        Some(matches!(verdict, Verdict::Promote | Verdict::PromoteWithout(_)))
+    }
+
+    /// Returns how the replicas of the other living servers are. Silence is no consent: of one that
+    /// says nothing, it is unknown.
+    fn replicas_of_others(&self, id: GroupId) -> Vec<(NodeId, Standing)> {
+        let Some(group) = self.group(id).filter(|it| it.replica.is_some()) else {
+            return Vec::new();
+        };
+        let (known, alive) = (self.standings_of_others(id), self.engine.member().peers.alive());
+        let unknown = Standing {
+            group: id,
+            is_ready: false,
+            is_willing: false,
+            lost_weight: 0,
+            replica: Some(ReplicaRole::Unknown),
+            score: None,
+        };
+        let servers = group.config.nodes.iter().filter(|server| alive.contains(**server));
+        let of = |server: &NodeId| known.iter().copied().find(|it| it.0 == *server);
+        servers.map(|server| of(server).unwrap_or((*server, unknown))).collect()
+    }
+
+    fn situation<'s>(
+        &self,
+        id: GroupId,
+        others: &'s [(NodeId, Standing)],
+    ) -> Option<Situation<'s>> {
+        let config = self.group(id).filter(|group| group.replica.is_some())?.config.replica?;
+        Some(Situation {
+            role: self.engine.group(id)?.role(),
+            others,
+            is_disabled: self.engine.is_disabled(id),
+            is_left_alone: self.engine.maintenance_end(id).is_some() || self.engine.is_leaving(),
+            has_score: config.has_score,
+            has_follow: config.has_follow,
+            now: self.now,
+        })
+    }
+}
+
+impl Group {
+    fn has_standing(&self) -> bool {
+        !self.checks.all().is_empty() || self.replica.is_some()
+    }
+}

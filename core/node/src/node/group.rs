@@ -1,0 +1,189 @@
+//! What a server has of one group.
+
+use alloc::string::String;
+use alloc::vec::Vec;
+
+use lifesign_core::group::{GroupId, Token};
+use lifesign_core::node::NodeId;
+use lifesign_core::time::Instant;
+
+use super::strays::Strays;
+use crate::checks::Checks;
+use crate::config::{GroupConfig, ServiceConfig};
+use crate::effect::{Effects, Job, Supervision};
+use crate::failures::Failures;
+use crate::interface::Fallback;
+use crate::lifecycle::{Lifecycle, Progress, Step};
+use crate::replica::Replica;
+use crate::service::Service;
+use crate::watchdog::End;
+
+/// One group on one server.
+#[derive(Clone, Debug)]
+pub struct Group {
+    pub(super) config: GroupConfig,
+    /// Whether this server may hold it.
+    pub(super) is_ours: bool,
+    pub(super) lifecycle: Lifecycle,
+    pub(super) services: Vec<Service>,
+    pub(super) failures: Failures,
+    pub(super) checks: Checks,
+    pub(super) replica: Option<Replica>,
+    pub(super) strays: Strays,
+    pub(super) fallback: Fallback,
+    pub(super) watchdog: End,
+    /// When the change of a service that is under way began.
+    pub(super) change_since: Instant,
+    /// When a step that has failed is tried again.
+    pub(super) retry: Option<Instant>,
+    /// Until when its addresses may answer.
+    pub(super) lease_end: Instant,
+    /// Whether the kernel's answer to the first lease is still to come.
+    pub(super) is_taking: bool,
+    /// Whether a machine outside the cluster may have its addresses.
+    pub(super) may_conflict: bool,
+    /// What was seen of such a machine.
+    pub(super) conflict: Option<String>,
+    /// Under which token a peer was seen to hold it meanwhile, and since when.
+    pub(super) held_elsewhere: Option<(Token, Instant)>,
+    /// Whether this machine has its interfaces and routes.
+    pub(super) is_equipped: bool,
+    /// What the engine was told last.
+    pub(super) is_able: bool,
+    /// What the supervisor was told last.
+    pub(super) supervision: Supervision,
+    /// Whether it is to be taken over as soon as this server can claim anything.
+    pub(super) is_asked_for: bool,
+}
+
+impl Default for Group {
+    fn default() -> Self {
+        let config = GroupConfig::default();
+        Self {
+            failures: Failures::new(config.budget, []),
+            config,
+            is_ours: false,
+            lifecycle: Lifecycle::new(&[], false),
+            services: Vec::new(),
+            checks: Checks::default(),
+            replica: None,
+            strays: Strays::default(),
+            fallback: Fallback::default(),
+            watchdog: End::default(),
+            change_since: Instant::ZERO,
+            retry: None,
+            lease_end: Instant::ZERO,
+            is_taking: false,
+            may_conflict: false,
+            conflict: None,
+            held_elsewhere: None,
+            is_equipped: true,
+            is_able: true,
+            supervision: Supervision::default(),
+            is_asked_for: false,
+        }
+    }
+}
+
+impl Group {
+    /// Returns how far it is on its way up or down.
+    #[must_use]
+    pub const fn lifecycle(&self) -> &Lifecycle {
+        &self.lifecycle
+    }
+
+    /// Returns its services, in the order in which they start.
+    #[must_use]
+    pub fn services(&self) -> &[Service] {
+        &self.services
+    }
+
+    /// Returns what has lately failed of it.
+    #[must_use]
+    pub const fn failures(&self) -> &Failures {
+        &self.failures
+    }
+
+    /// Returns its health checks.
+    #[must_use]
+    pub const fn checks(&self) -> &Checks {
+        &self.checks
+    }
+
+    /// Returns its replica, if it has one here.
+    #[must_use]
+    pub const fn replica(&self) -> Option<&Replica> {
+        self.replica.as_ref()
+    }
+
+    pub(super) fn is_stuck(&self) -> bool {
+        self.lifecycle.progress() == Progress::Stuck
+    }
+
+    /// Goes on with another configuration. What is up is not touched, and does not notice.
+    pub(super) fn configure(
+        &mut self,
+        id: GroupId,
+        new: GroupConfig,
+        me: NodeId,
+        out: &mut Effects,
+        now: Instant,
+    ) {
+        let old = core::mem::replace(&mut self.config, new);
+        let new = &self.config;
+        self.is_ours = new.nodes.contains(&me);
+        self.checks.configure(if self.is_ours { &new.checks } else { &[] }, out, now);
+        let name =
+            |it: &GroupConfig| it.replica.and_then(|_| it.services.first()).map(|it| it.name);
+        if !self.is_ours || name(&old) != name(new) {
+            self.replica = None;
+            out.abandon(|_, job| matches!(job, Job::Replica(group, ..) if *group == id));
+        }
+        if self.is_ours && new.replica.is_some() {
+            self.replica.get_or_insert_default();
+        }
+        let earlier = |new: &ServiceConfig| old.services.iter().position(|it| it.name == new.name);
+        self.failures
+            .set_limits(new.budget, new.services.iter().map(|it| (it.restarts, earlier(it))));
+        let probes: Vec<_> = new.services.iter().map(|service| service.probes).collect();
+        self.lifecycle.set_services(&probes, new.replica.is_some());
+        if old.services == new.services {
+            return;
+        }
+        self.strays.forget();
+        if self.lifecycle.is_up() {
+            let is_monitored = self.lifecycle.progress() == Progress::Up;
+            for (service, new) in self.services.iter_mut().zip(&new.services) {
+                service.configure(*new, is_monitored, now);
+            }
+        } else {
+            self.services = new.services.iter().copied().map(Service::new).collect();
+        }
+    }
+
+    /// Begins to stop, and monitors nothing any more.
+    pub(super) fn stop(&mut self) -> Option<Step> {
+        self.forget_monitors();
+        self.lifecycle.stop()
+    }
+
+    /// Monitors no service until the monitors are armed again.
+    pub(super) fn forget_monitors(&mut self) {
+        self.services.iter_mut().for_each(|service| service.monitor_due = None);
+    }
+
+    /// Takes in whether another machine has its addresses, which ends a start that has not taken
+    /// them.
+    pub(super) fn handle_probed(&mut self, conflict: Option<String>) -> Option<Step> {
+        let is_free = conflict.is_none();
+        self.may_conflict |= !is_free;
+        self.conflict = conflict;
+        self.lifecycle.probed(is_free)
+    }
+
+    pub(super) fn poll_timeout(&self) -> Option<Instant> {
+        let own =
+            [self.retry, self.failures.poll_timeout(), self.checks.poll_timeout(), self.strays.due];
+        own.into_iter().chain(self.services.iter().map(|it| it.monitor_due)).flatten().min()
+    }
+}

@@ -1,0 +1,150 @@
+//! What an operator orders.
+
+use lifesign_core::admin::{AdminCommand, Stamp};
+use lifesign_core::engine::{CommandRefusal, Obstacle};
+use lifesign_core::group::{GroupId, Reason, Role};
+use lifesign_core::node::NodeId;
+use lifesign_core::time::Instant;
+
+use super::Node;
+use crate::effect::News;
+use crate::engine::{Call, Driven};
+
+/// Why an order is refused.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Refusal {
+    /// The server is leaving.
+    Leaving,
+    /// The group follows this one, which would have to go.
+    Follows(GroupId),
+    /// The server is on standby as a whole.
+    Standby,
+    /// What is meant is in maintenance until this moment.
+    Maintenance(Instant),
+    /// The order is taken, and this keeps the server from the group.
+    Obstacle(Obstacle),
+}
+
+impl<E: Driven> Node<E> {
+    /// Has this server give a group away, or all groups.
+    ///
+    /// # Errors
+    /// Why nothing is done.
+    pub fn order_standby(&mut self, group: Option<GroupId>, now: Instant) -> Result<(), Refusal> {
+        self.begin_input(now);
+        if self.engine.is_leaving() {
+            return Err(Refusal::Leaving);
+        }
+        if let Some(leader) = group.and_then(|id| self.group(id)?.config.with) {
+            return Err(Refusal::Follows(leader));
+        }
+        self.refuse_in_maintenance(group)?;
+        self.call(Call::Standby(group));
+        Ok(())
+    }
+
+    /// Has this server take a group, or all groups, whatever has failed here. Returns whether that
+    /// has to wait until the server can claim anything.
+    ///
+    /// # Errors
+    /// Why nothing is done, or what stands in the way.
+    pub fn order_takeover(
+        &mut self,
+        group: Option<GroupId>,
+        now: Instant,
+    ) -> Result<bool, Refusal> {
+        self.begin_input(now);
+        if self.engine.is_leaving() {
+            return Err(Refusal::Leaving);
+        } else if group.is_some() && self.engine.is_standby() {
+            return Err(Refusal::Standby);
+        }
+        self.refuse_in_maintenance(group)?;
+        let is_meant = |id: &GroupId| group.is_none_or(|group| group == *id);
+        for id in self.ids().filter(is_meant) {
+            self.clear_damping(id);
+            self.forgive(id);
+        }
+        self.call(Call::Takeover(group));
+        for id in self.ids().filter(is_meant) {
+            let waits = self.is_outranked(id) || (group.is_none() && self.is_too_early(id));
+            if let Some(it) = self.groups.get_mut(id.index()) {
+                it.is_asked_for = waits || (it.is_asked_for && group.is_some());
+            }
+        }
+        // A single group that is not even claimed now has something of its own in the way.
+        let is_idle =
+            |id: &GroupId| self.engine.group(*id).is_some_and(|it| it.role() == Role::Idle);
+        let unclaimed = group.filter(|id| is_idle(id) && !self.is_outranked(*id));
+        match unclaimed.and_then(|id| self.engine.obstacle(id)) {
+            Some(obstacle) => Err(Refusal::Obstacle(obstacle)),
+            None => Ok(self.groups.iter().any(|group| group.is_asked_for)),
+        }
+    }
+
+    /// Passes on an order for the whole cluster.
+    ///
+    /// # Errors
+    /// Why it is not passed on.
+    pub fn order_cluster(
+        &mut self,
+        command: &AdminCommand,
+        now: Instant,
+    ) -> Result<Stamp, CommandRefusal> {
+        self.begin_input(now);
+        self.turn.has_events = true;
+        self.engine.handle_command(command, self.now)
+    }
+
+    /// Takes a person's word that the start of `server` is off whose fencing is
+    /// [awaited](crate::fencing::Fencing::awaited).
+    pub fn confirm_fenced(&mut self, server: NodeId, now: Instant) {
+        self.begin_input(now);
+        let fenced = self.fencing.confirm(server, &self.engine, &mut self.out);
+        self.tell_fenced(fenced);
+    }
+
+    pub(super) fn leave(&mut self) {
+        if !self.engine.is_leaving() {
+            self.out.tell(News::Leaving(self.reload.restart));
+        }
+        self.call(Call::Leave);
+    }
+
+    /// Carries out what was too early of a takeover, unless a standby has come since.
+    pub(super) fn resume_takeover(&mut self, id: GroupId) {
+        let is_asked_for = self.group(id).is_some_and(|group| group.is_asked_for);
+        if !is_asked_for || self.is_too_early(id) || self.is_outranked(id) {
+            return;
+        }
+        self.groups.get_mut(id.index()).into_iter().for_each(|group| group.is_asked_for = false);
+        if self.engine.group(id).is_some_and(|state| !state.is_standby()) {
+            self.call(Call::Takeover(Some(id)));
+        }
+    }
+
+    fn refuse_in_maintenance(&self, group: Option<GroupId>) -> Result<(), Refusal> {
+        let mut meant = self.ids().filter(|id| group.is_none_or(|group| group == *id));
+        let end = meant.find_map(|id| self.engine.maintenance_end(id));
+        end.map_or(Ok(()), |until| Err(Refusal::Maintenance(until)))
+    }
+
+    /// Returns whether this server cannot claim a group yet because it has just started.
+    fn is_too_early(&self, id: GroupId) -> bool {
+        match self.engine.obstacle(id) {
+            // With a disk that fails, the takeover would come when nobody expects it any more.
+            Some(Obstacle::Unreserved(_)) => self.saving.tokens_error().is_none(),
+            obstacle => matches!(obstacle, Some(Obstacle::Settling(_))),
+        }
+    }
+
+    /// Returns whether this server has just withdrawn its claim for that of another one. That one
+    /// may hold the group already, and say so only with its next heartbeat.
+    fn is_outranked(&self, id: GroupId) -> bool {
+        let recent = self.engine.config().timing.heartbeat.times(2);
+        let withdrawn = self.engine.group(id).map(|state| state.reason());
+        matches!(withdrawn, Some((Reason::BetterClaim(_), at)) if self.now.since(at) < recent)
+            && matches!(self.engine.obstacle(id), Some(Obstacle::ClaimedBy(_)))
+    }
+}

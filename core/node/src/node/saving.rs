@@ -1,0 +1,111 @@
+//! What is on its way to the disk, and tried again until it is there.
+
+use alloc::string::String;
+use alloc::vec::Vec;
+use core::mem::discriminant;
+
+use lifesign_core::admin::Stamp;
+use lifesign_core::group::GroupSet;
+use lifesign_core::time::Instant;
+
+use super::Node;
+use crate::alert::Alert;
+use crate::effect::{Effect, Save};
+use crate::engine::{Call, Driven};
+
+/// The latest of each kind that is not known to be on the disk.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Saving {
+    pending: Vec<Pending>,
+    /// The groups that the engine may hold under tokens that are not saved.
+    unsaved: GroupSet,
+}
+
+#[derive(Clone, Debug)]
+struct Pending {
+    save: Save,
+    retry: Option<Instant>,
+    /// Why the last attempt of this kind has failed.
+    error: Option<String>,
+}
+
+impl Saving {
+    pub(super) fn tokens_error(&self) -> Option<&str> {
+        self.pending.iter().find(|it| matches!(it.save, Save::Tokens(_)))?.error.as_deref()
+    }
+
+    pub(super) fn alerts(&self) -> impl Iterator<Item = (Alert, &str)> {
+        self.pending.iter().filter_map(|pending| {
+            let alert = match pending.save {
+                Save::Tokens(_) => Alert::TokensUnsaved,
+                Save::Record(_) => Alert::RecordUnsaved,
+                Save::AdminState(_) => Alert::AdminStateUnsaved,
+                Save::TestedLines(_) => Alert::LinesUnsaved,
+            };
+            Some((alert, pending.error.as_deref()?))
+        })
+    }
+
+    pub(super) fn poll_timeout(&self) -> Option<Instant> {
+        self.pending.iter().filter_map(|pending| pending.retry).min()
+    }
+
+    fn of_kind(&mut self, save: Save) -> Option<&mut Pending> {
+        self.pending.iter_mut().find(|it| discriminant(&it.save) == discriminant(&save))
+    }
+}
+
+impl<E: Driven> Node<E> {
+    /// Returns whether the admin state with this stamp, which is the engine's, is on the disk.
+    #[must_use]
+    pub fn is_saved(&self, stamp: Stamp) -> bool {
+        self.saving.pending.iter().all(|pending| pending.save != Save::AdminState(stamp))
+    }
+
+    pub(super) fn save(&mut self, save: Save) {
+        match self.saving.of_kind(save) {
+            Some(pending) => (pending.save, pending.retry) = (save, None),
+            None => self.saving.pending.push(Pending { save, retry: None, error: None }),
+        }
+        self.out.push(Effect::Save(save));
+    }
+
+    pub(super) fn handle_saved(&mut self, save: Save, result: Result<(), String>) {
+        match (save, &result) {
+            (Save::Tokens(token), Ok(())) => self.call(Call::Reserved(token)),
+            (Save::Record(record), Ok(())) => self.call(Call::SavedRecord(record)),
+            _ => {}
+        }
+        if let Some(pending) = self.saving.of_kind(save).filter(|it| it.save == save) {
+            match result {
+                Ok(()) => self.saving.pending.retain(|pending| pending.save != save),
+                Err(error) => {
+                    (pending.retry, pending.error) =
+                        (Some(self.now + self.config.retry), Some(error));
+                }
+            }
+        }
+        self.allow_unsaved_tokens();
+    }
+
+    pub(super) fn retry_saving(&mut self) {
+        for pending in &mut self.saving.pending {
+            if pending.retry.take_if(|due| self.now.has_reached(*due)).is_some() {
+                self.out.push(Effect::Save(pending.save));
+            }
+        }
+    }
+
+    /// While tokens cannot be saved, groups without services go on without that. No service is
+    /// given their tokens, and that they have one holder does not rest on the disk.
+    pub(super) fn allow_unsaved_tokens(&mut self) {
+        let is_failing = self.saving.tokens_error().is_some();
+        let groups = self.groups().filter(|(_, group)| {
+            is_failing && !group.config.nodes.is_empty() && group.config.services.is_empty()
+        });
+        let groups = groups.map(|(id, _)| id).collect();
+        if core::mem::replace(&mut self.saving.unsaved, groups) != groups {
+            self.call(Call::AllowUnsaved(groups));
+        }
+    }
+}

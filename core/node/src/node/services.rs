@@ -1,0 +1,105 @@
+//! The commands of services, their monitors, and what is done about a service that is dead.
+
+use lifesign_core::group::GroupId;
+
+use super::Node;
+use crate::effect::{Job, News, ServiceCommand};
+use crate::engine::Driven;
+use crate::failures::Remedy;
+use crate::input::{Outcome, Said};
+use crate::lifecycle::{Progress, Step};
+use crate::service::{Action, Judged};
+
+impl<E: Driven> Node<E> {
+    pub(super) fn run_service(&mut self, id: GroupId, at: usize, action: Action) {
+        let token = self.engine.group(id).and_then(|state| state.role().token());
+        let Some(group) = self.groups.get_mut(id.index()) else { return };
+        let Some(service) = group.services.get_mut(at) else { return };
+        // A replica that could not be demoted is stopped, and so on in turns.
+        let is_replica = at == 0 && group.config.replica.is_some();
+        let is_forced = is_replica && action == Action::Stop && service.stops % 2 == 1;
+        if service.begin(action) {
+            group.change_since = self.now;
+        }
+        let elapsed = self.now.since(group.change_since);
+        let command = ServiceCommand { group: id, service: at, action, elapsed, is_forced };
+        self.out.run(Job::Service(command, token.unwrap_or_default()));
+    }
+
+    /// Ends the start command of a group that runs, or returns the next step if none does.
+    pub(super) fn cancel_start(&mut self, id: GroupId) -> Option<Step> {
+        if self.out.cancel(|job| is_command(job, id, &[Action::Look, Action::Start])) {
+            return None;
+        }
+        self.groups.get_mut(id.index())?.lifecycle.nothing_to_cancel()
+    }
+
+    /// Has every service of a group that is up monitored from now on.
+    pub(super) fn arm_monitors(&mut self, id: GroupId) {
+        self.end_monitors(id);
+        for service in self.groups.get_mut(id.index()).into_iter().flat_map(|it| &mut it.services) {
+            service.arm_monitor(self.now);
+        }
+    }
+
+    /// Ends the monitors of a group: what they would find is no news of what is up after this.
+    pub(super) fn end_monitors(&mut self, id: GroupId) {
+        self.out.abandon(|_, job| is_command(job, id, &[Action::Monitor]));
+        if let Some(group) = self.groups.get_mut(id.index()) {
+            group.forget_monitors();
+        }
+    }
+
+    /// Asks the services of a group whose time has come whether they are well.
+    pub(super) fn monitor(&mut self, id: GroupId) {
+        for at in 0..self.group(id).map_or(0, |group| group.services.len()) {
+            let service = self.groups.get_mut(id.index()).and_then(|it| it.services.get_mut(at));
+            let is_due = |due: &mut _| self.now.has_reached(*due);
+            if service.and_then(|it| it.monitor_due.take_if(is_due)).is_some() {
+                self.run_service(id, at, Action::Monitor);
+            }
+        }
+    }
+
+    pub(super) fn handle_service_ended(
+        &mut self,
+        command: ServiceCommand,
+        outcome: Outcome,
+        said: Said,
+    ) {
+        let ServiceCommand { group: id, service: at, action, .. } = command;
+        // In maintenance a dead service is shown and monitored on, and nothing is done about it.
+        let is_left_alone = self.engine.maintenance_end(id).is_some();
+        let Some(group) = self.groups.get_mut(id.index()) else { return };
+        let is_up = group.lifecycle.progress() == Progress::Up;
+        let service = group.services.get_mut(at).filter(|_| is_up || action != Action::Monitor);
+        let Some(service) = service else { return };
+        let judged = service.handle_ended(action, outcome, said, self.now);
+        if let Judged::Failed(Some(said)) = &judged {
+            group.failures.note(Some((at, action)), said);
+        }
+        match judged {
+            Judged::Unmonitored => {}
+            _ if action != Action::Monitor => {
+                self.advance(id, |group| group.lifecycle.done(at, action, judged == Judged::Good));
+            }
+            Judged::Failed(_) if !is_left_alone => self.handle_dead(id, at),
+            _ => service.arm_monitor(self.now),
+        }
+    }
+
+    /// Begins to restart a service in place that its monitor has found dead, or gives its group up.
+    fn handle_dead(&mut self, id: GroupId, at: usize) {
+        let Some(group) = self.groups.get_mut(id.index()) else { return };
+        if group.failures.handle_dead(at, self.now) == Remedy::Move {
+            return self.take_steps(id, Some(Step::Failed));
+        }
+        self.end_monitors(id);
+        self.out.tell(News::Restarting(id, at));
+        self.advance(id, |group| group.lifecycle.restart(at));
+    }
+}
+
+fn is_command(job: &Job, group: GroupId, actions: &[Action]) -> bool {
+    matches!(job, Job::Service(it, _) if it.group == group && actions.contains(&it.action))
+}

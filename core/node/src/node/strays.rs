@@ -1,0 +1,124 @@
+//! Services that run here while their group does not: a standby sweeps them now and then.
+
+use alloc::vec::Vec;
+
+use lifesign_core::group::GroupId;
+use lifesign_core::time::Instant;
+
+use super::Node;
+use crate::effect::{Job, News};
+use crate::engine::Driven;
+use crate::first_sweep::Swept;
+use crate::input::Outcome;
+use crate::service::Action;
+use crate::sweep::{Fate, Finding, Occasion, Pass, is_local};
+
+/// The sweeps of one group.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Strays {
+    /// When the next one begins. There is none while the group is up, or one is under way.
+    pub(super) due: Option<Instant>,
+    pass: Option<Pass>,
+    /// The services that could not be stopped.
+    pub(super) stuck: Vec<usize>,
+    /// Those whose monitor succeeds whether or not they run.
+    always_well: Vec<usize>,
+}
+
+impl Strays {
+    /// Forgets all services, because they are others now. A command that runs is waited for.
+    pub(super) fn forget(&mut self) {
+        self.pass.iter_mut().for_each(Pass::clear);
+        self.stuck.clear();
+        self.always_well.clear();
+    }
+
+    /// Takes in what has become of a service, and returns whether that is news.
+    fn take_in(&mut self, service: usize, fate: Option<Fate>) -> bool {
+        let was_stuck = self.stuck.contains(&service);
+        self.stuck.retain(|other| *other != service);
+        match fate {
+            Some(Fate::Stuck) => self.stuck.push(service),
+            Some(Fate::AlwaysWell) => self.always_well.push(service),
+            Some(Fate::Stopped) | None => {}
+        }
+        !(was_stuck && fate == Some(Fate::Stuck))
+    }
+}
+
+impl<E: Driven> Node<E> {
+    pub(super) fn take_in_first_sweep(&mut self, swept: &Swept) {
+        for (id, service, fate) in &swept.0 {
+            if let Some(group) = self.groups.get_mut(id.index()) {
+                group.strays.take_in(*service, Some(*fate));
+            }
+        }
+    }
+
+    /// Begins a sweep of a group that is not up here, if its time has come.
+    pub(super) fn sweep(&mut self, id: GroupId) {
+        let Some(group) = self.groups.get_mut(id.index()) else { return };
+        let (config, strays) = (&group.config, &mut group.strays);
+        if !group.is_ours || group.lifecycle.is_up() {
+            strays.due = None;
+            return strays.stuck.clear();
+        }
+        // A replica is looked after all the time.
+        let first = usize::from(config.replica.is_some());
+        let is_swept = |at: usize| at >= first && !strays.always_well.contains(&at);
+        let services = config.services.iter().enumerate();
+        let services = services.filter(|(at, service)| is_swept(*at) && is_local(service));
+        let is_left_alone = self.engine.maintenance_end(id).is_some() || self.engine.is_leaving();
+        let interval = services.map(|(_, service)| service.monitor_interval).min();
+        let next = interval.filter(|_| strays.pass.is_none() && !is_left_alone);
+        let due = next.map(|it| strays.due.map_or(self.now + it, |due| due.min(self.now + it)));
+        if due.is_none_or(|due| !self.now.has_reached(due)) {
+            strays.due = due;
+            return;
+        }
+        let occasion =
+            if strays.stuck.is_empty() { Occasion::Routine } else { Occasion::Suspicion };
+        (strays.pass, strays.due) = (Some(Pass::new(id, config, occasion, is_swept)), None);
+        self.continue_sweep(id);
+    }
+
+    pub(super) fn handle_swept(&mut self, id: GroupId, outcome: Outcome) {
+        let finding = if let Outcome::Shown(it) = outcome { it } else { Finding::Unknown };
+        let Some(strays) = self.groups.get_mut(id.index()).map(|it| &mut it.strays) else { return };
+        let Some(pass) = &mut strays.pass else { return };
+        let asked = pass.asked();
+        match (pass.handle(finding), asked) {
+            (Some((service, fate)), _) if strays.take_in(service, Some(fate)) => {
+                self.out.tell(News::Swept(id, service, fate));
+            }
+            (None, Some(service)) if finding == Finding::Down => _ = strays.take_in(service, None),
+            _ => {}
+        }
+        self.continue_sweep(id);
+        self.resume_start(id);
+    }
+
+    /// Ends the sweep of a group that is to start, and returns whether the start has to wait: a
+    /// stop that has begun is brought to its end.
+    pub(super) fn interrupt_sweep(&mut self, id: GroupId) -> bool {
+        let Some(group) = self.groups.get_mut(id.index()) else { return false };
+        let Some(pass) = &mut group.strays.pass else { return false };
+        pass.interrupt();
+        let is_question = |job: &Job| match job {
+            Job::Sweep(it) => it.group == id && it.action == Action::Look,
+            _ => false,
+        };
+        if self.out.abandon(|_, job| is_question(job)) {
+            group.strays.pass = None;
+        }
+        group.strays.pass.is_some()
+    }
+
+    fn continue_sweep(&mut self, id: GroupId) {
+        let Some(strays) = self.groups.get_mut(id.index()).map(|it| &mut it.strays) else { return };
+        match strays.pass.as_mut().and_then(|pass| pass.poll_command(self.now)) {
+            Some(command) => _ = self.out.run(Job::Sweep(command)),
+            None => strays.pass = None,
+        }
+    }
+}

@@ -1,0 +1,91 @@
+//! The steps by which a changed configuration becomes active.
+//!
+//! A reload reads the keys and then the file. What concerns this server alone is active at once.
+//! The rest is proposed to the engine, which has the servers agree on it. While a change is under
+//! way, groups lose what it takes from them before a frame says that this server counts its votes.
+//! What they gain comes when it is in force.
+
+use alloc::string::String;
+
+use lifesign_core::change::Digest;
+
+/// How a configuration differs from the one in force.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct File {
+    /// By which digest the servers agree on it.
+    pub digest: u32,
+    /// The digest of the file alone, whatever numbers its members get.
+    pub plain: u32,
+    /// Whether it changes something that no running process can.
+    pub needs_stop: bool,
+    /// Whether it gives the cluster another name.
+    pub is_renamed: bool,
+}
+
+/// What becomes of a file that was read.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Proposal {
+    /// The servers have nothing to agree on, or cannot do so while they run.
+    None,
+    /// It is to be [offered](crate::Node::offer) with the epoch in which it was read first.
+    Offer {
+        /// That epoch.
+        epoch: u32,
+        /// Whether the servers have agreed on something else since.
+        is_outdated: bool,
+        /// Whether it differs from what is in force.
+        is_other: bool,
+    },
+}
+
+/// Why the servers cannot take a file while they run.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Obstacle {
+    /// A member cannot take part in a change.
+    Member,
+    /// It changes something that no running process can.
+    NeedsStop,
+}
+
+/// Why a process leaves to be started again.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Restart {
+    /// The servers name each other by other numbers than it does.
+    Numbers,
+    /// The configuration in force has something that no running process can change.
+    Devices,
+}
+
+/// How far a reload is.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) enum Reading {
+    #[default]
+    Nothing,
+    File,
+    /// Another reload was asked for while the file was being read.
+    FileAndAgain,
+}
+
+/// What is known of the configuration file.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Reload {
+    /// Whether the file is read once the keys are.
+    pub(crate) awaits_keys: bool,
+    pub(crate) reading: Reading,
+    /// What is wrong with the file.
+    pub(crate) error: Option<String>,
+    /// The plain digest of the file that was read last, and the epoch in which it was read first.
+    pub(crate) last_read: (u32, u32),
+    /// The digest of the configuration that the engine has last told of.
+    pub(crate) running: u32,
+    /// What the engine has beside the configuration in force.
+    pub(crate) offered: Option<File>,
+    /// The change whose votes are counted: what it takes away is gone.
+    pub(crate) next: Option<Digest>,
+    pub(crate) waits_for_group: bool,
+    pub(crate) restart: Option<Restart>,
+}
