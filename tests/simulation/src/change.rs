@@ -1,8 +1,8 @@
 //! A cluster whose settings change while it runs: members come and go, votes and addresses move, in
 //! all weathers. Who answers for an address is judged, whatever group it belongs to.
 //!
-//! Each member runs the real core, with a clock, a disk and numbers for the others of its own. The
-//! time goes in steps of a millisecond.
+//! Each member runs the real node or witness, with a clock, a disk and numbers for the others of
+//! its own. The time goes in steps of a millisecond.
 
 pub mod files;
 mod member;
@@ -10,6 +10,8 @@ mod member;
 use std::collections::{HashMap, VecDeque};
 
 use lifesign_core::change::{Digest, Version};
+use lifesign_core::node::BootId;
+use lifesign_node::effect::Note;
 
 use self::files::{FILES, HEARTBEAT, digest};
 use self::member::Member;
@@ -22,8 +24,16 @@ pub const WITNESS: usize = 4;
 const GROUPS: usize = 2;
 const LINKS: usize = 1;
 
-/// A frame on its way to a host.
-type Parcel = (usize, Vec<u8>);
+/// What a host sends to all others.
+#[derive(Clone, Debug)]
+enum Sent {
+    Frame(Vec<u8>),
+    /// A note of this start of a server.
+    Note(BootId, Note),
+}
+
+/// That, on its way to one host.
+type Parcel = (usize, Sent);
 
 /// An administrator who copies a file to one server after the other, and reloads each.
 #[derive(Clone, Copy, Debug)]
@@ -113,6 +123,27 @@ impl World {
     /// Copies a file to one server and reloads it.
     pub fn push(&mut self, server: usize, file: usize) {
         self.members[server].read(file);
+    }
+
+    /// Gives one server a file for all servers, as `lifesign apply` does.
+    pub fn apply(&mut self, server: usize, file: usize) {
+        self.members[server].apply(file);
+    }
+
+    /// Has a server find every file wrong that another one offers.
+    pub fn make_refuse(&mut self, server: usize) {
+        self.members[server].refuses = true;
+    }
+
+    /// Has so many of a hundred frames and notes lost.
+    pub const fn lose(&mut self, percent: u64) {
+        self.loss = percent;
+    }
+
+    /// Returns the file that lies on a server.
+    #[must_use]
+    pub fn file(&self, server: usize) -> usize {
+        self.members[server].file
     }
 
     /// Ends a host's process, and starts it again after `pause`.
@@ -218,7 +249,7 @@ impl World {
         Ok(())
     }
 
-    fn send(&mut self, from: usize, bytes: &[u8]) {
+    fn send(&mut self, from: usize, sent: &Sent) {
         for to in (0..MEMBERS).filter(|to| *to != from) {
             if self.cut[from][to] || self.random.below(100) < self.loss {
                 continue;
@@ -226,7 +257,7 @@ impl World {
             let copies = if !self.quiet && self.random.below(20) == 0 { 2 } else { 1 };
             for _ in 0..copies {
                 let at = usize::try_from(self.random.below(self.delay)).unwrap_or(0);
-                self.wire[at].push((to, bytes.to_vec()));
+                self.wire[at].push((to, sent.clone()));
             }
         }
     }

@@ -7,7 +7,7 @@ use crate::fault::{Fault, Manner, Order};
 use crate::scene::{Holder, Scene, Taker};
 
 /// The kinds of faults that a plan is drawn from.
-pub const KINDS: [&str; 56] = [
+pub const KINDS: [&str; 58] = [
     "loss",
     "burst",
     "delay",
@@ -22,6 +22,8 @@ pub const KINDS: [&str; 56] = [
     "crash-in",
     "boot",
     "pause",
+    "stall",
+    "flap",
     "freeze",
     "suspend",
     "clock-rate",

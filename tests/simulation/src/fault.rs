@@ -87,7 +87,7 @@ pub enum Fault {
     /// are.
     Heal,
 
-    /// The process dies; its kernel answers on until the lease ends.
+    /// The process dies; its kernel answers on until the lease ends, and its services run on.
     Kill {
         /// Whose.
         host: u8,
@@ -115,6 +115,15 @@ pub enum Fault {
     Pause {
         /// Whose.
         host: u8,
+        /// How long.
+        span: Micros,
+    },
+    /// The process stalls in the middle of a turn, between two effects.
+    Stall {
+        /// Whose.
+        host: u8,
+        /// After how many more effects.
+        effects: u16,
         /// How long.
         span: Micros,
     },
@@ -153,7 +162,7 @@ pub enum Fault {
         /// Whose.
         host: u8,
     },
-    /// Tokens cannot be saved for a while.
+    /// The disk is full for a while.
     SaveFails {
         /// Whose.
         host: u8,
@@ -176,8 +185,17 @@ pub enum Fault {
         /// How they behave.
         manner: Manner,
     },
+    /// The health check of a group passes and fails in turns from now on.
+    Flap {
+        /// Whose.
+        host: u8,
+        /// Of which group.
+        group: u8,
+        /// How long each turn lasts.
+        span: Micros,
+    },
 
-    /// An operator, or the shell around the engine, says something.
+    /// An operator says something, or the machine changes.
     Order {
         /// To whom.
         host: u8,

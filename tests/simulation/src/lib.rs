@@ -1,6 +1,6 @@
 //! What lifesign promises, tried in virtual time.
 //!
-//! [`world`] runs the real engines and the real witness in virtual time, with clocks that disagree,
+//! [`world`] runs the real nodes and the real witness in virtual time, with clocks that disagree,
 //! links that lose, delay, duplicate and reorder, and processes that are killed, paused and
 //! restarted. It watches from outside which node answers for each group: the kernel lease is an
 //! actor of its own with its own clock. [`fault`] lists what can go wrong in it. What is [`seen`]

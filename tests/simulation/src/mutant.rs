@@ -106,7 +106,7 @@ mod tests {
         for mutant in list::all() {
             assert!(!mutant.changes.is_empty(), "{} changes nothing", mutant.name);
             for change in mutant.changes {
-                let source = std::fs::read_to_string(root.join(change.file)).unwrap();
+                let source = std::fs::read_to_string(root.join(change.file)).unwrap_or_default();
                 let changed = change.apply(&source);
                 if changed.is_err() || changed == Ok(source) {
                     wrong.push(format!("{}: {:?}: {}", mutant.name, changed.err(), change.find));

@@ -13,6 +13,7 @@
 //! | who is where others are, or are not | `places` |
 //! | who is ready for what | `readiness` |
 //! | how long nobody answers, and that healing brings everything back | `service` |
+//! | that a guarded service never runs twice | `twice` |
 //! | resets, and proof where `fence` asks for it | `resets` |
 //! | what goes out on serial lines | `lines` |
 //!
@@ -28,6 +29,7 @@ mod readiness;
 mod resets;
 mod service;
 mod terms;
+mod twice;
 mod verdict;
 
 #[cfg(test)]
@@ -49,6 +51,7 @@ use readiness::Readiness;
 use resets::{Request, Resets};
 use service::Service;
 use terms::{ROUNDING, Terms, Voters};
+use twice::Running;
 use verdict::Verdicts;
 
 /// One member, as far as it can be seen.
@@ -77,6 +80,7 @@ pub struct Oracle {
     resets: Resets,
     places: Places,
     readiness: Readiness,
+    running: Running,
     service: Service,
     verdicts: Verdicts,
 }
@@ -100,6 +104,7 @@ impl Oracle {
             resets: Resets::default(),
             places: Places::new(&terms),
             readiness: Readiness::new(&terms),
+            running: Running::default(),
             service: Service::new(&terms),
             verdicts: Verdicts::default(),
             terms,
@@ -126,6 +131,7 @@ impl Oracle {
             Seen::Answers { host, group, token, until } => {
                 self.judge_answers(host, group, token, until, at);
             }
+            Seen::Service { host, group, runs } => self.judge_service(host, group, runs, at),
             Seen::Silent { host, group } => self.silent(host, group, at),
             Seen::Role { host, group, role, reason } => self.role(host, group, role, reason, at),
             Seen::Peer { host, peer, condition } => self.judge_peer(host, peer, condition, at),
@@ -187,6 +193,18 @@ impl Oracle {
     #[must_use]
     pub fn convergence(&self) -> Micros {
         self.terms.convergence(self.service.has_failed)
+    }
+
+    /// Returns the same for a run in which no start or stop has failed.
+    #[must_use]
+    pub fn convergence_without_failures(&self) -> Micros {
+        self.terms.convergence(false)
+    }
+
+    /// Takes note of what a trial on a clone of the world has found. Any broken assumption excuses
+    /// it.
+    pub fn convict(&mut self, wrong: Wrong) {
+        self.verdicts.blame(wrong, |_| true);
     }
 
     fn member(&self, host: u8) -> Option<&Member> {
@@ -301,6 +319,17 @@ impl Oracle {
             _ => None,
         };
         broken.into_iter().for_each(|assumption| self.verdicts.broke(assumption));
+        if let Fault::Stall { span, .. } = *fault {
+            // It begins within so many effects, of which each heartbeat has several.
+            self.service.broken_until(at + span + 20 * self.terms.heartbeat);
+        }
+        // A reset that has failed is asked for again after a pause.
+        self.service.has_failed |= matches!(fault, Fault::ResetStuck { stuck: true });
+        if let Fault::SaveFails { host, .. } = *fault
+            && self.terms.is_bare
+        {
+            self.verdicts.broke(Assumption::StateKept { host });
+        }
         if let Fault::Pause { span, .. }
         | Fault::Freeze { span, .. }
         | Fault::Suspend { span, .. }

@@ -94,6 +94,15 @@ pub enum Seen {
         /// Which group.
         group: u8,
     },
+    /// The service of a group begins or ceases to run on a server.
+    Service {
+        /// The server.
+        host: u8,
+        /// The group.
+        group: u8,
+        /// Whether it runs from now on.
+        runs: bool,
+    },
     /// What a voter has promised now; also said when it is renewed, and with `None` when it is
     /// freed before its end.
     Promised {

@@ -134,6 +134,7 @@ fn halve(fault: &mut Fault) -> bool {
         | Fault::Suspend { span, .. }
         | Fault::SaveFails { span, .. }
         | Fault::SaveSlow { span, .. }
+        | Fault::Stall { span, .. }
         | Fault::HoldBack { span, .. }
         | Fault::Reflect { span, .. }
         | Fault::Reorder { span, .. }

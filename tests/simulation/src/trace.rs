@@ -58,6 +58,13 @@ impl Trace {
                 (*voter, format!("promises group {group} to {to}"))
             }
             Seen::Decreed { host, stamp, .. } => (*host, format!("knows word {stamp:?}")),
+            Seen::Service { host, group, runs } => (
+                *host,
+                format!(
+                    "{} the service of group {group}",
+                    if *runs { "runs" } else { "has ended" }
+                ),
+            ),
             Seen::Saved { host, token } => (*host, format!("has saved token {token}")),
             Seen::Peer { host, peer, condition } => (*host, format!("sees {peer}: {condition:?}")),
             Seen::Clock { host, error_ppm } => {

@@ -8,19 +8,19 @@
 //! | what | where |
 //! |---|---|
 //! | machines, their clocks and disks | `host`, `clock` |
-//! | one wake-up of a process | `process`, `cable`, `dongle` |
-//! | what the shell does for it | `errand`, `word` |
+//! | one wake-up of a process | `process`, `server`, `cable`, `dongle` |
+//! | what runs beside it: agents, health checks, the disk | `executor`, `word` |
 //! | what goes on without it: kernel lease, watchdog, standstill | `kernel` |
 //! | frames on their way | `queue`, `network`, `serial`, `line` |
 //! | faults, and somebody who means ill | `apply`, `attack` |
-//! | what is seen of it all | `observe`, `resets` |
+//! | what is seen of it all | `observe`, `resets`, `status` |
 
 mod apply;
 mod attack;
 mod cable;
 mod clock;
 mod dongle;
-mod errand;
+mod executor;
 mod host;
 mod kernel;
 mod line;
@@ -30,15 +30,20 @@ mod process;
 mod queue;
 mod resets;
 mod serial;
+mod server;
 mod setup;
 mod start;
+mod status;
 mod word;
 
 pub use line::Line as SerialLine;
 pub use network::Network;
 pub use observe::{Counts, Line};
 pub use resets::Pulse;
+pub use server::Daemon;
 pub use setup::{Neighbours, Setup, Wiring};
+
+use std::collections::BTreeMap;
 
 use lifesign_core::auth::{KEY_LEN, Key, KeyId, Keyring};
 use lifesign_core::engine::{Condition, Engine};
@@ -46,6 +51,8 @@ use lifesign_core::frame::MAX_FRAME_LEN;
 use lifesign_core::node::BootId;
 use lifesign_core::time::Instant;
 use lifesign_core::witness::Witness;
+use lifesign_node::effect::Note;
+use lifesign_node::input::Input;
 
 use crate::random::Random;
 use crate::seen::{End, Seen};
@@ -67,20 +74,22 @@ pub const GROUPS: usize = 4;
 /// The most links of a simulated cluster.
 pub const LINKS: usize = 4;
 
-/// A simulated server, with tables no larger than needed.
-pub type Server = Engine<MEMBERS, ECHOES, GROUPS, LINKS>;
+/// The engine of a simulated server.
+pub type Server = Engine;
 /// A simulated witness.
 pub type Arbiter = Witness<MEMBERS, ECHOES, GROUPS, LINKS>;
 /// The settings of a simulated server.
-pub type ServerConfig = lifesign_core::config::Config<GROUPS, LINKS>;
+pub type ServerConfig = lifesign_core::config::Config;
 
 /// Servers, witnesses and the network between them.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct World {
     setup: Setup,
     hosts: Hosts,
     queue: Queue,
     parcels: Parcels,
+    /// The notes that are on their way, by their numbers.
+    notes: BTreeMap<u64, (u64, Note)>,
     /// Where frames are written.
     buffer: Box<[u8; MAX_FRAME_LEN]>,
     now: Micros,
@@ -98,8 +107,6 @@ pub struct World {
     pub recording: bool,
     overwritten: usize,
     sight: Sight,
-    /// The last number of a frame that was told.
-    told_last: (u64, u64),
     /// How much was done.
     pub counts: Counts,
     /// The longest span in which nobody answered, for each group, since it was last cleared.
@@ -124,6 +131,7 @@ impl World {
             hosts: Hosts::new(&setup, &mut random),
             queue: Queue::default(),
             parcels: Parcels::default(),
+            notes: BTreeMap::new(),
             buffer: Box::new([0; MAX_FRAME_LEN]),
             now: begun,
             network: Network::whole(),
@@ -134,7 +142,6 @@ impl World {
             reset_stuck: false,
             resets: Resets::default(),
             sight: Sight::new(&setup, begun),
-            told_last: (0, 0),
             counts: Counts::default(),
             outage: vec![0; groups],
             random,
@@ -168,7 +175,8 @@ impl World {
         self.hosts.iter().map(|host| host.number).filter(|number| Hosts::is_own(*number)).collect()
     }
 
-    /// Kills the process on `number`. Its kernel answers on until the lease ends.
+    /// Kills the process on `number`. Its kernel answers on until the lease ends, and its services
+    /// run on.
     pub fn kill(&mut self, number: u8) {
         self.note(format!("{number} is killed"));
         self.end(number, End::Killed);
@@ -185,12 +193,14 @@ impl World {
     /// Ends the process on `number`, and unless it is killed alone, the machine with it.
     fn end(&mut self, number: u8, how: End) {
         let Some(host) = self.hosts.get_mut(number) else { return };
-        let ran = host.brain.take().is_some();
+        let ran = host.brain.take().is_some_and(|brain| !matches!(brain, Brain::Sweeping(_)));
         for (_, parcel) in std::mem::take(&mut host.inbox) {
             self.parcels.release(parcel);
         }
         let Some(host) = self.hosts.get_mut(number) else { return };
-        host.dies = None;
+        (host.dies, host.stall, host.told_stamp) = (None, None, None);
+        host.tasks.clear();
+        host.sites.iter_mut().for_each(|site| site.role = host::Site::default().role);
         host.promised.fill(None);
         host.conditions.fill(Condition::Unmet);
         if how != End::Killed {
@@ -223,9 +233,15 @@ impl World {
     /// Returns the server's engine, if it runs.
     #[must_use]
     pub fn engine(&self, number: u8) -> Option<&Server> {
+        self.daemon(number).map(|node| &**node.engine())
+    }
+
+    /// Returns what decides on the server, if it runs.
+    #[must_use]
+    pub fn daemon(&self, number: u8) -> Option<&Daemon> {
         match self.hosts.get(number)?.brain.as_ref()? {
-            Brain::Server(engine, _) => Some(engine),
-            Brain::Witness(_) | Brain::Dongle(_) => None,
+            Brain::Server(process) => Some(&process.node),
+            Brain::Sweeping(_) | Brain::Witness(_) | Brain::Dongle(_) => None,
         }
     }
 
@@ -234,7 +250,7 @@ impl World {
     pub fn witness(&self, number: u8) -> Option<&Arbiter> {
         match self.hosts.get(number)?.brain.as_ref()? {
             Brain::Witness(witness) => Some(witness),
-            Brain::Server(..) | Brain::Dongle(_) => None,
+            Brain::Server(_) | Brain::Sweeping(_) | Brain::Dongle(_) => None,
         }
     }
 
@@ -244,14 +260,20 @@ impl World {
         engine.or_else(|| self.witness(number).map(|it| it.member().sequence.boot()))
     }
 
-    /// Gives the engine on `number` an order, at its own present moment.
+    /// Calls the engine on `number` past its node, at its own present moment.
     pub fn order(&mut self, number: u8, order: impl FnOnce(&mut Server, Instant)) {
+        self.command(number, |node, now| order(node.engine_mut().get_mut(), now));
+    }
+
+    /// Gives the node on `number` a command, at its own present moment.
+    pub fn command(&mut self, number: u8, command: impl FnOnce(&mut Daemon, Instant)) {
         let now = self.now;
         self.by_hand();
         if let Some(host) = self.hosts.get_mut(number) {
             let local = host.local(now);
-            if let Some(Brain::Server(engine, _)) = &mut host.brain {
-                order(engine, local);
+            if let Some(Brain::Server(process)) = &mut host.brain {
+                command(&mut process.node, local);
+                process.replies.push(Input::Other);
                 host.wake = now;
             }
         }
@@ -283,6 +305,7 @@ impl World {
             }
             self.run_kernels();
             for place in 0..self.hosts.len() {
+                self.run_tasks(place);
                 if self.hosts.at(place).is_due(self.now) {
                     self.run_process(place);
                 }
@@ -296,9 +319,8 @@ impl World {
     fn happen(&mut self, happening: Happening) {
         match happening {
             Happening::Frame { to, link, parcel } => self.take_in(to, link, parcel),
-            Happening::Done { .. } => self.finish(happening),
-            Happening::Again { node, boot, group } => self.stop_again(node, boot, group),
-            Happening::Saved { .. } => self.saved(happening),
+            Happening::Note { to, number } => self.take_in_note(to, number),
+            Happening::Saved { node, life, token } => self.saved(node, life, token),
             Happening::Save { node, boot, token } => self.save_again(node, boot, token),
             Happening::Bytes { line, parcel } => self.arrive(line, parcel),
             Happening::Boot { node } => {

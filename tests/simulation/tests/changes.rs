@@ -131,3 +131,28 @@ fn of_two_changes_at_once_one_comes_first_everywhere() {
         }
     }
 }
+
+/// Returns a calm cluster of three servers, of which the first is given a file for all.
+fn applying(prepare: impl FnOnce(&mut World)) -> World {
+    let mut world = World::new(7, THREE, true);
+    live(&mut world, 200, "before");
+    prepare(&mut world);
+    world.apply(0, TWO_AND_WITNESS);
+    live(&mut world, 8000, "apply");
+    world
+}
+
+#[test]
+fn an_applied_file_reaches_every_server_also_over_a_network_that_loses() {
+    for percent in [0, 5] {
+        let world = applying(|world| world.lose(percent));
+        assert_eq!([0, 1, 2].map(|server| world.file(server)), [TWO_AND_WITNESS; 3]);
+        assert_eq!(world.latest.epoch, 1, "{percent} %: {:#?}", world.late());
+    }
+}
+
+#[test]
+fn a_file_that_one_server_refuses_is_installed_nowhere() {
+    let world = applying(|world| world.make_refuse(2));
+    assert_eq!(([0, 1, 2].map(|server| world.file(server)), world.latest.epoch), ([THREE; 3], 0));
+}

@@ -216,7 +216,7 @@ fn agents_do_what_they_are_told_or_not() {
             Seen::Role { host: at, reason, .. } if at == host => Some(reason),
             _ => None,
         });
-        (reasons.collect::<Vec<_>>(), world.holder(0))
+        (reasons.collect::<Vec<_>>(), world.holder(0).filter(|_| world.is_served(0)))
     };
     let started = |manner| outcome(manner, Order::Takeover);
     assert_eq!(started(Manner::Honest).1, Some(1));

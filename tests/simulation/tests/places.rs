@@ -62,6 +62,13 @@ fn is_stopping(role: Role) -> bool {
     matches!(role, Role::Stopping(_))
 }
 
+/// Has the service of a group fail on server 0, and again after its restart in place.
+fn fail_twice(world: &mut World, group: u8) {
+    world.apply(&order(0, Some(group), Order::Failed));
+    world.run_for(200 * MS);
+    world.apply(&order(0, Some(group), Order::Failed));
+}
+
 #[test]
 fn a_group_runs_where_the_one_runs_that_it_follows() {
     let mut world = World::running(following(2, 1), 1);
@@ -123,7 +130,7 @@ fn a_follower_that_fails_leaves_its_leader_in_peace_and_is_tried_again() {
     let mut world = World::running(following(2, 1), 5);
     world.watch();
     world.take_seen();
-    world.apply(&order(0, Some(WEB), Order::Failed));
+    fail_twice(&mut world, WEB);
     assert_eq!(holders(&mut world, 500), [Some(0), None], "{}", world.told());
     assert!(matches!(obstacle(&world, 0, WEB), Some(Obstacle::Waiting(_))), "{}", world.told());
     world.run_for(11_000 * MS);
@@ -138,7 +145,7 @@ fn a_leader_that_fails_goes_after_its_follower() {
     world.apply(&Fault::Agent { host: 0, group: WEB, manner: Manner::Slow(50 * MS) });
     world.watch();
     world.take_seen();
-    world.apply(&order(0, Some(DB), Order::Failed));
+    fail_twice(&mut world, DB);
     assert_eq!(holders(&mut world, 300), [Some(1), Some(1)], "{}", world.told());
     let stops = changes(&world.take_seen(), 0, is_stopping);
     assert_eq!(stops.iter().map(|stop| stop.0).collect::<Vec<_>>(), [WEB, DB]);

@@ -3,11 +3,15 @@
 use lifesign_core::engine::Obstacle;
 use lifesign_core::group::{Failback, Reason};
 use lifesign_core::time::Duration;
+use lifesign_tests::fault::{Fault, Order};
 use lifesign_tests::story::{MS, expect_holder, group};
 use lifesign_tests::world::{Setup, World};
 
 fn set_ready(world: &mut World, host: u8, is_ready: bool) {
-    world.order(host, |engine, now| engine.handle_ready(group(), is_ready, now));
+    let order = if is_ready { Order::Ready } else { Order::Unready };
+    world.apply(&Fault::Order { host, group: Some(0), order });
+    // A check that has failed is asked again after its interval.
+    world.run_for(if is_ready { 50 * MS } else { MS });
 }
 
 #[test]

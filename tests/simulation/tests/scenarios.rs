@@ -1,6 +1,8 @@
 //! Named stories in virtual time, one test each.
 
+mod status;
 mod steady;
+mod turns;
 
 use lifesign_core::engine::Obstacle;
 use lifesign_core::group::{Failback, Guard, Reason, Role};

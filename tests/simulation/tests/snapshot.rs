@@ -46,12 +46,16 @@ fn live(seed: u64, is_renewed: bool) -> World {
         for number in [0, 1] {
             if !world.is_running(number) {
                 world.start(number);
+                // A snapshot leaves out that a check has not answered yet.
+                world.run_for(MS);
             }
             world.order(number, |engine, _| {
                 if is_renewed {
                     let renewed = read(&written(engine)).expect("what was written");
                     let steadiness = engine.member().steadiness();
-                    *engine = renewed.expect("an engine as it was").with_steadiness(steadiness);
+                    let renewed = renewed.expect("an engine as it was").with_steadiness(steadiness);
+                    let impaired = renewed.clone().with_impaired(true);
+                    *engine = if impaired == *engine { impaired } else { renewed };
                 }
             });
         }

@@ -4,12 +4,12 @@ use lifesign_core::change::Version;
 use lifesign_core::config::{Config, Timing};
 use lifesign_core::engine::Candidate;
 use lifesign_core::frame::LinkClass;
-use lifesign_core::group::{Failback, GroupConfig, GroupSet, Guard};
-use lifesign_core::node::{ClusterId, MemberName, NodeId, NodeSet};
+use lifesign_core::group::{Failback, GroupConfig, GroupSet, Guard, MAX_GROUPS};
+use lifesign_core::node::{ClusterId, MAX_LINKS, MemberName, NodeId, NodeSet};
 use lifesign_core::quorum::{Module, Quorum};
 use lifesign_core::time::Duration;
 
-use super::{GROUPS, LINKS, MEMBERS, WITNESS};
+use super::{GROUPS, MEMBERS, WITNESS};
 
 /// One file. Hosts 0 to 3 are servers, and the last one is the witness.
 #[derive(Debug)]
@@ -131,7 +131,7 @@ impl File {
         file: usize,
         me: usize,
         numbers: &mut Numbers,
-    ) -> Candidate<GROUPS, LINKS> {
+    ) -> Candidate<MAX_GROUPS, MAX_LINKS> {
         let servers: Vec<NodeId> = self.servers.iter().map(|host| numbers.of(*host)).collect();
         let own = numbers.of(me);
         let mut votes = [0; MEMBERS];

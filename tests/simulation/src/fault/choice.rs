@@ -50,7 +50,7 @@ pub enum Order {
     Takeover,
     /// Leave in good order; of all groups alone.
     Leave,
-    /// Something of it has failed.
+    /// Its service dies.
     Failed,
     /// This machine can serve it.
     Able,

@@ -24,6 +24,8 @@ impl Fault {
             Self::CrashIn { .. } => "crash-in",
             Self::Boot { .. } => "boot",
             Self::Pause { .. } => "pause",
+            Self::Stall { .. } => "stall",
+            Self::Flap { .. } => "flap",
             Self::Freeze { .. } => "freeze",
             Self::Suspend { .. } => "suspend",
             Self::ClockRate { .. } => "clock-rate",
@@ -63,6 +65,8 @@ impl Fault {
             | Self::CrashIn { host, .. }
             | Self::Boot { host }
             | Self::Pause { host, .. }
+            | Self::Stall { host, .. }
+            | Self::Flap { host, .. }
             | Self::Freeze { host, .. }
             | Self::Suspend { host, .. }
             | Self::ClockRate { host, .. }
@@ -190,6 +194,12 @@ impl Fault {
             Self::TearState { host } => write!(to, "the reserved tokens of {host} are damaged"),
             Self::SaveFails { host, span } => {
                 write!(to, "{host} cannot save tokens for {}", Span(*span))
+            }
+            Self::Stall { host, effects, span } => {
+                write!(to, "{host} stalls for {} after {effects} more effects", Span(*span))
+            }
+            Self::Flap { host, group, span } => {
+                write!(to, "the check of group {group} on {host} flaps every {}", Span(*span))
             }
             Self::SaveSlow { host, span } => {
                 write!(to, "{host} takes {} to save tokens", Span(*span))

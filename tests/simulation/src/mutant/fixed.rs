@@ -37,11 +37,6 @@ pub const SET: &[Kill] = &[
          old_nat_connections_send_nothing_from_an_address_that_has_left",
     ),
     kill(
-        "score-of-an-earlier-election",
-        Layer::Shell,
-        "daemon::replicas::election::tests::only_a_larger_score_for_this_election_is_ahead",
-    ),
-    kill(
         "empty-batch-sent",
         Layer::Shell,
         "net::address::nftables::batch::tests::no_batch_is_empty_and_only_a_change_is_acknowledged",
@@ -50,6 +45,11 @@ pub const SET: &[Kill] = &[
         "agent-run-before-acceptance",
         Layer::Shell,
         "daemon::loading::tests::a_new_agent_is_found_without_running_it",
+    ),
+    kill(
+        "score-of-an-earlier-election",
+        Layer::Node,
+        "election::tests::only_a_larger_score_for_this_election_is_ahead",
     ),
     kill("stop-not-asked-about", Layer::Node, "lifecycle::tests::a_stop_that_lies_is_a_failed_one"),
     kill(
@@ -92,6 +92,28 @@ pub const SET: &[Kill] = &[
         Layer::Units,
         "change::tests::an_empty_disk_takes_part_only_where_no_change_was_ever_begun",
     ),
+    kill(
+        "frames-wait-for-a-heartbeat",
+        Layer::Scenarios,
+        "scenarios::turns::what_follows_from_a_frame_does_not_wait_for_a_heartbeat",
+    ),
+    kill(
+        "stall-taken-for-a-loss",
+        Layer::Scenarios,
+        "scenarios::turns::servers_that_stall_together_in_the_middle_of_a_turn_lose_nobody",
+    ),
+    kill(
+        "service-outlives-its-daemon",
+        Layer::Scenarios,
+        "scenarios::status::\
+         a_service_that_outlives_its_daemon_is_stopped_before_another_server_starts_it",
+    ),
+    kill(
+        "good-through-an-outage",
+        Layer::Scenarios,
+        "scenarios::status::nobody_says_good_while_the_only_holder_fails_its_check",
+    ),
+    kill("alert-never-ends", Layer::Scenarios, "scenarios::status::alerts_end_with_their_causes"),
     kill("freshness-unchecked", Layer::Scenarios, "rules::frames_that_were_held_back_are_not_life"),
     kill(
         "half-is-have",

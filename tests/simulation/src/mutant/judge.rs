@@ -34,13 +34,18 @@ pub enum Layer {
 impl Layer {
     /// The layers in their order.
     pub const ALL: [Self; 6] =
-        [Self::Units, Self::Scenarios, Self::Swarm, Self::Exhaustive, Self::Node, Self::Shell];
+        [Self::Units, Self::Node, Self::Scenarios, Self::Swarm, Self::Exhaustive, Self::Shell];
 
     /// Returns whether this layer can tell what a change in `file` does.
     #[must_use]
     pub fn knows(self, file: &str) -> bool {
-        (self == Self::Shell) == file.starts_with("linux/")
-            && (self == Self::Node) == file.starts_with("core/node/")
+        let (is_shell, is_node) = (file.starts_with("linux/"), file.starts_with("core/node/"));
+        match self {
+            Self::Shell => is_shell,
+            Self::Node => is_node,
+            Self::Scenarios | Self::Swarm => !is_shell,
+            Self::Units | Self::Exhaustive => !is_shell && !is_node,
+        }
     }
 
     const fn targets(self) -> &'static [&'static str] {

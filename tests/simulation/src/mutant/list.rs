@@ -9,6 +9,7 @@ mod frame;
 mod lease;
 mod mac;
 mod network;
+mod node;
 mod own;
 mod place;
 mod replica;
@@ -22,13 +23,13 @@ use super::Mutant;
 /// Returns all mutants, in the order in which the rules are met: from the bytes of a frame to the
 /// end of authority, to the operator's word, and from there to the dongle, to services, to the
 /// watchdog, to clients, to what leads them, to the kernel lease, to hardware addresses, to
-/// networks, to changes of the settings, and to replicas.
+/// networks, to changes of the settings, to replicas, and to the node.
 pub fn all() -> impl Iterator<Item = &'static Mutant> {
     KINDS.into_iter().flatten()
 }
 
 /// The mutants of each kind of rule.
-pub(super) const KINDS: [&[Mutant]; 16] = [
+pub(super) const KINDS: [&[Mutant]; 17] = [
     frame::MUTANTS,
     voter::MUTANTS,
     authority::MUTANTS,
@@ -45,4 +46,5 @@ pub(super) const KINDS: [&[Mutant]; 16] = [
     network::MUTANTS,
     change::MUTANTS,
     replica::MUTANTS,
+    node::MUTANTS,
 ];

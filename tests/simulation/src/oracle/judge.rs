@@ -16,7 +16,7 @@ use crate::world::Micros;
 type About = (Option<u8>, Option<u8>);
 
 impl Oracle {
-    fn blame(&mut self, rule: Rule, at: Micros, (host, group): About, what: String) {
+    pub(super) fn blame(&mut self, rule: Rule, at: Micros, (host, group): About, what: String) {
         let wrong = Wrong { rule, at, host, group, what, beyond: None };
         let terms = &self.terms;
         self.verdicts.blame(wrong, |broken| rests_on(terms, rule, broken));

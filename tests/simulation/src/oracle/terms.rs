@@ -52,6 +52,8 @@ pub(super) struct Terms {
     pub(super) round_trip: Micros,
     /// Serial lines carry what is said at a heartbeat in half of its time.
     pub(super) has_room: bool,
+    /// Groups have no services.
+    pub(super) is_bare: bool,
     /// Which group follows which.
     pub(super) with: Vec<(u8, u8)>,
     /// Which group makes way for which.
@@ -85,6 +87,7 @@ impl Terms {
             boot: setup.boot_us,
             round_trip: if setup.links > 0 { ROUND_TRIP } else { ROUND_TRIP + 2 * line },
             has_room: setup.has_room_on_lines(),
+            is_bare: setup.is_bare,
             with: setup.with.clone(),
             apart: setup.apart.clone(),
         }

@@ -60,6 +60,14 @@ pub enum Rule {
     TimeLeft,
     /// A relay sends each frame once, and nothing but frames.
     RelayOnce,
+    /// A guarded service never runs on two servers.
+    RunsOnce,
+    /// In a settled cluster GOOD means that every group is served, and that the failure which is
+    /// called survivable is survived.
+    GoodIsServed,
+    /// Once faults have ended, the cluster serves and says GOOD in time, or names the command that
+    /// it waits for.
+    Recovers,
 }
 
 /// What a promise rests on.
@@ -165,6 +173,7 @@ impl Verdicts {
 /// Returns whether a promise rests on an assumption.
 pub(super) fn rests_on(terms: &Terms, rule: Rule, broken: Assumption) -> bool {
     let unless_fenced = terms.guard != Guard::Fence;
+    let rule = if rule == Rule::RunsOnce { Rule::OneHolder } else { rule };
     match (broken, rule) {
         (Assumption::ClockRate { .. } | Assumption::ClocksGoOn { .. }, Rule::OneHolder) => {
             unless_fenced

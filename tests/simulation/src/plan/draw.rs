@@ -253,6 +253,13 @@ impl Draw {
                 boot: self.random.chance(70).then_some(span),
             },
             "pause" => Fault::Pause { host, span },
+            "stall" => {
+                Fault::Stall { host: self.server(scene), effects: self.percent(30).into(), span }
+            }
+            "flap" => {
+                let group = self.percent(self.setup.groups.into());
+                Fault::Flap { host: self.server(scene), group, span: span.max(self.heartbeat()) }
+            }
             "freeze" => Fault::Freeze { host, span },
             "suspend" => Fault::Suspend { host, span },
             "clock-rate" => Fault::ClockRate { host, error_ppm: self.clock_error(host) },

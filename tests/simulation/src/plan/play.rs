@@ -201,6 +201,9 @@ impl<T: FnMut(Micros, &Seen, &Scene)> Player<T> {
         if self.is_over() {
             return;
         }
+        if self.tries_status() {
+            self.dare(World::try_status);
+        }
         self.dare(|world| {
             faults.iter().for_each(|fault| world.apply(fault));
             world.repair();
@@ -215,6 +218,14 @@ impl<T: FnMut(Micros, &Seen, &Scene)> Player<T> {
         }
         self.convergence = (self.now() - begun).div_ceil(heartbeat);
         self.run_until(end + 1);
+        if self.tries_status() {
+            self.dare(World::try_recovery);
+        }
+    }
+
+    /// Returns whether anything is promised of the status.
+    fn tries_status(&self) -> bool {
+        !self.is_over() && !self.world.is_beyond() && self.plan.setup.has_room_on_lines()
     }
 
     /// Returns what takes back what only an order takes back: the rotation of keys, and that

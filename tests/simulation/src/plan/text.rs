@@ -60,7 +60,7 @@ impl Plan {
         let written =
             Written { seed: self.seed, heals_at: self.heals_at, setup: self.setup.clone(), steps };
         let text = toml::to_string(&written).map_err(|error| PlanError::Write(Box::new(error)))?;
-        Ok(format!("# {lesson}\n{text}"))
+        Ok(format!("# {}\n{text}", lesson.replace('\n', "\n# ")))
     }
 
     /// Reads a plan.

@@ -1,9 +1,10 @@
 //! What the world does when a fault happens.
 
 use lifesign_core::decree::Saying;
-use lifesign_core::group::{GroupId, GroupSet, Token};
+use lifesign_core::group::{GroupId, Token};
 use lifesign_core::node::NodeId;
 use lifesign_core::time::Duration;
+use lifesign_node::input::Input;
 
 use super::World;
 use super::network::Burst;
@@ -104,10 +105,18 @@ impl World {
             Fault::SaveFails { span, .. } => host.disk.fails_until = now + span,
             Fault::SaveSlow { span, .. } => host.disk.takes = span,
             Fault::Agent { group, manner, .. } => {
-                if let Some(agents) = host.agents.get_mut(usize::from(group)) {
-                    *agents = manner;
-                }
+                host.sites
+                    .get_mut(usize::from(group))
+                    .into_iter()
+                    .for_each(|it| it.manner = manner);
             }
+            Fault::Flap { group, span, .. } => {
+                host.sites
+                    .get_mut(usize::from(group))
+                    .into_iter()
+                    .for_each(|it| it.flaps = Some(span));
+            }
+            Fault::Stall { effects, span, .. } => host.stall = Some((effects, span)),
             _ => return false,
         }
         true
@@ -156,43 +165,35 @@ impl World {
 
     fn tell(&mut self, host: u8, group: Option<u8>, order: Order) {
         let group = group.and_then(GroupId::new);
-        if matches!(order, Order::Ready | Order::Unready)
-            && let Some(host) = self.hosts.get_mut(host)
-        {
-            let meant =
-                group.map_or_else(|| GroupId::all().collect(), |group| GroupSet::EMPTY.with(group));
-            let others = host.unready.difference(meant);
-            host.unready = if order == Order::Ready { others } else { others.union(meant) };
-        }
         if let Some(saying) = saying(order, group) {
             return self.say(host, &saying);
         }
-        self.order(host, |engine, now| {
-            let groups = || GroupId::all().take(engine.config().groups.len());
-            let each: Vec<GroupId> =
-                groups().filter(|at| group.is_none_or(|it| it == *at)).collect();
+        let Some(place) = self.hosts.find(host) else { return };
+        let each = GroupId::all().take(self.setup.groups.into());
+        for id in each.filter(|id| group.is_none_or(|group| group == *id)) {
+            let site = &mut self.hosts.at(place).sites[id.index()];
             match order {
-                Order::Standby => engine.handle_standby(group, now),
-                Order::Takeover => engine.handle_takeover(group, now),
-                Order::Leave => engine.handle_leave(now),
-                // The shell shows what fails in maintenance, and does nothing about it.
+                Order::Ready | Order::Unready => {
+                    site.is_ready = order == Order::Ready;
+                    self.end_watches(place);
+                }
                 Order::Failed => {
-                    for group in each {
-                        if engine.maintenance_end(group).is_none() {
-                            engine.handle_failed(group, now);
-                        }
-                    }
+                    site.is_said_to_run = false;
+                    self.set_running(place, id, false);
                 }
                 Order::Able | Order::Unable => {
-                    let able = order == Order::Able;
-                    each.iter().for_each(|group| engine.handle_able(*group, able, now));
-                }
-                Order::Ready | Order::Unready => {
-                    let is_ready = order == Order::Ready;
-                    each.iter().for_each(|group| engine.handle_ready(*group, is_ready, now));
+                    self.command(host, |node, now| {
+                        node.handle(Input::Equipped(id, order == Order::Able), now);
+                    });
                 }
                 _ => {}
             }
+        }
+        self.command(host, |node, now| match order {
+            Order::Standby => _ = node.order_standby(group, now),
+            Order::Takeover => _ = node.order_takeover(group, now),
+            Order::Leave => node.handle(Input::Leave, now),
+            _ => {}
         });
     }
 }

@@ -1,25 +1,18 @@
 //! A server's serial ports: its own frames go out of each, what comes in at one goes once out of
 //! the others. And its word with a dongle on the line, when somebody has to be reset.
 
-use std::collections::BTreeMap;
-
 use lifesign_core::auth::Keyring;
 use lifesign_core::dongle::{self, MAX_MESSAGE_LEN, Reply, Request, Signed};
-use lifesign_core::group::{GroupId, Role};
 use lifesign_core::member::{Heard, Rejected};
-use lifesign_core::node::{BootId, LinkId, NodeId, NodeSet};
+use lifesign_core::node::{LinkId, NodeId};
 use lifesign_core::relay::{Origin, PortId, PortSet, Relay};
-use lifesign_core::reset::{Arm, Asker, RequestId, Step};
+use lifesign_core::reset::Step;
 use lifesign_core::stream::MAX_LINE_LEN;
-use lifesign_core::time::{Duration, Instant};
+use lifesign_core::time::Instant;
+use lifesign_node::input::Input;
 
-use super::Server;
+use super::Daemon;
 use super::line::Reader;
-
-/// How often a step of a reset is repeated that is not answered.
-const REPEATED: Duration = Duration::from_millis(100);
-/// An asker counts its attempts on from its first number, so that two must be far apart.
-const NUMBERS_APART: u32 = 1_000_000;
 
 /// The serial link of a server.
 #[derive(Clone, Debug)]
@@ -29,10 +22,6 @@ pub(super) struct Cable {
     relay: Box<Relay<2, 8, MAX_LINE_LEN, 8>>,
     readers: Vec<Reader>,
     control: Keyring,
-    askers: BTreeMap<NodeId, Asker>,
-    /// For whose resets alone some claim waits.
-    asking: NodeSet,
-    asked: u32,
 }
 
 impl Cable {
@@ -43,9 +32,6 @@ impl Cable {
             relay: Box::default(),
             readers: vec![Reader::new(); ports],
             control: keys.derive(dongle::PURPOSE),
-            askers: BTreeMap::new(),
-            asking: NodeSet::EMPTY,
-            asked: 0,
         }
     }
 
@@ -64,7 +50,7 @@ impl Cable {
         &mut self,
         port: PortId,
         bytes: &[u8],
-        engine: &mut Server,
+        node: &mut Daemon,
         now: Instant,
     ) -> Vec<(Vec<u8>, Result<Heard, Rejected>)> {
         let mut heard = Vec::new();
@@ -77,10 +63,13 @@ impl Cable {
         }
         for message in messages {
             if dongle::is_dongle_message(&message) {
-                self.hear_dongle(&message, engine, now);
+                let read = dongle::decode::<Reply>(&message, Some(&self.control));
+                if let Ok((Reply::Reset(answer), Signed::Yes)) = read {
+                    node.handle(Input::Reset(answer), now);
+                }
                 continue;
             }
-            let result = engine.handle_frame(self.link, &message, now);
+            let result = node.handle_frame(self.link, &message, now);
             let passes = match result {
                 Ok(_) => true,
                 Err(rejected) => rejected.is_authentic() && rejected != Rejected::Loop,
@@ -93,76 +82,23 @@ impl Cable {
         heard
     }
 
-    fn hear_dongle(&mut self, message: &[u8], engine: &mut Server, now: Instant) {
-        let read = dongle::decode::<Reply>(message, Some(&self.control));
-        let Ok((Reply::Reset(answer), Signed::Yes)) = read else { return };
-        for (node, asker) in &mut self.askers {
-            if asker.handle_answer(&answer, now) && asker.is_done() {
-                engine.handle_fenced(*node, asker.arm().target_boot, now);
-            }
-        }
-    }
-
     /// Sends an own frame.
     pub(super) fn send(&mut self, me: NodeId, frame: &[u8]) {
         let _too_long = self.relay.send(Origin::Node(me), frame, PortSet::first(self.ports));
     }
 
-    /// Asks for a reset, as long as the group's claim lasts.
-    pub(super) fn ask(
-        &mut self,
-        engine: &Server,
-        group: GroupId,
-        target: NodeId,
-        target_boot: Option<BootId>,
-    ) {
-        let Some(token) = engine.group(group).and_then(|state| state.role().token()) else {
-            return;
+    /// Sends the dongle a step of a reset.
+    pub(super) fn ask(&mut self, step: Step) {
+        let request = match step {
+            Step::Arm(arm) => Request::Arm(arm),
+            Step::Fire(fire) => Request::Fire(fire),
         };
-        self.asked += NUMBERS_APART;
-        let asker = engine.config().me;
-        let id = RequestId { asker, boot: engine.member().sequence.boot(), number: self.asked };
-        let arm = Arm { id, group, token, target, target_boot };
-        self.askers.insert(target, Asker::new(arm, REPEATED, engine.now()));
-    }
-
-    /// Drops requests that nothing waits for, and sends what is due of the others. Returns the
-    /// second steps among it.
-    pub(super) fn press(&mut self, engine: &Server, now: Instant) -> Vec<Arm> {
-        let waits = |arm: &Arm| {
-            let role = engine.group(arm.group).map(|state| state.role());
-            matches!(role, Some(Role::Claiming(claim)) if claim.token == arm.token)
-        };
-        self.askers.retain(|_, asker| waits(asker.arm()));
-        let mut fired = Vec::new();
-        let arms = self.askers.values().map(|asker| asker.arm());
-        let asking = arms.filter(|arm| engine.waits_for_fence(arm.group, arm.token, arm.target));
-        self.asking = asking.map(|arm| arm.target).collect();
-        let asks = |asker: &&mut Asker| self.asking.contains(asker.arm().target);
-        for asker in self.askers.values_mut().filter(asks) {
-            let request = match asker.poll_transmit(now) {
-                Some(Step::Arm(arm)) => Request::Arm(arm),
-                Some(Step::Fire(fire)) => {
-                    fired.push(Arm { id: fire.id, ..*asker.arm() });
-                    Request::Fire(fire)
-                }
-                None => continue,
-            };
-            let mut buffer = [0; MAX_MESSAGE_LEN];
-            let port = PortSet::first(1);
-            if let (Some(len), Some(first)) =
-                (dongle::encode_signed(&request, &self.control, &mut buffer), PortId::new(0))
-            {
-                let _too_long = self.relay.send(Origin::Answer(first), &buffer[..len], port);
-            }
+        let mut buffer = [0; MAX_MESSAGE_LEN];
+        let len = dongle::encode_signed(&request, &self.control, &mut buffer);
+        if let Some((len, first)) = len.zip(PortId::new(0)) {
+            let _too_long =
+                self.relay.send(Origin::Answer(first), &buffer[..len], PortSet::first(1));
         }
-        fired
-    }
-
-    /// Returns when the next step is due.
-    pub(super) fn poll_timeout(&self) -> Option<Instant> {
-        let asking = self.askers.iter().filter(|(target, _)| self.asking.contains(**target));
-        asking.filter_map(|(_, asker)| asker.poll_timeout()).min()
     }
 
     pub(super) fn pending(&mut self, port: PortId) -> &[u8] {

@@ -46,6 +46,12 @@ pub(super) struct Dongle {
     inner: Firmware,
 }
 
+impl Clone for Dongle {
+    fn clone(&self) -> Self {
+        Self { inner: self.inner.clone_with(Box::leak(Box::new(Ring::new()))) }
+    }
+}
+
 impl Dongle {
     /// Starts a dongle that was set up for the cluster of `setup`.
     pub(super) fn new(

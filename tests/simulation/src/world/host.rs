@@ -1,27 +1,72 @@
 //! A machine: a process with its clock, its ports and its disk, and what its kernel has up.
 
-use lifesign_core::admin::AdminState;
+use lifesign_core::admin::{AdminState, Stamp};
 use lifesign_core::engine::Condition;
-use lifesign_core::group::{GroupSet, Token};
+use lifesign_core::group::{Reason, Role, Token};
 use lifesign_core::node::LinkId;
 use lifesign_core::promise::Promise;
 use lifesign_core::time::{Duration, Instant};
 
-use super::cable::Cable;
 use super::clock::Clock;
 use super::dongle::{Dongle, Store};
+use super::executor::Task;
 use super::queue::Parcel;
+use super::server::Process;
 use super::setup::Setup;
-use super::{Arbiter, Micros, Server};
+use super::start::Starting;
+use super::{Arbiter, Micros};
 use crate::fault::{Keys, Manner, Step};
 use crate::random::Random;
 
 /// What decides on a host.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) enum Brain {
-    Server(Box<Server>, Option<Box<Cable>>),
+    /// A server that asks and stops its services, before its first frame.
+    Sweeping(Box<Starting>),
+    Server(Box<Process>),
     Witness(Box<Arbiter>),
     Dongle(Box<Dongle>),
+}
+
+/// What a machine has of one group.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Site {
+    /// Until when its kernel answers for the addresses, by its own clock.
+    pub(super) lease: Option<Instant>,
+    /// Under which token it took them last.
+    pub(super) token: Token,
+    /// Whether the service runs, and whether its agent says so.
+    pub(super) runs: bool,
+    pub(super) is_said_to_run: bool,
+    pub(super) manner: Manner,
+    /// Whether what the health check asks for works.
+    pub(super) is_ready: bool,
+    /// For how long in turns it works and does not, if it flaps.
+    pub(super) flaps: Option<Micros>,
+    /// The role that was told last.
+    pub(super) role: (Role, Reason),
+}
+
+impl Default for Site {
+    fn default() -> Self {
+        Self {
+            lease: None,
+            token: Token(0),
+            runs: false,
+            is_said_to_run: false,
+            manner: Manner::Honest,
+            is_ready: true,
+            flaps: None,
+            role: (Role::Idle, Reason::Start),
+        }
+    }
+}
+
+impl Site {
+    /// Returns whether what the health check asks for works at a moment.
+    pub(super) fn is_well(&self, now: Micros) -> bool {
+        self.is_ready && self.flaps.is_none_or(|span| (now / span.max(1)).is_multiple_of(2))
+    }
 }
 
 /// What one group has up on one server: addresses for which its kernel answers, or services that
@@ -76,7 +121,7 @@ impl Settings {
     }
 }
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Host {
     pub(super) number: u8,
     pub(super) clock: Clock,
@@ -93,10 +138,18 @@ pub(super) struct Host {
     pub(super) leases: Vec<Answering>,
     /// When the watchdog ends the machine.
     pub(super) bite: Micros,
-    pub(super) agents: Vec<Manner>,
-    /// The groups behind which nothing works here, whoever runs.
-    pub(super) unready: GroupSet,
-    /// How a witness was seen to see the servers last.
+    /// When that is at the latest by the machine's own clock, if it is not fed without end.
+    pub(super) fed: Option<Instant>,
+    pub(super) is_armed: bool,
+    pub(super) sites: Vec<Site>,
+    pub(super) tasks: Vec<Task>,
+    /// After how many more effects the process stalls, and for how long.
+    pub(super) stall: Option<(u16, Micros)>,
+    /// The start and the number of the last frame that was told.
+    pub(super) sent: (u64, u64),
+    /// The admin state that was told last.
+    pub(super) told_stamp: Option<Stamp>,
+    /// How the process was seen to see the other members last, by their numbers.
     pub(super) conditions: Vec<Condition>,
     /// The promises that were seen last.
     pub(super) promised: Vec<Option<Promise>>,
@@ -131,9 +184,14 @@ impl Host {
             received: vec![Vec::new(); setup.ports(number)],
             leases: vec![Answering::default(); groups],
             bite: Micros::MAX,
-            agents: vec![Manner::Honest; groups],
-            unready: GroupSet::EMPTY,
-            conditions: vec![Condition::Unmet; setup.nodes.into()],
+            fed: None,
+            is_armed: false,
+            sites: vec![Site::default(); groups],
+            tasks: Vec::new(),
+            stall: None,
+            sent: (0, 0),
+            told_stamp: None,
+            conditions: vec![Condition::Unmet; 32],
             promised: vec![None; groups],
             given: vec![None; groups],
             disk: Disk::default(),
@@ -147,17 +205,37 @@ impl Host {
     /// Returns when something happens here by itself: its process runs, it goes on after a
     /// standstill, its watchdog bites.
     pub(super) fn next(&self) -> Micros {
-        let process = match (&self.brain, self.standstill) {
-            (_, Some(standstill)) => standstill.until,
-            (Some(_), None) => self.wake.max(self.paused_until),
-            (None, None) => Micros::MAX,
-        };
-        process.min(self.bite)
+        if let Some(standstill) = self.standstill {
+            return standstill.until.min(self.bite);
+        }
+        let process =
+            if self.is_listening() { self.wake.max(self.paused_until) } else { Micros::MAX };
+        self.tasks.iter().map(|task| task.ends).fold(process.min(self.bite), Micros::min)
+    }
+
+    /// Returns whether a process reads frames here.
+    pub(super) const fn is_listening(&self) -> bool {
+        !matches!(self.brain, None | Some(Brain::Sweeping(_)))
+    }
+
+    /// Returns whether something waits on a link.
+    pub(super) fn has_unread(&self) -> bool {
+        !self.inbox.is_empty() || self.received.iter().any(|bytes| !bytes.is_empty())
+    }
+
+    /// Counts an effect, and returns whether the process stalls after it.
+    pub(super) fn stalls(&mut self, now: Micros) -> bool {
+        let Some((effects, span)) = self.stall else { return false };
+        self.stall = effects.checked_sub(1).map(|left| (left, span));
+        if effects == 0 {
+            self.paused_until = self.paused_until.max(now + span);
+        }
+        effects == 0
     }
 
     /// Returns whether its process runs at `now`.
     pub(super) fn is_due(&self, now: Micros) -> bool {
-        self.brain.is_some()
+        self.is_listening()
             && self.standstill.is_none()
             && self.paused_until <= now
             && self.wake <= now
@@ -179,7 +257,7 @@ impl Host {
 
 /// All machines, in the order of their numbers: servers from 0, witnesses from 16, and the servers
 /// of the other cluster on the wire from 32.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Hosts {
     list: Vec<Host>,
     servers: usize,

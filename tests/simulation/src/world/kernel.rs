@@ -1,47 +1,61 @@
 //! What goes on without the process: kernel leases, the watchdog, and machines that stand still.
 
-use lifesign_core::group::{GroupId, Guard, Role, Token};
+use lifesign_core::group::{GroupId, Guard, Token};
 use lifesign_core::time::Instant;
+use lifesign_node::effect::{Lease, LeaseStep};
+use lifesign_node::input::Leased;
 
 use super::host::{Answering, Hosts, Standstill};
 use super::queue::Happening;
 use super::{Micros, Server, World};
-use crate::fault::Manner;
 use crate::seen::{ENDLESS, End, Seen};
 
 /// A lease that nothing ends but a stop or a reset.
 const FOREVER: Instant = Instant::from_micros(u64::MAX / 2);
 
 impl World {
-    /// Moves what a server has up to what its engine says now. A group is answered for while it is
-    /// started; what has to be stopped is up until it has been, or until the watchdog ends the
-    /// machine.
-    pub(super) fn move_leases(&mut self, place: usize, engine: &Server) {
-        for group in GroupId::all().take(self.setup.groups.into()) {
-            let Some(role) = engine.group(group).map(|group| group.role()) else { continue };
-            let host = self.hosts.at(place);
-            let before = host.leases[group.index()];
-            let manner = host.agents[group.index()];
-            let until = match self.setup.guard {
-                _ if matches!(role, Role::Starting(_)) && manner == Manner::FailStart => None,
-                _ if role.needs_authority() && manner == Manner::LieStarted => None,
-                Guard::Fence if role.needs_authority() => Some(FOREVER),
-                // What has not come up does not do so by being stopped.
-                Guard::Fence if role.is_up() => before.until,
-                Guard::Fence if manner == Manner::LieStopped => before.until,
-                _ if role.needs_authority() => {
-                    engine.authority_end(group).map(|end| self.setup.up_until(end))
-                }
-                Guard::Stop if role.is_up() || manner == Manner::LieStopped => before.until,
-                _ => None,
-            };
-            if until != before.until {
-                let token = role.token().unwrap_or(before.token);
-                self.set_lease(place, group, until, token);
-            }
+    /// Has the kernel answer for the addresses of a group. A lease that has ended is not renewed.
+    pub(super) fn lease(&mut self, place: usize, lease: Lease, engine: &Server) -> Leased {
+        let host = self.hosts.at(place);
+        let (local, site) = (host.clock.read(self.now), &mut host.sites[lease.group.index()]);
+        if local.has_reached(lease.until) {
+            return Leased::TooShort;
+        } else if lease.step == LeaseStep::Renew && site.lease.is_none_or(|end| end <= local) {
+            return Leased::Lapsed;
         }
-        if self.setup.guard == Guard::Stop {
-            self.feed_watchdog(place);
+        site.lease = Some(lease.until);
+        site.token =
+            engine.group(lease.group).and_then(|it| it.role().token()).unwrap_or(site.token);
+        self.show(place, lease.group);
+        Leased::Held
+    }
+
+    pub(super) fn release(&mut self, place: usize, group: GroupId) {
+        self.hosts.at(place).sites[group.index()].lease = None;
+        self.show(place, group);
+    }
+
+    /// Lets the service of a group run on a machine, or not.
+    pub(super) fn set_running(&mut self, place: usize, group: GroupId, runs: bool) {
+        let host = self.hosts.at(place);
+        let before = std::mem::replace(&mut host.sites[group.index()].runs, runs);
+        let number = host.number;
+        if before != runs && Hosts::is_own(number) {
+            self.see(Seen::Service { host: number, group: group.number(), runs });
+        }
+        self.show(place, group);
+    }
+
+    /// Tells until when a machine has a group up: its addresses until their lease ends, and a
+    /// guarded service until it is stopped, or until the watchdog ends the machine.
+    fn show(&mut self, place: usize, group: GroupId) {
+        let is_guarded = self.setup.guard != Guard::Address;
+        let host = self.hosts.at(place);
+        let site = host.sites[group.index()];
+        let until =
+            if is_guarded && site.runs { Some(host.fed.unwrap_or(FOREVER)) } else { site.lease };
+        if until != host.leases[group.index()].until {
+            self.set_lease(place, group, until, site.token);
         }
     }
 
@@ -77,22 +91,37 @@ impl World {
     /// Everything that a machine has up is down.
     pub(super) fn take_down(&mut self, number: u8) {
         let Some(place) = self.hosts.find(number) else { return };
-        for group in 0..usize::from(self.setup.groups) {
-            self.answer(place, group, Answering::default());
+        for group in GroupId::all().take(self.setup.groups.into()) {
+            let site = &mut self.hosts.at(place).sites[group.index()];
+            (site.lease, site.is_said_to_run) = (None, false);
+            self.set_running(place, group, false);
         }
-        self.hosts.at(place).bite = Micros::MAX;
+        self.feed_watchdog(place, None, false);
     }
 
-    /// Tells the watchdog until when the machine may live on what is up; it counts by its own
-    /// clock.
-    fn feed_watchdog(&mut self, place: usize) {
-        let now = self.now;
+    /// Has the watchdog fed until a limit; it counts by its own clock. Returns whether it is armed
+    /// or disarmed by that.
+    pub(super) fn feed_watchdog(
+        &mut self,
+        place: usize,
+        limit: Option<Instant>,
+        arms: bool,
+    ) -> bool {
+        let (now, overshoot) = (self.now, self.setup.watchdog_overshoot());
         let host = self.hosts.at(place);
         let local = host.clock.read(now);
-        let first = host.leases.iter().filter_map(|lease| lease.until).min();
-        host.bite = first.map_or(Micros::MAX, |until| {
-            now.saturating_add(host.watchdog.lasts(until.since(local).as_micros()))
-        });
+        // Whoever feeds looks at the clock just in time, pauses, and feeds once more just before it
+        // would bite. A limit that has passed moves nothing.
+        let has_passed = limit.is_some_and(|limit| limit <= local) && host.fed.is_some();
+        let fed = limit.map(|limit| limit.max(local) + overshoot);
+        if !has_passed || fed < host.fed {
+            host.fed = fed;
+            let span = fed.map(|fed| host.watchdog.lasts(fed.since(local).as_micros()));
+            host.bite = span.map_or(Micros::MAX, |span| now.saturating_add(span));
+        }
+        let is_news = std::mem::replace(&mut host.is_armed, arms) != arms;
+        GroupId::all().take(self.setup.groups.into()).for_each(|group| self.show(place, group));
+        is_news
     }
 
     /// What happens by itself by now: watchdogs bite, machines go on.

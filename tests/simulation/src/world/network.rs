@@ -3,8 +3,9 @@
 use std::collections::BTreeSet;
 
 use lifesign_core::node::{LinkId, NodeId};
+use lifesign_node::effect::Note;
 
-use super::host::Hosts;
+use super::host::{Brain, Hosts};
 use super::queue::{Happening, Parcel};
 use super::{Micros, World};
 
@@ -124,6 +125,27 @@ impl World {
         self.parcels.release(parcel);
     }
 
+    /// Sends a note of the start `boot` of a server to the others, over each link of the network.
+    pub(super) fn send_note(&mut self, from: u8, boot: u64, note: &Note) {
+        for to in (0..self.setup.nodes).filter(|to| *to != from && Hosts::is_own(from)) {
+            if (0..self.setup.links).any(|link| !self.is_lost(from, to, link)) {
+                let number = self.notes.last_key_value().map_or(0, |(last, _)| last + 1);
+                self.notes.insert(number, (boot, note.clone()));
+                self.queue.push(self.now + self.network.delay, Happening::Note { to, number });
+            }
+        }
+    }
+
+    pub(super) fn take_in_note(&mut self, to: u8, number: u64) {
+        let note = self.notes.remove(&number);
+        if let Some(host) = self.hosts.get_mut(to).filter(|host| host.standstill.is_none())
+            && let Some(Brain::Server(process)) = &mut host.brain
+        {
+            process.notes.extend(note);
+            host.wake = self.now;
+        }
+    }
+
     fn carry(&mut self, from: u8, to: u8, link: u8, parcel: Parcel) {
         if self.recording && Hosts::is_own(to) {
             self.record((from, to, link, self.parcels.bytes(parcel).to_vec()));
@@ -205,7 +227,7 @@ impl World {
     /// A frame has come in.
     pub(super) fn take_in(&mut self, to: u8, link: u8, parcel: Parcel) {
         let now = self.now;
-        let host = self.hosts.get_mut(to).filter(|host| host.brain.is_some());
+        let host = self.hosts.get_mut(to).filter(|host| host.is_listening());
         match (host, LinkId::new(link)) {
             // A socket's buffer is finite: a process that does not run loses the newest.
             (Some(host), Some(link)) if host.standstill.is_none() && host.inbox.len() < 200 => {

@@ -17,7 +17,7 @@ pub struct Counts {
 }
 
 /// What an observer has seen.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Sight {
     /// In words.
     trace: Vec<Line>,
@@ -92,6 +92,11 @@ impl World {
         self.sight.oracle.convergence()
     }
 
+    /// Returns the same for a run in which no start or stop has failed.
+    pub(super) fn convergence_without_failures(&self) -> Micros {
+        self.sight.oracle.convergence_without_failures()
+    }
+
     /// Returns whether something went beyond what is assumed.
     #[must_use]
     pub fn is_beyond(&self) -> bool {
@@ -107,6 +112,19 @@ impl World {
     pub(super) fn see(&mut self, seen: Seen) {
         self.sight.hash.add(self.now, &seen);
         self.sight.oracle.see(self.now, &seen);
+        self.tell_verdicts();
+        if let Some(kept) = &mut self.sight.seen {
+            kept.push((self.now, seen));
+        }
+    }
+
+    /// Takes note of a promise that a trial has found broken.
+    pub(super) fn convict(&mut self, wrong: Wrong) {
+        self.sight.oracle.convict(wrong);
+        self.tell_verdicts();
+    }
+
+    fn tell_verdicts(&mut self) {
         let known = self.sight.told;
         self.sight.told = self.sight.oracle.verdicts().len();
         for at in known..self.sight.told {
@@ -116,9 +134,6 @@ impl World {
                 self.sight.wrong.get_or_insert_with(|| what.clone());
             }
             self.note(what);
-        }
-        if let Some(kept) = &mut self.sight.seen {
-            kept.push((self.now, seen));
         }
     }
 

@@ -1,6 +1,6 @@
-//! One wake-up of a process, step by step, as the daemon does it.
+//! One wake-up of a process, and what is seen of its voter.
 
-use lifesign_core::engine::{Condition, Event};
+use lifesign_core::engine::Condition;
 use lifesign_core::frame;
 use lifesign_core::member::{Heard, Rejected};
 use lifesign_core::node::NodeId;
@@ -9,18 +9,21 @@ use lifesign_core::promise::{Promise as Word, Voter};
 use lifesign_core::relay::PortId;
 use lifesign_core::time::Instant;
 
-use super::cable::Cable;
 use super::clock::Clock;
 use super::dongle::Dongle;
 use super::host::{Brain, Hosts};
 use super::network::Audience;
 use super::queue::{Happening, Parcel};
-use super::{Arbiter, DONGLE, Server, World};
+use super::{Arbiter, DONGLE, World};
 use crate::fault::Step;
 use crate::seen::{End, Promise, Seen};
 
-/// The machine has died in the middle of a wake-up.
-struct Died;
+/// Why a wake-up is the last.
+pub(super) enum Ended {
+    /// The machine has died in the middle of it.
+    Died,
+    ByItself,
+}
 
 impl World {
     /// Lets the process on the host at `place` run once.
@@ -31,9 +34,8 @@ impl World {
         let Some(mut brain) = host.brain.take() else { return };
         self.counts.moves += 1;
         let wake = match &mut brain {
-            Brain::Server(engine, cable) => {
-                self.run_server(place, engine, cable.as_deref_mut(), local)
-            }
+            Brain::Server(process) => self.run_server(place, process, local),
+            Brain::Sweeping(_) => Ok(local),
             Brain::Witness(witness) => self.run_witness(place, witness, local),
             Brain::Dongle(dongle) => Ok(self.run_dongle(place, dongle, local)),
         };
@@ -41,7 +43,8 @@ impl World {
         host.brain = Some(brain);
         match wake {
             Ok(wake) => host.wake = host.clock.when(wake).max(now + 1),
-            Err(Died) => self.die(number),
+            Err(Ended::Died) => self.die(number),
+            Err(Ended::ByItself) => self.end(number, End::Killed),
         }
         if self.setup.wiring.is_some() {
             self.follow_reset_line();
@@ -49,69 +52,12 @@ impl World {
         }
     }
 
-    fn run_server(
-        &mut self,
-        place: usize,
-        engine: &mut Server,
-        mut cable: Option<&mut Cable>,
-        now: Instant,
-    ) -> Result<Instant, Died> {
-        let number = self.hosts.at(place).number;
-        engine.check_authority(now);
-        self.step(place, Step::Authority)?;
-        self.read_inbox(place, |link, bytes| engine.handle_frame(link, bytes, now));
-        if let Some(cable) = &mut cable {
-            let arrivals =
-                self.read_ports(place, |port, bytes| cable.hear(port, bytes, engine, now));
-            for (bytes, result) in arrivals.into_iter().flatten() {
-                self.arrived(number, &bytes, &result);
-            }
-        }
-        self.step(place, Step::Frames)?;
-        engine.handle_timeout(now);
-        self.save_promise(place, &engine.member().voter, now);
-        self.step(place, Step::Decision)?;
-        while let Some(first) = engine.poll_event() {
-            let rest = std::iter::from_fn(|| engine.poll_event());
-            let mut events: Vec<Event> = [first].into_iter().chain(rest).collect();
-            // Whom it sees is why it does what it does.
-            events.sort_by_key(|event| !matches!(event, Event::Peer { .. }));
-            for event in events {
-                self.carry_out(place, engine, cable.as_deref_mut(), event);
-            }
-        }
-        self.tell_promises(place, &engine.member().voter, now);
-        self.move_leases(place, engine);
-        self.step(place, Step::Events)?;
-        let first = engine.member().sequence.newest();
-        while let Some(transmit) = engine.poll_transmit(now, &mut self.buffer) {
-            if engine.member().sequence.newest() > first {
-                self.tell_sent(number, engine);
-            }
-            match cable.as_mut().filter(|cable| cable.link() == transmit.link) {
-                Some(cable) => cable.send(engine.config().me, &self.buffer[..transmit.len]),
-                None => {
-                    let is_for_all = engine.is_for_witnesses(transmit.link);
-                    let to = if is_for_all { Audience::Everybody } else { Audience::Servers };
-                    self.send(number, to, transmit.link.number(), transmit.len);
-                }
-            }
-            self.step(place, Step::OneFrame)?;
-        }
-        let wake = engine.poll_timeout();
-        let Some(cable) = cable else { return Ok(wake) };
-        for arm in cable.press(engine, now) {
-            self.tell_fired(arm);
-        }
-        Ok(cable.poll_timeout().map_or(wake, |press| press.min(wake)))
-    }
-
     fn run_witness(
         &mut self,
         place: usize,
         witness: &mut Arbiter,
         now: Instant,
-    ) -> Result<Instant, Died> {
+    ) -> Result<Instant, Ended> {
         let number = self.hosts.at(place).number;
         self.read_inbox(place, |link, bytes| witness.handle_frame(link, bytes, now));
         self.step(place, Step::Frames)?;
@@ -132,7 +78,7 @@ impl World {
             self.step(place, Step::OneFrame)?;
         }
         if let Some(token) = witness.poll_reserve()
-            && self.save(place, witness.member().sequence.boot().bits(), token)
+            && self.reserve(place, witness.member().sequence.boot().bits(), token)
         {
             witness.handle_reserved(token, now);
             self.tell_promises(place, &witness.member().voter, now);
@@ -165,21 +111,26 @@ impl World {
     }
 
     /// Has saved how long promises are by now, once the longer ones of earlier starts have expired.
-    fn save_promise<const G: usize>(&mut self, place: usize, voter: &Voter<G>, now: Instant) {
+    pub(super) fn save_promise<const G: usize>(
+        &mut self,
+        place: usize,
+        voter: &Voter<G>,
+        now: Instant,
+    ) {
         if now.has_reached(voter.ready()) {
             self.hosts.at(place).disk.promise = voter.longest();
         }
     }
 
     /// Lets the machine die here if it is its time.
-    fn step(&mut self, place: usize, step: Step) -> Result<(), Died> {
+    pub(super) fn step(&mut self, place: usize, step: Step) -> Result<(), Ended> {
         let host = self.hosts.at(place);
         let Some((_, boot)) = host.dies.filter(|(dies, _)| *dies == step) else { return Ok(()) };
         let number = host.number;
         if let Some(boot) = boot {
             self.queue.push(self.now + boot, Happening::Boot { node: number });
         }
-        Err(Died)
+        Err(Ended::Died)
     }
 
     fn die(&mut self, number: u8) {
@@ -187,7 +138,7 @@ impl World {
         self.end(number, End::Crashed);
     }
 
-    fn read_inbox(
+    pub(super) fn read_inbox(
         &mut self,
         place: usize,
         mut read: impl FnMut(lifesign_core::node::LinkId, &[u8]) -> Result<Heard, Rejected>,
@@ -205,7 +156,11 @@ impl World {
         self.hosts.at(place).inbox = inbox;
     }
 
-    fn read_ports<T>(&mut self, place: usize, mut read: impl FnMut(PortId, &[u8]) -> T) -> Vec<T> {
+    pub(super) fn read_ports<T>(
+        &mut self,
+        place: usize,
+        mut read: impl FnMut(PortId, &[u8]) -> T,
+    ) -> Vec<T> {
         let mut results = Vec::new();
         for (port, bytes) in PortId::all().zip(&mut self.hosts.at(place).received) {
             if !bytes.is_empty() {
@@ -216,18 +171,9 @@ impl World {
         results
     }
 
-    fn arrived(&mut self, to: u8, bytes: &[u8], result: &Result<Heard, Rejected>) {
+    pub(super) fn arrived(&mut self, to: u8, bytes: &[u8], result: &Result<Heard, Rejected>) {
         if let Some(seen) = arrival(to, bytes, result) {
             self.see(seen);
-        }
-    }
-
-    fn tell_sent(&mut self, number: u8, engine: &Server) {
-        let sequence = &engine.member().sequence;
-        let (boot, newest) = (sequence.boot().bits(), sequence.newest());
-        if Hosts::is_own(number) && self.told_last != (boot, newest) {
-            self.told_last = (boot, newest);
-            self.see(Seen::Sent { from: number, boot, sequence: newest });
         }
     }
 
@@ -245,17 +191,27 @@ impl World {
                 (None, Some(Ending::Left(boot))) => Condition::Left(boot),
                 (None, None) => Condition::Unmet,
             };
-            let host = self.hosts.at(place);
-            let number = host.number;
-            let before = std::mem::replace(&mut host.conditions[usize::from(peer)], condition);
-            if before != condition {
-                self.see(Seen::Peer { host: number, peer, condition });
-            }
+            self.tell_condition(place, peer, condition);
+        }
+    }
+
+    /// Tells how a process sees a member, if that has changed.
+    pub(super) fn tell_condition(&mut self, place: usize, peer: u8, condition: Condition) {
+        let host = self.hosts.at(place);
+        let number = host.number;
+        if std::mem::replace(&mut host.conditions[usize::from(peer)], condition) != condition {
+            self.note(format!("{number} sees {peer} {condition:?}"));
+            self.see(Seen::Peer { host: number, peer, condition });
         }
     }
 
     /// Tells which promises are others than when they were last told.
-    fn tell_promises<const G: usize>(&mut self, place: usize, voter: &Voter<G>, now: Instant) {
+    pub(super) fn tell_promises<const G: usize>(
+        &mut self,
+        place: usize,
+        voter: &Voter<G>,
+        now: Instant,
+    ) {
         for at in 0..usize::from(self.setup.groups) {
             let group = u8::try_from(at).unwrap_or(u8::MAX);
             let Some(id) = lifesign_core::group::GroupId::new(group) else { return };

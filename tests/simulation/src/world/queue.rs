@@ -12,12 +12,10 @@ use super::Micros;
 pub(super) enum Happening {
     /// A frame comes in.
     Frame { to: u8, link: u8, parcel: Parcel },
-    /// An agent has come to its end.
-    Done { node: u8, boot: u64, group: u8, started: bool, good: bool },
-    /// Something that could not be stopped is tried to be stopped again.
-    Again { node: u8, boot: u64, group: u8 },
-    /// Tokens are on the disk of a machine, or could not be written, if it has not died since.
-    Saved { node: u8, life: u32, token: Token, good: bool },
+    /// The note with this number comes in.
+    Note { to: u8, number: u64 },
+    /// Tokens are on the disk of a witness, if it has not died since.
+    Saved { node: u8, life: u32, token: Token },
     /// Tokens that could not be saved are saved again.
     Save { node: u8, boot: u64, token: Token },
     /// Bytes have gone over a line.
@@ -27,7 +25,7 @@ pub(super) enum Happening {
 }
 
 /// Happenings in the order of their moments, and of their making within a moment.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Queue {
     heap: BinaryHeap<Reverse<(Micros, u64, Happening)>>,
     made: u64,
@@ -57,7 +55,7 @@ impl Queue {
 pub(super) struct Parcel(u32);
 
 /// All bytes that are on their way. Their room is used again, so that a frame costs no allocation.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Parcels {
     list: Vec<(u32, Vec<u8>)>,
     free: Vec<u32>,

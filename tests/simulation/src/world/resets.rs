@@ -25,7 +25,7 @@ pub struct Pulse {
 }
 
 /// What the observer knows of resets.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Resets {
     /// Every pulse that reached its server.
     pub(super) pulses: Vec<Pulse>,

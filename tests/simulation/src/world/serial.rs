@@ -126,7 +126,8 @@ impl World {
         let most = 1 + usize::try_from(self.random.below(48)).unwrap_or(0);
         let take = |bytes: &[u8]| bytes[..bytes.len().min(most)].to_vec();
         let bytes = match &mut host.brain {
-            Some(Brain::Server(_, Some(cable))) => {
+            Some(Brain::Server(process)) => {
+                let Some(cable) = &mut process.cable else { return };
                 let bytes = take(cable.pending(port));
                 cable.sent(port, bytes.len());
                 bytes

@@ -2,16 +2,19 @@
 
 use lifesign_core::auth::Keyring;
 use lifesign_core::config::{Config, Lease, Timing};
+use lifesign_core::fence::{FenceDevice, FenceMethod};
 use lifesign_core::frame::LinkClass;
 use lifesign_core::group::{Failback, GroupConfig, GroupId, Guard};
 use lifesign_core::node::{LinkId, NodeId};
 use lifesign_core::quorum::{Module, Quorum};
-use lifesign_core::time::{Duration, Instant};
+use lifesign_core::time::Duration;
 use lifesign_core::watchdog;
+use lifesign_node::config::{self as node, CheckConfig, DongleConfig, FenceConfig, ServiceConfig};
+use lifesign_node::failures::Budget;
 use serde::{Deserialize, Serialize};
 
 use super::cable::Cable;
-use super::{GROUPS, LINKS, Micros, ServerConfig};
+use super::{Micros, ServerConfig};
 
 /// How serial lines run, besides the network.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -88,6 +91,9 @@ pub struct Setup {
     /// Which group never runs where which other one does; that other one comes first.
     #[serde(default)]
     pub apart: Vec<(u8, u8)>,
+    /// Whether groups have addresses alone; otherwise each has one service.
+    #[serde(default)]
+    pub is_bare: bool,
 }
 
 impl Setup {
@@ -117,6 +123,7 @@ impl Setup {
             neighbours: None,
             with: Vec::new(),
             apart: Vec::new(),
+            is_bare: false,
         }
     }
 
@@ -181,7 +188,7 @@ impl Setup {
     }
 
     /// Returns K, where the watchdog is the enforcer.
-    fn watchdog_overshoot(&self) -> Duration {
+    pub(super) fn watchdog_overshoot(&self) -> Duration {
         match self.guard {
             Guard::Stop => watchdog::overshoot(self.watchdog(), Duration::ZERO),
             Guard::Address | Guard::Fence => Duration::ZERO,
@@ -192,17 +199,53 @@ impl Setup {
         Duration::from_millis(self.watchdog_ms)
     }
 
-    /// Returns until when what is held is up at the latest if authority ends at `end` and nobody
-    /// stops it: whoever feeds the watchdog looks at the clock just in time, pauses, and feeds once
-    /// more just before it would bite.
-    pub(super) fn up_until(&self, end: Instant) -> Instant {
-        match self.guard {
-            Guard::Stop => {
-                let fed = watchdog::fed_until(end, None, self.stop(), Duration::ZERO);
-                fed + self.watchdog() + self.watchdog()
-            }
-            Guard::Address | Guard::Fence => end,
+    /// Returns how long an agent may take before it is killed.
+    pub(super) const fn command_limit(&self) -> Micros {
+        self.heartbeat_ms * 20 * 1000
+    }
+
+    /// Returns for how long a failure counts, and a move because of a health check.
+    #[must_use]
+    pub const fn failure_window(&self) -> Duration {
+        Duration::from_millis(self.heartbeat_ms * 100)
+    }
+
+    /// Returns what a node knows of a server whose engine has `config`. Each group has a health
+    /// check, may leave each server twice within the window, and restarts its service once.
+    pub(super) fn node_config(&self, config: &ServerConfig) -> node::Config {
+        let heartbeat = config.timing.heartbeat;
+        let mut service = ServiceConfig::default();
+        (service.has_monitor, service.monitor_interval) = (true, heartbeat.times(8));
+        (service.start_limit, service.restarts) = (Duration::from_micros(self.command_limit()), 1);
+        let mut check = CheckConfig::default();
+        (check.interval, check.timeout) = (heartbeat.times(8), heartbeat.times(20));
+        (check.rise, check.fall, check.can_watch) = (1, 1, true);
+        let group = |engine: &GroupConfig| {
+            let mut group = node::GroupConfig::default();
+            (group.nodes, group.guard, group.with) =
+                (engine.order.to_vec(), self.guard, engine.with);
+            group.hold_off =
+                if let Failback::After(it) = engine.failback { Some(it) } else { None };
+            group.budget = Budget::new(self.failure_window(), 2, 1);
+            group.has_addresses = true;
+            group.watchdog = (self.guard == Guard::Stop).then(|| self.stop());
+            group.services = if self.is_bare { Vec::new() } else { vec![service] };
+            group.checks = vec![check];
+            group
+        };
+        let mut node = node::Config::default();
+        (node.retry, node.requires_watchdog) = (heartbeat.times(5), true);
+        node.groups = config.groups.iter().map(group).collect();
+        if let Some(link) = LinkId::new(self.links).filter(|_| self.wiring == Some(Wiring::Dongle))
+        {
+            let (mut fence, limit) = (FenceConfig::default(), Duration::ZERO);
+            fence.devices =
+                vec![FenceDevice { manner: FenceMethod::Line, level: 0, limit, tells: false }];
+            node.fences = vec![fence; self.nodes.into()];
+            node.dongles =
+                vec![DongleConfig::new(link, config.quorum.nodes(), Duration::from_millis(100))];
         }
+        node
     }
 
     pub(super) fn config(&self, me: NodeId) -> ServerConfig {
@@ -254,7 +297,7 @@ impl Setup {
         let networks = (0..self.links).map(|_| LinkClass::Udp);
         let links = networks.chain(self.wiring.map(|_| LinkClass::Serial)).collect();
         let groups = (0..self.groups).map(group).collect();
-        let parts: Config<GROUPS, LINKS> =
+        let parts: Config =
             Config { cluster: super::start::CLUSTER, me, quorum, links, timing, groups, digest: 1 };
         Config::new(parts).expect("a consistent configuration")
     }

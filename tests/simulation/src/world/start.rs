@@ -2,21 +2,35 @@
 
 use lifesign_core::auth::{KEY_LEN, Key, KeyId, Keyring};
 use lifesign_core::frame::LinkClass;
-use lifesign_core::group::GroupId;
+use lifesign_core::group::{GroupId, Guard};
 use lifesign_core::node::{BootId, ClusterId, NodeId};
 use lifesign_core::time::Duration;
 use lifesign_core::witness::WitnessConfig;
+use lifesign_node::engine::Unrecorded;
+use lifesign_node::first_sweep::FirstSweep;
+use lifesign_node::sweep::Finding;
+use lifesign_node::watchdog::Device;
+use lifesign_node::{Node, Start};
 
 use super::dongle::Dongle;
 use super::host::{Brain, Hosts, Settings};
+use super::server::Process;
 use super::setup::Neighbours;
 use super::{Arbiter, Server, ServerConfig, World};
 use crate::fault::{Keys, Manner};
 use crate::seen::Seen;
 
+/// A server that has no node yet.
+#[derive(Clone, Debug)]
+pub(super) struct Starting {
+    sweep: FirstSweep,
+    config: ServerConfig,
+    boot: u64,
+}
+
 impl World {
     /// Starts the process on `number` with a fresh boot id; service addresses left there are taken
-    /// down first. On damaged tokens a process does not start.
+    /// down first, and services swept. On damaged tokens a process does not start.
     ///
     /// # Panics
     /// If the setup is inconsistent.
@@ -37,63 +51,102 @@ impl World {
         }
         let boot = self.random.bits();
         self.end(number, crate::seen::End::Killed);
+        let Some(place) = self.hosts.find(number) else { return };
+        GroupId::all().take(self.setup.groups.into()).for_each(|group| self.release(place, group));
+        self.hosts.at(place).paused_until = 0;
+        let id = NodeId::new(number % 32).expect("a configured number");
+        if id.is_witness() {
+            let brain = self.witness_brain(place, id, boot);
+            return self.begin(place, brain, boot);
+        }
+        let (cluster, host) = (self.cluster_of(number), self.hosts.at(place));
+        let own = super::Setup { promise_ms: host.settings.promise_ms, ..self.setup.clone() };
+        let own = if Hosts::is_own(number) { own } else { self.setup.of_neighbours() };
+        let mut config = own.config(id);
+        (config.cluster, config.digest) = (cluster, host.settings.digest);
+        change(&mut config);
+        let config = ServerConfig::new(config).expect("a consistent configuration");
+        let sweep = FirstSweep::new(&self.setup.node_config(&config), id, host.disk.reserved);
+        host.brain = Some(Brain::Sweeping(Box::new(Starting { sweep, config, boot })));
+        self.continue_start(place, None);
+        self.run_tasks(place);
+    }
+
+    /// Goes on with the first sweep of a server, whose last command has shown this.
+    pub(super) fn continue_start(&mut self, place: usize, finding: Option<Finding>) {
+        let host = self.hosts.at(place);
+        let (number, local) = (host.number, host.clock.read(self.now));
+        let Some(Brain::Sweeping(mut starting)) = host.brain.take() else { return };
+        finding.and_then(|finding| starting.sweep.handle(finding));
+        if let Some(command) = starting.sweep.poll_command(local) {
+            let boot = starting.boot;
+            host.brain = Some(Brain::Sweeping(starting));
+            return self.run_agent(place, boot, (None, true), command);
+        }
+        let Starting { sweep, config, boot } = *starting;
+        let Ok(swept) = sweep.finish() else { return self.note(format!("{number} cannot sweep")) };
+        let mut start = Start::new(swept);
+        start.tested_lines = config.quorum.nodes();
+        if self.setup.guard == Guard::Stop {
+            self.feed_watchdog(place, None, false);
+            start.watchdog = Device::Open;
+        }
+        let (keys, node_config) = (self.keys_of(number), self.setup.node_config(&config));
+        let (cable, earlier) = (self.setup.cable(number, &keys), self.earlier_promises(place));
+        let host = self.hosts.at(place);
+        let mut engine = Server::new(config, keys, BootId::new(boot), host.disk.reserved, local);
+        engine.handle_earlier_promises(earlier, local);
+        engine.allow_steady(true);
+        // Of a maintenance it knows no more once the machine has started anew.
+        if let Some((mut state, life)) = host.disk.decree {
+            state.maintenance.take_if(|_| life != host.life);
+            engine.handle_saved_admin(state, local);
+        }
+        let node = Node::new(Unrecorded::new(engine), node_config, start);
+        self.begin(place, Brain::Server(Box::new(Process::new(node, cable))), boot);
+    }
+
+    /// Lets a process begin to read and send.
+    fn begin(&mut self, place: usize, brain: Brain, boot: u64) {
+        let number = self.hosts.at(place).number;
         self.forget_lines(number);
-        self.take_down(number);
-        let brain = self.brain(number, boot, change);
-        let now = self.now;
-        let Some(host) = self.hosts.get_mut(number) else { return };
+        let host = self.hosts.at(place);
         host.received.iter_mut().for_each(Vec::clear);
-        host.paused_until = 0;
-        host.wake = now;
-        host.brain = Some(brain);
+        (host.wake, host.brain) = (self.now, Some(brain));
         let promise = host.settings.promise_ms * 1000;
         self.note(format!("{number} starts"));
         if Hosts::is_own(number) {
             self.see(Seen::Started { host: number, boot, promise });
         }
-        self.remember(number);
     }
 
-    fn brain(&mut self, number: u8, bits: u64, change: impl FnOnce(&mut ServerConfig)) -> Brain {
-        let (now, cluster) = (self.now, self.cluster_of(number));
-        let keys = self.keys_of(number);
-        let setup = &self.setup;
-        let host = self.hosts.get_mut(number).expect("a host that starts");
-        let (boot, local, reserved) = (BootId::new(bits), host.clock.read(now), host.disk.reserved);
-        let id = NodeId::new(number % 32).expect("a configured number");
-        let own = super::Setup { promise_ms: host.settings.promise_ms, ..setup.clone() };
-        if setup.is_dongle(number) {
+    /// Saves how long a process promises, and returns how long earlier ones may have.
+    fn earlier_promises(&mut self, place: usize) -> Duration {
+        let host = self.hosts.at(place);
+        host.disk.promise = host.disk.promise.max(Duration::from_millis(host.settings.promise_ms));
+        host.disk.promise
+    }
+
+    fn witness_brain(&mut self, place: usize, id: NodeId, bits: u64) -> Brain {
+        let (keys, earlier) = (self.keys_of(id.number()), self.earlier_promises(place));
+        let (setup, host) = (&self.setup, self.hosts.at(place));
+        let (local, promise_ms) = (host.clock.read(self.now), host.settings.promise_ms);
+        if setup.is_dongle(id.number()) {
+            let own = super::Setup { promise_ms, ..setup.clone() };
             return Brain::Dongle(Box::new(Dongle::new(&own, id, &mut host.store, bits, local)));
         }
-        // Saved before the process promises anything.
-        let longest = Duration::from_millis(own.promise_ms);
-        host.disk.promise = host.disk.promise.max(longest);
-        let earlier = host.disk.promise;
-        if id.is_witness() {
-            let config = WitnessConfig {
-                cluster,
-                me: id,
-                class: LinkClass::Udp,
-                longest_promise: longest,
-                heartbeat: Duration::from_millis(setup.heartbeat_ms),
-                dead: Duration::from_millis(setup.dead_ms),
-            };
-            let mut witness = Arbiter::new(&config, keys, boot, reserved, local);
-            witness.handle_earlier_promises(earlier, local);
-            witness.allow_steady();
-            return Brain::Witness(Box::new(witness));
-        }
-        let own = if Hosts::is_own(number) { own } else { setup.of_neighbours() };
-        let mut config = own.config(id);
-        (config.cluster, config.digest) = (cluster, host.settings.digest);
-        change(&mut config);
-        let config = ServerConfig::new(config).expect("a consistent configuration");
-        let cable = setup.cable(number, &keys).map(Box::new);
-        let server = Server::new(config, keys, boot, reserved, local);
-        let mut server = server.with_unready(host.unready);
-        server.handle_earlier_promises(earlier, local);
-        server.allow_steady(true);
-        Brain::Server(Box::new(server), cable)
+        let config = WitnessConfig {
+            cluster: CLUSTER,
+            me: id,
+            class: LinkClass::Udp,
+            longest_promise: Duration::from_millis(promise_ms),
+            heartbeat: Duration::from_millis(setup.heartbeat_ms),
+            dead: Duration::from_millis(setup.dead_ms),
+        };
+        let mut witness = Arbiter::new(&config, keys, BootId::new(bits), host.disk.reserved, local);
+        witness.handle_earlier_promises(earlier, local);
+        witness.allow_steady();
+        Brain::Witness(Box::new(witness))
     }
 
     fn cluster_of(&self, number: u8) -> ClusterId {
@@ -122,14 +175,14 @@ impl World {
         let Some(host) = self.hosts.get_mut(number) else { return };
         host.settings.keys = keys;
         match &mut host.brain {
-            Some(Brain::Server(engine, cable)) => {
-                engine.set_keyring(keyring_of(keys));
-                if let Some(cable) = cable {
+            Some(Brain::Server(process)) => {
+                process.node.engine_mut().get_mut().set_keyring(keyring_of(keys));
+                if let Some(cable) = &mut process.cable {
                     cable.set_keyring(&keyring_of(keys));
                 }
             }
             Some(Brain::Witness(witness)) => witness.set_keyring(keyring_of(keys)),
-            Some(Brain::Dongle(_)) | None => {}
+            Some(Brain::Sweeping(_) | Brain::Dongle(_)) | None => {}
         }
     }
 
@@ -153,7 +206,7 @@ impl World {
     /// operator has said last, which takes a while if anything was. Machines that stand still and
     /// processes that are paused go on when it is their time.
     pub fn repair(&mut self) {
-        self.heal();
+        self.calm_down();
         for number in self.numbers() {
             self.repair_host(number);
         }
@@ -161,11 +214,21 @@ impl World {
         self.healed();
     }
 
+    /// Ends the faults that no server can know of before they strike, or that never settle.
+    pub(super) fn calm_down(&mut self) {
+        self.heal();
+        for place in 0..self.hosts.len() {
+            let host = self.hosts.at(place);
+            (host.dies, host.stall) = (None, None);
+            host.sites
+                .iter_mut()
+                .for_each(|site| (site.manner, site.flaps) = (Manner::Honest, None));
+        }
+    }
+
     fn repair_host(&mut self, number: u8) {
         let settings = Settings::new(&self.setup);
         let Some(host) = self.hosts.get_mut(number) else { return };
-        host.agents.fill(Manner::Honest);
-        host.dies = None;
         (host.disk.fails_until, host.disk.takes) = (0, 0);
         if host.disk.torn {
             // An operator has removed what is damaged.
@@ -180,7 +243,10 @@ impl World {
             self.set_clock_error(number, 0);
         }
         let leaves = self.engine(number).is_some_and(Server::is_leaving);
-        if leaves || is_changed || !self.is_running(number) {
+        if leaves
+            || is_changed
+            || !self.hosts.get(number).is_some_and(super::host::Host::is_listening)
+        {
             self.crash(number);
             self.start(number);
         }

@@ -4,7 +4,7 @@ use lifesign_core::admin::{AdminCommand, AdminState};
 use lifesign_core::group::GroupId;
 
 use super::clock::Clock;
-use super::host::{Brain, Hosts};
+use super::host::Hosts;
 use super::{Micros, Server, World};
 use crate::seen::Seen;
 
@@ -12,36 +12,21 @@ impl World {
     /// Says something to the whole cluster, on the server `number`. It may refuse to pass it on.
     pub fn say(&mut self, number: u8, saying: &AdminCommand) {
         let mut said = None;
-        self.order(number, |engine, now| said = Some(engine.handle_command(saying, now)));
+        self.command(number, |node, now| said = Some(node.order_cluster(saying, now)));
         self.note(format!("{number} is told {saying:?}: {said:?}"));
     }
 
-    /// Saves the word that a server has learned, unless its disk fails.
-    pub(super) fn keep_word(&mut self, place: usize, engine: &Server) {
-        let now = self.now;
+    /// Tells what the operator has said last, if that is news on this server.
+    pub(super) fn tell_admin_state(&mut self, place: usize, engine: &Server) {
         let host = self.hosts.at(place);
-        let Some(decree) = engine.admin_state() else { return };
-        if host.disk.fails_until <= now {
-            host.disk.decree = Some((*decree, host.life));
-        }
+        let Some(state) = engine.admin_state().filter(|it| host.told_stamp != Some(it.stamp))
+        else {
+            return;
+        };
+        host.told_stamp = Some(state.stamp);
         let (number, clock) = (host.number, host.clock);
-        self.tell_word(number, decree, clock);
-    }
-
-    /// Lets a process that starts remember what was saved. Of a maintenance it knows no more once
-    /// the machine has started anew.
-    pub(super) fn remember(&mut self, number: u8) {
-        let now = self.now;
-        let Some(host) = self.hosts.get_mut(number) else { return };
-        let Some((mut decree, life)) = host.disk.decree else { return };
-        if life != host.life {
-            decree.maintenance = None;
-        }
-        let (clock, local) = (host.clock, host.clock.read(now));
-        if let Some(Brain::Server(engine, _)) = &mut host.brain {
-            engine.handle_saved_admin(decree, local);
-            self.tell_word(number, &decree, clock);
-        }
+        self.note(format!("{number} hears of {:?}", state.stamp));
+        self.tell_word(number, state, clock);
     }
 
     fn tell_word(&mut self, number: u8, decree: &AdminState, clock: Clock) {

@@ -18,7 +18,7 @@ fn is_steady(world: &World) -> bool {
 }
 
 /// Returns a steady cluster, at a moment between two heartbeats that depends on the seed.
-fn steady(setup: Setup, seed: u64) -> World {
+pub(super) fn steady(setup: Setup, seed: u64) -> World {
     let mut world = World::running(setup.clone(), seed);
     world.run_for(setup.heartbeat_ms * 80 * MS + seed * 317);
     assert!(is_steady(&world), "{setup:?}, seed {seed}");

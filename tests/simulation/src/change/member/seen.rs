@@ -20,14 +20,14 @@ impl Member {
 
     pub(in crate::change) fn version(&self) -> Option<(Version, bool)> {
         match self.process.as_ref()? {
-            Process::Server(engine, _) => Some(engine.settings_in_force()),
+            Process::Server(server) => Some(server.node.engine().settings_in_force()),
             Process::Witness(witness) => Some((witness.member().change.version(), true)),
         }
     }
 
     pub(in crate::change) fn is_changing(&self) -> bool {
         match &self.process {
-            Some(Process::Server(engine, _)) => engine.member().change.next().is_some(),
+            Some(Process::Server(server)) => server.node.engine().member().change.next().is_some(),
             Some(Process::Witness(witness)) => witness.member().change.next().is_some(),
             None => false,
         }
@@ -43,7 +43,8 @@ impl Member {
     /// Returns how it is, for people.
     pub(in crate::change) fn told(&self) -> String {
         let groups = match &self.process {
-            Some(Process::Server(engine, _)) => {
+            Some(Process::Server(server)) => {
+                let engine = server.node.engine();
                 let roles = GroupId::all().take(GROUPS).map(|group| {
                     let role = engine.group(group).map(|state| state.role());
                     format!("{role:?} {:?}", engine.obstacle(group))
@@ -56,7 +57,7 @@ impl Member {
             _ => String::new(),
         };
         let change = match &self.process {
-            Some(Process::Server(engine, _)) => format!("{:?}", engine.member().change),
+            Some(Process::Server(server)) => format!("{:?}", server.node.engine().member().change),
             Some(Process::Witness(witness)) => format!("{:?}", witness.member().change),
             None => "off".to_owned(),
         };

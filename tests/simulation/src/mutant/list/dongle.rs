@@ -190,7 +190,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "untested-line-counts",
         "A reset proves nothing unless the line was seen to work.",
         &[Change {
-            file: "linux/src/daemon/fencing/reset_line.rs",
+            file: "core/node/src/reset_line.rs",
             find: "reset.asker.is_done() && self.tested.contains(arm.target)",
             replace: "reset.asker.is_done()",
         }],

@@ -25,7 +25,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "promoted-beside-another",
         "Nothing is promoted while a living server may have a promoted replica.",
         &[Change {
-            file: "linux/src/daemon/replicas/election.rs",
+            file: "core/node/src/election.rs",
             find: "Some(Objection::Promoted(*node))",
             replace: "Some(Objection::Promoted(*node)).filter(|_| token.0 == 0)",
         }],
@@ -34,7 +34,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "score-of-an-earlier-election",
         "Scores count that were measured after the old holder's last write.",
         &[Change {
-            file: "linux/src/daemon/replicas/election.rs",
+            file: "core/node/src/election.rs",
             find: "score.token == token",
             replace: "score.token <= token",
         }],

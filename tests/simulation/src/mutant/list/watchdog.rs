@@ -25,7 +25,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "watchdog-fed-in-doubt",
         "Where the end of authority was never known, nothing is fed.",
         &[Change {
-            file: "linux/src/daemon/companions/watchdog.rs",
+            file: "core/node/src/watchdog.rs",
             find: "            None => Instant::ZERO,",
             replace: "            None => Instant::from_micros(u64::MAX),",
         }],
@@ -43,7 +43,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "stop-tried-again-fed-anew",
         "A stop that is tried again has no more time than the first.",
         &[Change {
-            file: "linux/src/daemon/companions/watchdog.rs",
+            file: "core/node/src/watchdog.rs",
             find: "let since = self.stopping_since.unwrap_or(now);",
             replace: "let since = now;",
         }],

@@ -1,0 +1,86 @@
+//! Rules of the node: the order of a turn, what a starting daemon assumes, and what it says.
+
+use crate::mutant::{Change, Mutant, caught};
+
+pub(super) const MUTANTS: &[Mutant] = &[
+    caught(
+        "frames-wait-for-a-heartbeat",
+        "What follows from a frame is decided at once, also on the fast path.",
+        &[Change {
+            file: "core/node/src/node/turn.rs",
+            find: "self.call(Call::Timeout);\n        Phase::Beat",
+            replace: "if self.now.has_reached(self.next_due()) && self.may_rest() { \
+                      self.call(Call::Timeout); } Phase::Beat",
+        }],
+    ),
+    caught(
+        "stall-taken-for-a-loss",
+        "A frame is dated by its turn, so that a stall within the turn is a lapse.",
+        &[Change {
+            file: "core/node/src/node/turn.rs",
+            find: "self.clock.min(latest)",
+            replace: "self.clock.max(latest.min(self.clock))",
+        }],
+    ),
+    caught(
+        "frame-dated-before-it-came",
+        "A promise counts from a reading of the clock after its request was received.",
+        &[Change {
+            file: "core/node/src/node.rs",
+            find: "self.now = self.now.max(now);\n        let heard",
+            replace: "let _ = now; let heard",
+        }],
+    ),
+    caught(
+        "agreed-settings-forgotten",
+        "No configuration takes the place of one that has come into force before that is adopted.",
+        &[Change {
+            file: "core/node/src/node/agreement.rs",
+            find: "if self.reload.running != self.engine.config().digest {",
+            replace: "if false {",
+        }],
+    ),
+    caught(
+        "service-outlives-its-daemon",
+        "A starting daemon asks every service, and stops what runs.",
+        &[Change {
+            file: "core/node/src/first_sweep.rs",
+            find: "Pass::new(*id, group, occasion, |_| true)",
+            replace: "Pass::new(*id, group, occasion, |_| false)",
+        }],
+    ),
+    caught(
+        "good-through-an-outage",
+        "No server says GOOD while it or a peer cannot serve.",
+        &[
+            Change {
+                file: "core/node/src/verdict.rs",
+                find: "(self.has_alerts, Problem::Alerts),",
+                replace: "(false, Problem::Alerts),",
+            },
+            Change {
+                file: "core/node/src/verdict.rs",
+                find: "(peer.is_impaired, Problem::Impaired(at)),",
+                replace: "(false, Problem::Impaired(at)),",
+            },
+        ],
+    ),
+    caught(
+        "successor-without-a-quorum",
+        "A failure is called survivable only if the voters that are left have a quorum.",
+        &[Change {
+            file: "core/node/src/outlook.rs",
+            find: "let voters = voting(engine).without(holder);",
+            replace: "let voters = voting(engine);",
+        }],
+    ),
+    caught(
+        "alert-never-ends",
+        "An alert ends with its cause.",
+        &[Change {
+            file: "core/node/src/node/saving.rs",
+            find: "Ok(()) => self.saving.pending.retain(|pending| pending.save != save),",
+            replace: "Ok(()) => {}",
+        }],
+    ),
+];

@@ -1,0 +1,127 @@
+//! Whether what servers say of the cluster is true. Each trial runs on a clone of the world.
+
+use lifesign_core::group::GroupId;
+use lifesign_node::alert::Alert;
+use lifesign_node::outlook::{self, Outlook};
+use lifesign_node::verdict::Verdict;
+
+use super::{Daemon, Micros, World};
+use crate::fault::{Fault, Order};
+use crate::oracle::{Rule, Wrong};
+
+/// How long it may take until peers know how a server is, and their alerts have ended.
+const NEWS: Micros = 2_200_000;
+
+impl World {
+    /// Returns whether clients are served: a server answers for the group, its service runs, and
+    /// what its health check asks for works.
+    #[must_use]
+    pub fn is_served(&self, group: u8) -> bool {
+        self.hosts.iter().take(self.setup.nodes.into()).any(|host| {
+            let site = &host.sites[usize::from(group)];
+            host.standstill.is_none()
+                && site.lease.is_some_and(|end| host.local(self.now) < end)
+                && (site.runs || self.setup.is_bare)
+                && site.is_well(self.now)
+        })
+    }
+
+    /// Lets a clone settle with a whole network and honest agents; what is dead, unready, unable or
+    /// ordered stays so. Where a server says GOOD then, every group must be served, and so it must
+    /// be after the crash of a holder that this server says is survived.
+    pub fn try_status(&mut self) {
+        let mut settled = self.clone();
+        settled.calm_down();
+        settled.run_for(settled.lasting_pause() + NEWS);
+        let good: Vec<&Daemon> =
+            settled.daemons().filter(|it| it.verdict() == Verdict::Good).collect();
+        let groups = || GroupId::all().take(self.setup.groups.into());
+        let unserved =
+            groups().find(|group| !good.is_empty() && !settled.is_served(group.number()));
+        let mut wrong = unserved.map(|group| (group, "is not served under GOOD".to_owned()));
+        for holder in 0..self.setup.nodes {
+            let is_survived = |group: &GroupId| {
+                good.iter().any(|node| {
+                    outlook::holder(node.engine(), *group).is_some_and(|it| it.number() == holder)
+                        && matches!(node.outlook(*group), Some(Outlook::Successor(_, None)))
+                })
+            };
+            let survived: Vec<GroupId> = groups().filter(is_survived).collect();
+            let lost = settled.lost_with(holder, &survived);
+            wrong = wrong.or_else(|| {
+                lost.map(|it| (it, format!("is lost with {holder}, against the status")))
+            });
+        }
+        if let Some((group, what)) = wrong {
+            let what = format!("group {} {what}:{}", group.number(), settled.told());
+            self.blame(Rule::GoodIsServed, what);
+        }
+    }
+
+    /// Lets the health checks of a repaired clone pass. Soon every group must be served and every
+    /// server say GOOD, unless one names the command that it waits for.
+    pub fn try_recovery(&mut self) {
+        let mut world = self.clone();
+        for host in 0..self.setup.nodes {
+            world.apply(&Fault::Order { host, group: None, order: Order::Ready });
+        }
+        let asks_operator = |node: &Daemon| {
+            node.alerts().iter().any(|(alert, _)| matches!(alert, Alert::Unfenceable(..)))
+        };
+        let is_good = |world: &Self| {
+            // Groups that cannot all run are the configuration's wish.
+            let is_content = |node: &Daemon| match node.verdict() {
+                Verdict::Degraded(problems) => problems.iter().all(is_displacement),
+                verdict => {
+                    verdict == Verdict::Good && (0..self.setup.groups).all(|it| world.is_served(it))
+                }
+            };
+            world.daemons().all(is_content) || world.daemons().any(asks_operator)
+        };
+        if !world.run_until(self.convergence() + NEWS, is_good) {
+            let said: Vec<_> =
+                world.daemons().map(|node| (node.verdict(), node.alerts())).collect();
+            self.blame(
+                Rule::Recovers,
+                format!("after all faults, servers say {said:?}:{}", world.told()),
+            );
+        }
+    }
+
+    /// Returns one of `groups` that is not served in time after a clone has lost `host`.
+    fn lost_with(&self, host: u8, groups: &[GroupId]) -> Option<GroupId> {
+        groups.first()?;
+        let mut world = self.clone();
+        world.crash(host);
+        let lost = |world: &Self| groups.iter().copied().find(|it| !world.is_served(it.number()));
+        world.run_until(self.convergence() + NEWS, |world| lost(world).is_none());
+        lost(&world)
+    }
+
+    /// Runs until something is so, for `bound` at most, and returns whether it is.
+    fn run_until(&mut self, bound: Micros, is_so: impl Fn(&Self) -> bool) -> bool {
+        let end = self.now + bound;
+        while !is_so(self) && self.now < end {
+            self.run_for(self.setup.heartbeat_ms * 4000);
+        }
+        is_so(self)
+    }
+
+    /// Returns how long it takes until no process is paused and no machine stands still.
+    fn lasting_pause(&self) -> Micros {
+        let ends = self.hosts.iter().filter_map(|host| host.held_until(self.now));
+        ends.max().map_or(0, |end| end - self.now) + self.convergence_without_failures()
+    }
+
+    fn daemons(&self) -> impl Iterator<Item = &Daemon> {
+        (0..self.setup.nodes).filter_map(|number| self.daemon(number))
+    }
+
+    fn blame(&mut self, rule: Rule, what: String) {
+        self.convict(Wrong { rule, at: self.now, host: None, group: None, what, beyond: None });
+    }
+}
+
+const fn is_displacement(problem: &lifesign_node::verdict::Problem) -> bool {
+    matches!(problem, lifesign_node::verdict::Problem::Displaced(_))
+}

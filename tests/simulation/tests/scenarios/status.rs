@@ -1,0 +1,102 @@
+//! Services, checks and disks that fail, and whether servers tell the truth about them.
+
+use lifesign_core::group::{Failback, GroupId, Guard, Role};
+use lifesign_core::time::Duration;
+use lifesign_node::alert::Alert;
+use lifesign_node::outlook::Outlook;
+use lifesign_node::verdict::Verdict;
+use lifesign_tests::fault::{Fault, Order};
+use lifesign_tests::seen::Seen;
+use lifesign_tests::story::{MS, expect_holder, safe};
+use lifesign_tests::world::{Setup, World};
+
+fn order(world: &mut World, host: u8, order: Order) {
+    world.apply(&Fault::Order { host, group: Some(0), order });
+}
+
+fn alerts(world: &World, host: u8) -> Vec<Alert> {
+    world.daemon(host).unwrap().alerts().into_iter().map(|(alert, _)| alert).collect()
+}
+
+#[test]
+fn a_service_that_outlives_its_daemon_is_stopped_before_another_server_starts_it() {
+    let setup = Setup { guard: Guard::Stop, stop_ms: 200, ..Setup::standard(2, 1) };
+    for seed in 0..5 {
+        let mut world = World::running(setup.clone(), seed);
+        world.kill(0);
+        world.start(0);
+        world.run_for(10_000 * MS);
+        safe(&world);
+        assert!(world.is_served(0), "{}", world.told());
+    }
+}
+
+#[test]
+fn nobody_says_good_while_the_only_holder_fails_its_check() {
+    let mut world = World::running(Setup::fast(2, 1), 1);
+    assert_eq!(world.daemon(1).unwrap().verdict(), Verdict::Good);
+    order(&mut world, 0, Order::Unready);
+    order(&mut world, 1, Order::Unready);
+    world.run_for(100 * MS);
+    assert!(world.holder(0).is_some() && !world.is_served(0));
+    world.try_status();
+    safe(&world);
+}
+
+#[test]
+fn a_failure_is_called_survivable_only_if_it_is() {
+    let mut world = World::running(Setup::fast(2, 0), 1);
+    assert_eq!(world.daemon(1).unwrap().verdict(), Verdict::Good);
+    world.try_status();
+    safe(&world);
+}
+
+#[test]
+fn a_standby_that_cannot_serve_a_follower_does_not_call_itself_its_successor() {
+    let setup = Setup { groups: 2, with: vec![(0, 1)], ..Setup::fast(2, 1) };
+    let mut world = World::running(setup, 1);
+    let standby = 1 - world.holder(0).unwrap();
+    order(&mut world, standby, Order::Unable);
+    world.run_for(100 * MS);
+    let node = world.daemon(standby).unwrap();
+    assert_ne!(node.verdict(), Verdict::Good);
+    let outlook = node.outlook(GroupId::new(0).unwrap());
+    assert!(matches!(outlook, Some(Outlook::Nobody(_))), "{outlook:?}");
+}
+
+#[test]
+fn alerts_end_with_their_causes() {
+    let mut world = World::running(Setup::fast(2, 1), 2);
+    world.apply(&Fault::SaveFails { host: 1, span: 300 * MS });
+    world.start(1);
+    for _ in 0..2 {
+        order(&mut world, 0, Order::Failed);
+        world.run_for(100 * MS);
+    }
+    assert!(!alerts(&world, 0).is_empty() && alerts(&world, 1).contains(&Alert::TokensUnsaved));
+    world.try_recovery();
+    safe(&world);
+}
+
+#[test]
+fn the_last_server_serves_addresses_alone_from_a_full_disk() {
+    for (is_bare, holder) in [(true, Some(1)), (false, None)] {
+        let mut world = World::running(Setup { is_bare, ..Setup::fast(2, 1) }, 4);
+        world.apply(&Fault::SaveFails { host: 1, span: 60_000 * MS });
+        world.start(1);
+        world.run_for(300 * MS);
+        world.crash(0);
+        expect_holder(&mut world, 1000, holder);
+    }
+}
+
+#[test]
+fn a_flapping_check_moves_its_group_once_within_hold_off() {
+    let failback = Failback::After(Duration::from_millis(1000));
+    let mut world = World::running(Setup { failback, ..Setup::fast(2, 1) }, 5);
+    world.watch();
+    world.apply(&Fault::Flap { host: 0, group: 0, span: 200 * MS });
+    expect_holder(&mut world, 10_000, Some(1));
+    let is_start = |(_, it): &&_| matches!(it, Seen::Role { role: Role::Starting(_), .. });
+    assert_eq!(world.take_seen().iter().filter(is_start).count(), 1, "{}", world.told());
+}
