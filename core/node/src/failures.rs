@@ -115,7 +115,7 @@ impl Failures {
     }
 
     /// Remembers the last cause: a command of a service, or a route.
-    pub fn note(&mut self, command: Option<(usize, Action)>, said: &str) {
+    pub(crate) fn note(&mut self, command: Option<(usize, Action)>, said: &str) {
         self.last = Some((command, said.to_owned()));
     }
 

@@ -28,7 +28,7 @@ pub enum Finding {
 
 /// Why a sweep is made, which decides what counts as a reason to stop a service.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Occasion {
+pub(crate) enum Occasion {
     /// The group is elsewhere. Only what says that it runs is stopped.
     Routine,
     /// The first daemon of this node starts. What gives no answer is stopped too.
@@ -51,7 +51,7 @@ pub enum Fate {
 
 /// Which command of which service comes next.
 #[derive(Clone, Debug)]
-pub struct Sweep {
+struct Sweep {
     occasion: Occasion,
     /// Those that are not done with, each with its place in the group. The last has its turn.
     services: Vec<(usize, Probes)>,
@@ -60,17 +60,17 @@ pub struct Sweep {
 
 impl Sweep {
     /// Begins a pass over `services`, which are in the order of their start.
-    pub const fn new(occasion: Occasion, services: Vec<(usize, Probes)>) -> Self {
+    const fn new(occasion: Occasion, services: Vec<(usize, Probes)>) -> Self {
         Self { occasion, services, action: Action::Look }
     }
 
     /// Returns which command of which service is to run, until the pass is over.
-    pub fn command(&self) -> Option<(usize, Action)> {
+    fn command(&self) -> Option<(usize, Action)> {
         self.services.last().map(|(at, _)| (*at, self.action))
     }
 
     /// Takes in what that command has shown, and returns what has become of its service.
-    pub fn handle(&mut self, finding: Finding) -> Option<Fate> {
+    fn handle(&mut self, finding: Finding) -> Option<Fate> {
         let (_, probes) = self.services.last()?;
         let fate = match (self.action, finding) {
             (Action::Look, _) if self.is_suspect(finding) => {
@@ -94,7 +94,7 @@ impl Sweep {
 
     /// Ends the pass, because the group is to start. A stop that has begun is brought to its end,
     /// and the start has to wait while there is a [`command`](Self::command).
-    pub fn interrupt(&mut self) {
+    fn interrupt(&mut self) {
         let stopping = self.services.pop().filter(|_| self.action != Action::Look);
         self.services = stopping.into_iter().collect();
     }

@@ -5,6 +5,7 @@ use std::os::unix::net::UnixStream;
 
 use lifesign_core::time::Instant;
 use nix::sys::epoll::EpollFlags;
+use serde::Serialize;
 
 use super::feed::{Feed, Reader};
 use super::protocol::{LONGEST_REQUEST, Request, Response, VERSION, line};
@@ -69,7 +70,7 @@ impl Connection {
     }
 
     /// Answers the request that the daemon has fetched.
-    pub(super) fn answer(&mut self, response: &Response, now: Instant) {
+    pub(super) fn answer(&mut self, response: &impl Serialize, now: Instant) {
         if self.is_asking {
             self.is_asking = false;
             self.send(response, now);
@@ -101,7 +102,7 @@ impl Connection {
         self.send(response, now);
     }
 
-    fn send(&mut self, response: &Response, now: Instant) {
+    fn send(&mut self, response: &impl Serialize, now: Instant) {
         match line(response) {
             Some(line) => self.say(&line, now),
             None => self.is_gone = true,

@@ -24,6 +24,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
 use crate::control::report::Report;
+use crate::control::report::overview::Overview;
 use crate::control::report::witness::WitnessReport;
 
 /// The version of requests and responses.
@@ -232,6 +233,15 @@ pub enum Picture {
     Witness(Box<WitnessReport>),
 }
 
+/// An answer with what goes with it in the same line.
+#[derive(Debug, Serialize)]
+pub(crate) struct Extended {
+    #[serde(flatten)]
+    pub(crate) response: Response,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) overview: Option<Overview>,
+}
+
 /// Events that a client that watches has not got.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Gap {
@@ -251,7 +261,7 @@ pub(super) struct Versioned<T> {
 }
 
 /// Returns a response as a line with its end, or `None` if it is too long.
-pub(super) fn line(response: &Response) -> Option<String> {
+pub(super) fn line(response: &impl Serialize) -> Option<String> {
     let message = Versioned { version: VERSION, message: response };
     let line = serde_json::to_string(&message).ok().filter(|line| line.len() < LONGEST_RESPONSE);
     line.map(|line| line + "\n")

@@ -18,6 +18,7 @@ mod lateness;
 mod line;
 mod network;
 mod news;
+pub(crate) mod overview;
 mod peer;
 mod pending;
 mod quorum;

@@ -1,10 +1,8 @@
 //! The settings on which the servers of the cluster agree, and how this one goes from one to the
 //! next while it runs.
 //!
-//! The core decides which settings are in force (`lifesign_core::change`); it knows them by digest.
-//! Here are their texts, on the disk and in memory. A file that was read becomes a candidate. While
-//! a change is under way, groups lose what the next settings take from them, before a frame says
-//! that this server counts their votes. What they gain comes when they are in force.
+//! The node takes the [steps](lifesign_node::reload), and knows settings by their digests. Here are
+//! their texts, on the disk and in memory.
 
 use lifesign_core::change::{Digest, Record, Version};
 use lifesign_core::engine::{Candidate, Engine};
@@ -12,19 +10,14 @@ use lifesign_core::group::{GroupSet, Token};
 use lifesign_core::member::Names;
 use lifesign_core::node::NodeId;
 use lifesign_core::time::{Duration, Instant};
+use lifesign_node::reload::File;
 
-use super::jobs::{Job, Jobs, RETRY};
 use super::loading::Loaded;
-use super::node::Node;
-use crate::process::executor::message::Request;
 use crate::settings::Settings;
-use crate::settings::change::{Change, Circumstances};
+use crate::settings::change::{Change, Circumstances, needs_stop};
 use crate::settings::numbers::{Numbered, Numbers, member_name};
 use crate::settings::routing::Routing;
 use crate::state::agreed::{Agreed, AgreedFile, LastRead, Text};
-
-/// How the alert begins that a change cannot be saved.
-const UNSAVED: &str = "a change of the settings cannot be saved";
 
 /// Settings with their text.
 #[derive(Clone, Debug)]
@@ -58,6 +51,16 @@ impl Known {
         let merged = Change::new(&self.numbered.settings, own, &here).settings;
         let Settings { state_dir, control, enforcer, .. } = own.clone();
         Settings { state_dir, control, enforcer, ..merged }
+    }
+
+    /// Returns how `other` settings differ from these, which are in force.
+    pub(super) fn compare(&self, other: &Self) -> File {
+        let (old, new) = (&self.numbered.settings, &other.numbered.settings);
+        let mut file = File::default();
+        (file.digest, file.plain) = (other.numbered.digest, other.numbered.plain);
+        file.needs_stop = needs_stop(old, new).is_some();
+        file.is_renamed = old.cluster != new.cluster;
+        file
     }
 
     /// Returns what the engine gets of these settings.
@@ -103,7 +106,7 @@ pub(super) struct Outset {
     pub(super) read: Option<(Known, u32)>,
     pub(super) record: Option<Record>,
     is_empty: bool,
-    last_read: LastRead,
+    pub(super) last_read: LastRead,
 }
 
 impl Outset {
@@ -215,26 +218,22 @@ pub(super) struct Agreement {
     pub(super) in_force: Known,
     /// The file that it has read, if it says something else.
     pub(super) read: Option<Known>,
-    last_read: LastRead,
-    /// The record on its way to the disk, and when it is tried again.
-    saving: Option<(Record, Option<Instant>)>,
-    /// The change whose votes are counted: what it takes away is gone.
-    next: Option<Digest>,
 }
 
 impl Agreement {
     pub(super) fn new(outset: Outset, file: AgreedFile) -> Self {
-        let Outset { in_force, read, last_read, .. } = outset;
+        let Outset { in_force, read, .. } = outset;
         let read = read.map(|(read, _)| read);
-        Self { file, in_force, read, last_read, saving: None, next: None }
+        Self { file, in_force, read }
     }
 
-    /// Returns the settings with which the parts of the daemon work.
-    pub(super) fn running(&self) -> Settings {
+    /// Returns the settings with which the parts of the daemon work, while the votes of the `next`
+    /// ones are counted.
+    pub(super) fn running(&self, next: Option<Digest>) -> Settings {
         let settings = self.in_force.numbered.settings.clone().with_room();
         let Some(read) = &self.read else { return settings };
         let settings = settings.with_members_of(&read.numbered.settings);
-        if self.next == Some(read.digest()) {
+        if next == Some(read.digest()) {
             settings.without_addresses_lost_to(&read.numbered.settings)
         } else {
             settings
@@ -249,11 +248,6 @@ impl Agreement {
     /// Returns the settings that this server knows.
     fn known(&self) -> impl Iterator<Item = &Known> {
         [Some(&self.in_force), self.read.as_ref()].into_iter().flatten()
-    }
-
-    /// Notes which change is under way by now, and returns whether that is another one.
-    pub(super) fn set_next(&mut self, next: Option<Digest>) -> bool {
-        std::mem::replace(&mut self.next, next) != next
     }
 
     /// Returns the settings of a file with numbers that follow those in force.
@@ -271,60 +265,11 @@ impl Agreement {
         self.read.take_if(|read| read.digest() == version.digest)
     }
 
-    /// Notes that a file was read, and returns how many changes there were when it was read first.
-    pub(super) fn note_read(&mut self, digest: u32, epoch: u32) -> u32 {
-        if self.last_read.digest != digest {
-            self.last_read = LastRead { digest, epoch };
-        }
-        self.last_read.epoch
-    }
-
-    /// Has saved what must outlive the daemon, with the texts that it names.
-    pub(super) fn save(&mut self, record: Record, jobs: &mut Jobs, now: Instant) {
+    /// Returns the file with a record and the texts that it names, by path and contents.
+    pub(super) fn file(&self, record: Record, (digest, epoch): (u32, u32)) -> (String, Vec<u8>) {
         let named = [Some(record.version.digest), record.accepted.map(|next| next.digest)];
         let texts =
             self.known().filter(|known| named.contains(&Some(known.digest()))).map(Known::text);
-        let agreed = Agreed { record, read: self.last_read, texts: texts.collect() };
-        let (path, contents) = self.file.file(&agreed);
-        let order = |id| Request::Persist { id, path, contents };
-        let is_taken = jobs.submit(Job::SaveAgreement(record), order).is_ok();
-        self.saving = Some((record, if is_taken { None } else { Some(now + RETRY) }));
-    }
-
-    /// Tells the engine that a record is saved, or has it tried again.
-    pub(super) fn handle_saved(
-        &mut self,
-        record: Record,
-        failure: Option<String>,
-        node: &mut Node,
-        now: Instant,
-    ) {
-        let is_latest = self.saving.is_some_and(|(latest, _)| latest == record);
-        if let Some(reason) = failure {
-            node.alert(format!("{UNSAVED}, so it waits: {reason}"));
-            if is_latest {
-                self.saving = Some((record, Some(now + RETRY)));
-            }
-            return;
-        }
-        if is_latest {
-            self.saving = None;
-            node.end_alerts(UNSAVED);
-        }
-        node.engine.handle_saved_record(record, now);
-    }
-
-    /// Tries again to save what could not be saved.
-    pub(super) fn handle_timeout(&mut self, jobs: &mut Jobs, now: Instant) {
-        if let Some((record, Some(due))) = self.saving
-            && now.has_reached(due)
-        {
-            self.save(record, jobs, now);
-        }
-    }
-
-    /// Returns when saving is tried again.
-    pub(super) fn poll_timeout(&self) -> Option<Instant> {
-        self.saving.and_then(|(_, due)| due)
+        self.file.file(&Agreed { record, read: LastRead { digest, epoch }, texts: texts.collect() })
     }
 }

@@ -2,14 +2,10 @@
 
 use std::os::fd::{AsFd, BorrowedFd};
 
-use lifesign_core::admin::Stamp;
-use lifesign_core::change::Record;
-use lifesign_core::group::{GroupId, Token};
-use lifesign_core::node::{BootId, NodeId};
 use lifesign_core::time::Duration;
+use lifesign_node::effect::{self, JobId, Save};
 
-use crate::process::agent::Action;
-use crate::process::executor::message::{Reply, Request};
+use crate::process::executor::message::{Command, Reply, Request};
 use crate::process::executor::{Executor, SubmitError};
 
 /// How long something that failed waits until it is tried again.
@@ -18,36 +14,22 @@ pub(super) const RETRY: Duration = Duration::from_millis(500);
 /// What the executor was asked to do.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Job {
-    /// Save the tokens up to this one as used.
-    SaveTokens(Token),
-    /// Save what was agreed on the settings.
-    SaveAgreement(Record),
+    /// Run a program for the node.
+    Node(JobId, effect::Job),
+    /// Ask or stop a service before there is a node.
+    FirstSweep,
+    /// Save something for the node.
+    Save(Save),
     /// Save that promises are shorter than before.
     SavePromises,
-    /// Save which reset lines work.
-    SaveTestedLines,
-    /// Save what the administrator has said to the cluster.
-    SaveAdminState(Stamp),
-    /// Run a service's command.
-    Service { group: usize, service: usize, action: Action },
-    /// Ask or stop a service of a group that is not up here.
-    Sweep(GroupId),
     /// Tell a target what has happened.
     Notify { target: usize },
     /// List the connections of clients.
     ListConnections,
     /// End the connections of clients with addresses that have gone.
     EndConnections,
-    /// Try the check with this number.
-    Check(u32),
-    /// Run a command for the replica of a group.
-    Replica(GroupId),
     /// Keep a program running beside the daemon.
     Client(usize),
-    /// Run a fence agent against this start of a server.
-    Fence { target: NodeId, boot: Option<BootId> },
-    /// Switch a server on again, by this one of the devices against it.
-    PowerOn { target: NodeId, device: u8 },
     /// Read the keys, and which reset lines work.
     LoadKeys,
     /// Read and judge the file of settings.
@@ -56,19 +38,36 @@ pub(super) enum Job {
     LoadText,
 }
 
-/// The executor, and the jobs that it has not ended.
+/// What the executor does for a job.
 #[derive(Debug)]
+pub(super) enum Work {
+    /// It runs a program.
+    Run(Command),
+    /// It carries out an order of [`loading`](super::loading).
+    Order(Vec<u8>),
+}
+
+/// The executor, and the jobs that it has not ended.
 pub(super) struct Jobs {
     executor: Executor,
     /// Each with its number.
     under_way: Vec<(u32, Job)>,
+    /// The parts of replies that are not whole yet, by the numbers of their jobs.
+    parts: Vec<(u32, Vec<u8>)>,
     last: u32,
+}
+
+/// Without the parts of replies, which may have keys.
+impl std::fmt::Debug for Jobs {
+    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        formatter.debug_struct("Jobs").field("under_way", &self.under_way).finish_non_exhaustive()
+    }
 }
 
 impl Jobs {
     /// Begins without a job.
     pub(super) const fn new(executor: Executor) -> Self {
-        Self { executor, under_way: Vec::new(), last: 0 }
+        Self { executor, under_way: Vec::new(), parts: Vec::new(), last: 0 }
     }
 
     /// Hands a job to the executor, as the request that is made for its number.
@@ -86,22 +85,36 @@ impl Jobs {
         Ok(())
     }
 
-    /// Returns a job that has ended, and how.
+    /// Hands a program or an order to the executor.
+    ///
+    /// # Errors
+    /// Nothing was asked for.
+    pub(super) fn submit_work(&mut self, job: Job, work: Work) -> Result<(), SubmitError> {
+        self.submit(job, |id| match work {
+            Work::Run(command) => Request::Run { id, command },
+            Work::Order(order) => Request::Work { id, order },
+        })
+    }
+
+    /// Returns a job that has ended, and how. A reply that has come in parts is whole.
     pub(super) fn poll_ended(&mut self) -> Option<(Job, Reply)> {
-        while let Some(reply) = self.executor.poll_reply() {
+        while let Some(mut reply) = self.executor.poll_reply() {
             let (Reply::Done { id, .. }
             | Reply::Persisted { id, .. }
             | Reply::Listed { id, .. }
             | Reply::Destroyed { id, .. }
-            | Reply::Worked { id, .. }) = &reply;
-            // An abandoned job is not in the list.
-            let Some(at) = self.under_way.iter().position(|(other, _)| other == id) else {
-                continue;
-            };
-            if let Reply::Worked { is_last: false, .. } = &reply {
-                return self.under_way.get(at).map(|(_, job)| (*job, reply));
+            | Reply::Worked { id, .. }) = reply;
+            if let Reply::Worked { part, is_last, .. } = &mut reply {
+                self.parts.push((id, std::mem::take(part)));
+                if !*is_last {
+                    continue;
+                }
+                part.extend(self.parts.extract_if(.., |it| it.0 == id).flat_map(|it| it.1));
             }
-            return Some((self.under_way.swap_remove(at).1, reply));
+            // An abandoned job is not in the list.
+            if let Some(at) = self.under_way.iter().position(|(other, _)| *other == id) {
+                return Some((self.under_way.swap_remove(at).1, reply));
+            }
         }
         None
     }

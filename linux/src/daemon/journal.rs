@@ -3,27 +3,25 @@
 //! Each alert is also a notice, as is much else that happens. Notices wait here until the event
 //! loop takes them to those who watch and to the targets of the settings.
 //!
-//! The text of an alert may change while its condition goes on, such as by a count. The status has
-//! the newest text. The log and notices have the first one, and then one a minute at most.
+//! The text of an alert may change while it lasts. The status has the newest text. Where only its
+//! numbers change, such as a count, the log and notices have one a minute at most.
 
 use std::collections::VecDeque;
 use std::fmt;
 
 use lifesign_core::time::{Duration, Instant};
 
+use super::alert::Alert;
 use crate::control::notice::Notice;
 use crate::system::clock;
 use crate::system::log::{Level, Logger, WallTime};
 
 /// The most decisions that are remembered.
 const MOST_DECISIONS: usize = 32;
-/// The most alerts that are remembered.
+/// The most alerts that are reported.
 const MOST_ALERTS: usize = 32;
-/// How often the same condition is told anew if its text changes.
-const TELL_EVERY: Duration = Duration::from_millis(60_000);
-/// How alerts on notifications begin. No target is notified of them: what does not arrive must not
-/// make more of what does not arrive.
-pub(super) const UNDELIVERED: &str = "notify: ";
+/// How often an alert is told anew whose numbers change, and how long one on an event lasts.
+const MINUTE: Duration = Duration::from_millis(60_000);
 
 /// The journal of a node.
 #[derive(Debug)]
@@ -41,36 +39,16 @@ pub(super) struct Journal {
     lost_lines: u64,
 }
 
-/// What an alert says.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Alert {
-    /// What it is about: the same for as long as that goes on.
-    pub(super) condition: String,
-    /// The text for people.
-    pub(super) text: String,
-}
-
-impl Alert {
-    /// Returns the alert that `subject` is as `text` says, in which numbers may change while that
-    /// goes on.
-    pub(super) fn about(subject: &str, text: &str) -> Self {
-        let lasting: String = text.chars().filter(|letter| !letter.is_ascii_digit()).collect();
-        Self { condition: format!("{subject}{lasting}"), text: format!("{subject}{text}") }
-    }
-}
-
-impl From<String> for Alert {
-    /// Returns an alert whose text does not change while its condition goes on.
-    fn from(text: String) -> Self {
-        Self { condition: text.clone(), text }
-    }
-}
-
 /// An alert that is raised.
 #[derive(Debug)]
 struct Raised {
     alert: Alert,
+    text: String,
+    /// What notices call it: its first text.
+    subject: String,
     since: Instant,
+    /// When it ends by itself, if it is about an event.
+    until: Option<Instant>,
     /// When people were last told of it.
     told: Instant,
 }
@@ -81,6 +59,17 @@ pub(super) struct Announcement {
     pub(super) notice: Notice,
     /// Whether targets are notified of it, too.
     pub(super) is_for_targets: bool,
+}
+
+impl Raised {
+    /// Returns its notice, and whether that is for targets: what does not arrive must not make more
+    /// of what does not arrive.
+    fn notice(&self, is_over: bool) -> (Notice, bool) {
+        let state = if is_over { "over" } else { "raised" }.to_owned();
+        let text = if is_over { format!("over: {}", self.text) } else { self.text.clone() };
+        let notice = Notice { subject: self.subject.clone(), state, text, ..Notice::default() };
+        (notice, !matches!(self.alert, Alert::Undelivered(_)))
+    }
 }
 
 impl Journal {
@@ -113,89 +102,69 @@ impl Journal {
         self.decisions.iter().map(|(at, text)| (*at, text.as_str()))
     }
 
-    /// Raises an alert, or changes the text of the one that is raised on the same condition.
-    pub(super) fn alert(&mut self, alert: impl Into<Alert>, now: Instant) {
-        let alert = alert.into();
-        let mut known = self.alerts.iter_mut();
-        if let Some(known) = known.find(|known| known.alert.condition == alert.condition) {
-            let is_due = known.alert.text != alert.text && now.since(known.told) >= TELL_EVERY;
-            known.alert.text.clone_from(&alert.text);
-            if !is_due {
-                return;
+    /// Raises an alert, or changes its text.
+    pub(super) fn raise(&mut self, alert: Alert, text: String, now: Instant) {
+        let words = |text: &str| text.replace(|it: char| it.is_ascii_digit(), "");
+        let at = self.alerts.iter().position(|known| known.alert == alert);
+        match at.and_then(|at| self.alerts.get_mut(at)) {
+            Some(known) if known.text == text => return,
+            Some(known) if words(&known.text) == words(&text) => {
+                known.text = text;
+                if now.since(known.told) < MINUTE {
+                    return;
+                }
+                known.told = now;
             }
-            known.told = now;
-        } else {
-            self.alerts.push_front(Raised { alert: alert.clone(), since: now, told: now });
-            self.alerts.truncate(MOST_ALERTS);
+            _ => {
+                self.end(|other| *other == alert);
+                let (subject, since) = (text.clone(), now);
+                let raised =
+                    Raised { alert: alert.clone(), text, subject, since, until: None, told: now };
+                self.alerts.push_front(raised);
+            }
         }
-        self.log(Level::Warning, format_args!("{}", alert.text));
-        self.announce_alert(&alert, false);
-    }
-
-    /// Lets the alerts that begin with `start` be those of `present`: raises what is new, and logs
-    /// what is over.
-    pub(super) fn replace_alerts(&mut self, start: &str, present: Vec<Alert>, now: Instant) {
-        let is_present =
-            |alert: &Alert| present.iter().any(|other| other.condition == alert.condition);
-        for alert in self.end(|alert| alert.text.starts_with(start) && !is_present(alert)) {
-            self.log(Level::Info, format_args!("over: {}", alert.text));
-        }
-        for alert in present {
-            self.alert(alert, now);
+        if let Some(raised) = self.alerts.iter().find(|known| known.alert == alert) {
+            self.log(Level::Warning, format_args!("{}", raised.text));
+            let (notice, is_for_targets) = raised.notice(false);
+            self.announce(notice, is_for_targets);
         }
     }
 
-    /// Ends the alerts that begin with `start`.
-    pub(super) fn end_alerts(&mut self, start: &str) {
-        self.end(|alert| alert.text.starts_with(start));
+    /// Raises an alert on something that has happened. It ends a minute after the last time.
+    pub(super) fn raise_event(&mut self, alert: Alert, text: String, now: Instant) {
+        self.raise(alert.clone(), text, now);
+        let raised = self.alerts.iter_mut().filter(|known| known.alert == alert);
+        raised.for_each(|raised| raised.until = Some(now + MINUTE));
     }
 
-    /// Ends the alert on `condition`.
-    pub(super) fn end_condition(&mut self, condition: &str) {
-        self.end(|alert| alert.condition == condition);
+    /// Ends the alerts that are over.
+    pub(super) fn end(&mut self, is_over: impl Fn(&Alert) -> bool) {
+        self.end_raised(|raised| is_over(&raised.alert));
     }
 
-    /// Raises an alert when lines of the log are lost.
-    pub(super) fn look_at_log(&mut self, now: Instant) {
+    /// Ends the alerts on events that are long ago, and raises one when lines of the log are lost.
+    pub(super) fn look(&mut self, now: Instant) {
+        self.end_raised(|raised| raised.until.is_some_and(|until| now.has_reached(until)));
         let lost = self.logger.lost();
-        if lost > self.lost_lines {
-            self.lost_lines = lost;
+        if std::mem::replace(&mut self.lost_lines, lost) < lost {
             let text = "log records were lost: the log cannot keep up";
-            self.alert(text.to_owned(), now);
+            self.raise_event(Alert::LogLost, text.to_owned(), now);
         }
     }
 
-    /// Forgets the alerts that `are_void`, without a notice that they are over.
-    pub(super) fn forget_alerts(&mut self, are_void: impl Fn(&str) -> bool) {
-        self.alerts.retain(|known| !are_void(&known.alert.text));
-    }
-
-    /// Returns the alerts, each with when it was raised, the latest first.
+    /// Returns the latest alerts, each with when it was raised, the latest first.
     pub(super) fn alerts(&self) -> impl Iterator<Item = (Instant, &str)> {
-        self.alerts.iter().map(|known| (known.since, known.alert.text.as_str()))
+        self.alerts.iter().take(MOST_ALERTS).map(|known| (known.since, known.text.as_str()))
     }
 
-    /// Ends the alerts that are over, and returns them.
-    fn end(&mut self, is_over: impl Fn(&Alert) -> bool) -> Vec<Alert> {
-        if !self.alerts.iter().any(|known| is_over(&known.alert)) {
-            return Vec::new();
+    fn end_raised(&mut self, is_over: impl Fn(&Raised) -> bool) {
+        while let Some(over) =
+            self.alerts.iter().position(&is_over).and_then(|at| self.alerts.remove(at))
+        {
+            let (notice, is_for_targets) = over.notice(true);
+            self.log(Level::Info, format_args!("{}", notice.text));
+            self.announce(notice, is_for_targets);
         }
-        let (over, rest): (Vec<_>, Vec<_>) =
-            self.alerts.drain(..).partition(|known| is_over(&known.alert));
-        self.alerts = rest.into();
-        let over: Vec<Alert> = over.into_iter().map(|known| known.alert).collect();
-        for alert in &over {
-            self.announce_alert(alert, true);
-        }
-        over
-    }
-
-    fn announce_alert(&mut self, alert: &Alert, is_over: bool) {
-        let Alert { condition, text } = alert;
-        let state = if is_over { "over" } else { "raised" }.to_owned();
-        let said = if is_over { format!("over: {text}") } else { text.clone() };
-        let notice = Notice { subject: condition.clone(), state, text: said, ..Notice::default() };
-        self.announce(notice, !text.starts_with(UNDELIVERED));
     }
 
     /// Has those who watch told of something that happens at this moment, and the targets of the
@@ -237,70 +206,89 @@ mod tests {
         all.map(|(_, text)| text).collect()
     }
 
-    #[test]
-    fn an_alert_is_announced_when_it_is_raised_and_when_it_is_over() {
-        let mut journal = journal();
-        journal.alert("port a: noise".to_owned(), at(1));
-        journal.alert("port a: noise".to_owned(), at(2));
-        assert_eq!(journal.alerts().collect::<Vec<_>>(), [(at(1), "port a: noise")]);
-        journal.replace_alerts("port ", vec!["port b: swapped".to_owned().into()], at(3));
-        assert_eq!(texts(journal.alerts()), ["port b: swapped"]);
-        journal.end_alerts("port ");
-        let expected = [
-            ("port a: noise", "raised", true),
-            ("over: port a: noise", "over", true),
-            ("port b: swapped", "raised", true),
-            ("over: port b: swapped", "over", true),
-        ];
-        let expected = expected.map(|(text, state, is)| (text.to_owned(), state.to_owned(), is));
-        assert_eq!(announced(&mut journal), expected);
+    fn expected<const N: usize>(all: [(&str, &str); N]) -> [(String, String, bool); N] {
+        all.map(|(text, state)| (text.to_owned(), state.to_owned(), true))
     }
 
     #[test]
-    fn a_condition_that_goes_on_is_told_once_and_then_once_a_minute() {
+    fn an_alert_is_announced_when_it_is_raised_and_when_it_is_over() {
         let mut journal = journal();
-        let count = |count| Alert::about("port a1: ", &format!("noise, {count} times"));
-        journal.alert(Alert::about("port a2: ", "noise, 0 times"), at(0));
-        journal.end_alerts("port a2");
-        assert_eq!(announced(&mut journal).len(), 2, "of another port");
-        for second in 0..150 {
-            if second % 2 == 0 {
-                journal.alert(count(second), at(second * 1000));
-            } else {
-                journal.replace_alerts("port ", vec![count(second)], at(second * 1000));
-            }
-        }
-        assert_eq!(journal.alerts().collect::<Vec<_>>(), [(at(0), "port a1: noise, 149 times")]);
-        journal.end_alerts("port ");
-        let expected = [
-            ("port a1: noise, 0 times", "raised", true),
-            ("port a1: noise, 60 times", "raised", true),
-            ("port a1: noise, 120 times", "raised", true),
-            ("over: port a1: noise, 149 times", "over", true),
+        journal.raise(Alert::Client(1), "noise".to_owned(), at(1));
+        journal.raise(Alert::Client(1), "noise".to_owned(), at(2));
+        assert_eq!(journal.alerts().collect::<Vec<_>>(), [(at(1), "noise")]);
+        journal.raise(Alert::Client(1), "swapped".to_owned(), at(3));
+        assert_eq!(texts(journal.alerts()), ["swapped"]);
+        journal.end(|alert| *alert == Alert::Client(1));
+        let all = [
+            ("noise", "raised"),
+            ("over: noise", "over"),
+            ("swapped", "raised"),
+            ("over: swapped", "over"),
         ];
-        let expected = expected.map(|(text, state, is)| (text.to_owned(), state.to_owned(), is));
-        assert_eq!(announced(&mut journal), expected);
+        assert_eq!(announced(&mut journal), expected(all));
+    }
+
+    #[test]
+    fn alerts_are_told_apart_by_kind_and_subject_whatever_their_texts() {
+        let mut journal = journal();
+        for alert in [Alert::Client(1), Alert::Client(2), Alert::Unreachable(1)] {
+            journal.raise(alert, "the same words".to_owned(), at(1));
+        }
+        journal.end(|alert| *alert == Alert::Client(1));
+        assert_eq!(journal.alerts().count(), 2);
+    }
+
+    #[test]
+    fn a_count_that_goes_on_is_told_once_and_then_once_a_minute() {
+        let mut journal = journal();
+        for second in 0..150 {
+            journal.raise(Alert::WrongTags, format!("noise, {second} times"), at(second * 1000));
+        }
+        assert_eq!(journal.alerts().collect::<Vec<_>>(), [(at(0), "noise, 149 times")]);
+        journal.end(|_| true);
+        let all = [
+            ("noise, 0 times", "raised"),
+            ("noise, 60 times", "raised"),
+            ("noise, 120 times", "raised"),
+            ("over: noise, 149 times", "over"),
+        ];
+        assert_eq!(announced(&mut journal), expected(all));
+    }
+
+    #[test]
+    fn an_alert_on_an_event_ends_a_minute_after_the_last_one() {
+        let (logger, _reader) = log::channel("alpha").unwrap();
+        let mut journal = Journal::new(logger, "alpha".to_owned(), "web".to_owned());
+        journal.raise(Alert::OldKeys, "lasts".to_owned(), at(0));
+        for second in [0, 50] {
+            journal.raise_event(Alert::CannotWait, "happened".to_owned(), at(second * 1000));
+        }
+        journal.look(at(109_999));
+        assert_eq!(texts(journal.alerts()), ["happened", "lasts"]);
+        journal.look(at(110_000));
+        assert_eq!(texts(journal.alerts()), ["lasts"]);
     }
 
     #[test]
     fn no_target_is_notified_that_targets_are_not_reached() {
         let mut journal = journal();
-        journal.alert(format!("{UNDELIVERED}mail to ops: exit status 1"), at(1));
+        journal.raise(
+            Alert::Undelivered(1),
+            "notify: mail to ops: exit status 1".to_owned(),
+            at(1),
+        );
         assert!(announced(&mut journal).iter().all(|(.., is_for_targets)| !is_for_targets));
     }
 
     #[test]
-    fn what_is_forgotten_is_not_announced_and_the_latest_are_remembered() {
+    fn the_latest_are_reported_and_the_others_are_not_raised_again() {
         let mut journal = journal();
-        for number in 0..40 {
-            journal.alert(format!("alert {number}"), at(number));
-            journal.decided(format!("decision {number}"), at(number));
+        for number in (0..40).chain(0..40) {
+            journal.raise(Alert::Client(number), format!("alert {number}"), at(1));
+            journal.decided(format!("decision {number}"), at(1));
         }
         assert_eq!((journal.alerts().count(), journal.decisions().count()), (32, 32));
-        assert_eq!(journal.decisions().next(), Some((at(39), "decision 39")));
+        assert_eq!(journal.decisions().next(), Some((at(1), "decision 39")));
         assert_eq!(announced(&mut journal).len(), 40);
-        journal.forget_alerts(|text| text != "alert 39");
-        assert_eq!(texts(journal.alerts()), ["alert 39"]);
-        assert!(announced(&mut journal).is_empty());
     }
 }

@@ -14,15 +14,15 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use super::companions::clients::{Users, find_users};
-use super::keys::KeyOrder;
 use super::leaving::longest_end;
-use super::startup::{self, Options};
-use super::{StartError, preflight};
+use super::options::{self, Options, StartError};
+use super::preflight;
 use crate::process::agent::{Places, unit};
 use crate::process::probe::Try;
 use crate::settings::routing::Routing;
 use crate::settings::{LoadError, Settings, key};
 use crate::state::promises::LongestPromise;
+use crate::state::tested_lines::TestedLines;
 use crate::system::persist;
 
 /// What is to be done.
@@ -51,6 +51,32 @@ impl Order {
     /// Returns the order as the executor gets it.
     pub(super) fn to_bytes(&self) -> Vec<u8> {
         written(self)
+    }
+}
+
+/// Where the keys are, and the reset lines that were tested.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(super) struct KeyOrder {
+    pub(super) key_file: PathBuf,
+    pub(super) state_dir: PathBuf,
+    pub(super) node: String,
+}
+
+/// What was read there, or in one line why it could not. Not `Debug`, since it has the secrets.
+#[derive(Serialize, Deserialize)]
+pub(super) struct KeyFiles {
+    pub(super) keys: Result<String, String>,
+    /// The names of the servers whose lines work.
+    pub(super) tested_lines: Result<Vec<String>, String>,
+}
+
+impl KeyOrder {
+    fn read(&self) -> KeyFiles {
+        let tested_lines = TestedLines::new(&self.state_dir, &self.node).names();
+        KeyFiles {
+            keys: key::read_text(&self.key_file).map_err(|error| error.to_string()),
+            tested_lines: tested_lines.map_err(|error| error.to_string()),
+        }
     }
 }
 
@@ -127,10 +153,10 @@ pub(super) fn read_answer(said: &[u8]) -> (bool, String) {
 
 /// Returns what a text says, with the paths that its agents have on this machine.
 fn parse(options: &Options) -> Result<Loaded, StartError> {
-    let (mut settings, source) = startup::load(options)?;
+    let (mut settings, source) = options::load(options)?;
     Places::here().settle(&mut settings);
     let routing =
-        Routing::parse(&options.file.to_string_lossy(), &source).map_err(startup::wrong)?;
+        Routing::parse(&options.file.to_string_lossy(), &source).map_err(options::wrong)?;
     Ok(Loaded { settings, routing, source, users: Users::default(), advice: Vec::new() })
 }
 
@@ -139,12 +165,12 @@ fn own_node(options: &Options, settings: &Settings) -> Option<NodeId> {
 }
 
 fn load(options: &Options, overshoot: Duration) -> Result<Loaded, StartError> {
-    let (mut settings, source) = startup::load(options)?;
-    key::load_for(&settings).map_err(startup::refused)?;
+    let (mut settings, source) = options::load(options)?;
+    key::load_for(&settings).map_err(options::refused)?;
     let path = options.file.to_string_lossy();
     let Some(me) = own_node(options, &settings) else {
         // This server leaves the cluster with the file, and runs nothing of it.
-        let routing = Routing::parse(&path, &source).map_err(startup::wrong)?;
+        let routing = Routing::parse(&path, &source).map_err(options::wrong)?;
         return Ok(Loaded {
             settings,
             routing,
@@ -153,9 +179,9 @@ fn load(options: &Options, overshoot: Duration) -> Result<Loaded, StartError> {
             advice: Vec::new(),
         });
     };
-    let routing = Routing::parse_here(&path, &source).map_err(startup::wrong)?;
+    let routing = Routing::parse_here(&path, &source).map_err(options::wrong)?;
     let advice = preflight::prepare_agents(&mut settings, me, (&path, &source), None)?;
-    settings.engine_config(me, overshoot).map_err(startup::refused)?;
+    settings.engine_config(me, overshoot).map_err(options::refused)?;
     let users = find_users(&settings, me);
     // Before the daemon may make longer promises, the next start has to know of them.
     let longest = settings.timing.longest_promise;

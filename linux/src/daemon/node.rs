@@ -3,39 +3,56 @@
 use lifesign_core::group::GroupSet;
 use lifesign_core::node::{LinkId, NodeId};
 use lifesign_core::time::Instant;
+use lifesign_node::input::Input;
+use lifesign_node::lifecycle::Lifecycle;
 
-use super::journal::{Alert, Journal};
+use super::alert::Alert;
+use super::journal::Journal;
 use crate::settings::Settings;
 use crate::state::recording::Recorded;
 use crate::system::realtime::Obtained;
 
-/// What every part works with: what this node was told to do, what its engine has decided, and the
-/// journal for people.
+/// What every part works with: what decides, the settings that have the names for its numbers, and
+/// the journal for people.
 #[derive(Debug)]
 pub(super) struct Node {
     pub(super) settings: Settings,
     pub(super) id: NodeId,
     // Not on the stack, where each copy would stay locked in memory.
-    pub(super) engine: Box<Recorded>,
+    pub(super) core: Box<lifesign_node::Node<Recorded>>,
     pub(super) journal: Journal,
     /// When the daemon has started.
     pub(super) started: Instant,
+    /// When this turn has begun.
+    pub(super) now: Instant,
     /// How the decision thread is scheduled.
     pub(super) scheduling: Obtained,
 }
 
-/// Which groups are up on this node, as far as that concerns other parts.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) struct GroupsHere {
-    /// Anything of these may be up.
-    pub(super) up: GroupSet,
-    /// Of those, all is being stopped, or could not be.
-    pub(super) stopping: GroupSet,
-    /// The addresses of these are answered for.
-    pub(super) answering: GroupSet,
-}
-
 impl Node {
+    pub(super) fn engine(&self) -> &Recorded {
+        self.core.engine()
+    }
+
+    /// Gives the node an input.
+    pub(super) fn handle(&mut self, input: Input) {
+        self.core.handle(input, self.now);
+    }
+
+    /// Returns the groups of which anything may be up.
+    pub(super) fn up(&self) -> GroupSet {
+        self.groups_that(Lifecycle::is_up)
+    }
+
+    /// Returns the groups whose addresses are answered for.
+    pub(super) fn answering(&self) -> GroupSet {
+        self.groups_that(Lifecycle::has_addresses)
+    }
+
+    fn groups_that(&self, is_meant: fn(&Lifecycle) -> bool) -> GroupSet {
+        self.core.groups().filter(|(_, it)| is_meant(it.lifecycle())).map(|(id, _)| id).collect()
+    }
+
     /// Returns the name of this node.
     pub(super) fn name(&self) -> String {
         self.settings.name_of(self.id)
@@ -55,23 +72,31 @@ impl Node {
 
     /// Remembers a decision and logs it.
     pub(super) fn decided(&mut self, text: String) {
-        self.journal.decided(text, self.engine.now());
+        self.journal.decided(text, self.now);
     }
 
-    /// Raises an alert, or changes the text of the one that is raised on the same condition.
-    pub(super) fn alert(&mut self, alert: impl Into<Alert>) {
-        self.journal.alert(alert, self.engine.now());
+    /// Lets an alert be raised with this text, or be over if there is none.
+    pub(super) fn set_alert(&mut self, alert: Alert, text: Option<String>) {
+        match text {
+            Some(text) => self.journal.raise(alert, text, self.now),
+            None => self.journal.end(|other| *other == alert),
+        }
     }
 
-    /// Lets the alerts that begin with `start` be those of `present`: raises what is new, and logs
-    /// what is over.
-    pub(super) fn replace_alerts(&mut self, start: &str, present: Vec<impl Into<Alert>>) {
-        let present = present.into_iter().map(Into::into).collect();
-        self.journal.replace_alerts(start, present, self.engine.now());
+    /// Raises an alert on something that has happened. It ends once that is a minute ago.
+    pub(super) fn alert_event(&mut self, alert: Alert, text: String) {
+        self.journal.raise_event(alert, text, self.now);
     }
 
-    /// Ends the alerts that begin with `start`.
-    pub(super) fn end_alerts(&mut self, start: &str) {
-        self.journal.end_alerts(start);
+    /// Lets the alerts of a kind be those that are `present`.
+    pub(super) fn replace_alerts(
+        &mut self,
+        is_of_kind: impl Fn(&Alert) -> bool,
+        present: Vec<(Alert, String)>,
+    ) {
+        self.journal.end(|alert| is_of_kind(alert) && present.iter().all(|it| it.0 != *alert));
+        for (alert, text) in present {
+            self.journal.raise(alert, text, self.now);
+        }
     }
 }

@@ -1,42 +1,28 @@
-//! Administrators: who asks and watches at the control socket, who is notified, and what was said
-//! to the whole cluster.
+//! Administrators: who asks and watches at the control socket, and who is notified.
 
-pub(super) mod admin_state;
 pub(super) mod notices;
 pub(super) mod notifications;
 mod outbox;
 
-use lifesign_core::group::GroupSet;
-
-use self::admin_state::SavedAdminState;
 use self::notices::EventNotices;
 use self::notifications::Notifications;
 use super::node::Node;
 use crate::control::server::Control;
 use crate::settings::Settings;
 
-/// The ways to administrators, and what they have said.
+/// The ways to administrators.
 #[derive(Debug)]
 pub(super) struct Operators {
     pub(super) control: Control,
     pub(super) notices: EventNotices,
     pub(super) notifications: Notifications,
-    pub(super) admin_state: SavedAdminState,
-    /// The groups that this node is to take over as soon as it can claim anything.
-    pub(super) takeovers: GroupSet,
 }
 
 impl Operators {
     /// Begins with the `control` socket open and no notice sent.
-    pub(super) fn new(control: Control, admin_state: SavedAdminState, settings: &Settings) -> Self {
+    pub(super) fn new(control: Control, settings: &Settings) -> Self {
         let notices = EventNotices::new(settings);
-        Self {
-            control,
-            notices,
-            notifications: Notifications::new(settings),
-            admin_state,
-            takeovers: GroupSet::EMPTY,
-        }
+        Self { control, notices, notifications: Notifications::new(settings) }
     }
 
     /// Goes on with the settings that `node` has by now.

@@ -7,8 +7,8 @@ use lifesign_core::node::NodeId;
 use lifesign_core::time::Duration;
 use nix::fcntl::Flock;
 
-use super::StartError;
 use super::leaving::longest_end;
+use super::options::StartError;
 use super::single_instance::{self, SingleInstance, Wait};
 use crate::process::agent::inspect::{Lack, inspect, longest_inspection};
 use crate::process::agent::{Places, unit};

@@ -6,7 +6,7 @@ use nix::sys::signalfd::SignalFd;
 
 use super::companions::watchdog::{self, Watchdog};
 use super::loading;
-use super::startup::{StartError, failed, failed_call, refused};
+use super::options::{StartError, failed, failed_call, refused};
 use super::wake_ups::catch_signals;
 use crate::control::server::Control;
 use crate::net::address::{Addresses, ServiceAddress};
@@ -47,7 +47,7 @@ impl Processes {
             }
             Some((_, feeder::Parted::Feeder(feeder))) => {
                 drop((executor.daemon, executor.supervisor, signals));
-                feeder.serve(executor.logger)
+                feeder.serve_when_asked(executor.logger)
             }
         };
         Ok(Self { executor, watchdog, feeding, signals })

@@ -13,7 +13,6 @@ use std::collections::BTreeMap;
 use std::io;
 
 use lifesign_core::auth::Keyring;
-use lifesign_core::group::GroupId;
 use lifesign_core::member::Rejected;
 use lifesign_core::node::{LinkId, LinkSet, NodeId};
 use lifesign_core::time::Instant;
@@ -22,7 +21,9 @@ use self::adapter_failover::Networks;
 use self::dongle::Dongles;
 use self::ip_side::IpSide;
 use self::multicast::Multicast;
+use self::paths::OwnFrames;
 use self::peers::PeerAlerts;
+use super::alert::Alert;
 use super::node::Node;
 use crate::control::report::LinkReport;
 use crate::net::link::serial::port::Port;
@@ -39,6 +40,7 @@ pub(super) struct Reachability {
     pub(super) networks: Networks,
     pub(super) peers: PeerAlerts,
     multicast: Multicast,
+    own_frames: OwnFrames,
 }
 
 impl Reachability {
@@ -59,18 +61,14 @@ impl Reachability {
             networks: Networks::new(settings, me),
             peers: PeerAlerts::default(),
             multicast: Multicast::default(),
+            own_frames: OwnFrames::default(),
         })
     }
 
     /// Goes on with the settings that `node` has by now in place of those `before`, and returns the
     /// places of the links that are opened anew. All others carry on.
-    pub(super) fn take_up(
-        &mut self,
-        before: &Settings,
-        node: &mut Node,
-        now: Instant,
-    ) -> Vec<LinkId> {
-        let (settings, me) = (&node.settings, node.id);
+    pub(super) fn take_up(&mut self, before: &Settings, node: &mut Node) -> Vec<LinkId> {
+        let (settings, me, now) = (&node.settings, node.id, node.now);
         let both = || LinkId::all().zip(settings.links.iter().zip(&before.links));
         let specs = both().filter_map(|(id, (new, old))| {
             let spec = settings.spec_of(new, me)?;
@@ -90,9 +88,13 @@ impl Reachability {
                     std::mem::replace(link, new).close();
                     opened.push(id);
                 }
-                Err(error) => node.journal.alert(format!("link {}: {error}", spec.name), now),
+                Err(error) => {
+                    let text = format!("link {}: {error}", spec.name);
+                    node.journal.raise(Alert::LinkUnopened(id), text, now);
+                }
             }
         }
+        node.journal.end(|alert| matches!(alert, Alert::LinkUnopened(id) if opened.contains(id)));
         self.dongles.take_up(&node.settings);
         self.ip_side.take_up(now);
         opened
@@ -107,12 +109,7 @@ impl Reachability {
         self.multicast.look(node);
         serial_ports::look_at_ports(&self.links, node, now);
         self.dongles.look(node);
-        paths::look_for_loops(node);
-    }
-
-    /// Returns whether clients could reach the addresses of a group here.
-    pub(super) fn can_serve(&self, group: GroupId, node: &Node) -> bool {
-        self.ip_side.reaches(group, node) && self.networks.can_serve(group, &node.settings)
+        self.own_frames.look(node);
     }
 
     /// Returns the links that are up.
@@ -127,7 +124,7 @@ impl Reachability {
             link.serial().is_some_and(|serial| serial.witness == Some(witness))
         };
         let (id, _) = node.settings.links().find(is_it)?;
-        let now = node.engine.now();
+        let now = node.engine().now();
         let ports = self.links.get(id.index())?.ports();
         let dongle = self.dongles.report(id, &node.settings, now);
         let fault = dongle.and_then(|dongle| dongle.faults.into_iter().next());
@@ -150,7 +147,7 @@ impl Reachability {
         node: &Node,
         now: Instant,
     ) -> LinkReport {
-        let counters = node.engine.member().counters(id);
+        let counters = node.engine().member().counters(id);
         let kinds = Rejected::names().into_iter().zip(counters.rejected);
         let rejected: BTreeMap<String, u64> = kinds
             .filter(|(_, count)| *count > 0)

@@ -1,30 +1,36 @@
 //! What is asked and ordered at the control socket.
 
 use lifesign_core::admin::AdminCommand;
-use lifesign_core::engine::Obstacle;
-use lifesign_core::group::{GroupId, GroupSet, Reason, Role};
+use lifesign_core::group::GroupId;
 use lifesign_core::time::{Duration, Instant};
+use lifesign_node::Refusal;
 
-use super::Daemon;
-use super::node::Node;
-use super::operators::admin_state::name_of;
-use super::wake_ups::{Ready, Source};
+use super::report::stamp_name;
+use super::wake_ups::Source;
+use super::{Daemon, wording};
 use crate::control::explain;
-use crate::control::protocol::{Command, Picture, Request, Response};
+use crate::control::protocol::{Command, Extended, Picture, Request, Response};
 use crate::settings::{Group, Settings};
 
 impl Daemon {
     /// Answers what is asked at the control socket.
-    pub(super) fn handle_requests(&mut self, ready: Ready, now: Instant) {
-        self.resume_takeovers(now);
+    pub(super) fn handle_requests(&mut self, now: Instant) {
         let control = &mut self.operators.control;
         let is_due = control.poll_timeout().is_some_and(|due| now.has_reached(due));
-        if is_due || ready.has(Source::Control) {
+        if is_due || self.ready.has(Source::Control) {
             control.handle_ready(now);
         }
         while let Some((connection, request)) = self.operators.control.poll_request() {
             match self.answer(&request, now) {
-                Some(response) => self.operators.control.answer(connection, &response, now),
+                Some(response) => {
+                    let is_report = matches!(response, Response::Report { .. });
+                    let overview = is_report.then(|| self.overview());
+                    self.operators.control.answer_with(
+                        connection,
+                        &Extended { response, overview },
+                        now,
+                    );
+                }
                 None => {
                     // A new watcher is told of later events only.
                     self.operators.announce(&mut self.node);
@@ -60,15 +66,14 @@ impl Daemon {
             Command::Takeover => self.order_takeover(group, now),
             Command::Confirm => {
                 let (server, boot) = (request.node.as_deref(), request.boot.as_deref());
-                let start = (server.unwrap_or_default(), boot.unwrap_or_default());
-                self.fencing.confirm(start, &mut self.node, now)
+                self.confirm(server.unwrap_or_default(), boot.unwrap_or_default())
             }
             Command::Apply | Command::Judge => match request.file.as_deref() {
-                Some(file) => self.begin_apply(file, request.command == Command::Judge, now),
+                Some(file) => self.begin_apply(file, request.command == Command::Judge),
                 None => Response::refused("say which file"),
             },
             Command::Settings => Response::Settings {
-                epoch: self.node.engine.settings_in_force().0.epoch,
+                epoch: self.node.engine().settings_in_force().0.epoch,
                 file: self.reload.options.file.display().to_string(),
                 text: self.agreement.in_force.source.clone(),
             },
@@ -81,99 +86,69 @@ impl Daemon {
     }
 
     fn order_standby(&mut self, group: Option<GroupId>, now: Instant) -> Response {
-        if self.node.engine.is_leaving() {
-            return Response::refused("this node is leaving already");
+        match self.node.core.order_standby(group, now) {
+            Err(Refusal::Leaving) => Response::refused("this node is leaving already"),
+            Err(refusal) => self.refuse(refusal, group),
+            Ok(()) => {
+                self.node.decided(self.view().standby_text(group));
+                Response::Accepted { wait_ms: longest_move(group, &self.node.settings).as_millis() }
+            }
         }
-        let settings = group.and_then(|group| self.node.settings.groups.get(group.index()));
-        if let Some(group) = settings
-            && let Some(leader) = group.with
-        {
-            let (name, leader) = (&group.name, self.node.group_name(leader.index()));
-            return Response::refused(format!(
-                "{name} follows {leader}: `lifesign standby {leader}` sends both away"
-            ));
-        }
-        if let Some(refusal) = kept_by_maintenance(group, &self.node) {
-            return refusal;
-        }
-        self.node.decided(self.view().standby_text(group));
-        self.node.engine.handle_standby(group, now);
-        Response::Accepted { wait_ms: longest_move(group, &self.node.settings).as_millis() }
     }
 
     fn order_takeover(&mut self, group: Option<GroupId>, now: Instant) -> Response {
-        if self.node.engine.is_leaving() {
-            return Response::refused("this node is leaving");
+        let result = self.node.core.order_takeover(group, now);
+        if matches!(result, Ok(_) | Err(Refusal::Obstacle(_))) {
+            self.node.decided(self.view().takeover_text(group));
+            wording::update_alerts(&mut self.node);
         }
-        if group.is_some() && self.node.engine.is_standby() {
-            return Response::refused(
-                "this node is in standby as a whole; `lifesign takeover` without a group ends that",
-            );
-        }
-        if let Some(refusal) = kept_by_maintenance(group, &self.node) {
-            return refusal;
-        }
-        self.node.decided(self.view().takeover_text(group));
-        let asked = group.map_or_else(|| self.groups.ids(), |group| [group].into_iter().collect());
-        for id in asked.iter() {
-            self.groups.clear_failures(id);
-            self.clear_damping(id, now);
-            self.tell_able(id, now);
-        }
-        self.groups.look_at_failures(&mut self.node, now);
-        self.node.engine.handle_takeover(group, now);
-        match group {
-            None => self.operators.takeovers = self.too_early(asked, now),
-            Some(group) if self.is_outranked(group, now) => {
-                self.operators.takeovers = self.operators.takeovers.union(asked);
-            }
-            // A single group that is not even claimed now has something of its own in the way.
-            Some(group) => {
-                if self.node.engine.group(group).is_some_and(|state| state.role() == Role::Idle)
-                    && let Some(obstacle) = self.node.engine.obstacle(group)
-                {
-                    return Response::refused(self.view().explained(group, &obstacle).what);
-                }
-            }
-        }
-        let mut wait = longest_move(group, &self.node.settings);
-        if !self.operators.takeovers.is_empty() {
-            let ready = self.node.engine.member().voter.ready();
-            wait = wait + ready.since(now).max(self.node.settings.timing.settle);
-        }
-        Response::Accepted { wait_ms: wait.as_millis() }
-    }
-
-    /// Returns those of `groups` that this node cannot claim yet because it has just started, or
-    /// because another takeover is ahead.
-    fn too_early(&self, groups: GroupSet, now: Instant) -> GroupSet {
-        // With a disk that fails, the takeover would come when nobody expects it any more.
-        let is_early = |obstacle| match obstacle {
-            Obstacle::Unreserved(_) => !self.tokens.is_failing,
-            _ => matches!(obstacle, Obstacle::Settling(_)),
+        let ready = self.node.engine().member().voter.ready();
+        let delay = match result {
+            Ok(true) => ready.since(now).max(self.node.settings.timing.settle),
+            Ok(false) => Duration::ZERO,
+            Err(refusal) => return self.refuse(refusal, group),
         };
-        let is_early = |id| self.node.engine.obstacle(id).is_some_and(is_early);
-        groups.iter().filter(|id| is_early(*id) || self.is_outranked(*id, now)).collect()
-    }
-
-    /// Returns whether this node has just withdrawn its claim for that of another one. That node
-    /// may hold the group already, and say so only with its next heartbeat.
-    fn is_outranked(&self, group: GroupId, now: Instant) -> bool {
-        let (engine, patience) = (&self.node.engine, self.node.settings.timing.heartbeat.times(2));
-        let withdrawn = engine.group(group).map(|state| state.reason());
-        matches!(withdrawn, Some((Reason::BetterClaim(_), at)) if now.since(at) < patience)
-            && matches!(engine.obstacle(group), Some(Obstacle::ClaimedBy(_)))
-    }
-
-    /// Carries out what was too early of a takeover, unless a standby has come since.
-    fn resume_takeovers(&mut self, now: Instant) {
-        let asked = self.operators.takeovers;
-        self.operators.takeovers = self.too_early(asked, now);
-        for id in asked.difference(self.operators.takeovers).iter() {
-            if self.node.engine.group(id).is_some_and(|state| !state.is_standby()) {
-                self.node.engine.handle_takeover(Some(id), now);
-            }
+        Response::Accepted {
+            wait_ms: (longest_move(group, &self.node.settings) + delay).as_millis(),
         }
+    }
+
+    fn refuse(&self, refusal: Refusal, group: Option<GroupId>) -> Response {
+        let name = |group: GroupId| self.node.group_name(group.index());
+        Response::refused(match (refusal, group) {
+            (Refusal::Follows(leader), Some(group)) => {
+                let (name, leader) = (name(group), name(leader));
+                format!("{name} follows {leader}: `lifesign standby {leader}` sends both away")
+            }
+            (Refusal::Obstacle(obstacle), Some(group)) => {
+                self.view().explained(group, &obstacle).what
+            }
+            (Refusal::Maintenance(until), _) => explain::maintenance(until, self.node.now),
+            (Refusal::Standby, _) => {
+                "this node is in standby as a whole; `lifesign takeover` without a group ends that"
+                    .to_owned()
+            }
+            _ => "this node is leaving".to_owned(),
+        })
+    }
+
+    /// Takes a person's word that the server `name` is off in the start `boot`, which is in
+    /// hexadecimal.
+    fn confirm(&mut self, name: &str, boot: &str) -> Response {
+        let server = match self.node.settings.known_node(name) {
+            Ok(server) => server,
+            Err(unknown) => return Response::refused(unknown),
+        };
+        let Some(target) = self.node.core.fencing().awaited(server, self.node.engine()) else {
+            return Response::refused(format!("nothing here waits for {name} to be fenced"));
+        };
+        if wording::fencing::boot_text(target.operation.boot()) != boot {
+            return Response::refused(format!(
+                "{name} has started again since you were asked; look, and confirm again"
+            ));
+        }
+        self.node.core.confirm_fenced(server, self.node.now);
+        Response::Accepted { wait_ms: 0 }
     }
 
     /// Takes an order that is meant for the whole cluster.
@@ -187,11 +162,11 @@ impl Daemon {
             Ok(command) => command,
             Err(refusal) => return Response::refused(refusal),
         };
-        match self.node.engine.handle_command(&command, now) {
+        match self.node.core.order_cluster(&command, now) {
             Ok(stamp) => {
                 self.node.decided(self.view().saying_text(&command));
                 let wait_ms = longest_move(group, &self.node.settings).as_millis();
-                Response::Said { word: name_of(stamp, &self.node.settings), wait_ms }
+                Response::Said { word: stamp_name(stamp, &self.node.settings), wait_ms }
             }
             Err(refusal) => {
                 let node = request.node.as_deref().unwrap_or("that node");
@@ -221,14 +196,6 @@ fn admin_command(
             AdminCommand::Move(one()?, settings.known_node(name)?)
         }
     })
-}
-
-/// Returns why nothing may be moved by hand: what is asked for is in maintenance.
-fn kept_by_maintenance(group: Option<GroupId>, node: &Node) -> Option<Response> {
-    let groups = node.settings.groups().map(|(id, _)| id);
-    let mut asked = groups.filter(|id| group.is_none_or(|group| group == *id));
-    let until = asked.find_map(|id| node.engine.maintenance_end(id))?;
-    Some(Response::refused(explain::maintenance(until, node.engine.now())))
 }
 
 /// Returns the longest that a move of `group`, or of all groups, may take.

@@ -3,18 +3,23 @@
 
 use lifesign_core::auth::Keyring;
 use lifesign_core::change::Digest;
-use lifesign_core::node::{ClusterId, NodeId};
+use lifesign_core::node::{BootId, ClusterId, NodeId};
 use lifesign_core::time::{Duration, Instant};
+use lifesign_node::apply::{self, Refusal};
+use lifesign_node::effect::Note;
+use lifesign_node::input::Input;
 
 use super::Daemon;
 use super::agreement::Known;
-use super::jobs::Job;
+use super::alert::Alert;
+use super::jobs::{Job, Work};
 use super::loading::{Loaded, Order, Outcome, read_outcome};
-use super::startup::Options;
+use super::notes::Said;
+use super::options::Options;
+use super::wording::refusal_text;
 use crate::net::connections::note::{Heard, NoteError, Origin};
 use crate::net::link::Verdict;
 use crate::net::texts::{self, FileId, Message, PIECE_LEN, PIECES, What, id_of};
-use crate::process::executor::message::Request;
 use crate::settings::numbers::Numbered;
 use crate::settings::safety::cluster_id;
 use crate::settings::{LONGEST_FILE, Settings};
@@ -26,11 +31,9 @@ const PATIENCE: Duration = Duration::from_millis(200);
 /// How long a text rests that could not be used.
 const REST: Duration = Duration::from_millis(10_000);
 /// The most messages that wait for one turn.
-const MOST_WAITING: usize = 64;
+const MOST_WAITING: usize = 512;
 /// The longest text: a file with its numbers.
 const LONGEST: u64 = LONGEST_FILE + 16 * 1024;
-/// How the alert begins that the settings in force cannot be used here.
-const UNUSABLE: &str = "the settings in force cannot be used here";
 
 /// The way of texts from and to other servers.
 #[derive(Debug)]
@@ -40,10 +43,10 @@ pub(super) struct Texts {
     /// The number of the last note.
     number: u64,
     heard: Heard,
-    inbox: Vec<(NodeId, Message)>,
+    inbox: Vec<(NodeId, BootId, Said)>,
     fetch: Option<Fetch>,
-    /// What the executor reads, and what it has said so far.
-    loading: Option<(Purpose, Vec<u8>)>,
+    /// For what the executor reads a text.
+    loading: Option<Purpose>,
     /// Settings that could not be used are not asked for again before this moment.
     rests_until: Instant,
 }
@@ -100,7 +103,7 @@ impl Texts {
 
     /// Keeps a note for this turn, if it is the next one of a server that is alive.
     pub(super) fn handle_note(&mut self, bytes: &[u8], engine: &Recorded) -> Verdict {
-        let (origin, message) = match texts::decode(bytes, self.cluster, &self.keys) {
+        let (origin, said) = match Said::decode(bytes, self.cluster, &self.keys) {
             Ok(read) => read,
             Err(NoteError::Form) => return Verdict::Damaged,
             Err(NoteError::Foreign) => return Verdict::Foreign,
@@ -113,13 +116,20 @@ impl Texts {
             && self.heard.counts(&origin)
             && self.inbox.len() < MOST_WAITING
         {
-            self.inbox.push((sender, message));
+            self.inbox.push((sender, origin.boot, said));
         }
         Verdict::Authentic
     }
 
+    /// Asks for a file that a server offers, unless the executor is busy: it is offered again.
+    pub(super) fn fetch_offer(&mut self, file: FileId, now: Instant) {
+        if self.is_idle() {
+            self.ask_for(What::File(file), now);
+        }
+    }
+
     /// Asks for a text, unless another one is on its way.
-    pub(super) fn ask_for(&mut self, what: What, now: Instant) {
+    fn ask_for(&mut self, what: What, now: Instant) {
         if self.fetch.is_none() {
             self.fetch = Some(Fetch { what, bytes: Vec::new(), due: now });
         }
@@ -153,7 +163,7 @@ impl Texts {
     }
 
     /// Returns whether the executor reads nothing for others, so that it can be asked to.
-    pub(super) const fn is_idle(&self) -> bool {
+    const fn is_idle(&self) -> bool {
         self.loading.is_none()
     }
 }
@@ -161,25 +171,38 @@ impl Texts {
 impl Daemon {
     /// Goes on with what other servers have said of texts, and with what this one needs of them.
     pub(super) fn handle_texts(&mut self, now: Instant) {
-        for (from, message) in std::mem::take(&mut self.texts.inbox) {
+        for (from, boot, said) in std::mem::take(&mut self.texts.inbox) {
+            let message = match said {
+                Said::Message(message) => message,
+                Said::Group(group) => {
+                    self.elsewhere.handle_heard((from, boot), group, now);
+                    continue;
+                }
+            };
             match message {
                 Message::Want { what, from } => self.send_text(what, from, now),
                 Message::Piece { what, len, from, bytes } => {
                     if let Some(text) = self.texts.handle_piece(what, (len, from), &bytes, now) {
-                        self.handle_text(what, text, now);
+                        self.handle_text(what, text);
                     }
                 }
                 Message::Standings { digest, groups } => {
-                    self.standings.handle_heard(from, (digest, groups), &self.node, now);
+                    self.node.handle(Input::Note(from, Note::Standings(digest, groups)));
                 }
-                Message::Offer { file, install } => self.handle_offer(from, (file, install), now),
+                Message::Offer { file, install } => {
+                    self.node.handle(Input::Note(from, Note::Offer { file, install }));
+                }
                 Message::Answer { file, install, refusal } => {
-                    let name = self.node.settings.name_of(from);
-                    self.apply.handle_answer((from, name), (file, install), refusal);
+                    let refusal = refusal.map(Refusal::Said);
+                    self.node.handle(Input::Note(from, Note::Answer { file, install, refusal }));
                 }
             }
         }
-        if let Some(digest) = self.node.engine.missing_settings()
+        let missing = self.node.engine().missing_settings();
+        if missing.is_none() {
+            self.node.set_alert(Alert::SettingsUnusable, None);
+        }
+        if let Some(digest) = missing
             && now.has_reached(self.texts.rests_until)
             && self.texts.is_idle()
         {
@@ -189,16 +212,29 @@ impl Daemon {
             fetch.due = now + PATIENCE;
             let from = u32::try_from(fetch.bytes.len()).unwrap_or(u32::MAX);
             let what = fetch.what;
-            self.tell_servers(&Message::Want { what, from }, now);
+            self.tell_servers(&Said::Message(Message::Want { what, from }), now);
         }
     }
 
+    /// Sends a note of the node to all servers.
+    pub(super) fn send_note(&mut self, note: Note) {
+        let message = match note {
+            Note::Standings(digest, groups) => Message::Standings { digest, groups },
+            Note::Offer { file, install } => Message::Offer { file, install },
+            Note::Answer { file, install, refusal } => {
+                Message::answer(file, install, refusal.as_ref().map(refusal_text))
+            }
+            _ => return,
+        };
+        self.tell_servers(&Said::Message(message), self.node.now);
+    }
+
     /// Says something to all servers that can be reached by a network.
-    pub(super) fn tell_servers(&mut self, message: &Message, now: Instant) {
+    pub(super) fn tell_servers(&mut self, said: &Said, now: Instant) {
         self.texts.number += 1;
-        let (sender, boot) = (self.node.id, self.node.engine.member().sequence.boot());
+        let (sender, boot) = (self.node.id, self.node.engine().member().sequence.boot());
         let origin = Origin { sender, boot, number: self.texts.number };
-        let bytes = texts::encode(&origin, self.texts.cluster, message, &self.texts.keys);
+        let bytes = said.encode(&origin, self.texts.cluster, &self.texts.keys);
         for link in self.reachability.links.iter_mut().filter(|link| link.is_network()) {
             link.send(&bytes, now);
         }
@@ -211,30 +247,30 @@ impl Daemon {
                 // Names, numbers and text always have a form.
                 postcard::to_extend(&text, Vec::new()).unwrap_or_default()
             }),
-            What::File(file) => self.apply.offered(file).map(|source| source.as_bytes().to_vec()),
+            What::File(file) => self.given.source_of(file).map(|source| source.as_bytes().to_vec()),
         };
         let (Some(text), Ok(from)) = (text, usize::try_from(from)) else { return };
         let Some(rest) = text.get(from..) else { return };
         let number = |count: usize| u32::try_from(count).unwrap_or(u32::MAX);
         for (piece, at) in rest.chunks(PIECE_LEN).take(PIECES).zip((from..).step_by(PIECE_LEN)) {
             let (len, from, bytes) = (number(text.len()), number(at), piece.to_vec());
-            self.tell_servers(&Message::Piece { what, len, from, bytes }, now);
+            self.tell_servers(&Said::Message(Message::Piece { what, len, from, bytes }), now);
         }
     }
 
     /// Has a text judged that has come as a whole.
-    fn handle_text(&mut self, what: What, bytes: Vec<u8>, now: Instant) {
+    fn handle_text(&mut self, what: What, bytes: Vec<u8>) {
         match what {
             What::Settings(digest) => {
                 let text = postcard::from_bytes::<Text>(&bytes).ok();
                 if let Some(text) = text.filter(|text| text.digest == digest) {
                     let source = text.source.clone();
-                    self.parse_text(Received::Settings(Box::new(text)), source, now);
+                    self.parse_text(Received::Settings(Box::new(text)), source);
                 }
             }
             What::File(file) => match String::from_utf8(bytes) {
                 Ok(source) if id_of(&source) == file => {
-                    self.parse_text(Received::Offer(file), source, now);
+                    self.parse_text(Received::Offer(file), source);
                 }
                 // Somebody has sent something else.
                 Ok(_) | Err(_) => {}
@@ -242,28 +278,28 @@ impl Daemon {
         }
     }
 
-    fn parse_text(&mut self, received: Received, source: String, now: Instant) {
+    fn parse_text(&mut self, received: Received, source: String) {
         let options = Options { text: Some(source), ..self.reload.options.clone() };
         let order = Order::Parse(Box::new(options)).to_bytes();
-        self.submit_order(Purpose::Parse(received), order, now);
+        self.submit_order(Purpose::Parse(received), order);
     }
 
     /// Has a parsed text loaded if this server accepts it. No other way leads from the network to
     /// an agent.
-    fn handle_parsed(&mut self, received: Received, outcome: Outcome, now: Instant) {
-        let Ok(Some(parsed)) = outcome else { return self.handle_received(received, outcome, now) };
-        if let Some(why) = self.refusal(&received, &parsed, now) {
-            return self.handle_received(received, Err(why), now);
+    fn handle_parsed(&mut self, received: Received, outcome: Outcome) {
+        let Ok(Some(parsed)) = outcome else { return self.handle_received(received, outcome) };
+        if let Some(why) = self.refusal(&received, &parsed) {
+            return self.handle_received(received, Err(why));
         }
         let file = &self.reload.options.file;
         let beside = matches!(received, Received::Offer(_)).then(|| file.clone());
         let options = Options { text: Some(parsed.source), ..self.reload.options.clone() };
         let order = self.load_order(options, beside);
-        self.submit_order(Purpose::Load(received), order, now);
+        self.submit_order(Purpose::Load(received), order);
     }
 
     /// Returns what this server tells its administrator if it does not accept a text.
-    fn refusal(&self, received: &Received, parsed: &Loaded, now: Instant) -> Option<String> {
+    fn refusal(&self, received: &Received, parsed: &Loaded) -> Option<String> {
         match (received, self.unknown_program(&parsed.settings)) {
             (Received::Offer(_), Some(program)) => Some(format!(
                 "{program} is not in its own file, and programs come from there alone: copy the \
@@ -273,58 +309,55 @@ impl Daemon {
                 "{program} is not in this server's own file, and programs come from there alone: \
                  copy the file from another server, and reload lifesign"
             )),
-            (Received::Offer(_), None) => self.cannot_take_offer(parsed, now),
+            (Received::Offer(_), None) => self.takeable(parsed).err(),
             (Received::Settings(text), None) => self.known(text, parsed).err(),
         }
     }
 
     /// Has the executor do something with a file. If it is busy, others ask again.
-    pub(super) fn submit_order(&mut self, purpose: Purpose, order: Vec<u8>, now: Instant) -> bool {
-        let is_idle = self.texts.is_idle();
-        let is_taken =
-            is_idle && self.jobs.submit(Job::LoadText, |id| Request::Work { id, order }).is_ok();
+    pub(super) fn submit_order(&mut self, purpose: Purpose, order: Vec<u8>) -> bool {
+        let is_taken = self.texts.is_idle()
+            && self.jobs.submit_work(Job::LoadText, Work::Order(order)).is_ok();
         if is_taken {
-            self.texts.loading = Some((purpose, Vec::new()));
+            self.texts.loading = Some(purpose);
         } else {
-            self.texts.rests_until = now + PATIENCE;
+            self.texts.rests_until = self.node.now + PATIENCE;
         }
         is_taken
     }
 
-    /// Takes in what the executor says of a text, part by part.
-    pub(super) fn handle_text_loaded(&mut self, part: &[u8], is_last: bool, now: Instant) {
-        let Some((_, said)) = &mut self.texts.loading else { return };
-        said.extend_from_slice(part);
-        if !is_last {
-            return;
-        }
-        let Some((purpose, said)) = self.texts.loading.take() else { return };
-        let outcome = read_outcome(&said);
-        match purpose {
-            Purpose::Parse(received) => self.handle_parsed(received, outcome, now),
-            Purpose::Load(received) => self.handle_received(received, outcome, now),
-            Purpose::Apply => self.handle_apply_loaded(outcome, now),
-            Purpose::Install => self.handle_installed(outcome.err(), now),
+    /// Takes in what the executor says of a text.
+    pub(super) fn handle_text_loaded(&mut self, said: &[u8]) {
+        let outcome = read_outcome(said);
+        match self.texts.loading.take() {
+            Some(Purpose::Parse(received)) => self.handle_parsed(received, outcome),
+            Some(Purpose::Load(received)) => self.handle_received(received, outcome),
+            Some(Purpose::Apply) => self.handle_apply_loaded(outcome),
+            Some(Purpose::Install) => {
+                self.node.handle(Input::Apply(apply::Input::Installed(outcome.map(drop))));
+            }
+            None => {}
         }
     }
 
     /// Goes on with a text from another server that was loaded or refused.
-    fn handle_received(&mut self, received: Received, outcome: Outcome, now: Instant) {
+    fn handle_received(&mut self, received: Received, outcome: Outcome) {
         let loaded = outcome.and_then(|loaded| loaded.ok_or_else(|| "nothing was read".to_owned()));
         match received {
             Received::Settings(text) => {
                 let known = loaded.and_then(|loaded| self.known(&text, &loaded));
-                if let Err(why) = known.and_then(|known| self.use_settings(known, now)) {
-                    self.texts.rests_until = now + REST;
-                    self.node.alert(format!("{UNUSABLE}: {why}"));
-                } else {
-                    self.node.end_alerts(UNUSABLE);
+                let error = known.and_then(|known| self.use_settings(known)).err();
+                if error.is_some() {
+                    self.texts.rests_until = self.node.now + REST;
                 }
+                let text =
+                    error.map(|why| format!("the settings in force cannot be used here: {why}"));
+                self.node.set_alert(Alert::SettingsUnusable, text);
             }
             Received::Offer(file) => {
                 // The cluster may have changed while the agents were asked.
-                let refusal = loaded.map_or_else(Some, |it| self.cannot_take_offer(&it, now));
-                self.handle_judged(file, refusal, now);
+                let result = loaded.and_then(|loaded| self.takeable(&loaded)).map(drop);
+                self.node.handle(Input::Apply(apply::Input::Judged(file, result)));
             }
         }
     }
@@ -341,17 +374,18 @@ impl Daemon {
     }
 
     /// Goes on with settings in force, or about to be, that another server has sent.
-    fn use_settings(&mut self, known: Known, now: Instant) -> Result<(), String> {
+    fn use_settings(&mut self, known: Known) -> Result<(), String> {
         if self.has_other_numbers(&known) {
-            self.start_anew_with(known, now);
+            self.agreement.read = Some(known);
+            self.node.core.renumber(self.node.now);
             return Ok(());
         }
-        self.tell_read(known, None, now)
+        self.offer(known, None)
     }
 
     /// Returns a program that settings run and that no file of this server names.
     fn unknown_program(&self, settings: &Settings) -> Option<String> {
-        let own = [Some(&self.node.settings), self.reload.file_settings()];
+        let own = [Some(&self.node.settings), Some(self.reload.file_settings())];
         let read = self.agreement.read.as_ref().map(|read| &read.numbered.settings);
         settings.unknown_program(own.into_iter().chain([read]).flatten())
     }

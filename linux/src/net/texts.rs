@@ -13,7 +13,7 @@ use sha2::Digest as _;
 use super::connections::note::{self, NoteError, Origin};
 use super::standing::Standing;
 
-const VERSION: u8 = 2;
+pub(crate) const VERSION: u8 = 2;
 /// How many bytes of a text a note has.
 pub const PIECE_LEN: usize = 900;
 /// How many pieces follow one question.
@@ -83,12 +83,15 @@ impl Message {
     /// Returns a refusal that fits a note, or consent.
     #[must_use]
     pub fn answer(file: FileId, install: bool, refusal: Option<&str>) -> Self {
-        let short = |why: &str| {
-            let end = (0..=LONGEST_WHY.min(why.len())).rev().find(|end| why.is_char_boundary(*end));
-            why[..end.unwrap_or(0)].to_owned()
-        };
+        let short = |why: &str| cut(why, LONGEST_WHY).to_owned();
         Self::Answer { file, install, refusal: refusal.map(short) }
     }
+}
+
+/// Returns as much of the beginning of a text as fits into `most` bytes.
+pub(crate) fn cut(text: &str, most: usize) -> &str {
+    let end = (0..=most.min(text.len())).rev().find(|end| text.is_char_boundary(*end));
+    &text[..end.unwrap_or(0)]
 }
 
 /// Returns the name of a file with this text.
@@ -113,6 +116,15 @@ pub fn is_text(bytes: &[u8]) -> bool {
 /// Writes a note.
 #[must_use]
 pub fn encode(origin: &Origin, cluster: ClusterId, message: &Message, keys: &Keyring) -> Vec<u8> {
+    seal(origin, cluster, message, keys)
+}
+
+pub(crate) fn seal(
+    origin: &Origin,
+    cluster: ClusterId,
+    message: &impl Serialize,
+    keys: &Keyring,
+) -> Vec<u8> {
     let header = note::header(VERSION, origin, cluster, keys);
     // Messages always have a form, and fit.
     let mut bytes = postcard::to_extend(message, header).unwrap_or_default();

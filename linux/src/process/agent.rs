@@ -121,6 +121,13 @@ impl Places {
     }
 }
 
+impl Service {
+    /// Returns how it is started. Where that differs, another program may be meant.
+    pub(crate) fn program(&self) -> (&[String], &[(String, String)], Convention) {
+        (&self.start, &self.environment, self.convention)
+    }
+}
+
 /// The circumstances under which a service's command runs.
 #[derive(Clone, Copy, Debug)]
 pub struct Call<'a> {

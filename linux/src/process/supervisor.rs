@@ -156,16 +156,23 @@ impl Supervisor {
     /// Says whether `group` may be up, and under which token; says nothing if it is known.
     pub fn set_up(&mut self, group: GroupId, token: Option<Token>) -> bool {
         let token = token.map(|token| token.0);
-        let known = &mut self.up[group.index()];
-        let is_news = std::mem::replace(known, token) != token;
-        !is_news || self.say(&Word::Up { group: group.number(), token })
+        let is_told =
+            self.up[group.index()] == token || self.say(&Word::Up { group: group.number(), token });
+        if is_told {
+            self.up[group.index()] = token;
+        }
+        is_told
     }
 
     /// Says which services of `group` have never run here, as their programs are not here, one bit
     /// each; says nothing if it is known.
     pub fn set_missing(&mut self, group: GroupId, services: u64) -> bool {
-        let is_news = std::mem::replace(&mut self.missing[group.index()], services) != services;
-        !is_news || self.say(&Word::Missing { group: group.number(), services })
+        let is_told = self.missing[group.index()] == services
+            || self.say(&Word::Missing { group: group.number(), services });
+        if is_told {
+            self.missing[group.index()] = services;
+        }
+        is_told
     }
 
     /// Says until when the routes of `group` may stand whatever becomes of this process, or that

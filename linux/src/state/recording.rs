@@ -90,6 +90,7 @@ pub fn open(plan: Plan) -> Result<(Recorder, Writer), Errno> {
         state: State::Fresh,
         lost: 0,
         faults: 0,
+        is_paused: false,
         rests_until: Instant::ZERO,
         keys: None,
         notes: Vec::new(),
@@ -115,6 +116,8 @@ pub struct Recorder {
     lost: u64,
     /// How often the writer could not write, as far as that was taken note of.
     faults: u32,
+    /// Whether no segment is begun, because none could tell the state of the engine.
+    is_paused: bool,
     /// Not before this moment is another segment begun.
     rests_until: Instant,
     /// Which keys are in use.
@@ -247,7 +250,7 @@ impl Recorder {
     /// Begins a segment, if there is room for one.
     fn begin(&mut self, engine: &Engine, now: Instant) {
         // A segment that would be torn at once by the next loss is of no use; an open one goes on.
-        if !self.sender.has_room() || !now.has_reached(self.rests_until) {
+        if self.is_paused || !self.sender.has_room() || !now.has_reached(self.rests_until) {
             return;
         }
         let lost = match self.state {

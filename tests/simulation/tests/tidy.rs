@@ -318,7 +318,7 @@ fn areas_import_only_what_is_below_them() {
 
 #[test]
 fn parts_of_the_daemon_do_not_know_each_other() {
-    let shared = ["jobs", "journal", "node"];
+    let shared = ["alert", "jobs", "journal", "node"];
     let sources = sources();
     let inside = |path: &str| path.strip_prefix("linux/src/daemon/").map(str::to_owned);
     let folder = |path: String| path.split_once('/').map(|(part, _)| part.to_owned());

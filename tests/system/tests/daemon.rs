@@ -6,6 +6,7 @@ mod agreement;
 mod clients;
 mod connections;
 mod database;
+mod decision_thread;
 mod drill;
 mod ether;
 mod failures;

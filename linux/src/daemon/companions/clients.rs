@@ -10,8 +10,8 @@ use lifesign_core::node::NodeId;
 use lifesign_core::time::{Duration, Instant};
 
 use crate::control::report::ClientReport;
+use crate::daemon::alert::Alert;
 use crate::daemon::jobs::{Job, Jobs, RETRY};
-use crate::daemon::journal::Alert;
 use crate::daemon::node::Node;
 use crate::process::executor::identity::Identity;
 use crate::process::executor::message::{Command, Outcome, Request, last_words};
@@ -27,8 +27,6 @@ const NO_MORE: i32 = 100;
 const OUTPUT_LEN: u32 = 512;
 /// How much longer than its limit a client that is being stopped is waited for.
 pub(in crate::daemon) const PATIENCE: Duration = Duration::from_millis(6000);
-/// How alerts on clients begin.
-const CLIENT: &str = "client ";
 
 /// The clients of this node.
 #[derive(Debug)]
@@ -281,7 +279,7 @@ impl Clients {
         jobs: &mut Jobs,
         now: Instant,
     ) {
-        let due = self.free().filter(|it| it.life.is_due(now) && !node.engine.is_leaving());
+        let due = self.free().filter(|it| it.life.is_due(now) && !node.engine().is_leaving());
         let due: Vec<usize> = due.map(|it| it.number).collect();
         for client in &mut self.all {
             client.life.look(now);
@@ -290,11 +288,14 @@ impl Clients {
             }
         }
         let wrong = |it: &Program| {
-            let subject = format!("{CLIENT}{}: ", it.settings.name);
-            Some(Alert::about(&subject, &it.life.alert()?))
+            Some((
+                Alert::Client(it.number),
+                format!("client {}: {}", it.settings.name, it.life.alert()?),
+            ))
         };
         let lasting = self.all.iter().filter(|it| !it.is_ending);
-        node.replace_alerts(CLIENT, lasting.filter_map(wrong).collect());
+        let alerts = lasting.filter_map(wrong).collect();
+        node.replace_alerts(|alert| matches!(alert, Alert::Client(_)), alerts);
     }
 
     /// Notes how a client has ended.
@@ -317,7 +318,7 @@ impl Clients {
     /// Returns when there is next something to do for a client.
     pub(in crate::daemon) fn poll_timeout(&self, node: &Node) -> Option<Instant> {
         let dues = self.free().filter_map(|client| client.life.poll_timeout());
-        dues.min().filter(|_| !node.engine.is_leaving())
+        dues.min().filter(|_| !node.engine().is_leaving())
     }
 
     /// Returns the jobs that keep clients running, the last first, and how long each may take to

@@ -10,6 +10,7 @@ use lifesign_core::node::ClusterId;
 use lifesign_core::time::Instant;
 
 use crate::control::report::ConnectionsReport;
+use crate::daemon::alert::Alert;
 use crate::daemon::jobs::{Job, Jobs};
 use crate::daemon::node::Node;
 use crate::net::connections::destroy::Destroyed;
@@ -112,7 +113,7 @@ impl Connections {
     pub(in crate::daemon) fn handle_timeout(
         &mut self,
         here: GroupSet,
-        node: &Node,
+        node: &mut Node,
         jobs: &mut Jobs,
         now: Instant,
     ) {
@@ -125,7 +126,7 @@ impl Connections {
         let services: Vec<IpAddr> = addresses(here, &node.settings).collect();
         if services.is_empty() {
             self.own = Own::default();
-            return;
+            return node.set_alert(Alert::ConnectionsUnlisted, None);
         }
         let sent = jobs.submit(Job::ListConnections, |id| Request::List { id, services });
         // An executor that is busy is asked again.
@@ -156,10 +157,11 @@ impl Connections {
                 self.own.replace(list);
                 self.is_cut = is_cut;
                 let why = format!("{UNLISTED}more than {MOST_LISTED} are connected");
-                node.replace_alerts(UNLISTED, is_cut.then_some(why).into_iter().collect());
+                node.set_alert(Alert::ConnectionsUnlisted, is_cut.then_some(why));
             }
             Err(error) => {
-                return node.replace_alerts(UNLISTED, vec![format!("{UNLISTED}{error}")]);
+                return node
+                    .set_alert(Alert::ConnectionsUnlisted, Some(format!("{UNLISTED}{error}")));
             }
         }
         self.send_notes(links, node);
@@ -167,7 +169,7 @@ impl Connections {
 
     fn send_notes(&mut self, links: &mut [Link], node: &Node) {
         let now = clock::now();
-        let (sender, boot) = (node.id, node.engine.member().sequence.boot());
+        let (sender, boot) = (node.id, node.engine().member().sequence.boot());
         for _ in 0..NOTES {
             let waiting = self.own.waiting();
             if waiting.is_empty() {
@@ -193,7 +195,7 @@ impl Connections {
         }
         let sent = jobs.submit(Job::EndConnections, |id| Request::Destroy { id, services });
         if let Err(error) = sent {
-            node.replace_alerts(UNENDED, vec![format!("{UNENDED}{error}")]);
+            node.alert_event(Alert::ConnectionsLeft, format!("{UNENDED}{error}"));
         }
     }
 
@@ -207,10 +209,10 @@ impl Connections {
         let Destroyed { count, connections } = match result {
             Ok(destroyed) => destroyed,
             Err(error) => {
-                return node.replace_alerts(UNENDED, vec![format!("{UNENDED}{error}")]);
+                return node.alert_event(Alert::ConnectionsLeft, format!("{UNENDED}{error}"));
             }
         };
-        node.replace_alerts(UNENDED, Vec::<String>::new());
+        node.set_alert(Alert::ConnectionsLeft, None);
         self.destroyed += count;
         // If the address comes back here, it is this node that tells their clients.
         self.known.learn(&connections, now);
@@ -243,7 +245,7 @@ impl Connections {
         for (group, tickling) in GroupId::all().zip(&mut self.tickling) {
             // Between the wake-up and here this process may have been stopped.
             let now = clock::now();
-            let until = node.engine.authority_end(group).unwrap_or(now);
+            let until = node.engine().authority_end(group).unwrap_or(now);
             for connection in tickling.poll(now, until) {
                 let is_sent = self.tickler.send(&connection).is_ok();
                 *if is_sent { &mut self.tickled } else { &mut self.unsent } += 1;

@@ -6,15 +6,12 @@ use std::path::{Path, PathBuf};
 use nix::errno::Errno;
 
 use crate::control::report::RecordingReport;
-use crate::daemon::journal::Alert;
+use crate::daemon::alert::Alert;
 use crate::daemon::node::Node;
 use crate::settings::Settings;
 use crate::state::recording::block::Origin;
 use crate::state::recording::writer::Writer;
 use crate::state::recording::{Health, Plan, Recorder};
-
-/// How alerts on the recording begin.
-const RECORDING: &str = "the recording ";
 
 /// Prepares a recording, which begins when the engine is given a bound.
 pub(in crate::daemon) fn open(
@@ -41,24 +38,24 @@ pub(in crate::daemon) fn open(
 /// What people were told of the recording last.
 #[derive(Debug, Default)]
 pub(in crate::daemon) struct RecordingAlerts {
-    told: Option<Health>,
+    /// How many entries were lost, and how often the disk had refused something.
+    told: (u64, u32),
 }
 
 impl RecordingAlerts {
-    /// Raises an alert when something of the recording is missing.
+    /// Raises an alert when something more of the recording is missing.
     pub(in crate::daemon) fn look(&mut self, node: &mut Node) {
-        let Some(health) = node.engine.recording() else { return };
-        if self.told == Some(health) {
-            return;
-        }
-        let before = self.told.replace(health).map_or(0, |before| before.lost);
-        if let Some(error) = health.error {
+        let Some(health) = node.engine().recording() else { return };
+        let faults = node.engine().recording_faults();
+        let before = std::mem::replace(&mut self.told, (health.lost, faults));
+        if let Some(error) = health.error.filter(|_| faults != before.1) {
             let (what, directory) = (error.desc().to_lowercase(), directory(node));
-            node.alert(format!("{RECORDING}in {} has gaps: {what}", directory.display()));
+            let text = format!("the recording in {} has gaps: {what}", directory.display());
+            node.alert_event(Alert::RecordingGaps, text);
         }
-        if health.lost > before {
-            let text = format!("has lost {} entries: the disk is slow", health.lost);
-            node.alert(Alert::about(RECORDING, &text));
+        if health.lost > before.0 {
+            let text = format!("the recording has lost {} entries: the disk is slow", health.lost);
+            node.alert_event(Alert::RecordingLost, text);
         }
     }
 }
@@ -69,7 +66,7 @@ fn directory(node: &Node) -> PathBuf {
 
 /// Returns what the status says of the recording, if there is one.
 pub(in crate::daemon) fn report(node: &Node) -> Option<RecordingReport> {
-    let Health { lost, error } = node.engine.recording()?;
+    let Health { lost, error } = node.engine().recording()?;
     Some(RecordingReport {
         directory: directory(node).display().to_string(),
         bound: node.settings.record.unwrap_or_default(),

@@ -1,29 +1,25 @@
-//! The daemon's part in the watchdog: until when the machine is fed, and when the device is armed.
-//!
-//! The limit is set before anything of a group is started, moved whenever the group's authority
-//! is, and lifted when the group has stopped. See
-//! [`watchdog`](crate::process::watchdog) for why that is enough.
+//! The daemon's way to the feeder of the watchdog. The [node](lifesign_node::watchdog) says until
+//! when the machine is fed, and when the device is armed.
 
 use std::io;
 
-use lifesign_core::group::{GroupId, Role};
 use lifesign_core::node::NodeId;
-use lifesign_core::time::{Duration, Instant};
-use lifesign_core::watchdog::fed_until;
+use lifesign_core::time::Instant;
+use lifesign_node::input::Input;
+use lifesign_node::watchdog;
 use nix::unistd::Pid;
 
 use crate::control::report::{WatchdogReport, WatchdogResetReport};
-use crate::daemon::node::{GroupsHere, Node};
+use crate::daemon::alert::Alert;
+use crate::daemon::node::Node;
 use crate::process::watchdog::Limit;
 use crate::process::watchdog::feeder::{self, Facts, Keeper, Plan, State};
 use crate::process::watchdog::note::{self, Note};
 use crate::settings::Settings;
 use crate::system::log::Level;
 
-/// How alerts on the watchdog begin.
+/// How lines on the watchdog begin.
 const WATCHDOG: &str = "watchdog: ";
-/// How long arming may take before a start that waits for it has failed.
-const PATIENCE: Duration = Duration::from_millis(3000);
 
 /// This machine's watchdog.
 #[derive(Debug, Default)]
@@ -40,31 +36,10 @@ struct Device {
     /// The feeder's process.
     process: Pid,
     state: State,
-    /// What is known of each group, by its index.
-    ends: Vec<End>,
+    /// Whether it is to be armed.
+    is_needed: bool,
     /// How the last watchdog of this node that was not fed any more has bitten.
     last: Option<Note>,
-}
-
-/// When the time of a group that may be up ends.
-#[derive(Clone, Copy, Debug, Default)]
-struct End {
-    /// The end of its authority, as it was last known.
-    authority: Option<Instant>,
-    stopping_since: Option<Instant>,
-    /// Since when its start waits for the device.
-    waiting_since: Option<Instant>,
-}
-
-/// What becomes of a start that the watchdog has to know of first.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(in crate::daemon) enum Readiness {
-    /// The machine is guarded, or need not be.
-    Ready,
-    /// The device is being armed.
-    Wait,
-    /// The device is not armed, and the settings require it.
-    Refused,
 }
 
 /// Forks what feeds the watchdog of node `me`, if it has one that is needed.
@@ -92,50 +67,16 @@ fn plan(settings: &Settings, me: NodeId) -> Option<Plan> {
     })
 }
 
-impl End {
-    /// Notes whether all of a group that may be up is being stopped, and until when its authority
-    /// lasts if that is known.
-    fn look(&mut self, is_stopping: bool, authority: Option<Instant>, now: Instant) {
-        self.authority = authority.or(self.authority);
-        let since = self.stopping_since.unwrap_or(now);
-        self.stopping_since = is_stopping.then_some(since);
-    }
-
-    /// Returns until when the machine may be fed because of the group.
-    fn fed_until(&self, stop_time: Duration, granularity: Duration) -> Instant {
-        match self.authority {
-            Some(end) => fed_until(end, self.stopping_since, stop_time, granularity),
-            // In doubt, nothing is fed.
-            None => Instant::ZERO,
-        }
-    }
-}
-
 impl Device {
-    /// Returns whether the device is armed, by the last order.
-    fn is_armed(&self) -> bool {
+    /// Returns how it is for the node.
+    fn condition(&self) -> watchdog::Device {
         let is_heeded = self.keeper.as_ref().is_some_and(Keeper::is_heeded);
-        is_heeded && matches!(self.state, State::Armed(_))
-    }
-
-    /// Returns until when the machine may be fed because of `group`, if anything of it may be up.
-    fn limit(
-        &mut self,
-        group: GroupId,
-        here: GroupsHere,
-        node: &Node,
-        now: Instant,
-    ) -> Option<Limit> {
-        let (at, is_stopping) = (group.index(), here.stopping.contains(group));
-        let settings = node.settings.groups.get(at)?;
-        let end = self.ends.get_mut(at)?;
-        if !here.up.contains(group) {
-            *end = End::default();
-            return None;
+        match self.state {
+            State::Opening => watchdog::Device::Opening,
+            State::Unusable(_) => watchdog::Device::Unusable,
+            State::Armed(_) if is_heeded => watchdog::Device::Armed,
+            State::Armed(_) | State::Resting(_) => watchdog::Device::Open,
         }
-        end.look(is_stopping, node.engine.authority_end(group), now);
-        let until = end.fed_until(settings.stop_time(), node.settings.timing.heartbeat);
-        Some(Limit { until, group: at, is_stopping })
     }
 
     fn tell_state(&self, before: &State, node: &mut Node) {
@@ -151,13 +92,13 @@ impl Device {
                     "where the daemon hangs, nothing ends the services in time"
                 };
                 let text = format!("{WATCHDOG}{device} cannot be armed: {why}; {follows}");
-                node.replace_alerts(WATCHDOG, vec![text]);
+                node.set_alert(Alert::Watchdog, Some(text));
             }
             State::Resting(facts) | State::Armed(facts) => {
                 if before.is_usable() {
                     return;
                 }
-                node.end_alerts(WATCHDOG);
+                node.set_alert(Alert::Watchdog, None);
                 node.decided(described(&device, facts));
             }
         }
@@ -167,10 +108,11 @@ impl Device {
 impl Watchdog {
     /// Returns the watchdog whose feeder, a `process` of its own, has just parted.
     pub(in crate::daemon) fn new(keeper: Keeper, process: Pid, plan: &Plan) -> Self {
-        let ends = vec![End::default(); plan.groups.len()];
         let last = Note::load(&plan.note);
         let keeper = Some(keeper);
-        Self { device: Some(Device { keeper, process, state: State::Opening, ends, last }) }
+        Self {
+            device: Some(Device { keeper, process, state: State::Opening, is_needed: false, last }),
+        }
     }
 
     /// Returns the feeder's process.
@@ -191,9 +133,9 @@ impl Watchdog {
         }
     }
 
-    /// Notes what the feeder says of the device, and returns whether that was anything.
-    pub(in crate::daemon) fn handle_readable(&mut self, node: &mut Node) -> bool {
-        let Some(device) = &mut self.device else { return false };
+    /// Notes what the feeder says of the device.
+    pub(in crate::daemon) fn handle_readable(&mut self, node: &mut Node) {
+        let Some(device) = &mut self.device else { return };
         let mut news = None;
         while let Some(state) = device.keeper.as_mut().and_then(Keeper::poll_state) {
             news = Some(state);
@@ -203,60 +145,38 @@ impl Watchdog {
             device.keeper = None;
             news = Some(State::Unusable("nothing feeds it, the feeder is dead".to_owned()));
         }
-        let Some(state) = news else { return false };
-        let before = std::mem::replace(&mut device.state, state);
-        if device.state != before {
+        if let Some(state) = news.filter(|state| *state != device.state) {
+            let before = std::mem::replace(&mut device.state, state);
             device.tell_state(&before, node);
         }
-        true
+        node.handle(Input::Watchdog(device.condition()));
     }
 
-    /// Sets until when the machine is fed, and has the device armed while anything that needs it is
-    /// up or claimed here.
-    pub(in crate::daemon) fn guard(&mut self, here: GroupsHere, node: &Node, now: Instant) {
-        let Some(device) = &mut self.device else { return };
-        let (mut limit, mut is_needed) = (None, false);
-        for (group, _) in node.settings.groups().filter(|(_, group)| group.watchdog) {
-            is_needed |= node.engine.group(group).is_some_and(|it| it.role() != Role::Idle);
-            let Some(next) = device.limit(group, here, node, now) else { continue };
-            is_needed = true;
-            limit = Some(limit.filter(|first: &Limit| first.until <= next.until).unwrap_or(next));
-        }
-        if let Some(keeper) = &mut device.keeper {
-            keeper.set(limit);
-            keeper.arm(is_needed);
-        }
+    /// Has the feeder open the device, and returns how it is. Until then, one that an earlier start
+    /// has left counting goes on doing so.
+    pub(in crate::daemon) fn open(&mut self) -> watchdog::Device {
+        self.repeat_order();
+        self.device.as_ref().map_or(watchdog::Device::Unusable, Device::condition)
     }
 
-    /// Returns whether the group with the index `at` may be started as far as the watchdog is
-    /// concerned, which knows by then until when the machine may be fed because of it.
-    pub(in crate::daemon) fn readiness(
-        &mut self,
-        at: usize,
-        here: GroupsHere,
-        node: &Node,
-        now: Instant,
-    ) -> Readiness {
-        if !node.settings.groups.get(at).is_some_and(|group| group.watchdog) {
-            return Readiness::Ready;
-        }
-        self.guard(here, node, now);
-        let is_required = node.settings.watchdog.as_ref().is_some_and(|it| it.required);
-        let Some(device) = &mut self.device else {
-            return if is_required { Readiness::Refused } else { Readiness::Ready };
+    /// Sets until when the machine is fed, and whether the device is armed.
+    pub(in crate::daemon) fn set(&mut self, limit: Option<watchdog::Limit>, is_needed: bool) {
+        let Some(Device { keeper: Some(keeper), is_needed: known, .. }) = &mut self.device else {
+            return;
         };
-        if device.is_armed() {
-            return Readiness::Ready;
-        }
-        let since = match device.ends.get_mut(at) {
-            Some(end) => *end.waiting_since.get_or_insert(now),
-            None => now,
-        };
-        let is_hopeless = !device.state.is_usable() || now.since(since) >= PATIENCE;
-        match (is_hopeless, is_required) {
-            (false, _) => Readiness::Wait,
-            (true, true) => Readiness::Refused,
-            (true, false) => Readiness::Ready,
+        *known = is_needed;
+        keeper.set(limit.map(|it| Limit {
+            until: it.until,
+            group: it.group.index(),
+            is_stopping: it.is_stopping,
+        }));
+        keeper.arm(is_needed);
+    }
+
+    /// Says whether the device is to be armed, if the feeder does not know.
+    pub(in crate::daemon) fn repeat_order(&mut self) {
+        if let Some(Device { keeper: Some(keeper), is_needed, .. }) = &mut self.device {
+            keeper.arm(*is_needed);
         }
     }
 
@@ -273,20 +193,6 @@ impl Watchdog {
             State::Unusable(why) => why.clone(),
         };
         Some(format!("its watchdog {} cannot be armed: {why}", device.display()))
-    }
-
-    /// Raises an alert while the machine is not fed any more.
-    pub(in crate::daemon) fn look(&self, node: &mut Node, now: Instant) {
-        let Some(keeper) = self.keeper() else { return };
-        let over = keeper.limit().filter(|limit| now.has_reached(limit.until));
-        let text = over.map(|limit| {
-            let name = node.group_name(limit.group);
-            format!("{WATCHDOG}not fed any more, the machine will be reset: {name} has not stopped")
-        });
-        match text {
-            Some(text) => node.alert(text),
-            None => node.end_alerts(&format!("{WATCHDOG}not fed")),
-        }
     }
 
     /// Returns what the status says of the watchdog, if there is one that is needed.
@@ -336,40 +242,4 @@ fn described(device: &str, facts: &Facts) -> String {
         text += "; it stops when it is closed (no magic close), so also when its feeder is killed";
     }
     text
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    const fn at(millis: u64) -> Instant {
-        Instant::from_micros(millis * 1000)
-    }
-
-    const S: Duration = Duration::from_millis(5000);
-    const G: Duration = Duration::from_millis(100);
-
-    #[test]
-    fn feeding_follows_the_authority_and_in_doubt_there_is_none() {
-        let mut end = End::default();
-        end.look(false, None, at(0));
-        assert_eq!(end.fed_until(S, G), Instant::ZERO, "it was never known");
-        end.look(false, Some(at(1000)), at(500));
-        assert_eq!(end.fed_until(S, G), at(6100));
-        end.look(false, Some(at(1400)), at(900));
-        assert_eq!(end.fed_until(S, G), at(6500));
-        end.look(false, None, at(1300));
-        assert_eq!(end.fed_until(S, G), at(6500), "as it was last known");
-    }
-
-    #[test]
-    fn a_stop_is_given_its_time_once_whatever_the_authority() {
-        let mut end = End::default();
-        end.look(false, Some(at(1000)), at(500));
-        end.look(true, Some(at(1200)), at(700));
-        assert_eq!(end.fed_until(S, G), at(5800));
-        end.look(true, Some(at(4000)), at(3500));
-        end.look(true, Some(at(5000)), at(4500));
-        assert_eq!(end.fed_until(S, G), at(5800), "from when it first began");
-    }
 }

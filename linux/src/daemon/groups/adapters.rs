@@ -5,108 +5,107 @@ use std::net::IpAddr;
 
 use lifesign_core::group::{GroupId, GroupSet};
 use lifesign_core::time::{Duration, Instant};
+use lifesign_node::input::Input;
 
 use super::{Group, Groups};
+use crate::daemon::alert::Alert;
 use crate::daemon::node::Node;
 use crate::net::address::event::AddressEvent;
+use crate::net::address::mac::written;
 use crate::net::address::{Learned, ServiceAddress};
 use crate::settings::Settings;
 
 impl Groups {
     /// Notes what has happened to addresses and their adapters, and returns the groups that this
     /// machine may be able to serve, or not any more: what is held of them is to be
-    /// [recovered](Self::recover). Conflicts are handled elsewhere.
+    /// [recovered](Self::recover).
     pub(in crate::daemon) fn handle_address_event(
         &mut self,
         event: AddressEvent,
         node: &mut Node,
-        now: Instant,
     ) -> GroupSet {
-        match event {
-            AddressEvent::AddressRemoved { group, ip } => {
-                self.take_again(group, &format!("somebody removed {ip}"), node, now);
-            }
-            AddressEvent::MacRemoved { group } => {
-                self.take_again(group, "somebody removed its MAC address", node, now);
-            }
+        let changed = match event {
             AddressEvent::CarrierLost { adapter, mut groups } => {
                 // Where another adapter was at hand, the addresses are there by now.
                 groups.retain(|group| self.addresses.is_on(*group, &adapter));
-                if !groups.is_empty() {
-                    node.alert(format!("adapter {adapter} carries nothing"));
-                    return self.set_carrier(&adapter, &groups, false);
-                }
+                self.set_carrier(&adapter, &groups, false)
             }
             AddressEvent::AdapterLost { adapter, groups } => {
                 if !groups.iter().all(|group| self.addresses.is_placed(*group)) {
-                    node.alert(format!("adapter {adapter} is gone"));
+                    self.set_lost(&adapter, Some("is gone".to_owned()));
                 }
                 // What is gone has no carrier to wait for.
-                return self.set_carrier(&adapter, &groups, true);
+                self.set_carrier(&adapter, &groups, true)
             }
-            AddressEvent::CarrierBack { adapter, groups } => {
-                node.end_alerts(&format!("adapter {adapter} "));
-                return self.set_carrier(&adapter, &groups, true);
-            }
-            AddressEvent::AdapterBack { adapter, groups } => {
-                let groups = self.set_carrier(&adapter, &groups, true);
-                // It may have had another name when it went.
-                if self.ids().iter().all(|id| self.has_adapters(id)) {
-                    node.end_alerts("adapter ");
-                }
-                return groups;
+            AddressEvent::CarrierBack { adapter, groups }
+            | AddressEvent::AdapterBack { adapter, groups } => {
+                self.set_lost(&adapter, None);
+                self.set_carrier(&adapter, &groups, true)
             }
             AddressEvent::AdapterUnusable { adapter, reason } => {
-                node.alert(format!("adapter {adapter} cannot be used: {reason}"));
+                self.set_lost(&adapter, Some(format!("cannot be used: {reason}")));
+                GroupSet::EMPTY
             }
-            AddressEvent::Unguarded { interface, reason } => {
-                node.alert(format!("{}{reason}", unguarded(&interface)));
+            AddressEvent::Renamed { from, to } => {
+                self.handle_rename(&from, &to, node);
+                GroupSet::EMPTY
             }
-            AddressEvent::Guarded { interface } => node.end_alerts(&unguarded(&interface)),
-            AddressEvent::NatUnguarded { reason } => node.alert(format!(
-                "{}{reason}; load the modules nf_tables, nft_chain_nat, nft_nat, nft_ct, \
-                 nft_fib_ipv4 and nft_fib_ipv6",
-                unguarded(NAT)
-            )),
-            AddressEvent::NatGuarded => node.end_alerts(&unguarded(NAT)),
-            AddressEvent::StrayDeleted { group, ip } => {
-                let name = node.group_name(group);
-                say_seldom(format!("{name}: deleted {ip}, which somebody added here"), node, now);
+            event => {
+                tell(event, node);
+                return GroupSet::EMPTY;
             }
-            AddressEvent::Renamed { from, to } => self.handle_rename(&from, &to, node),
-            AddressEvent::NeighboursLearned { group, ip, learned } => {
-                tell_learned(group, ip, learned, node);
-            }
-            AddressEvent::Free { .. }
-            | AddressEvent::Conflict { .. }
-            | AddressEvent::MacConflict { .. } => {}
-        }
-        GroupSet::EMPTY
+        };
+        self.update_alerts(node);
+        changed
     }
 
-    /// Notes at the start which addresses have no adapter yet, or one that carries nothing. What
-    /// becomes of such an adapter is told by events, which end these alerts.
+    /// Notes which addresses have no adapter yet, or one that carries nothing. What becomes of such
+    /// an adapter is told by events.
     pub(in crate::daemon) fn look_at_adapters(&mut self, node: &mut Node) {
-        let addresses = &self.addresses;
-        for ((at, known), group) in node.settings.groups.iter().enumerate().zip(&mut self.all) {
-            let idle = known.addresses.iter().filter_map(|it| addresses.adapter_of_service(it));
+        for (known, group) in node.settings.groups.iter().zip(&mut self.all) {
+            let idle =
+                known.addresses.iter().filter_map(|it| self.addresses.adapter_of_service(it));
             let idle = idle.filter(|(_, has_carrier)| !has_carrier);
             group.without_carrier = idle.map(|(name, _)| name.to_owned()).collect();
             group.without_carrier.dedup();
-            for adapter in &group.without_carrier {
-                node.journal.alert(format!("adapter {adapter} carries nothing"), node.started);
-            }
-            if !addresses.is_placed(at) {
-                let absent = known.addresses.iter();
-                let absent =
-                    absent.filter(|it| addresses.adapter_of_service(it).is_none()).map(wanted);
-                let mut absent: Vec<String> = absent.collect();
+        }
+        self.lost.clear();
+        self.update_alerts(node);
+    }
+
+    /// Notes what is said of an adapter that is gone or cannot be used, or that it is back.
+    fn set_lost(&mut self, adapter: &str, said: Option<String>) {
+        // One that is back may have had another name when it went.
+        let are_back =
+            said.is_none() && self.ids().iter().all(|id| self.addresses.is_placed(id.index()));
+        self.lost.retain(|(name, _)| name != adapter && !are_back);
+        self.lost.extend(said.map(|said| (adapter.to_owned(), said)));
+    }
+
+    fn update_alerts(&self, node: &mut Node) {
+        let idle = self.all.iter().flat_map(|group| &group.without_carrier);
+        let idle =
+            idle.map(|it| (Alert::NoCarrier(it.clone()), format!("adapter {it} carries nothing")));
+        let lost = self.lost.iter();
+        let lost = lost
+            .map(|(it, said)| (Alert::InterfaceLost(it.clone()), format!("adapter {it} {said}")));
+        let groups = node.settings.groups().filter(|_| self.lost.is_empty());
+        let missing =
+            groups.filter(|(id, _)| !self.addresses.is_placed(id.index())).map(|(id, known)| {
+                let absent = known
+                    .addresses
+                    .iter()
+                    .filter(|it| self.addresses.adapter_of_service(it).is_none());
+                let mut absent: Vec<String> = absent.map(wanted).collect();
                 absent.dedup();
                 let text =
                     format!("adapter missing: {} waits for {}", known.name, absent.join(", "));
-                node.journal.alert(text, node.started);
-            }
-        }
+                (Alert::InterfaceMissing(id), text)
+            });
+        let is_of_kind = |it: &Alert| {
+            matches!(it, Alert::NoCarrier(_) | Alert::InterfaceLost(_) | Alert::InterfaceMissing(_))
+        };
+        node.replace_alerts(is_of_kind, idle.chain(lost).chain(missing).collect());
     }
 
     /// Returns which adapter this machine lacks for a group, as a sentence, if it lacks one.
@@ -125,14 +124,6 @@ impl Groups {
                 None => self.routing_obstacle(id).map(ToString::to_string),
             },
         }
-    }
-
-    /// Takes the addresses of a group again after `what` has happened; says so once a minute.
-    fn take_again(&mut self, group: usize, what: &str, node: &mut Node, now: Instant) {
-        let Some(id) = GroupId::at(group).filter(|id| self.is_to_answer(*id, node)) else { return };
-        let text = format!("{}: {what}; taking it again", node.group_name(group));
-        say_seldom(text, node, now);
-        self.restore(id, node, now);
     }
 
     fn handle_rename(&mut self, from: &str, to: &str, node: &mut Node) {
@@ -160,46 +151,95 @@ impl Groups {
 
     /// Takes the addresses of a group again that is up, if its adapters are there and have
     /// carriers.
-    pub(in crate::daemon) fn recover(&mut self, id: GroupId, node: &mut Node, now: Instant) {
-        if self.has_adapters(id) && self.is_answering(id) {
-            self.restore(id, node, now);
+    pub(in crate::daemon) fn recover(&self, id: GroupId, node: &mut Node) {
+        if self.has_adapters(id) {
+            node.handle(Input::Displaced(id));
         }
     }
 
     /// Takes the addresses of a group again that were moved to other adapters, if it is up.
-    pub(in crate::daemon) fn handle_moved(&mut self, id: GroupId, node: &mut Node, now: Instant) {
+    pub(in crate::daemon) fn handle_moved(&mut self, id: GroupId, node: &mut Node) {
         let Some(group) = self.all.get_mut(id.index()) else { return };
         let addresses = &self.addresses;
         group.without_carrier.retain(|adapter| addresses.is_on(id.index(), adapter));
-        if self.is_answering(id) && self.addresses.is_placed(id.index()) {
-            self.restore(id, node, now);
+        self.update_alerts(node);
+        if self.addresses.is_placed(id.index()) {
+            node.handle(Input::Displaced(id));
         }
     }
 
     /// Returns whether each address of a group has an adapter, and each of those a carrier.
-    pub(super) fn has_adapters(&self, id: GroupId) -> bool {
+    pub(in crate::daemon) fn has_adapters(&self, id: GroupId) -> bool {
         let has_carriers = |group: &Group| group.without_carrier.is_empty();
         self.all.get(id.index()).is_some_and(has_carriers) && self.addresses.is_placed(id.index())
     }
+}
 
-    pub(super) fn is_answering(&self, id: GroupId) -> bool {
-        self.all.get(id.index()).is_some_and(|group| group.lifecycle.has_addresses())
+/// Tells the node and people what has happened to addresses.
+fn tell(event: AddressEvent, node: &mut Node) {
+    let uncovered = |way: &str, reason| format!("the kernel lease does not cover {way}: {reason}");
+    let mut conflict = |group, said| {
+        GroupId::at(group)
+            .into_iter()
+            .zip(Some(said))
+            .for_each(|it| node.handle(Input::Conflict(it.0, it.1)));
+    };
+    match event {
+        AddressEvent::Conflict { group, ip, mac } => {
+            conflict(group, format!("{ip} is used by another machine, {}", written(mac)));
+        }
+        AddressEvent::MacConflict { group, mac } => {
+            conflict(group, format!("another machine sends from its MAC address {}", written(mac)));
+        }
+        AddressEvent::Free { group } => {
+            GroupId::at(group).into_iter().for_each(|id| node.handle(Input::Free(id)));
+        }
+        AddressEvent::AddressRemoved { group, ip } => {
+            take_again(group, &format!("somebody removed {ip}"), node);
+        }
+        AddressEvent::MacRemoved { group } => {
+            take_again(group, "somebody removed its MAC address", node);
+        }
+        AddressEvent::Unguarded { interface, reason } => {
+            let text = uncovered(&interface, reason);
+            node.set_alert(Alert::LeaseUncovered(interface), Some(text));
+        }
+        AddressEvent::Guarded { interface } => {
+            node.set_alert(Alert::LeaseUncovered(interface), None);
+        }
+        AddressEvent::NatUnguarded { reason } => {
+            let modules =
+                "nf_tables, nft_chain_nat, nft_nat, nft_ct, nft_fib_ipv4 and nft_fib_ipv6";
+            let text =
+                format!("{}; load the modules {modules}", uncovered("the host's NAT", reason));
+            node.set_alert(Alert::NatUncovered, Some(text));
+        }
+        AddressEvent::NatGuarded => node.set_alert(Alert::NatUncovered, None),
+        AddressEvent::StrayDeleted { group, ip } => {
+            let name = node.group_name(group);
+            say_seldom(format!("{name}: deleted {ip}, which somebody added here"), node);
+        }
+        AddressEvent::NeighboursLearned { group, ip, learned } => {
+            tell_learned(group, ip, learned, node);
+        }
+        _ => {}
     }
 }
 
+/// Has the addresses of a group taken again after `what` has happened; says so once a minute.
+fn take_again(group: usize, what: &str, node: &mut Node) {
+    let Some(id) = GroupId::at(group).filter(|id| node.core.is_to_answer(*id)) else { return };
+    say_seldom(format!("{}: {what}; taking it again", node.group_name(group)), node);
+    node.handle(Input::Displaced(id));
+}
+
 /// Says what may happen again and again, once a minute.
-pub(super) fn say_seldom(text: String, node: &mut Node, now: Instant) {
+pub(super) fn say_seldom(text: String, node: &mut Node) {
+    let now = node.now;
     let is_known = |(at, known): (Instant, &str)| known == text && now.since(at) < SAID_AGAIN;
     if !node.journal.decisions().any(is_known) {
         node.decided(text);
     }
-}
-
-const NAT: &str = "the host's NAT";
-
-/// Returns how the alert begins that the lease is not in force on an interface, or for [`NAT`].
-fn unguarded(way: &str) -> String {
-    format!("the kernel lease does not cover {way}: ")
 }
 
 /// Returns which adapter an address needs, in words.

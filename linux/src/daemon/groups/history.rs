@@ -162,7 +162,12 @@ impl History {
 
 impl Groups {
     /// Notes what becomes of a group, now that the engine has another role for this node.
-    pub(super) fn note_role(&mut self, id: GroupId, (role, reason): (Role, Reason), node: &Node) {
+    pub(in crate::daemon) fn note_role(
+        &mut self,
+        id: GroupId,
+        (role, reason): (Role, Reason),
+        node: &Node,
+    ) {
         let Some(history) = self.all.get_mut(id.index()).map(|group| &mut group.history) else {
             return;
         };
@@ -174,11 +179,11 @@ impl Groups {
                 }
             }
             Role::Starting(_) if history.cause.is_none() => {
-                let holder = node.engine.group(id).and_then(|state| state.last_holder());
+                let holder = node.engine().group(id).and_then(|state| state.last_holder());
                 history.take(Cause::of_last_holder(holder, node.id), heard);
             }
-            Role::Holding { .. } => history.started(node.engine.now()),
-            Role::Stopping(_) => history.stopping(reason, node.engine.now()),
+            Role::Holding { .. } => history.started(node.engine().now()),
+            Role::Stopping(_) => history.stopping(reason, node.engine().now()),
             Role::Idle => history.cause = None,
             Role::Starting(_) | Role::Stuck(_) => {}
         }
@@ -189,11 +194,11 @@ impl Groups {
     /// before.
     pub(in crate::daemon) fn look_at_silent_holders(&mut self, node: &Node, now: Instant) {
         for (id, group) in GroupId::all().zip(&mut self.all) {
-            let state = node.engine.group(id).filter(|state| !state.role().is_up());
+            let state = node.engine().group(id).filter(|state| !state.role().is_up());
             let Some((holder, false)) = state.and_then(|state| state.last_holder()) else {
                 continue;
             };
-            let peers = &node.engine.member().peers;
+            let peers = &node.engine().member().peers;
             let is_promised = |session: &Session| {
                 session.body.voter_status(id).is_some_and(|status| status.to == Some(holder))
             };
@@ -212,7 +217,7 @@ impl Groups {
 
 /// Returns when `peer` was last heard on any link.
 fn last_heard(node: &Node, peer: NodeId) -> Option<Instant> {
-    let peer = node.engine.member().peers.get(peer)?;
+    let peer = node.engine().member().peers.get(peer)?;
     LinkId::all().filter_map(|link| peer.link(link)?.expectation.heard()).max()
 }
 

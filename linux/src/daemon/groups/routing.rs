@@ -9,16 +9,16 @@
 
 use lifesign_core::group::{GroupId, GroupSet};
 use lifesign_core::time::{Duration, Instant};
+use lifesign_node::input::Input;
 
 use super::Groups;
 use super::adapters::say_seldom;
 use crate::control::report::ServiceReport;
+use crate::daemon::alert::Alert;
 use crate::daemon::node::Node;
 use crate::net::gateway::{Entry, Fault};
 use crate::settings::routing::Routing;
 
-/// How alerts on routes and rules begin.
-const ALERT: &str = "routing: ";
 /// How long a repair may take without an alert: an address may have to come back first.
 const GRACE: Duration = Duration::from_millis(500);
 /// After how long without a repair the group is better off elsewhere.
@@ -39,12 +39,8 @@ pub(super) struct RoutingState {
 
 impl Groups {
     /// Goes on with the routes and rules that are in force; groups that are held get them at once.
-    pub(in crate::daemon) fn take_up_routing(
-        &mut self,
-        routing: &Routing,
-        node: &Node,
-        now: Instant,
-    ) {
+    pub(in crate::daemon) fn take_up_routing(&mut self, routing: &Routing, node: &mut Node) {
+        let now = node.now;
         let all = GroupId::all().zip(&node.settings.groups);
         let all = all.map(|(id, group)| (id, routing.of(&group.name)));
         let changed: Vec<_> = all.filter(|(id, new)| self.gateway.wanted(*id) != *new).collect();
@@ -57,36 +53,33 @@ impl Groups {
             let Some(group) = self.all.get_mut(id.index()) else { continue };
             if group.routing.failure.take().is_some() {
                 // The new ones deserve a try.
-                group.failures.clear();
+                node.handle(Input::Mended(id));
             }
-            if self.is_answering(id) {
+            if node.answering().contains(id) {
                 self.gateway.change(id, now);
             }
         }
     }
 
     /// Installs the routes and rules of a group that starts, and returns whether that was possible.
-    pub(super) fn install_routing(&mut self, id: GroupId, now: Instant) -> bool {
+    pub(super) fn install_routing(&mut self, id: GroupId, node: &mut Node) -> bool {
         let fault = self.gateway.install(id).err();
         let is_installed = fault.is_none();
-        self.set_routing_failure(id, fault, now);
+        self.set_routing_failure(id, fault, node);
         is_installed
     }
 
     /// Deletes the routes and rules of a group, and returns whether they are gone.
     pub(super) fn remove_routing(&mut self, id: GroupId, node: &mut Node) -> bool {
-        let now = node.engine.now();
+        let now = node.engine().now();
         // An interface tells when it is back, so its absence need not be remembered.
         let has_interfaces = self.has_adapters(id) && self.gateway.interface_fault(id).is_none();
         if let Some(fault) = self.lost_for(id, GIVE_UP, now).filter(|_| has_interfaces) {
-            self.set_routing_failure(id, Some(fault), now);
+            self.set_routing_failure(id, Some(fault), node);
         }
-        let (result, subject) = (self.gateway.remove(id), node.group_name(id.index()));
-        let subject = format!("{subject}: still has its ");
-        match &result {
-            Ok(()) => node.end_alerts(&subject),
-            Err(fault) => node.alert(format!("{subject}{fault}")),
-        }
+        let (result, name) = (self.gateway.remove(id), node.group_name(id.index()));
+        let text = result.as_ref().err().map(|fault| format!("{name}: still has its {fault}"));
+        node.set_alert(Alert::RoutesLeft(id), text);
         result.is_ok()
     }
 
@@ -95,21 +88,21 @@ impl Groups {
         if self.gateway.poll_timeout().is_none_or(|due| !now.has_reached(due)) {
             return;
         }
-        let is_held = |id: &GroupId| self.is_answering(*id) && !self.has_lapsed(*id, node);
-        let held: GroupSet = self.ids().iter().filter(is_held).collect();
+        let held: GroupSet =
+            node.answering().iter().filter(|id| !node.core.has_lapsed(*id)).collect();
         for (id, restored) in self.gateway.handle_timeout(|id| held.contains(id), now) {
             let what = match restored.as_slice() {
                 [one] => format!("{one} was removed; put it back"),
                 all => format!("{} routes and rules were removed; put them back", all.len()),
             };
-            say_seldom(format!("{}: {what}", node.group_name(id.index())), node, now);
+            say_seldom(format!("{}: {what}", node.group_name(id.index())), node);
         }
     }
 
     /// Raises and ends alerts, and returns the groups of which something has changed that decides
     /// whether this node can serve them.
-    pub(in crate::daemon) fn look_at_routing(&mut self, node: &mut Node, now: Instant) -> GroupSet {
-        let mut changed = GroupSet::EMPTY;
+    pub(in crate::daemon) fn look_at_routing(&mut self, node: &mut Node) -> GroupSet {
+        let (mut changed, now) = (GroupSet::EMPTY, node.now);
         for (id, known) in GroupId::all().zip(&node.settings.groups) {
             self.tell_routing(id);
             let is_ours = known.prefer.contains(&node.id);
@@ -118,7 +111,9 @@ impl Groups {
             let present = obstacle.clone().or_else(|| self.lost_for(id, GRACE, now));
             let Some(group) = self.all.get_mut(id.index()) else { continue };
             let state = &mut group.routing;
-            state.failure.take_if(|_| group.failures.count(now) == 0);
+            state
+                .failure
+                .take_if(|_| node.core.group(id).is_none_or(|it| it.failures().count(now) == 0));
             let other = self.gateway.unchanged(id).or(state.failure.as_ref());
             let alert = present.or_else(|| other.cloned());
             if (&obstacle, &alert) != (&state.obstacle, &state.alert) {
@@ -127,10 +122,12 @@ impl Groups {
             }
         }
         if !changed.is_empty() {
-            let alerts = self.all.iter().zip(&node.settings.groups).filter_map(|(group, known)| {
-                Some(format!("{ALERT}{}: {}", known.name, group.routing.alert.as_ref()?))
+            let alerts = node.settings.groups().filter_map(|(id, known)| {
+                let fault = self.all.get(id.index())?.routing.alert.as_ref()?;
+                Some((Alert::Routing(id), format!("routing: {}: {fault}", known.name)))
             });
-            node.replace_alerts(ALERT, alerts.collect());
+            node.replace_alerts(|alert| matches!(alert, Alert::Routing(_)), alerts.collect());
+            node.handle(Input::Ailing(self.all.iter().any(|group| group.routing.alert.is_some())));
         }
         changed
     }
@@ -138,11 +135,6 @@ impl Groups {
     /// Returns the route or rule for which this node cannot serve a group.
     pub(super) fn routing_obstacle(&self, id: GroupId) -> Option<&Fault> {
         self.all.get(id.index())?.routing.obstacle.as_ref()
-    }
-
-    /// Returns whether anything is wrong with a route or rule on this node.
-    pub(in crate::daemon) fn has_routing_alerts(&self) -> bool {
-        self.all.iter().any(|group| group.routing.alert.is_some())
     }
 
     /// Returns what the status says of the routes and rules of a group.
@@ -167,11 +159,10 @@ impl Groups {
         (now.since(*since) >= span).then(|| fault.clone())
     }
 
-    fn set_routing_failure(&mut self, id: GroupId, fault: Option<Fault>, now: Instant) {
+    fn set_routing_failure(&mut self, id: GroupId, fault: Option<Fault>, node: &mut Node) {
         let Some(group) = self.all.get_mut(id.index()) else { return };
         if let Some(fault) = &fault {
-            group.failures.note(None, &fault.to_string());
-            group.failures.handle_failed(now);
+            node.handle(Input::RouteFailed(id, fault.to_string()));
         }
         group.routing.failure = fault;
     }

@@ -17,6 +17,8 @@ pub(in crate::daemon) struct EventNotices(Vec<Announced>);
 struct Announced {
     /// That it is up here.
     is_up: bool,
+    /// That it is held here, whether it is offered or not.
+    is_held: bool,
     /// While the group is ours, its acquisition.
     acquisition: Option<Acquisition>,
 }
@@ -60,12 +62,15 @@ impl EventNotices {
         node: &mut Node,
     ) {
         let Some(announced) = self.0.get_mut(group.index()) else { return };
-        // A claim that comes to nothing is no news.
+        let is_held = matches!(role, Role::Holding { .. });
+        let was_held = core::mem::replace(&mut announced.is_held, is_held);
         let is_news = match role {
+            // Neither a claim nor an offer that comes to nothing is news.
             Role::Claiming(_) => false,
+            Role::Holding { offered_until: None, .. } if was_held => false,
             role => core::mem::replace(&mut announced.is_up, role.is_up()) || role != Role::Idle,
         };
-        let notice = Notice {
+        let mut notice = Notice {
             kind: Kind::Group,
             subject: node.group_name(group.index()),
             state: state(role).to_owned(),
@@ -75,6 +80,13 @@ impl EventNotices {
             hook: announced.hook(group, role, node),
             ..Notice::default()
         };
+        if !was_held && matches!(role, Role::Holding { offered_until: Some(_), .. }) {
+            // A server that offers a group from the first moment holds it all the same.
+            let text = format!("holds {}, and offers it", notice.subject);
+            let holding = Notice { state: "holding".to_owned(), text, ..notice.clone() };
+            node.journal.announce(holding, true);
+            notice.hook = "";
+        }
         node.journal.announce(notice, is_news);
     }
 }
@@ -89,7 +101,7 @@ impl Announced {
         match (role, &mut self.acquisition) {
             // The engine knows the last holder until this node holds the group.
             (Role::Claiming(_) | Role::Starting(_), acquisition @ None) => {
-                let holder = node.engine.group(group).and_then(|state| state.last_holder());
+                let holder = node.engine().group(group).and_then(|state| state.last_holder());
                 let is_from_another = holder.is_some_and(|(holder, _)| holder != node.id);
                 *acquisition = Some(Acquisition { is_from_another, is_announced: false });
                 ""

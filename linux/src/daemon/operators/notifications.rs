@@ -7,8 +7,8 @@ use lifesign_core::time::Instant;
 
 use super::outbox::Outbox;
 use crate::control::notice::Notice;
+use crate::daemon::alert::Alert;
 use crate::daemon::jobs::{Job, Jobs};
-use crate::daemon::journal::{Alert, UNDELIVERED};
 use crate::daemon::node::Node;
 use crate::process::executor::GRACE;
 use crate::process::executor::message::{Command, Outcome, Request, last_words};
@@ -124,18 +124,18 @@ impl Notifications {
 
     /// Raises an alert for each target that cannot be notified.
     pub(super) fn look(&self, node: &mut Node) {
-        let failing = self.recipients.iter().filter_map(|Recipient { target, outbox, .. }| {
+        let failing = self.recipients.iter().filter_map(|Recipient { number, target, outbox }| {
             let why = outbox.failure()?;
             let name = match &target.way {
                 Way::Command(words) => words.first().cloned().unwrap_or_default(),
                 Way::Mail(address) => format!("mail to {address}"),
                 Way::Webhook(address) => address.to_string(),
             };
-            let text = format!("{why}; tried again until it arrives");
-            Some(Alert::about(&format!("{UNDELIVERED}{name}: "), &text))
+            let text = format!("notify: {name}: {why}; tried again until it arrives");
+            Some((Alert::Undelivered(*number), text))
         });
         let failing = failing.collect();
-        node.replace_alerts(UNDELIVERED, failing);
+        node.replace_alerts(|alert| matches!(alert, Alert::Undelivered(_)), failing);
     }
 
     /// Returns when a delivery is due.

@@ -14,6 +14,7 @@ use lifesign_core::node::{LinkId, NodeId, NodeSet};
 use lifesign_core::peer::Session;
 use lifesign_core::time::Instant;
 
+use crate::daemon::alert::Alert;
 use crate::daemon::node::Node;
 use crate::net::address::{AdapterStatus, Addresses};
 use crate::settings::Settings;
@@ -167,8 +168,10 @@ impl Networks {
         node: &mut Node,
     ) -> GroupSet {
         let Some(network) = self.0.get(at) else { return GroupSet::EMPTY };
-        if let Err(error) = addresses.choose_adapter(at, origin, network.choice.current(origin)) {
-            node.alert(format!("network {}: {error}; tried again", network.name));
+        let error = addresses.choose_adapter(at, origin, network.choice.current(origin)).err();
+        let text = error.as_ref().map(|it| format!("network {}: {it}; tried again", network.name));
+        node.set_alert(Alert::NetworkMove(at), text);
+        if error.is_some() {
             return GroupSet::EMPTY;
         }
         let services = addresses.services_on(at, origin).into_iter();
@@ -184,7 +187,7 @@ impl Networks {
         node: &Node,
         now: Instant,
     ) -> GroupSet {
-        let dead = node.engine.member().peers.dead();
+        let dead = node.engine().member().peers.dead();
         let Some(network) = self.0.get_mut(at) else { return GroupSet::EMPTY };
         let has_failed = !network.choice.is_able();
         network.failed_since = if has_failed { network.failed_since.or(Some(now)) } else { None };
@@ -208,7 +211,7 @@ impl Networks {
         addresses: &Addresses,
         node: &Node,
     ) -> Option<Instant> {
-        let (peers, now) = (&node.engine.member().peers, node.engine.now());
+        let (peers, now) = (&node.engine().member().peers, node.engine().now());
         let dead = peers.dead();
         let dues = self.0.iter().enumerate().flat_map(|(at, network)| {
             let silent = network.links.iter().flat_map(move |link| {
@@ -246,7 +249,7 @@ fn held(at: usize, origin: Origin, answering: GroupSet, addresses: &Addresses) -
 
 /// Returns what is seen of the adapter under a link.
 fn sight(link: LinkId, adapter: &AdapterStatus, node: &Node, now: Instant) -> Sight {
-    let peers = &node.engine.member().peers;
+    let peers = &node.engine().member().peers;
     let dead = peers.dead();
     let mut sight =
         Sight { carrier: adapter.carrier, answered: adapter.answered, ..Sight::default() };

@@ -10,7 +10,7 @@ use lifesign_core::reset::ResetAnswer;
 use lifesign_core::time::{Duration, Instant};
 
 use crate::control::report::{DongleReport, millis};
-use crate::daemon::journal::Alert;
+use crate::daemon::alert::Alert;
 use crate::daemon::node::Node;
 use crate::net::link::Link;
 use crate::net::link::serial::line_time;
@@ -184,10 +184,11 @@ impl Dongles {
         for dongle in &self.all {
             let name = node.dongle_name(dongle.link);
             let faults = faults(dongle, &Demands::of(&node.settings)).into_iter();
-            let subject = format!("{DONGLE}{name}: ");
-            wrong.extend(faults.map(|fault| Alert::about(&subject, &fault)));
+            let alert =
+                |(at, fault)| (Alert::Dongle(dongle.link, at), format!("dongle {name}: {fault}"));
+            wrong.extend(faults.enumerate().map(alert));
         }
-        node.replace_alerts(DONGLE, wrong);
+        node.replace_alerts(|alert| matches!(alert, Alert::Dongle(..)), wrong);
     }
 
     /// Returns when a dongle is asked next how it is.
@@ -219,9 +220,6 @@ impl Dongles {
         })
     }
 }
-
-/// How alerts on dongles begin.
-const DONGLE: &str = "dongle ";
 
 /// Returns millionths as a percentage.
 fn percent(millionths: i64) -> f64 {

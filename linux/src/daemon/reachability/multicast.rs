@@ -2,12 +2,10 @@
 
 use lifesign_core::node::{LinkId, NodeId, NodeSet};
 
+use crate::daemon::alert::Alert;
 use crate::daemon::node::Node;
 use crate::net::link::udp::Delivery;
 use crate::system::text::list;
-
-/// How alerts on multicast begin.
-const LOST: &str = "multicast is lost on link ";
 
 /// Who was silent at the last look, by link.
 #[derive(Debug, Default)]
@@ -25,10 +23,10 @@ impl Multicast {
         let silent = links.map(|(id, _)| (id, silent_servers(node, id).collect())).collect();
         let lost = self.confirm(silent).into_iter().filter_map(|(id, servers)| {
             let link = node.settings.links.get(id.index())?;
-            Some(alert(&link.name, servers, node))
+            Some((Alert::Multicast(id), alert(&link.name, servers, node)))
         });
         let lost = lost.collect();
-        node.replace_alerts(LOST, lost);
+        node.replace_alerts(|alert| matches!(alert, Alert::Multicast(_)), lost);
     }
 
     /// Returns who was silent at the last look as well, by link.
@@ -51,8 +49,9 @@ fn alert(link: &str, servers: NodeSet, node: &Node) -> String {
     let names: Vec<&str> = names.iter().map(String::as_str).collect();
     let verb = if names.len() == 1 { "runs and is" } else { "run and are" };
     format!(
-        "{LOST}{link}: {} {verb} not heard there, while unicast to the witness still works: set \
-         delivery = \"unicast\", or see whether the switch has IGMP snooping and lacks a querier",
+        "multicast is lost on link {link}: {} {verb} not heard there, while unicast to the witness \
+         still works: set delivery = \"unicast\", or see whether the switch has IGMP snooping and \
+         lacks a querier",
         list(&names)
     )
 }
@@ -60,7 +59,7 @@ fn alert(link: &str, servers: NodeSet, node: &Node) -> String {
 /// Returns the servers that have been silent on `link` for long, and that a witness hears which is
 /// heard on `link`.
 fn silent_servers(node: &Node, link: LinkId) -> impl Iterator<Item = NodeId> {
-    let (peers, now) = (&node.engine.member().peers, node.engine.now());
+    let (peers, now) = (&node.engine().member().peers, node.engine().now());
     let heard = move |of: NodeId| peers.get(of)?.link(link)?.expectation.heard();
     let patience = peers.dead().times(4);
     let is_silent = move |of| now.since(heard(of).unwrap_or(node.started)) >= patience;

@@ -6,20 +6,17 @@
 
 use lifesign_core::frame::LinkClass;
 use lifesign_core::member::Rejected;
-use lifesign_core::node::{LinkId, LinkSet, NodeId};
+use lifesign_core::node::{LinkId, LinkSet, MAX_LINKS, NodeId};
 use lifesign_core::peer::Session;
 
+use crate::daemon::alert::Alert;
 use crate::daemon::node::Node;
 use crate::net::link::failure::Failure;
 use crate::net::link::{Link, State};
 use crate::system::text::list;
 
-/// How alerts on links without their adapter begin.
-const NO_ADAPTER: &str = "no adapter ";
 /// How alerts on redundancy begin.
 const REDUNDANCY: &str = "redundancy is lost";
-/// How alerts on links that work in one direction begin.
-const ONE_WAY: &str = "one way: ";
 
 /// Raises an alert for each link that waits for its adapter, and ends the others.
 pub(super) fn look_for_adapters(links: &[Link], node: &mut Node) {
@@ -28,42 +25,48 @@ pub(super) fn look_for_adapters(links: &[Link], node: &mut Node) {
         link.is_some_and(|link| link.state() == State::Down(Failure::AdapterMissing))
     };
     let waiting = node.settings.links().filter(|(id, _)| is_waiting(*id));
-    let texts = waiting.map(|(_, settings)| {
+    let texts = waiting.map(|(id, settings)| {
         let adapter = settings.adapter(node.id).unwrap_or_default();
-        format!("{NO_ADAPTER}{adapter}: link {} waits for it", settings.name)
+        (Alert::LinkWaits(id), format!("no adapter {adapter}: link {} waits for it", settings.name))
     });
     let texts = texts.collect();
-    node.replace_alerts(NO_ADAPTER, texts);
+    node.replace_alerts(|alert| matches!(alert, Alert::LinkWaits(_)), texts);
 }
 
 /// Raises an alert for each link that carries frames in one direction only, and ends the others.
 pub(super) fn look_at_directions(node: &mut Node) {
-    node.replace_alerts(ONE_WAY, one_way_links(node));
+    node.replace_alerts(|alert| matches!(alert, Alert::OneWay(..)), one_way_links(node));
 }
 
 /// Raises an alert for each peer that is heard over one way only, and ends the others.
 pub(super) fn look_at_redundancy(node: &mut Node) {
-    node.replace_alerts(REDUNDANCY, lost_redundancy(node));
+    node.replace_alerts(|alert| matches!(alert, Alert::Redundancy(_)), lost_redundancy(node));
 }
 
-/// Raises an alert for each link on which this node's own frames come back, or another machine
-/// sends in its name.
-pub(super) fn look_for_loops(node: &mut Node) {
-    let (loops, own) = (Rejected::Loop.kind().0, Rejected::OwnId.kind().0);
-    for at in 0..node.settings.links.len() {
-        let Some((link, settings)) = LinkId::at(at).zip(node.settings.links.get(at)) else {
-            continue;
-        };
-        let rejected = node.engine.member().counters(link).rejected;
-        let name = settings.name.clone();
-        if rejected.get(loops).is_some_and(|count| *count > 0) {
-            node.alert(format!("link {name} is a loop: own frames come back"));
-        }
-        if rejected.get(own).is_some_and(|count| *count > 0) {
-            let me = node.name();
-            node.alert(format!(
-                "link {name}: another start or another machine sends frames as {me}"
-            ));
+/// How many frames in this node's name had arrived on each link at the last look: its own, and
+/// those of somebody else.
+#[derive(Debug, Default)]
+pub(super) struct OwnFrames([[u64; 2]; MAX_LINKS]);
+
+impl OwnFrames {
+    /// Raises an alert for each link on which more of them have arrived.
+    pub(super) fn look(&mut self, node: &mut Node) {
+        for (link, known) in LinkId::all().zip(&mut self.0) {
+            let rejected = node.engine().member().counters(link).rejected;
+            let count = |kind: Rejected| rejected.get(kind.kind().0).map_or(0, |it| u64::from(*it));
+            let before = std::mem::replace(known, [Rejected::Loop, Rejected::OwnId].map(count));
+            let name = node.settings.links.get(link.index()).filter(|_| before != *known);
+            let Some(name) = name.map(|link| link.name.clone()) else { continue };
+            if known[0] != before[0] {
+                let text = format!("link {name} is a loop: own frames come back");
+                node.alert_event(Alert::Loop(link), text);
+            }
+            if known[1] != before[1] {
+                let me = node.name();
+                let text =
+                    format!("link {name}: another start or another machine sends frames as {me}");
+                node.alert_event(Alert::Impostor(link), text);
+            }
         }
     }
 }
@@ -71,7 +74,7 @@ pub(super) fn look_for_loops(node: &mut Node) {
 /// Returns each peer that was alive for long enough to be heard everywhere, its session, and the
 /// links on which it is heard.
 fn settled_peers(node: &Node) -> impl Iterator<Item = (NodeId, &Session, LinkSet)> {
-    let (peers, now) = (&node.engine.member().peers, node.engine.now());
+    let (peers, now) = (&node.engine().member().peers, node.engine().now());
     let settled =
         peers.sessions().filter(move |(_, it)| now.since(it.since) >= peers.dead().times(4));
     settled.map(move |(peer, session)| {
@@ -81,24 +84,25 @@ fn settled_peers(node: &Node) -> impl Iterator<Item = (NodeId, &Session, LinkSet
 }
 
 /// Returns which links carry frames in one direction only, in words.
-fn one_way_links(node: &Node) -> Vec<String> {
+fn one_way_links(node: &Node) -> Vec<(Alert, String)> {
     let mut found = Vec::new();
     for (peer, session, heard) in settled_peers(node).filter(|(peer, ..)| !peer.is_witness()) {
         let hears = session.body.echo_of(node.id).map(|echo| echo.links).unwrap_or_default();
-        let (peer, own) = (node.settings.name_of(peer), node.name());
+        let (name, own) = (node.settings.name_of(peer), node.name());
         for (id, link) in node.settings.links() {
             let (from, to) = match (heard.contains(id), hears.contains(id)) {
-                (true, false) => (&own, &peer),
-                (false, true) => (&peer, &own),
+                (true, false) => (&own, &name),
+                (false, true) => (&name, &own),
                 _ => continue,
             };
-            found.push(format!("{ONE_WAY}{from} to {to} is lost on link {}", link.name));
+            let text = format!("one way: {from} to {to} is lost on link {}", link.name);
+            found.push((Alert::OneWay(peer, id), text));
         }
     }
     found
 }
 
-fn lost_redundancy(node: &Node) -> Vec<String> {
+fn lost_redundancy(node: &Node) -> Vec<(Alert, String)> {
     let mut found = Vec::new();
     for (peer, _, heard) in settled_peers(node) {
         let paths: Vec<Path<'_>> = node
@@ -107,7 +111,8 @@ fn lost_redundancy(node: &Node) -> Vec<String> {
             .filter(|(_, link)| link.reaches(peer))
             .map(|(id, link)| Path { id, name: &link.name, class: link.class() })
             .collect();
-        found.extend(redundancy(&node.settings.name_of(peer), &paths, heard));
+        let text = redundancy(&node.settings.name_of(peer), &paths, heard);
+        found.extend(text.map(|text| (Alert::Redundancy(peer), text)));
     }
     found
 }

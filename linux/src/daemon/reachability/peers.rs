@@ -4,13 +4,11 @@
 use lifesign_core::node::NodeId;
 use lifesign_core::time::{Duration, Instant};
 
-use crate::daemon::journal::Alert;
+use crate::daemon::alert::Alert;
 use crate::daemon::node::Node;
 use crate::system::text::list;
 
-/// How the alert on frames with a wrong tag begins.
-const WRONG_TAGS: &str = "frames with a wrong signature arrive";
-/// For how long the loss of a peer counts, and a frame with a wrong tag.
+/// For how long the loss of a peer counts.
 const MINUTE: Duration = Duration::from_millis(60_000);
 /// How many losses of a peer within a minute are worth an alert.
 const MANY_LOSSES: usize = 5;
@@ -20,8 +18,6 @@ const MANY_LOSSES: usize = 5;
 pub(in crate::daemon) struct PeerAlerts {
     /// How many frames with a wrong tag each member had counted, this node included.
     suspicious: Vec<(NodeId, u16)>,
-    /// When one of those counts last changed.
-    last_suspicious: Option<Instant>,
     /// Which peers were lost within the last minute, and when.
     losses: Vec<(Instant, NodeId)>,
 }
@@ -30,12 +26,12 @@ impl PeerAlerts {
     /// Counts the loss of a peer. One that comes and goes has a bad link, or sends too seldom for
     /// this cluster.
     pub(in crate::daemon) fn handle_lost(&mut self, peer: NodeId, node: &mut Node) {
-        let now = node.engine.now();
+        let now = node.engine().now();
         self.forget_old(now);
         self.losses.push((now, peer));
         if self.losses.iter().filter(|(_, other)| *other == peer).count() >= MANY_LOSSES {
             let name = node.settings.name_of(peer);
-            node.alert(format!(
+            node.alert_event(Alert::Flapping(peer), format!(
                 "{name} comes and goes: its links lose frames, or its heartbeat is slower than this \
                  cluster's"
             ));
@@ -50,72 +46,58 @@ impl PeerAlerts {
     pub(in crate::daemon) fn look(&mut self, node: &mut Node) {
         self.look_at_tags(node);
         look_at_settings(node);
-        self.forget_old(node.engine.now());
-        for (peer, _) in node.engine.member().peers.sessions() {
-            if !self.losses.iter().any(|(_, other)| *other == peer) {
-                let text = format!("{} comes and goes", node.settings.name_of(peer));
-                node.journal.forget_alerts(|known| known.starts_with(&text));
-            }
-        }
         look_at_promises(node);
     }
 
     fn look_at_tags(&mut self, node: &mut Node) {
-        let member = node.engine.member();
+        let member = node.engine().member();
         let reported = member.peers.sessions().map(|(peer, it)| (peer, it.body.suspicious));
         let all = [(node.id, member.suspicious())].into_iter().chain(reported);
         let all: Vec<(NodeId, u16)> = all.filter(|(_, count)| *count != 0).collect();
         let is_news = all.iter().any(|one| !self.suspicious.contains(one));
         self.suspicious = all;
-        let now = node.engine.now();
         if is_news {
-            self.last_suspicious = Some(now);
             let counts = self.suspicious.iter();
             let counts: Vec<String> = counts
                 .map(|(member, count)| format!("{count} at {}", node.settings.name_of(*member)))
                 .collect();
             let counts: Vec<&str> = counts.iter().map(String::as_str).collect();
             let text = format!(
-                "{WRONG_TAGS} ({}): another key file on some machine, or a possible break-in",
+                "frames with a wrong signature arrive ({}): another key file on some machine, or a \
+                 possible break-in",
                 list(&counts)
             );
-            node.alert(Alert { condition: WRONG_TAGS.to_owned(), text });
-        } else if self.last_suspicious.take_if(|at| now.since(*at) >= MINUTE).is_some() {
-            node.end_alerts(WRONG_TAGS);
+            node.alert_event(Alert::WrongTags, text);
         }
     }
 }
 
-/// Raises an alert for each node with other settings than this one.
+/// Has an alert for each node with other settings than this one.
 fn look_at_settings(node: &mut Node) {
-    let digest = node.engine.config().digest.to_le_bytes();
-    let disagree: Vec<(NodeId, bool)> = {
-        let sessions = node.engine.member().peers.sessions().filter(|(peer, _)| !peer.is_witness());
-        sessions.map(|(peer, session)| (peer, session.body.digest != digest)).collect()
-    };
-    for (peer, is_other) in disagree {
-        let text = format!("{} has other settings", node.settings.name_of(peer));
-        if is_other {
-            node.alert(format!("{text}: neither supports a new claim of the other"));
-        } else {
-            node.end_alerts(&text);
-        }
-    }
+    let digest = node.engine().config().digest.to_le_bytes();
+    let sessions = node.engine().member().peers.sessions();
+    let others = sessions.filter(|(peer, it)| !peer.is_witness() && it.body.digest != digest);
+    let alerts = others.map(|(peer, _)| {
+        let name = node.settings.name_of(peer);
+        let text = format!("{name} has other settings: neither supports a new claim of the other");
+        (Alert::OtherSettings(peer), text)
+    });
+    let alerts = alerts.collect();
+    node.replace_alerts(|alert| matches!(alert, Alert::OtherSettings(_)), alerts);
 }
 
-/// Raises an alert for each voter that promises less than groups ask for, and so nothing at all.
+/// Has an alert for each voter that promises less than groups ask for, and so nothing at all.
 fn look_at_promises(node: &mut Node) {
     let longest = node.settings.groups.iter().map(|group| group.promise.as_millis()).max();
-    let Some(longest) = longest else { return };
-    let promises: Vec<(NodeId, u64)> = {
-        let sessions = node.engine.member().peers.sessions();
-        sessions.map(|(peer, session)| (peer, session.body.longest_promise_ms.into())).collect()
-    };
-    for (peer, most) in promises {
-        let start = format!("{} promises at most", node.settings.name_of(peer));
-        let alert = format!(
-            "{start} {most} ms, and a group asks for {longest} ms: raise longest_promise there"
+    let alerts = node.engine().member().peers.sessions().filter_map(|(peer, session)| {
+        let (name, most) = (node.settings.name_of(peer), session.body.longest_promise_ms);
+        let longest = longest.filter(|longest| *longest > most.into())?;
+        let text = format!(
+            "{name} promises at most {most} ms, and a group asks for {longest} ms: raise \
+             longest_promise there"
         );
-        node.replace_alerts(&start, (most < longest).then_some(alert).into_iter().collect());
-    }
+        Some((Alert::ShortPromises(peer), text))
+    });
+    let alerts = alerts.collect();
+    node.replace_alerts(|alert| matches!(alert, Alert::ShortPromises(_)), alerts);
 }

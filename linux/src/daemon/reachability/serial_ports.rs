@@ -4,23 +4,25 @@ use lifesign_core::node::LinkId;
 use lifesign_core::time::Instant;
 
 use crate::control::report::{LineErrorsReport, PortReport};
+use crate::daemon::alert::Alert;
 use crate::daemon::node::Node;
 use crate::net::link::serial::diagnosis::Diagnosis;
 use crate::net::link::serial::port::Port;
 use crate::net::link::serial::terminal::LowLatency;
 use crate::net::link::{Link, State};
 
-/// How alerts on ports begin.
-const PORT: &str = "port ";
-
 /// Raises an alert for each port that cannot be had or hears what it should not, and ends the
 /// others.
 pub(super) fn look_at_ports(links: &[Link], node: &mut Node, now: Instant) {
-    let faults = links.iter().flat_map(|link| {
-        let faults = link.ports().iter().filter_map(|port| fault(port, now));
-        faults.map(|fault| format!("{PORT}{fault} (link {})", link.name()))
+    let faults = LinkId::all().zip(links).flat_map(|(id, link)| {
+        link.ports().iter().enumerate().filter_map(move |(at, port)| {
+            Some((
+                Alert::Port(id, at),
+                format!("port {} (link {})", fault(port, now)?, link.name()),
+            ))
+        })
     });
-    node.replace_alerts(PORT, faults.collect());
+    node.replace_alerts(|alert| matches!(alert, Alert::Port(..)), faults.collect());
 }
 
 /// Returns what the status says of the ports of a link.

@@ -16,7 +16,7 @@
 //! is [no answer](Judgement::is_no_answer), and what is known of the change before it counts.
 
 use lifesign_core::time::{Duration, Instant};
-use lifesign_node::service::Probes;
+use lifesign_node::service::{Probes, Transition};
 
 use super::{Action, ocf};
 use crate::process::executor::message::Outcome;
@@ -76,7 +76,7 @@ impl Judgement {
 /// How long a service has been on its way, by its regular answers.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Patience {
-    since: Option<Instant>,
+    transition: Transition,
 }
 
 impl Patience {
@@ -84,14 +84,9 @@ impl Patience {
     /// `limit`: one that dies again and again as it starts is not well.
     #[must_use]
     pub fn judge(&mut self, judgement: Judgement, limit: Duration, now: Instant) -> Judgement {
-        if !judgement.is_changing {
-            self.since = None;
+        if !self.transition.is_overdue(judgement.is_changing, limit, now) {
             return judgement;
         }
-        if now.since(*self.since.get_or_insert(now)) < limit {
-            return judgement;
-        }
-        self.since = None;
         Judgement::new(false, format!("still {} after {limit}", judgement.said))
     }
 }

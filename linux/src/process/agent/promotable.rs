@@ -4,67 +4,27 @@
 //! So guards, the watchdog and the supervisor need not know the difference. Everything else is a
 //! [`Task`] of the replica.
 
+pub(crate) use lifesign_node::replica::{Found, Task};
+
 use super::convention::Judgement;
 use super::{Action, Call, ocf, pacemaker};
 use crate::process::executor::message::{Command, Outcome};
 use crate::settings::Service;
 
-/// What is done with a replica while its group is elsewhere.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Task {
-    Monitor,
-    Start,
-    Stop,
-    Demote,
-    /// It is told where the promoted one is.
-    Follow,
-    /// It is asked how advanced it is.
-    Score,
-}
-
-impl Task {
-    /// Returns the word that commands find in their environment.
-    pub(crate) const fn word(self) -> &'static str {
-        match self {
-            Self::Monitor => "monitor",
-            Self::Start => "start",
-            Self::Stop => "stop",
-            Self::Demote => "demote",
-            Self::Follow => "follow",
-            Self::Score => "score",
-        }
-    }
-
-    /// Returns the action whose limit it has.
-    pub(crate) const fn action(self) -> Action {
-        match self {
-            Self::Monitor | Self::Score => Action::Monitor,
-            Self::Start | Self::Follow => Action::Start,
-            Self::Stop | Self::Demote => Action::Stop,
-        }
+/// Returns what the monitor of a promotable service has found.
+pub(crate) const fn found(outcome: &Outcome) -> Found {
+    match *outcome {
+        Outcome::Exited(ocf::NOT_RUNNING) => Found::Down,
+        Outcome::Exited(ocf::SUCCESS | ocf::DEGRADED) => Found::Unpromoted,
+        Outcome::Exited(ocf::PROMOTED | ocf::DEGRADED_PROMOTED) => Found::Promoted,
+        Outcome::Exited(ocf::FAILED_PROMOTED) => Found::FailedPromoted,
+        _ => Found::Failed,
     }
 }
 
-/// What the monitor of a promotable service has found.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Found {
-    Down,
-    Unpromoted,
-    Promoted,
-    Failed,
-    FailedPromoted,
-}
-
-impl Found {
-    pub(crate) const fn of(outcome: &Outcome) -> Self {
-        match *outcome {
-            Outcome::Exited(ocf::NOT_RUNNING) => Self::Down,
-            Outcome::Exited(ocf::SUCCESS | ocf::DEGRADED) => Self::Unpromoted,
-            Outcome::Exited(ocf::PROMOTED | ocf::DEGRADED_PROMOTED) => Self::Promoted,
-            Outcome::Exited(ocf::FAILED_PROMOTED) => Self::FailedPromoted,
-            _ => Self::Failed,
-        }
-    }
+/// Returns the score in the last line of an output.
+pub(crate) fn score(output: &str) -> Option<u64> {
+    output.trim().lines().last()?.trim().parse().ok()
 }
 
 /// Returns what to run for `task` of `service`, if it has a command for it.
@@ -77,6 +37,7 @@ pub(crate) fn command(service: &Service, task: Task, call: &Call<'_>) -> Option<
         Task::Demote => &service.stop,
         Task::Follow => replica.follow.as_ref()?,
         Task::Score => replica.score.as_ref()?,
+        _ => return None,
     };
     let mut command = super::command(service, task.action(), call)?;
     command.arguments.clone_from(arguments);
@@ -115,7 +76,7 @@ fn name_action(environment: &mut [(String, String)], word: &str) {
 
 /// Judges what came of `action`, which would be `plain` if the service had one role.
 pub(super) fn judge(plain: Judgement, action: Action, outcome: &Outcome) -> Judgement {
-    let (is_good, said) = match (action, Found::of(outcome)) {
+    let (is_good, said) = match (action, found(outcome)) {
         // What has died cannot be demoted, and need not be: the monitor decides.
         (Action::Stop, _) if matches!(outcome, Outcome::Exited(_)) => (true, ""),
         (Action::Verify, Found::Unpromoted) | (Action::Monitor, Found::Promoted) => (true, ""),
@@ -145,5 +106,10 @@ mod tests {
         assert_eq!(good(Action::Monitor), [8, 191]);
         assert_eq!(good(Action::Stop).len(), 256);
         assert_eq!(good(Action::Verify), [0, 7, 190]);
+    }
+
+    #[test]
+    fn a_score_is_the_whole_number_in_the_last_line() {
+        assert_eq!(["a warning\n 100\r\n", "much", ""].map(score), [Some(100), None, None]);
     }
 }

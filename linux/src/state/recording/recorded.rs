@@ -7,10 +7,11 @@ use lifesign_core::auth::{HEAD_LEN, Keyring, TAG_LEN};
 use lifesign_core::change::Record;
 use lifesign_core::engine::{Candidate, CommandRefusal, Engine, Event, NoRoom, Transmit};
 use lifesign_core::frame::{self, MAX_FRAME_LEN};
-use lifesign_core::group::{GroupId, MAX_GROUPS, Token};
+use lifesign_core::group::{GroupId, GroupSet, MAX_GROUPS, Token};
 use lifesign_core::member::{AcceptedFrame, Names, Rejected};
 use lifesign_core::node::{BootId, LinkId, MAX_LINKS, NodeId};
 use lifesign_core::time::Instant;
+use lifesign_node::engine::{Call, Driven, Unrecorded};
 use nix::errno::Errno;
 
 use super::entry::{Entry, Keys, Note, Wrote, judgement};
@@ -21,7 +22,9 @@ use crate::settings::Settings;
 /// the engine itself.
 #[derive(Debug)]
 pub struct Recorded {
-    engine: Engine,
+    /// What each heartbeat needs goes through [`Driven`], and so is compiled with the node, which
+    /// every profile optimises.
+    engine: Unrecorded,
     recorder: Option<Recorder>,
     /// A recorder while nothing is recorded.
     resting: Option<Recorder>,
@@ -39,7 +42,7 @@ impl Recorded {
     /// Returns `engine` with its recorder.
     #[must_use]
     pub const fn new(engine: Engine, recorder: Option<Recorder>) -> Self {
-        Self { engine, recorder, resting: None }
+        Self { engine: Unrecorded::new(engine), recorder, resting: None }
     }
 
     /// Records from now on in segments that have so many bytes at most, or nothing if there is no
@@ -89,13 +92,13 @@ impl Recorded {
     /// See [`Engine::handle_timeout`].
     pub fn handle_timeout(&mut self, now: Instant) {
         self.input(now, Entry::Timeout);
-        self.engine.handle_timeout(now);
+        self.engine.call(Call::Timeout, now);
     }
 
     /// See [`Engine::check_authority`].
     pub fn check_authority(&mut self, now: Instant) {
         self.input(now, Entry::Check);
-        self.engine.check_authority(now);
+        self.engine.call(Call::CheckAuthority, now);
     }
 
     /// See [`Engine::poll_event`].
@@ -127,25 +130,25 @@ impl Recorded {
     /// See [`Engine::handle_started`].
     pub fn handle_started(&mut self, group: GroupId, started: bool, now: Instant) {
         self.input(now, |after| Entry::Started(after, group, started));
-        self.engine.handle_started(group, started, now);
+        self.engine.get_mut().handle_started(group, started, now);
     }
 
     /// See [`Engine::handle_stopped`].
     pub fn handle_stopped(&mut self, group: GroupId, stopped: bool, now: Instant) {
         self.input(now, |after| Entry::Stopped(after, group, stopped));
-        self.engine.handle_stopped(group, stopped, now);
+        self.engine.get_mut().handle_stopped(group, stopped, now);
     }
 
     /// See [`Engine::handle_failed`].
     pub fn handle_failed(&mut self, group: GroupId, now: Instant) {
         self.input(now, |after| Entry::Failed(after, group));
-        self.engine.handle_failed(group, now);
+        self.engine.get_mut().handle_failed(group, now);
     }
 
     /// See [`Engine::handle_able`].
     pub fn handle_able(&mut self, group: GroupId, able: bool, now: Instant) {
         self.input(now, |after| Entry::Able(after, group, able));
-        self.engine.handle_able(group, able, now);
+        self.engine.get_mut().handle_able(group, able, now);
     }
 
     /// See [`Engine::handle_ready`]: this machine is ready unless it is said why not.
@@ -154,19 +157,29 @@ impl Recorded {
         // A segment that begins between the two has the note, and is right as well.
         self.note(|| Note::Unready(group, why_not));
         self.input(now, |after| Entry::Ready(after, group, is_ready));
-        self.engine.handle_ready(group, is_ready, now);
+        self.engine.get_mut().handle_ready(group, is_ready, now);
     }
 
     /// See [`Engine::handle_reserved`].
     pub fn handle_reserved(&mut self, reserved: Token, now: Instant) {
         self.input(now, |after| Entry::Reserved(after, reserved));
-        self.engine.handle_reserved(reserved, now);
+        self.engine.get_mut().handle_reserved(reserved, now);
+    }
+
+    /// See [`Engine::allow_unsaved_tokens`]. No entry says that, so the recording pauses while it
+    /// lasts; its disk is failing then.
+    fn allow_unsaved_tokens(&mut self, groups: GroupSet, now: Instant) {
+        for recorder in [&mut self.recorder, &mut self.resting].into_iter().flatten() {
+            recorder.is_paused = !groups.is_empty();
+            recorder.break_off();
+        }
+        self.engine.get_mut().allow_unsaved_tokens(groups, now);
     }
 
     /// See [`Engine::handle_saved_record`].
     pub fn handle_saved_record(&mut self, record: Record, now: Instant) {
         self.input(now, |after| Entry::Saved(after, record));
-        self.engine.handle_saved_record(record, now);
+        self.engine.get_mut().handle_saved_record(record, now);
     }
 
     /// See [`Engine::handle_settings`]. The recording begins anew.
@@ -180,8 +193,8 @@ impl Recorded {
         before: Option<u32>,
         now: Instant,
     ) -> Result<(), NoRoom> {
-        self.engine.set_names(names);
-        let result = self.engine.handle_settings(read, before, now);
+        self.engine.get_mut().set_names(names);
+        let result = self.engine.get_mut().handle_settings(read, before, now);
         if let Some(recorder) = &mut self.recorder {
             recorder.break_off();
         }
@@ -199,19 +212,19 @@ impl Recorded {
     /// See [`Engine::handle_fenced`].
     pub fn handle_fenced(&mut self, node: NodeId, boot: Option<BootId>, now: Instant) {
         self.input(now, |after| Entry::Fenced(after, node, boot));
-        self.engine.handle_fenced(node, boot, now);
+        self.engine.get_mut().handle_fenced(node, boot, now);
     }
 
     /// See [`Engine::handle_standby`].
     pub fn handle_standby(&mut self, group: Option<GroupId>, now: Instant) {
         self.input(now, |after| Entry::Standby(after, group));
-        self.engine.handle_standby(group, now);
+        self.engine.get_mut().handle_standby(group, now);
     }
 
     /// See [`Engine::handle_takeover`].
     pub fn handle_takeover(&mut self, group: Option<GroupId>, now: Instant) {
         self.input(now, |after| Entry::Takeover(after, group));
-        self.engine.handle_takeover(group, now);
+        self.engine.get_mut().handle_takeover(group, now);
     }
 
     /// See [`Engine::handle_command`].
@@ -224,7 +237,7 @@ impl Recorded {
         now: Instant,
     ) -> Result<Stamp, CommandRefusal> {
         self.input(now, |after| Entry::Saying(after, *saying));
-        self.engine.handle_command(saying, now)
+        self.engine.get_mut().handle_command(saying, now)
     }
 
     /// The released name of [`handle_command`](Self::handle_command).
@@ -240,7 +253,7 @@ impl Recorded {
     /// See [`Engine::handle_leave`].
     pub fn handle_leave(&mut self, now: Instant) {
         self.input(now, Entry::Leave);
-        self.engine.handle_leave(now);
+        self.engine.get_mut().handle_leave(now);
     }
 
     /// See [`Engine::set_keyring`].
@@ -250,7 +263,7 @@ impl Recorded {
             recorder.keys = Some(keys.clone());
             recorder.outcome(&Entry::Keys(keys));
         }
-        self.engine.set_keyring(keyring);
+        self.engine.get_mut().set_keyring(keyring);
     }
 
     /// Takes note of what explanations refer to besides the engine; `make` is called only if that
@@ -264,7 +277,7 @@ impl Recorded {
     /// See [`Engine::set_impaired`].
     pub fn set_impaired(&mut self, is_impaired: bool) {
         self.note(|| Note::Impaired(is_impaired));
-        self.engine.set_impaired(is_impaired);
+        self.engine.get_mut().set_impaired(is_impaired);
     }
 
     /// Takes note that somebody was told how things are.
@@ -284,6 +297,11 @@ impl Recorded {
         self.recorder.as_ref().map(Recorder::health)
     }
 
+    /// Returns how often the disk has refused a part of the recording.
+    pub(crate) fn recording_faults(&self) -> u32 {
+        self.recorder.as_ref().map_or(0, |recorder| recorder.sender.faults().0)
+    }
+
     /// Ends the recording in good order.
     pub fn end_recording(&mut self) {
         if let Some(recorder) = &mut self.recorder {
@@ -301,6 +319,72 @@ impl Recorded {
         if let Some(recorder) = &mut self.recorder {
             recorder.outcome(&entry());
         }
+    }
+}
+
+impl Driven for Recorded {
+    #[deny(clippy::wildcard_enum_match_arm, reason = "no call may be dropped")]
+    fn call(&mut self, call: Call, now: Instant) {
+        match call {
+            Call::CheckAuthority => self.check_authority(now),
+            Call::Timeout => self.handle_timeout(now),
+            Call::Started(group, is_up) => self.handle_started(group, is_up, now),
+            Call::Stopped(group, is_down) => self.handle_stopped(group, is_down, now),
+            Call::Failed(group) => self.handle_failed(group, now),
+            Call::Able(group, is_able) => self.handle_able(group, is_able, now),
+            // The reason follows as a note.
+            Call::Ready(group, is_ready) => {
+                self.handle_ready(group, (!is_ready).then(String::new), now);
+            }
+            Call::Reserved(token) => self.handle_reserved(token, now),
+            Call::AllowUnsaved(groups) => self.allow_unsaved_tokens(groups, now),
+            Call::SavedRecord(record) => self.handle_saved_record(record, now),
+            Call::Fenced(node, boot) => self.handle_fenced(node, boot, now),
+            Call::Standby(group) => self.handle_standby(group, now),
+            Call::Takeover(group) => self.handle_takeover(group, now),
+            Call::Leave => self.handle_leave(now),
+            Call::Impaired(is_impaired) => self.set_impaired(is_impaired),
+            _ => {}
+        }
+    }
+
+    fn handle_frame(
+        &mut self,
+        link: LinkId,
+        bytes: &[u8],
+        now: Instant,
+    ) -> Result<AcceptedFrame, Rejected> {
+        self.handle_frame(link, bytes, now)
+    }
+
+    fn handle_command(
+        &mut self,
+        command: &AdminCommand,
+        now: Instant,
+    ) -> Result<Stamp, CommandRefusal> {
+        self.handle_command(command, now)
+    }
+
+    fn handle_settings(
+        &mut self,
+        names: Names,
+        read: Candidate<MAX_GROUPS, MAX_LINKS>,
+        before: Option<u32>,
+        now: Instant,
+    ) -> Result<(), NoRoom> {
+        self.handle_settings(names, read, before, now)
+    }
+
+    fn poll_event(&mut self) -> Option<Event> {
+        self.poll_event()
+    }
+
+    fn poll_transmit(
+        &mut self,
+        now: Instant,
+        buffer: &mut [u8; MAX_FRAME_LEN],
+    ) -> Option<Transmit> {
+        self.poll_transmit(now, buffer)
     }
 }
 

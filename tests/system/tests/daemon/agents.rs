@@ -17,9 +17,11 @@ const SERVICES: &str = "[[group.service]]\nname = \"one\"\nagent = \"ocf:own:thi
     arguments = [\"10.0.0.1\", \"x\"]\nmonitor_interval = \"1h\"\n";
 
 /// What all agents begin with: they note their call, and hang where a file says so, deaf to signals
-/// and saying much. What they start stays behind with their output open.
+/// and saying much. What they start stays behind with their output open. The calls of a server
+/// that does not hold the group are noted apart.
 const BEGIN: &str = "#!/bin/sh\nme=DIRECTORY/$LIFESIGN_NODE.$LIFESIGN_SERVICE\n\
-    [ \"$1\" = meta-data ] || echo ${me##*/} $* >>DIRECTORY/calls\n\
+    [ \"$LIFESIGN_TOKEN\" = 0 ] && notes=sweeps || notes=calls\n\
+    [ \"$1\" = meta-data ] || echo ${me##*/} $* >>DIRECTORY/$notes\n\
     if [ -e $me.hangs ]; then trap '' TERM; while :; do echo flood; done; fi\n\
     begin() { env >$me.environment; touch $me.up; sleep 1000 & }\n\
     end() { [ -e $me.lies ] || rm -f $me.up; }\n";
@@ -216,15 +218,29 @@ fn a_script_that_knows_no_status_is_told_once_and_not_monitored() {
 
 #[test]
 fn a_script_that_runs_already_is_not_started() {
-    prepared(|trial| {
-        for name in ["alpha.one.up", "alpha.two.up", "alpha.three.up"] {
+    served(|trial| {
+        for name in ["beta.one.up", "beta.two.up", "beta.three.up"] {
             trial.write(name, "");
         }
-        trial.begin();
-        let expected = ["alpha.one start", "alpha.two status", "alpha.three 10.0.0.1 x status"];
-        let own = calls(trial).into_iter().filter(|call| call.starts_with("alpha"));
+        trial.order("beta", &["takeover", "www"]);
+        trial.await_holder("beta");
+        let expected = ["beta.one start", "beta.two status", "beta.three 10.0.0.1 x status"];
+        let own = calls(trial).into_iter().filter(|call| call.starts_with("beta"));
         assert_eq!(own.take(3).collect::<Vec<String>>(), expected);
-        assert_eq!(trial.status("alpha")["groups"][0]["services"][1]["state"], "started");
+        assert_eq!(trial.status("beta")["groups"][0]["services"][1]["state"], "started");
+    });
+}
+
+#[test]
+fn a_starting_daemon_asks_every_agent_and_stops_what_runs() {
+    prepared(|trial| {
+        trial.write("beta.two.up", "");
+        trial.begin();
+        let sweeps = fs::read_to_string(trial.cluster().directory().join("sweeps")).unwrap();
+        let own: Vec<&str> = sweeps.lines().filter_map(|it| it.strip_prefix("beta.")).collect();
+        let three = "three 10.0.0.1 x status";
+        assert_eq!(own, [three, "two status", "two stop", "two status", "one monitor"]);
+        assert!(!has(trial, "beta.two.up"));
     });
 }
 
@@ -297,22 +313,27 @@ fn the_dummy_of_resource_agents_is_served() {
          parameters = { fake = \"x\" }\nmonitor_interval = \"200ms\"\n",
     );
     trial::run(PROGRAM, setup, |trial| {
-        let temporary = trial.cluster().directory().join("temporary");
-        trial.cluster_mut().set_environment("HA_RSCTMP", &temporary);
-        let state = "temporary/Dummy-www_dummy.state";
+        // Each server has a folder of its own, as it would on a machine of its own.
+        let script = "#!/bin/sh\ncase \"$*\" in *alpha*) node=alpha ;; *) node=beta ;; esac\n\
+                      HA_RSCTMP=DIRECTORY/temporary-$node exec \"$@\"\n";
+        write_program(trial, "wrapper", script);
+        let wrapper = trial.cluster().directory().join("wrapper");
+        trial.cluster_mut().set_wrapper(&wrapper);
+        let (first, state) =
+            ("temporary-alpha/Dummy-www_dummy.state", "temporary-beta/Dummy-www_dummy.state");
         trial.begin();
-        assert!(has(trial, state), "{}", trial.status("alpha"));
+        assert!(has(trial, first) && !has(trial, state), "{}", trial.status("alpha"));
         trial.order("beta", &["takeover", "www"]);
         trial.await_holder("beta");
-        assert!(has(trial, state));
+        assert!(has(trial, state) && !has(trial, first));
         remove(trial, state);
         trial.await_that("beta notices", |trial| {
             trial.cluster().journal("beta").contains("www/dummy: monitor not running (7)")
         });
-        trial.await_that("it is started again", |trial| has(trial, state));
+        trial.await_that("it is started again", |trial| has(trial, state) || has(trial, first));
         trial.await_that("one serves", |trial| trial.holder(0).is_some());
         trial.stop("alpha");
         trial.stop("beta");
-        assert!(!has(trial, state), "what is left is stopped");
+        assert!(!has(trial, state) && !has(trial, first), "what is left is stopped");
     });
 }

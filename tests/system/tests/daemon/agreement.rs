@@ -61,6 +61,23 @@ fn a_group_comes_and_goes_while_the_others_answer() {
     });
 }
 
+#[test]
+fn the_alerts_of_a_group_go_with_it() {
+    trial::run(PROGRAM, Setup::pair(), |trial| {
+        trial.begin();
+        let one = fs::read_to_string(trial.settings()).unwrap();
+        let group = "\n[[group]]\nname = \"far\"\naddresses = [\"10.99.0.1/24\"]\n\
+                     [[group.ready]]\ncommand = [\"/bin/false\"]\n";
+        install(trial, &(one.clone() + group));
+        trial.await_that("it has no interface, and fails its check", |trial| {
+            trial.has_alert("alpha", "adapter missing") && trial.has_alert("alpha", "not ready")
+        });
+        install(trial, &one);
+        await_epoch(trial, 2);
+        trial.await_that("all is well", |trial| trial.is_good("alpha") && trial.is_good("beta"));
+    });
+}
+
 /// Returns the path of a server's own file, or of another one of the trial.
 fn path(trial: &Trial, name: &str) -> PathBuf {
     trial.cluster().directory().join(format!("{name}.toml"))

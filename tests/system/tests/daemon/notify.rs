@@ -95,6 +95,27 @@ fn a_hook_that_fails_twice_gets_everything_at_last_and_in_order() {
 }
 
 #[test]
+fn a_holder_that_is_not_ready_tells_once_that_it_holds() {
+    let check = "[[group.ready]]\ninterval = \"100ms\"\nrise = 1\n\
+                 command = [\"/bin/sh\", \"-c\", \"test -e DIRECTORY/well.$LIFESIGN_NODE\"]\n";
+    let hook = "[[notify]]\ncommand = [\"DIRECTORY/hook\"]\nevents = [\"group\"]\n";
+    tried(&format!("{check}{hook}"), |trial| {
+        trial.start_all();
+        let holding = "group holding www".to_owned();
+        trial.await_that("the hook was told", |trial| words(trial, "alpha").contains(&holding));
+        trial.write("well.alpha", "");
+        trial.await_that("it is ready", |trial| !trial.has_alert("alpha", "not ready"));
+        trial.await_holder("alpha");
+        trial.order("alpha", &["disable", "www"]);
+        trial.await_that("it was told the rest", |trial| {
+            words(trial, "alpha").last().is_some_and(|last| last == "group idle www")
+        });
+        let told = words(trial, "alpha");
+        assert_eq!(told.iter().filter(|it| **it == holding).count(), 1, "{told:?}");
+    });
+}
+
+#[test]
 fn what_does_not_arrive_is_an_alert_and_the_last_state_arrives_at_last() {
     tried(HOOKED, |trial| {
         trial.write("deaf", "");

@@ -9,8 +9,10 @@ use serde_json::Value;
 
 use crate::PROGRAM;
 
-/// What every command is: it notes its words, and stays if it is a client.
-const SCRIPT: &str = "#!/bin/sh\necho \"$LIFESIGN_NODE $*\" >>PLACE/calls\n\
+/// What every command is: it notes its words, and stays if it is a client. A standby that asks is
+/// told that nothing runs.
+const SCRIPT: &str = "#!/bin/sh\n[ $LIFESIGN_ACTION.$LIFESIGN_TOKEN = monitor.0 ] && exit 1\n\
+    echo \"$LIFESIGN_NODE $*\" >>PLACE/calls\n\
     [ \"$1\" = client ] || exit 0\n\
     trap 'echo \"$LIFESIGN_NODE $* ends\" >>PLACE/calls; exit 0' TERM\nwhile :; do sleep 0.05; done\n";
 

@@ -26,11 +26,13 @@ fn services() -> String {
 }
 
 /// Writes the agent: it notes each call, and fails where a file `fail.NODE.SERVICE.ACTION` says so.
+/// A standby that asks is told that nothing runs.
 fn write_agent(trial: &Trial) {
     let place = trial.cluster().directory().display();
     let script = format!(
         "#!/bin/sh\nme=$LIFESIGN_NODE.$LIFESIGN_SERVICE.$LIFESIGN_ACTION\n\
          [ \"$1\" = \"$LIFESIGN_ACTION\" ] || exit 9\n\
+         [ $1.$LIFESIGN_TOKEN = monitor.0 ] && exit 1\n\
          [ $1 = monitor ] || echo $me $LIFESIGN_GROUP $LIFESIGN_TOKEN >>{place}/calls\n\
          if [ -e {place}/fail.$me ]; then echo it is broken; exit 3; fi\nexit 0\n"
     );

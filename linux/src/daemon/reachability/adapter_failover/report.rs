@@ -9,6 +9,7 @@ use super::verdict::{said, said_of, word};
 use super::{Before, Network, Networks, held, is_on};
 use crate::control::notice::{Kind, Notice};
 use crate::control::report::{AdapterReport, NetworkReport};
+use crate::daemon::alert::Alert;
 use crate::daemon::node::Node;
 use crate::net::address::{AdapterStatus, Addresses};
 use crate::settings::Settings;
@@ -47,7 +48,7 @@ impl Networks {
     /// Tells what has changed on a network since it was as `before`.
     pub(in crate::daemon) fn tell_change(&mut self, at: usize, before: &Before, node: &mut Node) {
         if let Some(network) = self.0.get_mut(at).filter(|_| before.is_news) {
-            network.tell_verdicts(before, node);
+            network.tell_verdicts(at, before, node);
         }
     }
 
@@ -110,14 +111,14 @@ impl Networks {
 }
 
 impl Network {
-    fn tell_verdicts(&mut self, before: &Before, node: &mut Node) {
+    fn tell_verdicts(&mut self, at: usize, before: &Before, node: &mut Node) {
         let changes = before.verdicts.iter().zip(&self.verdicts).zip(&before.adapters).enumerate();
         let mut alerts = Vec::new();
         for (place, ((before_it, after), adapter)) in changes {
             let text =
                 format!("network {}: {} {}", self.name, adapter.name, said_of(*after, adapter));
             if !matches!(after, Verdict::Well | Verdict::Alone | Verdict::Unknown) {
-                alerts.push(text.clone());
+                alerts.push((Alert::NetworkInterface(at, place), text.clone()));
             }
             let is_serving = before.serving.contains(&place);
             let hook = match (before_it.is_mine(), after.is_mine()) {
@@ -128,7 +129,7 @@ impl Network {
             self.announce(hook, &adapter.name, text, node);
         }
         self.tell_whether_down(node);
-        node.replace_alerts(&format!("network {}: ", self.name), alerts);
+        node.replace_alerts(|it| matches!(it, Alert::NetworkInterface(of, _) if *of == at), alerts);
     }
 
     fn tell_whether_down(&mut self, node: &mut Node) {

@@ -4,40 +4,56 @@ use std::net::IpAddr;
 
 use lifesign_core::group::GroupId;
 use lifesign_core::time::Instant;
+use lifesign_node::interface::State;
 
-use super::condition::State;
-use super::scope::Subject;
-use super::{IpSide, Side};
+use super::IpSide;
+use super::scope::{Scope, Subject};
 use crate::control::report::{IpSideReport, PingReport, millis};
+use crate::daemon::alert::Alert;
 use crate::daemon::node::Node;
 use crate::system::text::list;
 
 /// How alerts on this node's IP side begin.
 const IP_SIDE: &str = "this node's IP side";
 
+/// One interface, or several that are judged together, and how it is.
+struct Side<'s> {
+    scope: &'s Scope,
+    state: State,
+}
+
 impl IpSide {
     /// Returns in a sentence what is wrong with all IP links together, if anything is.
-    pub(in crate::daemon) fn text_of_node(&self) -> Option<String> {
-        self.failed_sides().find(|side| side.scope.subject == Subject::Node)?.text()
+    pub(in crate::daemon) fn text_of_node(&self, node: &Node) -> Option<String> {
+        self.sides(node).find(|side| side.scope.subject == Subject::Node)?.text()
     }
 
     /// Returns in a sentence what is wrong with an interface of a group, if anything is.
-    pub(in crate::daemon) fn text_of_group(&self, group: GroupId) -> Option<String> {
-        self.worst_side(group)?.text()
+    pub(in crate::daemon) fn text_of_group(&self, group: GroupId, node: &Node) -> Option<String> {
+        let own = self.sides(node).filter(|side| side.scope.groups.contains(group));
+        own.max_by_key(|side| side.state)?.text()
     }
 
     /// Returns what the status says of the IP side, if anything of it can be judged.
     pub(in crate::daemon) fn report(&self, node: &Node, now: Instant) -> Option<IpSideReport> {
-        let why = self.sides.iter().max_by_key(|side| side.condition.state())?.text();
+        let why = self.sides(node).max_by_key(|side| side.state)?.text();
         let pings = node.settings.ping.iter().filter_map(|ip| self.ping_report(*ip, now));
         Some(IpSideReport { works: why.is_none(), why, pings: pings.collect() })
     }
 
     /// Raises an alert for each side that is down, and ends the others.
     pub(super) fn update_alerts(&self, node: &mut Node) {
-        let down = self.sides.iter().filter(|side| side.condition.state() == State::Down);
-        let alerts = down.filter_map(|side| side.alert(node)).collect();
-        node.replace_alerts(IP_SIDE, alerts);
+        let down = self.sides(node).enumerate().filter(|(_, side)| side.state == State::Down);
+        let alerts =
+            down.filter_map(|(at, it)| Some((Alert::Unreachable(at), it.alert(node)?))).collect();
+        node.replace_alerts(|alert| matches!(alert, Alert::Unreachable(_)), alerts);
+    }
+
+    fn sides(&self, node: &Node) -> impl Iterator<Item = Side<'_>> {
+        self.scopes
+            .iter()
+            .zip(node.core.interfaces().states())
+            .map(|(scope, state)| Side { scope, state })
     }
 
     /// Returns the best result of the pings to `ip`, if there are any.
@@ -52,20 +68,20 @@ impl IpSide {
     }
 }
 
-impl Side {
+impl Side<'_> {
     fn text(&self) -> Option<String> {
         let place = match &self.scope.subject {
             Subject::Interface(name) => format!(" on {name}"),
             Subject::Network(name) => format!(" on network {name}"),
             Subject::Node => String::new(),
         };
-        let state = match self.condition.state() {
+        let state = match self.state {
             State::Works => return None,
             State::Returning => {
                 return Some(format!("{IP_SIDE} has only just come back{place}"));
             }
             State::Silent => "silent",
-            State::Down => "down",
+            _ => "down",
         };
         let asked = match (self.scope.links.is_empty(), self.scope.probes.is_empty()) {
             (true, _) => "ping",

@@ -14,7 +14,7 @@ use crate::net::link::Link;
 use crate::settings::{self, LinkKind, Network, Settings};
 
 /// What is judged.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) enum Subject {
     /// The interface with this name.
     Interface(String),

@@ -151,9 +151,9 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "stopped-as-another",
         "What runs is stopped as it was started, whatever a reload has changed since.",
         &[Change {
-            file: "linux/src/daemon/groups/services.rs",
-            find: "self.started_by.as_deref().unwrap_or(service)",
-            replace: "self.started_by.as_deref().filter(|_| false).unwrap_or(service)",
+            file: "linux/src/daemon/groups.rs",
+            find: "find(|it| it.0 == at).map_or(in_force,",
+            replace: "find(|it| it.0 == at && false).map_or(in_force,",
         }],
     ),
     caught(

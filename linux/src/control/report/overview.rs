@@ -1,0 +1,82 @@
+//! What a server knows of the rest of the cluster besides its report: the services and checks of
+//! its peers, and how each group has come to its holder.
+
+use serde::{Deserialize, Serialize};
+
+use super::{CheckReport, GroupReport, PeerReport, ServiceReport};
+use crate::system::text::span;
+
+/// It goes with the answer to `status` and `why`. A daemon of an earlier release has none.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct Overview {
+    /// The groups with services or checks on the other living servers.
+    pub(crate) elsewhere: Vec<GroupElsewhere>,
+    /// The last move of each group that is held.
+    pub(crate) moves: Vec<Move>,
+    /// The servers that are gone because their daemon was killed or has crashed.
+    pub(crate) killed: Vec<String>,
+}
+
+/// How a group is on another server, as that one has said within the last seconds.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct GroupElsewhere {
+    pub(crate) node: String,
+    pub(crate) group: String,
+    pub(crate) services: Vec<ServiceReport>,
+    pub(crate) checks: Vec<CheckReport>,
+}
+
+/// How a group has come to its holder, as the reporting server has seen it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Move {
+    pub(crate) group: String,
+    pub(crate) from: String,
+    pub(crate) to: String,
+    pub(crate) ago_ms: u64,
+    /// A sentence.
+    pub(crate) why: String,
+}
+
+impl Overview {
+    pub(crate) fn last_move(&self, group: &GroupReport) -> Option<&Move> {
+        self.moves.iter().find(|it| it.group == group.name)
+    }
+
+    /// Returns the state of a member in one word.
+    pub(crate) fn word(&self, peer: &PeerReport) -> &'static str {
+        if self.killed.contains(&peer.name) { "killed" } else { peer.state.word() }
+    }
+
+    /// Returns each other server that has services or checks in a group, with their states.
+    pub(crate) fn others(&self, group: &GroupReport) -> impl Iterator<Item = (&str, String)> {
+        let others = self.elsewhere.iter().filter(|it| it.group == group.name);
+        others.map(|it| (it.node.as_str(), states(&it.services, &it.checks)))
+    }
+
+    /// Returns the same with the reporting server, which is `me`, before them.
+    pub(crate) fn servers<'s>(
+        &'s self,
+        group: &GroupReport,
+        me: &'s str,
+    ) -> Vec<(&'s str, String)> {
+        let checks = group.readiness.as_ref().map_or(&[][..], |it| &it.checks);
+        let own = Some((me, states(&group.services, checks))).filter(|it| !it.1.is_empty());
+        own.into_iter().chain(self.others(group)).collect()
+    }
+}
+
+fn states(services: &[ServiceReport], checks: &[CheckReport]) -> String {
+    let services = services.iter().filter(|it| it.as_routing().is_none());
+    let services = services.map(|it| format!("service {}: {}", it.name, it.state));
+    let checks = checks.iter().map(|it| format!("check {}", it.sentence()));
+    services.chain(checks).collect::<Vec<String>>().join("; ")
+}
+
+impl Move {
+    pub(crate) fn sentence(&self) -> String {
+        let Self { from, to, why, .. } = self;
+        let way = if from == to { format!("back to {to}") } else { format!("from {from} to {to}") };
+        format!("{way}, {} ago: {why}", span(self.ago_ms))
+    }
+}

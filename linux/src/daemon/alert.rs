@@ -1,0 +1,100 @@
+//! What an alert is about: its kind, with its subject. Its text is no part of that.
+
+use lifesign_core::group::GroupId;
+use lifesign_core::node::{LinkId, NodeId};
+
+/// Something that is wrong. Networks, ports and the like are named by their indices.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) enum Alert {
+    /// It follows from the state of the node.
+    Node(lifesign_node::alert::Alert),
+
+    /// A group was taken although a living peer withheld its consent.
+    Disputed(GroupId),
+    /// A group could not start, because the watchdog was not armed.
+    Unguarded(GroupId),
+    /// The kernel has refused something of a group's addresses.
+    Addresses(GroupId),
+    /// The changed addresses of a group could not be activated.
+    AddressesUnchanged(GroupId),
+    /// A route or rule of a group is not as it should be.
+    Routing(GroupId),
+    /// A route or rule of a group could not be deleted.
+    RoutesLeft(GroupId),
+    /// A group has an address without an interface.
+    InterfaceMissing(GroupId),
+    /// The interface with this name has no carrier.
+    NoCarrier(String),
+    /// The interface with this name is gone, or cannot be used.
+    InterfaceLost(String),
+    /// The kernel lease does not cover the interface with this name.
+    LeaseUncovered(String),
+    /// The kernel lease does not cover the host's NAT.
+    NatUncovered,
+
+    /// Clients cannot reach this server on an interface.
+    Unreachable(usize),
+    /// An interface of a network has failed.
+    NetworkInterface(usize, usize),
+    /// Addresses could not be moved to another interface of a network.
+    NetworkMove(usize),
+    /// A link could not be opened.
+    LinkUnopened(LinkId),
+    /// A link waits for its interface.
+    LinkWaits(LinkId),
+    /// This server's own frames come back on a link.
+    Loop(LinkId),
+    /// Somebody else sends frames in this server's name on a link.
+    Impostor(LinkId),
+    /// Multicast is lost on a link.
+    Multicast(LinkId),
+    /// A port of a serial link cannot be opened, or hears what it should not.
+    Port(LinkId, usize),
+    /// One of the faults of the dongle on a link.
+    Dongle(LinkId, usize),
+    /// A link to a peer works in one direction only.
+    OneWay(NodeId, LinkId),
+    /// A peer is heard over one way only.
+    Redundancy(NodeId),
+    /// A peer comes and goes.
+    Flapping(NodeId),
+    /// A peer has another configuration.
+    OtherSettings(NodeId),
+    /// A voter promises less than a group asks for.
+    ShortPromises(NodeId),
+    /// Frames with a wrong tag arrive.
+    WrongTags,
+
+    /// The key file is wrong, so the old keys stay.
+    OldKeys,
+    /// The file of tested reset lines is wrong.
+    OldLines,
+    /// The configuration in force cannot be used here.
+    SettingsUnusable,
+    /// The client program with this number has ended.
+    Client(usize),
+    /// The target with this number cannot be notified.
+    Undelivered(usize),
+    /// Not all connections of clients can be listed.
+    ConnectionsUnlisted,
+    /// Connections with addresses that have gone cannot be ended.
+    ConnectionsLeft,
+    /// The disk has refused a part of the recording.
+    RecordingGaps,
+    /// The disk is too slow for the recording.
+    RecordingLost,
+    /// The log cannot keep up.
+    LogLost,
+    /// The watchdog cannot be armed.
+    Watchdog,
+    /// The supervisor has not heard what is up.
+    Unsupervised,
+    /// The supervisor has not heard of a changed configuration.
+    SupervisorUnaware,
+    /// The supervisor has ended.
+    SupervisorDead,
+    /// The executor has ended.
+    ExecutorDead,
+    /// The kernel refuses to wait for events.
+    CannotWait,
+}

@@ -1,0 +1,199 @@
+//! The jobs of the node as requests to the executor, and what the ends of those mean.
+
+use lifesign_core::fence::{AgentAnswer, FenceAction};
+use lifesign_core::group::{GroupId, Token};
+use lifesign_core::node::NodeId;
+use lifesign_core::time::Duration;
+use lifesign_node::effect::{Job, ServiceCommand};
+use lifesign_node::input::{Outcome, Said};
+use lifesign_node::replica::Task;
+use lifesign_node::sweep::Finding;
+
+use super::jobs::Work;
+use super::loading::Order;
+use super::node::Node;
+use super::node_config::CHECK_GRACE;
+use crate::process::agent::convention::Convention;
+use crate::process::agent::fence::{self, fences_of};
+use crate::process::agent::{self, Action, Call, promotable, unit};
+use crate::process::executor::message::{self, Command, last_words};
+use crate::process::probe::Try;
+use crate::settings::Service;
+use crate::settings::model::agent::SYSTEMCTL;
+use crate::settings::ready::{Check, Probe};
+
+/// How much of the output of a check is kept, in bytes.
+const CHECK_OUTPUT_LEN: u32 = 1024;
+
+/// How a program has ended, and its output.
+pub(super) type End<'e> = (&'e message::Outcome, &'e str);
+
+/// Returns what the executor is to do for a job, if the settings have a command for it. `service`
+/// is the one that the job is about.
+pub(super) fn work(job: Job, service: Option<&Service>, node: &Node) -> Option<Work> {
+    let names = |group: GroupId| (node.group_name(group.index()), node.name());
+    let agent =
+        |server: NodeId, device: u8| fences_of(&node.settings, server).get(usize::from(device));
+    let command = match job {
+        Job::Service(command, token) => of_service(service?, command, token, &names(command.group)),
+        Job::Sweep(command) => of_service(service?, command, Token(0), &names(command.group)),
+        Job::Check(group, at, watch) => {
+            return Some(of_check(check(group, at, node)?, watch, node.id, names(group)));
+        }
+        Job::Replica(id, task, promoted) => {
+            let (service, (group, name)) = (service?, names(id));
+            let token = node.engine().group(id)?.largest_token();
+            let limit = agent::limit(service, task.action(), Duration::ZERO);
+            let call = Call { group: &group, node: &name, token, limit };
+            let mut command = promotable::command(service, task, &call)?;
+            let promoted = promoted.map(|server| node.settings.name_of(server));
+            command.environment.extend(promoted.iter().flat_map(|it| promotable::promoted_on(it)));
+            Some(command)
+        }
+        Job::Fence(_, server, _, order) => agent(server, order.means)?.command(
+            order.deed,
+            &node.settings.name_of(server),
+            order.limit,
+        ),
+        Job::PowerOn(server, device) => {
+            let agent = agent(server, device)?;
+            agent.command(FenceAction::On, &node.settings.name_of(server), agent.limit)
+        }
+        _ => None,
+    };
+    command.map(Work::Run)
+}
+
+/// Returns the command of a service, with the names of its group and of this node.
+pub(super) fn of_service(
+    service: &Service,
+    command: ServiceCommand,
+    token: Token,
+    (group, node): &(String, String),
+) -> Option<Command> {
+    let limit = agent::limit(service, command.action, command.elapsed);
+    let call = Call { group, node, token, limit };
+    if command.is_forced {
+        return promotable::command(service, Task::Stop, &call);
+    }
+    agent::command(service, command.action, &call)
+}
+
+/// Returns how a job ends for which the settings have no command.
+pub(super) fn without_command(job: Job) -> (Outcome, Said) {
+    let outcome = match job {
+        Job::Fence(..) | Job::PowerOn(..) => Outcome::Fence(AgentAnswer::Failed),
+        _ => Outcome::Refused,
+    };
+    (outcome, Said::new("has no command".to_owned(), String::new()))
+}
+
+/// Returns what the end of a job's program means. `service` is the one that the job is about.
+pub(super) fn judge(
+    job: Job,
+    service: Option<&Service>,
+    end: End<'_>,
+    node: &Node,
+) -> (Outcome, Said) {
+    let (ended, output) = end;
+    let plain = match ended {
+        message::Outcome::Cancelled => Outcome::Cancelled,
+        _ if ended.is_success() => Outcome::Good,
+        _ => Outcome::Bad,
+    };
+    let is_unit =
+        |group, at| check(group, at, node).is_some_and(|it| matches!(it.probe, Probe::Unit(_)));
+    let (outcome, brief) = match (job, service) {
+        (Job::Service(command, _), Some(service)) => judge_service(service, command.action, end),
+        (Job::Sweep(command), Some(service)) => {
+            (Outcome::Shown(finding(service, command.action, end)), String::new())
+        }
+        (Job::Check(group, at, _), _) if is_unit(group, at) && !unit::has_answered(ended) => {
+            (Outcome::Unanswered, ended.to_string())
+        }
+        (Job::Replica(_, Task::Monitor, _), _) => {
+            (Outcome::Found(promotable::found(ended)), ended.to_string())
+        }
+        (Job::Replica(_, Task::Score, _), _) if plain == Outcome::Good => (
+            promotable::score(output).map_or(Outcome::Bad, Outcome::Score),
+            "no whole number".into(),
+        ),
+        (Job::Fence(.., order), _) if plain == Outcome::Cancelled => {
+            (plain, format!("{} {ended}", fence::deed_word(order.deed)))
+        }
+        (Job::Fence(.., order), _) => {
+            let (answer, said) = fence::judge(order.deed, ended);
+            (Outcome::Fence(answer), format!("{} {said}", fence::deed_word(order.deed)))
+        }
+        (Job::PowerOn(..), _) => {
+            (Outcome::Fence(fence::judge(FenceAction::On, ended).0), ended.to_string())
+        }
+        _ => (plain, ended.to_string()),
+    };
+    (outcome, Said::new(brief, last_words(output)))
+}
+
+/// Returns what the end of a command of a sweep shows.
+pub(super) fn finding(service: &Service, action: Action, end: End<'_>) -> Finding {
+    let as_if = |action| agent::judge(service, action, end);
+    if action == Action::Stop {
+        let stop = as_if(action);
+        return if stop.is_good || stop.is_missing { Finding::Down } else { Finding::Unknown };
+    }
+    let (up, down) = (as_if(Action::Monitor), as_if(Action::Verify));
+    // The monitor of plain commands has only one way to say no.
+    let has_failed =
+        service.convention == Convention::Command && matches!(end.0, message::Outcome::Exited(_));
+    if up.is_good {
+        Finding::Runs
+    } else if up.is_no_answer {
+        Finding::Mute
+    } else if down.is_good || down.is_missing || has_failed {
+        Finding::Down
+    } else {
+        Finding::Unknown
+    }
+}
+
+fn judge_service(service: &Service, action: Action, end: End<'_>) -> (Outcome, String) {
+    let is_question = service.convention == Convention::Systemd && action == Action::Monitor;
+    if is_question && !unit::has_answered(end.0) {
+        return (Outcome::Unanswered, end.0.to_string());
+    }
+    let judgement = agent::judge(service, action, end);
+    let outcome = match judgement {
+        _ if *end.0 == message::Outcome::Cancelled => Outcome::Cancelled,
+        _ if judgement.is_changing => Outcome::Changing,
+        _ if judgement.is_good => Outcome::Good,
+        _ if judgement.is_missing => Outcome::Missing,
+        _ if judgement.is_no_answer => Outcome::Mute,
+        _ => Outcome::Bad,
+    };
+    (outcome, judgement.said)
+}
+
+fn check(group: GroupId, at: usize, node: &Node) -> Option<&Check> {
+    node.settings.groups.get(group.index())?.ready.get(at)
+}
+
+fn of_check(check: &Check, watch: Duration, me: NodeId, (group, node): (String, String)) -> Work {
+    let Check { probe, limit, .. } = check;
+    let arguments = match probe {
+        Probe::Command(words) => words.clone(),
+        Probe::Unit(unit) => [SYSTEMCTL, "is-active", "--", unit].map(str::to_owned).into(),
+        Probe::Process(_) | Probe::Tcp(_) | Probe::Http(_) | Probe::File(_) | Probe::Adapter(_) => {
+            let attempt = Try { probe: probe.clone(), me, limit: *limit, watch };
+            return Work::Order(Order::Try(attempt).to_bytes());
+        }
+    };
+    let environment = [("LIFESIGN_GROUP", group), ("LIFESIGN_NODE", node)];
+    Work::Run(Command {
+        arguments,
+        environment: environment.map(|(name, value)| (name.to_owned(), value)).into(),
+        limit_us: limit.as_micros(),
+        grace_us: CHECK_GRACE.as_micros(),
+        output_len_max: CHECK_OUTPUT_LEN,
+        ends_all: true,
+        ..Command::default()
+    })
+}

@@ -1,0 +1,108 @@
+//! How each group has come to its present holder, as far as this server has seen it.
+
+use lifesign_core::engine::Condition;
+use lifesign_core::group::{GroupId, Reason, Role};
+use lifesign_core::node::{BootId, NodeId};
+use lifesign_core::time::Instant;
+use lifesign_node::outlook;
+
+use super::Groups;
+use crate::control::report::overview::Move;
+use crate::daemon::node::Node;
+
+/// What has become of a holder that holds no more; the later, the more it explains.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum End {
+    Released,
+    /// Its daemon is another one, and the one before has said no farewell.
+    Restarted,
+    Silent,
+    Left,
+    Killed,
+}
+
+/// The holders of one group.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Moves {
+    /// The last holder with the start of its daemon, and its end once it has one.
+    holder: Option<(NodeId, BootId, Option<End>)>,
+    /// Why this server has stopped the group, or has claimed it as the operator asked.
+    own_reason: Option<String>,
+    /// From whom to whom, when, and why.
+    last: Option<(NodeId, NodeId, Instant, String)>,
+}
+
+impl Moves {
+    fn look(&mut self, id: GroupId, node: &Node) {
+        let engine = node.engine();
+        let boot = |server| match engine.member().peers.session(server) {
+            Some(session) => session.boot,
+            None => engine.member().sequence.boot(),
+        };
+        let present = outlook::holder(engine, id).map(|server| (server, boot(server), None));
+        if let Some((before, boot, end)) = self.holder.filter(|_| self.holder != present) {
+            let seen = match engine.condition(before) {
+                _ if node.core.is_killed(before) => End::Killed,
+                Condition::Left(_) => End::Left,
+                Condition::Lost(_) => End::Silent,
+                Condition::Alive(other) if other != boot => End::Restarted,
+                Condition::Alive(_) | Condition::Unmet => End::Released,
+            };
+            let end = end.map_or(seen, |end| end.max(seen));
+            self.holder = Some((before, boot, Some(end)));
+            if let Some((to, ..)) = present {
+                let own = self.own_reason.take().filter(|_| end == End::Released);
+                let why = own.unwrap_or_else(|| sentence(end, &node.settings.name_of(before)));
+                self.last = Some((before, to, node.now, why));
+            }
+        }
+        self.holder = present.or(self.holder);
+    }
+}
+
+fn sentence(end: End, holder: &str) -> String {
+    match end {
+        End::Released => format!("{holder} released the group"),
+        End::Restarted => format!("the daemon on {holder} started again without a graceful stop"),
+        End::Silent => format!("{holder} fell silent on every link"),
+        End::Left => format!("the daemon on {holder} was stopped gracefully"),
+        End::Killed => format!("the daemon on {holder} was killed or has crashed"),
+    }
+}
+
+impl Groups {
+    pub(in crate::daemon) fn look_at_holders(&mut self, node: &Node) {
+        GroupId::all().zip(&mut self.all).for_each(|(id, group)| group.moves.look(id, node));
+    }
+
+    /// Keeps the `text` of this server's reason for a new role, if it explains a move.
+    pub(in crate::daemon) fn note_reason(&mut self, id: GroupId, why: (Role, Reason), text: &str) {
+        let Some(group) = self.all.get_mut(id.index()) else { return };
+        match why {
+            (_, Reason::HandedTo(_)) => {}
+            (_, Reason::NoTaker | Reason::Unanswered) => group.moves.own_reason = None,
+            (Role::Stopping(_) | Role::Holding { offered_until: Some(_), .. }, _)
+            | (_, Reason::Asked) => group.moves.own_reason = Some(text.to_owned()),
+            _ => {}
+        }
+    }
+
+    /// Returns the last move of each group that is where that move has taken it.
+    pub(in crate::daemon) fn move_reports(&self, node: &Node) -> Vec<Move> {
+        let moves = self.all.iter().enumerate().filter_map(|(at, group)| {
+            let (Some((.., None)), Some((from, to, when, why))) =
+                (group.moves.holder, &group.moves.last)
+            else {
+                return None;
+            };
+            Some(Move {
+                group: node.group_name(at),
+                from: node.settings.name_of(*from),
+                to: node.settings.name_of(*to),
+                ago_ms: node.now.since(*when).as_millis(),
+                why: why.clone(),
+            })
+        });
+        moves.collect()
+    }
+}

@@ -1,0 +1,114 @@
+//! What the node has to know of the settings.
+
+use lifesign_core::group::Failback;
+use lifesign_core::node::NodeId;
+use lifesign_core::time::Duration;
+use lifesign_node::config::{
+    CheckConfig, Config, DongleConfig, FenceConfig, Fingerprint, GroupConfig, ReplicaConfig,
+    ServiceConfig, Site,
+};
+use lifesign_node::failures::Budget;
+use serde::Serialize;
+use sha2::{Digest, Sha256};
+
+use super::jobs::RETRY;
+use crate::net::link::serial::line_time;
+use crate::process::agent::Kind;
+use crate::process::agent::fence::means_against;
+use crate::process::agent::own::route::RoutePlan;
+use crate::settings::ready::{Check, Probe};
+use crate::settings::{Group, Service, Settings};
+
+/// How long the command of a check may take to end once its time is over.
+pub(super) const CHECK_GRACE: Duration = Duration::from_millis(100);
+/// How long the answer of a check may be on its way beyond that.
+const CHECK_SLACK: Duration = Duration::from_millis(1000);
+/// What a step of a reset takes on a line at most, in bytes.
+const STEP_LEN: usize = 100;
+/// The least time between two steps of a reset.
+const LEAST_STEP_INTERVAL: Duration = Duration::from_millis(50);
+
+/// Returns the configuration of the node `me`; it `has_file` unless the settings were made of
+/// other files.
+pub(super) fn config(settings: &Settings, me: NodeId, has_file: bool) -> Config {
+    let fence = |(server, node): (NodeId, &crate::settings::Node)| {
+        let mut config = FenceConfig::default();
+        config.fingerprint = fingerprint(&node.fence);
+        config.devices = means_against(settings, server);
+        config
+    };
+    let dongles = settings.links().filter_map(|(id, link)| {
+        let serial = link.serial().filter(|serial| !serial.resets.is_empty())?;
+        // A step is not repeated before its answer can be there.
+        let way = line_time(STEP_LEN, serial.speed).times(4);
+        let interval = settings.timing.heartbeat.times(2).max(way).max(LEAST_STEP_INTERVAL);
+        Some(DongleConfig::new(id, serial.resets, interval))
+    });
+    let own_name = settings.name_of(me);
+    let later = settings.members().filter(|(_, name)| own_name.as_str() < *name);
+    let mut config = Config::default();
+    config.groups = settings.groups.iter().map(group).collect();
+    config.retry = RETRY;
+    config.granularity = settings.timing.heartbeat;
+    config.requires_watchdog = settings.watchdog.as_ref().is_some_and(|it| it.required);
+    config.fences = NodeId::all().zip(&settings.nodes).map(fence).collect();
+    config.dongles = dongles.collect();
+    config.outranked = later.map(|(server, _)| server).collect();
+    config.has_file = has_file;
+    config
+}
+
+/// Returns what stands for a part of the settings.
+fn fingerprint(part: &impl Serialize) -> Fingerprint {
+    // Settings always have a form.
+    let hash = Sha256::digest(postcard::to_extend(part, Vec::new()).unwrap_or_default());
+    u64::from_le_bytes(std::array::from_fn(|at| hash[at])).into()
+}
+
+fn group(group: &Group) -> GroupConfig {
+    let mut config = GroupConfig::default();
+    config.nodes = group.prefer.to_vec();
+    config.guard = group.guard;
+    config.with = group.with;
+    config.hold_off = if let Failback::After(span) = group.failback { Some(span) } else { None };
+    config.budget = Budget::new(group.failure_window, group.moves, group.prefer.len());
+    config.has_addresses = !group.addresses.is_empty();
+    config.conflict_probe = group.conflict_probe;
+    config.watchdog = group.watchdog.then(|| group.stop_time());
+    config.services = group.services.iter().map(|it| service(it, &group.name)).collect();
+    config.checks = group.ready.iter().map(check).collect();
+    config.replica = group.promotable().and_then(|it| it.replica.as_ref()).map(|commands| {
+        let mut config = ReplicaConfig::default();
+        (config.has_score, config.has_follow) =
+            (commands.score.is_some(), commands.follow.is_some());
+        config
+    });
+    config
+}
+
+fn service(service: &Service, group: &str) -> ServiceConfig {
+    let mut config = ServiceConfig::default();
+    config.name = fingerprint(&(group, &service.name));
+    config.program = fingerprint(&service.program());
+    config.probes = service.convention.probes();
+    if RoutePlan::of(service).is_some() {
+        config.site = Site::Route;
+    } else if service.agent.as_ref().is_some_and(|it| matches!(it.kind, Kind::Lifesign(_))) {
+        config.site = Site::Remote;
+    }
+    config.has_monitor = service.monitor.is_some();
+    config.monitor_interval = service.monitor_interval;
+    config.start_limit = service.start_limit;
+    config.restarts = service.restarts;
+    config
+}
+
+fn check(check: &Check) -> CheckConfig {
+    let mut config = CheckConfig::default();
+    config.fingerprint = fingerprint(check);
+    config.interval = check.interval;
+    config.timeout = check.limit + CHECK_GRACE + CHECK_SLACK;
+    (config.rise, config.fall, config.weight) = (check.rise, check.fall, check.weight);
+    config.can_watch = matches!(check.probe, Probe::Process(_));
+    config
+}

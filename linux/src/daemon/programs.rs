@@ -1,0 +1,100 @@
+//! The programs that the node has run, and what has come of all jobs, handed to who asked for them.
+
+use lifesign_node::effect::{self, JobId};
+use lifesign_node::input::{Input, Outcome, Said};
+
+use super::commands::{self, End};
+use super::jobs::Job;
+use super::loading::read_answer;
+use super::{Daemon, wording};
+use crate::process::agent::Action;
+use crate::process::executor::message::Reply;
+use crate::settings::Service;
+
+impl Daemon {
+    /// Hands a job of the node to the executor.
+    pub(super) fn run_program(&mut self, id: JobId, job: effect::Job) {
+        if let effect::Job::Service(command, _) = job
+            && matches!(command.action, Action::Look | Action::Start)
+        {
+            self.groups.start_anew(command.group, command.service, &self.node.settings);
+        }
+        let work = commands::work(job, self.service_of(job), &self.node);
+        let (outcome, said) = match work.map(|it| self.jobs.submit_work(Job::Node(id, job), it)) {
+            None => commands::without_command(job),
+            Some(Ok(())) => return wording::tell_begun(job, &mut self.node),
+            Some(Err(_)) => {
+                let why = "is not run: the executor takes no command";
+                (Outcome::Refused, Said::new(why.to_owned(), String::new()))
+            }
+        };
+        self.node.handle(Input::Ended(id, outcome, said));
+    }
+
+    pub(super) fn cancel_program(&mut self, id: JobId) {
+        // Its own time limit ends a program that cannot be cancelled.
+        if let Some(number) = self.jobs.find(|job| matches!(job, Job::Node(it, _) if *it == id)) {
+            self.jobs.cancel(number);
+        }
+    }
+
+    /// Hands the results of jobs to the parts that have asked for them.
+    pub(super) fn handle_jobs(&mut self) {
+        while let Some((job, reply)) = self.jobs.poll_ended() {
+            let (node, now) = (&mut self.node, crate::system::clock::now());
+            match (job, reply) {
+                (Job::Save(save), Reply::Persisted { failure, .. }) => {
+                    node.handle(Input::Saved(save, failure.map_or(Ok(()), Err)));
+                }
+                (Job::SavePromises, Reply::Persisted { failure, .. }) => {
+                    self.disk.handle_promises_saved(failure, node);
+                }
+                (Job::ListConnections, Reply::Listed { list, .. }) => {
+                    let links = &mut self.reachability.links;
+                    self.companions.connections.handle_listed(list, links, node);
+                }
+                (Job::EndConnections, Reply::Destroyed { result, .. }) => {
+                    self.companions.connections.handle_ended(result, node, now);
+                }
+                (Job::LoadKeys, Reply::Worked { part, .. }) => self.handle_keys_loaded(&part),
+                (Job::LoadSettings, Reply::Worked { part, .. }) => self.handle_loaded(&part),
+                (Job::LoadText, Reply::Worked { part, .. }) => self.handle_text_loaded(&part),
+                (Job::Node(id, _), Reply::Worked { part, .. }) => {
+                    let (is_good, said) = read_answer(&part);
+                    let outcome = if is_good { Outcome::Good } else { Outcome::Bad };
+                    node.handle(Input::Ended(id, outcome, Said::new(said, String::new())));
+                }
+                (Job::Node(id, job), Reply::Done { outcome, output, .. }) => {
+                    self.handle_program_ended(id, job, (&outcome, &output));
+                }
+                (Job::Notify { target }, Reply::Done { outcome, output, .. }) => {
+                    let notifications = &mut self.operators.notifications;
+                    notifications.handle_ended(target, (&outcome, &output), node, now);
+                }
+                (Job::Client(at), Reply::Done { outcome, output, .. }) => {
+                    self.companions.clients.handle_ended(at, (&outcome, &output), node, now);
+                }
+                _ => {}
+            }
+        }
+        // What has failed is told before what follows from it.
+        wording::update_alerts(&mut self.node);
+    }
+
+    fn handle_program_ended(&mut self, id: JobId, job: effect::Job, end: End<'_>) {
+        let (outcome, said) = commands::judge(job, self.service_of(job), end, &self.node);
+        self.node.handle(Input::Ended(id, outcome, said));
+    }
+
+    /// Returns the service that a job is about.
+    fn service_of(&self, job: effect::Job) -> Option<&Service> {
+        let settings = &self.node.settings;
+        match job {
+            effect::Job::Service(it, _) | effect::Job::Sweep(it) => {
+                self.groups.service(it.group, it.service, settings)
+            }
+            effect::Job::Replica(group, ..) => settings.groups.get(group.index())?.promotable(),
+            _ => None,
+        }
+    }
+}

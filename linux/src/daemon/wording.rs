@@ -1,0 +1,178 @@
+//! What the node has decided and found, in words and with the names of the settings.
+
+pub(super) mod checks;
+pub(super) mod failures;
+pub(super) mod fencing;
+pub(super) mod replicas;
+
+use lifesign_core::group::GroupId;
+use lifesign_node::alert::Alert as Kind;
+use lifesign_node::apply::Refusal;
+use lifesign_node::effect::{Job, News};
+use lifesign_node::reload::Restart;
+use lifesign_node::service::{Action, State};
+use lifesign_node::sweep::Fate;
+
+use super::alert::Alert;
+use super::node::Node;
+use crate::settings::Settings;
+
+/// Lets the alerts of the journal that follow from the node's state be those that do so now.
+pub(super) fn update_alerts(node: &mut Node) {
+    let alerts = node.core.alerts().into_iter();
+    let alerts = alerts.filter_map(|(it, said)| Some((Alert::Node(it), alert(it, said, node)?)));
+    node.replace_alerts(|alert| matches!(alert, Alert::Node(_)), alerts.collect());
+}
+
+/// Returns the text of an alert, of which a program has `said` this.
+#[deny(clippy::wildcard_enum_match_arm, reason = "no alert may be dropped")]
+fn alert(alert: Kind, said: &str, node: &Node) -> Option<String> {
+    let service = |group, at| service_name(group, at, &node.settings);
+    Some(match alert {
+        Kind::ServiceFailed(group, at, action) => {
+            format!("{}: {action} {said}", service(group, at))
+        }
+        Kind::ServiceUnanswered(group, at) => {
+            format!("{}: systemd gives no answer: {said}", service(group, at))
+        }
+        Kind::ServiceUnmonitored(group, at) => {
+            service(group, at) + ": its script does not say that it runs: it is not monitored"
+        }
+        Kind::Stray(group, at) => {
+            format!("may run here without its group, and cannot be stopped: {}", service(group, at))
+        }
+        Kind::ServiceRestarted(group, at) => failures::restarted(group, at, node)?,
+        Kind::GroupFailed(group) => failures::failed(group, node)?,
+        Kind::Conflict(group) => format!("{}: {said}", node.group_name(group.index())),
+        Kind::Unfed(group) => format!(
+            "watchdog: not fed any more, the machine will be reset: {} has not stopped",
+            node.group_name(group.index())
+        ),
+        Kind::CheckUnanswered(..)
+        | Kind::WeightLost(_)
+        | Kind::Unready(_)
+        | Kind::Damped(_)
+        | Kind::Untaken(_) => checks::alert(alert, node)?,
+        Kind::ReplicaFailed(..) | Kind::ReplicaPromoted(_) | Kind::ReplicaDown(_) => {
+            replicas::alert(alert, said, node)?
+        }
+        Kind::Unfenceable(..)
+        | Kind::FenceFailed(..)
+        | Kind::ResetFailed(..)
+        | Kind::LeftOff(..)
+        | Kind::LineUntested(_)
+        | Kind::LineBroken(_)
+        | Kind::LinesUnsaved => fencing::alert(alert, said, node)?,
+        Kind::Killed(server) => format!("{}: {KILLED}", node.settings.name_of(server)),
+        Kind::TokensUnsaved => {
+            format!("tokens cannot be saved, so no group with services can be claimed: {said}")
+        }
+        Kind::RecordUnsaved => {
+            format!("a change of the settings cannot be saved, so it waits: {said}")
+        }
+        Kind::AdminStateUnsaved => format!(
+            "the operator's word cannot be saved, and a restart here would forget it: {said}"
+        ),
+        Kind::FileWrong => format!("the old settings stay in force: {said}"),
+        Kind::SettingsUnknown => format!(
+            "the servers have agreed on other settings ({:08x}), which this one does not have yet: \
+             it votes, and holds nothing",
+            u32::from_le_bytes(node.engine().settings_in_force().0.digest)
+        ),
+        _ => return None,
+    })
+}
+
+/// What is said of a server whose supervisor has said farewell for it.
+pub(super) const KILLED: &str = "its daemon was killed or has crashed";
+
+/// Returns news as a sentence, if it is one that the journal gets as a decision.
+pub(super) fn news(news: &News, node: &Node) -> Option<String> {
+    let name = |group: &GroupId| node.group_name(group.index());
+    match news {
+        News::Leaving(None) => Some("leaving in good order, as asked by a signal".to_owned()),
+        News::Leaving(Some(why)) => Some(restart(*why).to_owned()),
+        News::Restarting(group, at) => failures::restarting(*group, *at, node),
+        News::PenaltyOver(group) => {
+            Some(format!("tries {} again: its failures here are long ago", name(group)))
+        }
+        News::LastResort(group) => Some(format!(
+            "tries {} in spite of its failures here: nobody else is alive who could take it",
+            name(group)
+        )),
+        News::Swept(group, at, fate) => {
+            Some(swept(&service_name(*group, *at, &node.settings), *fate))
+        }
+        News::Election(group, score, verdict) => replicas::election(*group, *score, *verdict, node),
+        news => fencing::news(news, node),
+    }
+}
+
+/// Says that a job has begun, if that is worth a line.
+pub(super) fn tell_begun(job: Job, node: &mut Node) {
+    let text = match job {
+        Job::Replica(group, task, promoted) => replicas::begun(group, task, promoted, node),
+        Job::Fence(group, server, _, order) => fencing::begun(group, server, order, node),
+        _ => None,
+    };
+    text.into_iter().for_each(|text| node.decided(text));
+}
+
+/// Returns why a daemon ends that is to be started again at once.
+pub(super) const fn restart(restart: Restart) -> &'static str {
+    match restart {
+        Restart::Numbers => {
+            "the servers name each other by other numbers than this one: it starts anew"
+        }
+        _ => {
+            "the settings in force have other networks, MAC addresses or watchdogs: this server \
+             starts anew"
+        }
+    }
+}
+
+/// Returns why a server does not take a file.
+pub(super) fn refusal_text(refusal: &Refusal) -> &str {
+    match refusal {
+        Refusal::Said(why) => why,
+        Refusal::Rival => "it is just bringing another file to all servers",
+        Refusal::NoFile => "it runs with the files of heartbeat",
+        _ => "it does not answer",
+    }
+}
+
+/// Returns what has become of the service `name`, which has run without its group.
+pub(super) fn swept(name: &str, fate: Fate) -> String {
+    match fate {
+        Fate::Stopped => format!("stopped {name}: its group is not up here"),
+        Fate::AlwaysWell => format!(
+            "the monitor of {name} succeeds after its stop, so it is asked only where its group is"
+        ),
+        _ => format!("could not stop {name}"),
+    }
+}
+
+/// Returns the name of a service with that of its group.
+pub(super) fn service_name(group: GroupId, service: usize, settings: &Settings) -> String {
+    let Some(group) = settings.groups.get(group.index()) else { return group.number().to_string() };
+    let service = group.services.get(service);
+    service.map_or_else(|| group.name.clone(), |service| format!("{}/{}", group.name, service.name))
+}
+
+/// Returns how each service of a group is, in a few words.
+pub(super) fn service_states(id: GroupId, node: &Node) -> Vec<String> {
+    let (Some(group), Some(state)) = (node.core.group(id), node.engine().group(id)) else {
+        return Vec::new();
+    };
+    let words = group.services().iter().map(|service| match service.state() {
+        State::Busy(action) => format!("{action} is running"),
+        State::Started(said) if said.is_empty() => "started".to_owned(),
+        State::Started(said) => format!("started, {said}"),
+        State::Unmonitored => "started, not monitored".to_owned(),
+        State::Failed(Action::Verify, said) => format!("stop failed: {said}"),
+        State::Failed(action, said) => format!("{action} failed: {said}"),
+        _ => "stopped".to_owned(),
+    });
+    let replica = group.replica().map(|replica| replica.role(state.role()).word().to_owned());
+    replica.clone().into_iter().chain(words.skip(usize::from(replica.is_some()))).collect()
+}

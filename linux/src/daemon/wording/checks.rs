@@ -1,0 +1,93 @@
+//! What people are told of health checks, here and on the other servers.
+
+use lifesign_core::group::GroupId;
+use lifesign_core::node::NodeId;
+use lifesign_node::alert::Alert;
+use lifesign_node::checks::Check;
+use lifesign_node::standing::{Standing, Unready};
+
+use crate::control::report::{CheckReport, ReadinessReport, StandingReport};
+use crate::daemon::node::Node;
+
+pub(super) fn alert(alert: Alert, node: &Node) -> Option<String> {
+    let (group, what) = match alert {
+        Alert::CheckUnanswered(id, at) => {
+            (id, format!("systemd gives no answer for {}", name(id, at, node)))
+        }
+        Alert::WeightLost(id) => {
+            (id, format!("has lost weight here: {}", complaints(id, true, node)?))
+        }
+        Alert::Unready(id) => (id, format!("not ready here: {}", complaints(id, false, node)?)),
+        Alert::Damped(id) => {
+            let why = "failed checks have moved it as often as `moves` allows";
+            (
+                id,
+                format!(
+                    "stays on this server: {why}; `lifesign takeover` on another server moves it"
+                ),
+            )
+        }
+        Alert::Untaken(id) => {
+            (id, "stays on this server, which is not ready: no other one takes it".to_owned())
+        }
+        _ => return None,
+    };
+    Some(format!("{}: {what}", node.group_name(group.index())))
+}
+
+/// Returns why this server leaves a group to another one that would take it, if it does.
+pub(in crate::daemon) fn why_unready(id: GroupId, node: &Node) -> Option<String> {
+    Some(match node.core.why_unready(id)? {
+        Unready::Outweighed(server, theirs) => format!(
+            "checks of weight {} have failed here, and of weight {theirs} on {}",
+            node.core.group(id)?.checks().lost_weight(),
+            node.settings.name_of(server)
+        ),
+        Unready::HoldOff => "its checks have recovered less than `hold_off` ago".to_owned(),
+        _ => complaints(id, false, node)
+            .unwrap_or_else(|| "its checks have not all answered yet".to_owned()),
+    })
+}
+
+/// Returns the report on the checks of a group, if it has any here.
+pub(in crate::daemon) fn report(id: GroupId, node: &Node) -> Option<ReadinessReport> {
+    let checks = Some(node.core.group(id)?.checks()).filter(|checks| !checks.all().is_empty())?;
+    let report = |(at, check): (usize, &Check)| CheckReport {
+        name: name(id, at, node),
+        ready: check.verdict,
+        said: said(check).to_owned(),
+        since_ms: node.now.since(check.since).as_millis(),
+    };
+    let reports = checks.all().iter().enumerate().map(report).collect();
+    Some(ReadinessReport { ready: checks.is_ready(), checks: reports })
+}
+
+/// Returns the report on all servers whose standing for a group is known.
+pub(in crate::daemon) fn standings(id: GroupId, node: &Node) -> Vec<StandingReport> {
+    let mut all = node.core.standings_of_others(id);
+    all.extend(node.core.standing(id).map(|own| (node.id, own)));
+    all.sort_by_key(|(server, _)| *server);
+    let report = |(server, standing): (NodeId, Standing)| StandingReport {
+        node: node.settings.name_of(server),
+        ready: standing.is_ready,
+        lost_weight: standing.lost_weight,
+        replica: standing.replica.map(|role| role.word().to_owned()),
+    };
+    all.into_iter().map(report).collect()
+}
+
+/// Returns what the failed checks with or without a weight have said, if there are any.
+fn complaints(id: GroupId, has_weight: bool, node: &Node) -> Option<String> {
+    let failed = node.core.group(id)?.checks().failed(has_weight);
+    let texts = failed.map(|(at, check)| format!("{}: {}", name(id, at, node), said(check)));
+    texts.reduce(|all, next| format!("{all}; {next}"))
+}
+
+fn name(id: GroupId, at: usize, node: &Node) -> String {
+    let check = node.settings.groups.get(id.index()).and_then(|group| group.ready.get(at));
+    check.map(|check| check.probe.name(node.id)).unwrap_or_default()
+}
+
+fn said(check: &Check) -> &str {
+    check.said.as_deref().unwrap_or("does not end")
+}
