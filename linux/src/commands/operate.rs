@@ -9,7 +9,9 @@ use std::path::Path;
 use lifesign_core::time::{Duration, Instant};
 
 use crate::control::client::ask;
+use crate::control::client::ask_status;
 use crate::control::protocol::{Command, Picture, Request, Response};
+use crate::control::report::overview::Overview;
 use crate::control::report::{GroupReport, GroupRole, Report};
 use crate::system::clock;
 use crate::system::text::{span, unknown};
@@ -42,11 +44,16 @@ pub struct Outcome {
 /// # Errors
 /// Says why there is none.
 pub fn status(control: &Path) -> Result<Picture, String> {
-    answer(control, &Request::new(Command::Status, None), |response| match response {
-        Response::Report { report } => Some(Picture::Report(report)),
-        Response::Witness { report } => Some(Picture::Witness(report)),
-        _ => None,
-    })
+    status_with_overview(control).map(|(picture, _)| picture)
+}
+
+pub(crate) fn status_with_overview(control: &Path) -> Result<(Picture, Overview), String> {
+    match ask_status(control, LIMIT).map_err(|error| error.to_string())? {
+        (Response::Report { report }, overview) => Ok((Picture::Report(report), overview)),
+        (Response::Witness { report }, overview) => Ok((Picture::Witness(report), overview)),
+        (Response::Refused { reason }, _) => Err(reason),
+        _ => Err(MISMATCH.to_owned()),
+    }
 }
 
 /// Sends `request` to `control`, and returns the answer as converted by `understood`.
@@ -73,9 +80,13 @@ pub(crate) const MISMATCH: &str =
 /// # Errors
 /// Says why there is none.
 pub fn report(control: &Path) -> Result<Report, String> {
-    match status(control)? {
-        Picture::Report(report) => Ok(*report),
-        Picture::Witness(_) => Err(format!(
+    report_with_overview(control).map(|(report, _)| report)
+}
+
+pub(crate) fn report_with_overview(control: &Path) -> Result<(Report, Overview), String> {
+    match status_with_overview(control)? {
+        (Picture::Report(report), overview) => Ok((*report, overview)),
+        (Picture::Witness(_), _) => Err(format!(
             "{} belongs to a quorum server, which holds no groups; use `lifesign status` there",
             control.display()
         )),

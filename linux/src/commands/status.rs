@@ -12,6 +12,7 @@ use core::fmt::Write;
 
 use super::check::restless;
 use crate::control::protocol::Picture;
+use crate::control::report::overview::Overview;
 use crate::control::report::{
     FailuresReport, GroupRole, IpSideReport, NodeState, PeerKind, PeerReport, PeerState,
     RecordingReport, Report, RestartsReport, ServiceReport,
@@ -28,20 +29,19 @@ pub(crate) fn for_monitoring(answer: Result<Picture, impl std::fmt::Display>) ->
         Ok(Picture::Witness(report)) => judge_witness(&report),
         Err(error) => return (3, format!("UNKNOWN: {error}")),
     };
-    let status = match health {
-        Health::Good => 0,
-        Health::Degraded => 1,
-        Health::Down => 2,
-    };
     // Such programs take what follows a bar for figures.
-    (status, format!("{}: {}", health.word(), why.replace('|', "/")))
+    (health.number(), format!("{}: {}", health.word(), why.replace('|', "/")))
 }
 
 /// Returns `report` as a page.
 #[must_use]
 pub fn render(report: &Report, page: Page) -> String {
-    let mut text = glance(report, page);
-    write_members(&mut text, report, page);
+    render_with(report, &Overview::default(), page)
+}
+
+pub(crate) fn render_with(report: &Report, overview: &Overview, page: Page) -> String {
+    let mut text = head(report, overview, page);
+    write_members(&mut text, report, overview, page);
     links::write(&mut text, report, page);
     write_rest(&mut text, report, page);
     text
@@ -50,6 +50,10 @@ pub fn render(report: &Report, page: Page) -> String {
 /// Returns the beginning of the page: the state of the cluster, and the holders of groups.
 #[must_use]
 pub fn glance(report: &Report, page: Page) -> String {
+    head(report, &Overview::default(), page)
+}
+
+fn head(report: &Report, overview: &Overview, page: Page) -> String {
     let (health, why) = judge(report);
     let head = wrap(&format!("{}: ", health.word()), &why);
     let mut text = head.replacen(health.word(), &page.paint(health.paint(), health.word()), 1);
@@ -68,7 +72,7 @@ pub fn glance(report: &Report, page: Page) -> String {
     text.push_str(&wrap("", &seen));
     text.push_str(&admin_state::render(report, page));
     text.push('\n');
-    write_groups(&mut text, report, page);
+    write_groups(&mut text, report, overview, page);
     text
 }
 
@@ -81,7 +85,7 @@ pub(super) fn column<'a>(
     words.map(|word| word.chars().count()).fold(heading.len(), usize::max).min(most) + 2
 }
 
-fn write_groups(text: &mut String, report: &Report, page: Page) {
+fn write_groups(text: &mut String, report: &Report, overview: &Overview, page: Page) {
     if report.groups.is_empty() {
         return;
     }
@@ -98,7 +102,7 @@ fn write_groups(text: &mut String, report: &Report, page: Page) {
             (None, _) => page.paint(Paint::Bad, &holder),
             (Some(_), _) => page.paint(Paint::Good, &holder),
         };
-        let since = span(group.since_ms);
+        let since = span(overview.last_move(group).map_or(group.since_ms, |it| it.ago_ms));
         let mut what = group.addresses.first().cloned().unwrap_or_default();
         if group.addresses.len() > 1 {
             let _ = write!(what, " and {} more", group.addresses.len() - 1);
@@ -124,7 +128,16 @@ fn write_groups(text: &mut String, report: &Report, page: Page) {
             let all: Vec<String> = group.standings.iter().map(|it| it.words()).collect();
             text.push_str(&wrap("    servers   ", &all.join("; ")));
         }
-        group.services.iter().for_each(|service| write_service(text, service));
+        let is_elsewhere = group.holder.as_ref().is_some_and(|holder| *holder != report.node);
+        // That a service is stopped where its group is not goes without saying.
+        let told = group
+            .services
+            .iter()
+            .filter(|it| !is_elsewhere || it.state != "stopped" || it.as_routing().is_some());
+        told.for_each(|service| write_service(text, service));
+        for (server, states) in overview.others(group) {
+            text.push_str(&wrap(&format!("    on {server}: "), &states));
+        }
     }
     text.push('\n');
 }
@@ -139,7 +152,7 @@ fn write_service(text: &mut String, service: &ServiceReport) {
     }
 }
 
-fn write_members(text: &mut String, report: &Report, page: Page) {
+fn write_members(text: &mut String, report: &Report, overview: &Overview, page: Page) {
     let names = report.peers.iter().map(|peer| peer.name.as_str()).chain([report.node.as_str()]);
     let names = column("MEMBER", names, 16);
     // The links share the rest of the page, less the word `witness`.
@@ -154,7 +167,7 @@ fn write_members(text: &mut String, report: &Report, page: Page) {
     let _ = writeln!(text, "{}  this node", page.fit(&report.node, names - 2));
     let mut is_whole = true;
     for peer in &report.peers {
-        let word = format!("{:11}", peer.state.word());
+        let word = format!("{:11}", overview.word(peer));
         let paint = match peer.state {
             PeerState::Alive => Paint::Good,
             PeerState::Left => Paint::Warning,

@@ -11,6 +11,7 @@ use crate::commands::{status, why};
 use crate::control::follow::Sight;
 use crate::control::protocol::Picture;
 use crate::control::report::Report;
+use crate::control::report::overview::Overview;
 use crate::system::text::{Page, Paint};
 
 pub use self::action::Action;
@@ -52,6 +53,7 @@ enum View {
 #[derive(Debug)]
 pub struct Top {
     sight: Option<Sight>,
+    overview: Overview,
     /// The chosen group, counted from 1; 0 is all groups.
     chosen: usize,
     view: View,
@@ -83,6 +85,7 @@ impl Default for Top {
     fn default() -> Self {
         Self {
             sight: None,
+            overview: Overview::default(),
             chosen: 0,
             view: View::Overview,
             above: 0,
@@ -96,7 +99,11 @@ impl Default for Top {
 impl Top {
     /// Takes in what is known of the daemon now.
     pub fn see(&mut self, sight: Sight) {
-        self.sight = Some(sight);
+        self.see_with(sight, Overview::default());
+    }
+
+    pub(crate) fn see_with(&mut self, sight: Sight, overview: Overview) {
+        (self.sight, self.overview) = (Some(sight), overview);
         let groups = self.report().map_or(0, |report| report.groups.len());
         self.chosen = self.chosen.min(groups);
     }
@@ -189,13 +196,14 @@ impl Top {
             }
             (Some(Sight::Picture(Picture::Report(report))), View::Why) => {
                 let plain = Page { is_coloured: false, ..page };
-                let text = why::render(report, self.group(), plain).unwrap_or_else(|why| why);
+                let text = why::render_with(report, &self.overview, self.group(), plain)
+                    .unwrap_or_else(|why| why);
                 let lines: Vec<&str> = text.lines().collect();
                 let above = self.above.min(lines.len().saturating_sub(1));
                 lines[above..].iter().copied().map(Line::from).collect()
             }
             (Some(Sight::Picture(Picture::Report(report))), View::Overview) => {
-                overview::lines(report, self.chosen, page, width)
+                overview::lines(report, &self.overview, self.chosen, page, width)
             }
         };
         let below = self.foot(width);

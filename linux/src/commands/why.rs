@@ -2,6 +2,7 @@
 
 use core::fmt::Write;
 
+use crate::control::report::overview::Overview;
 use crate::control::report::{
     GroupReport, GroupRole, PeerState, Report, VoterReport, WatchdogResetReport,
 };
@@ -12,6 +13,15 @@ use crate::system::text::{Page, Paint, list, span, unknown, wrap};
 /// # Errors
 /// There is no such group; the error names the existing ones.
 pub fn render(report: &Report, group: Option<&str>, page: Page) -> Result<String, String> {
+    render_with(report, &Overview::default(), group, page)
+}
+
+pub(crate) fn render_with(
+    report: &Report,
+    overview: &Overview,
+    group: Option<&str>,
+    page: Page,
+) -> Result<String, String> {
     let chosen: Vec<&GroupReport> = report
         .groups
         .iter()
@@ -23,11 +33,12 @@ pub fn render(report: &Report, group: Option<&str>, page: Page) -> Result<String
             None => "the settings have no group".to_owned(),
         });
     }
-    let texts: Vec<String> = chosen.iter().map(|group| one(report, group, page)).collect();
+    let texts: Vec<String> =
+        chosen.iter().map(|group| one(report, overview, group, page)).collect();
     Ok(texts.join("\n"))
 }
 
-fn one(report: &Report, group: &GroupReport, page: Page) -> String {
+fn one(report: &Report, overview: &Overview, group: &GroupReport, page: Page) -> String {
     let me = &report.node;
     let head = match (&group.holder, group.role) {
         (_, GroupRole::Stuck) => {
@@ -49,6 +60,7 @@ fn one(report: &Report, group: &GroupReport, page: Page) -> String {
     let mut text = wrap(&format!("{} ", group.name), &head).replacen(&group.name, &painted, 1);
     let (role, since) = (group.role.word(), span(group.since_ms));
     text.push_str(&wrap("  ", &format!("{me} has been {role} for {since}: {}", group.reason)));
+    text.extend(overview.last_move(group).map(|last| wrap("  last move: ", &last.sentence())));
     if !group.addresses.is_empty() {
         text.push_str(&wrap("  addresses: ", &group.addresses.join(", ")));
     }

@@ -9,7 +9,8 @@ use std::time::Duration as Wait;
 use lifesign_core::time::{Duration, Instant};
 use socket2::{Domain, SockAddr, Socket, Type};
 
-use super::protocol::{LONGEST_RESPONSE, Request, Response, VERSION, Versioned};
+use super::protocol::{Command, LONGEST_RESPONSE, Request, Response, VERSION, Versioned};
+use crate::control::report::overview::Overview;
 use crate::system::{clock, error_text};
 
 /// Sends `request` to the daemon at `path`, and waits at most about `limit` for the answer.
@@ -17,9 +18,23 @@ use crate::system::{clock, error_text};
 /// # Errors
 /// Says why there is no answer.
 pub fn ask(path: &Path, request: &Request, limit: Duration) -> Result<Response, AskError> {
+    exchange(path, request, limit).map(|received| received.response)
+}
+
+/// Asks for a report, and returns the answer with its overview, which is empty if it has none.
+pub(crate) fn ask_status(path: &Path, limit: Duration) -> Result<(Response, Overview), AskError> {
+    #[derive(Default, serde::Deserialize)]
+    struct Beside {
+        overview: Overview,
+    }
+    let received = exchange(path, &Request::new(Command::Status, None), limit)?;
+    let Beside { overview } = serde_json::from_str(&received.line).unwrap_or_default();
+    Ok((received.response, overview))
+}
+
+fn exchange(path: &Path, request: &Request, limit: Duration) -> Result<ReceivedLine, AskError> {
     let until = clock::now() + limit;
-    let mut conversation = Conversation::begin(path, request, limit)?;
-    conversation.receive(Some(until)).map(|received| received.response)
+    Conversation::begin(path, request, limit)?.receive(Some(until))
 }
 
 /// A connection on which one request was sent, and its answers arrive.

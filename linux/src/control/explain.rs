@@ -10,6 +10,9 @@ use lifesign_core::time::Instant;
 
 use crate::system::text::{list, span};
 
+/// Why a group is claimed that has had no holder.
+pub(crate) const UNHELD: &str = "no node has held the group since this node started";
+
 /// A sentence, and what would have to happen to change it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Explanation {
@@ -42,7 +45,7 @@ pub fn reason(reason: Reason, names: Names<'_>) -> String {
     let Names { member: name, group } = names;
     match reason {
         Reason::Start => "nothing has changed since this node started".to_owned(),
-        Reason::Unheld => "no node has held the group since this node started".to_owned(),
+        Reason::Unheld => UNHELD.to_owned(),
         Reason::Free => "no node has taken the group since this node released it".to_owned(),
         Reason::HolderLost(node) => {
             format!("the holder {} fell silent on every link", name(node))

@@ -14,8 +14,9 @@ use std::time::Duration as Wait;
 
 use lifesign_core::time::{Duration, Instant};
 
-use super::client::{Conversation, ask};
-use super::protocol::{Command, Picture, Request, Response};
+use super::client::{Conversation, ask_status};
+use super::protocol::{Picture, Request, Response};
+use crate::control::report::overview::Overview;
 use crate::system::clock;
 
 /// How long the daemon has to answer.
@@ -51,7 +52,7 @@ enum Wake {
 #[derive(Debug)]
 pub struct Follower {
     wake: SyncSender<Wake>,
-    sights: Receiver<Sight>,
+    sights: Receiver<(Sight, Overview)>,
     bell: UnixStream,
 }
 
@@ -83,6 +84,10 @@ impl Follower {
     /// Returns what is new, if anything is.
     #[must_use]
     pub fn news(&self) -> Option<Sight> {
+        self.news_with_overview().map(|(sight, _)| sight)
+    }
+
+    pub(crate) fn news_with_overview(&self) -> Option<(Sight, Overview)> {
         let mut rings = [0; 64];
         while (&self.bell).read(&mut rings).is_ok_and(|len| len == rings.len()) {}
         self.sights.try_iter().last()
@@ -115,7 +120,7 @@ fn watch(control: &Path, wake: &SyncSender<Wake>) {
 struct Asker {
     path: PathBuf,
     woken: Receiver<Wake>,
-    tell: SyncSender<Sight>,
+    tell: SyncSender<(Sight, Overview)>,
     rope: UnixStream,
     asked: Instant,
     looked: Option<Instant>,
@@ -125,7 +130,12 @@ impl Asker {
     fn run(mut self) {
         loop {
             self.asked = clock::now();
-            let sight = match ask(&self.path, &Request::new(Command::Status, None), LIMIT) {
+            let mut overview = Overview::default();
+            let answer = ask_status(&self.path, LIMIT).map(|(response, beside)| {
+                overview = beside;
+                response
+            });
+            let sight = match answer {
                 Ok(Response::Report { report }) => Sight::Picture(Picture::Report(report)),
                 Ok(Response::Witness { report }) => Sight::Picture(Picture::Witness(report)),
                 Ok(Response::Refused { reason }) => Sight::Gone(reason),
@@ -133,7 +143,7 @@ impl Asker {
                 Err(error) => Sight::Gone(error.to_string()),
             };
             // Waits while the last one has not been fetched: nobody needs more of them.
-            if self.tell.send(sight).is_err() {
+            if self.tell.send((sight, overview)).is_err() {
                 return;
             }
             let _ = (&self.rope).write(&[0]);
@@ -175,6 +185,7 @@ impl Asker {
 mod tests {
     use super::*;
     use crate::control::notice::Notice;
+    use crate::control::protocol::Command;
     use crate::control::report::tests::good;
     use crate::control::server::Control;
     use crate::settings::tests::Folder;

@@ -12,6 +12,7 @@ pub use self::calm::Calm;
 pub use self::holding::Holding;
 pub use self::next_failure::NextFailure;
 use crate::control::report::Report;
+use crate::control::report::overview::Overview;
 use crate::control::verdict::{Health, judge};
 
 /// The state of a cluster in a few sentences, without full stops.
@@ -50,13 +51,19 @@ pub struct Summarised<'r> {
     #[serde(flatten)]
     report: &'r Report,
     summary: Summary,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    overview: Option<&'r Overview>,
 }
 
 impl<'r> Summarised<'r> {
     /// Adds its summary to `report`.
     #[must_use]
     pub fn new(report: &'r Report) -> Self {
-        Self { report, summary: Summary::new(report) }
+        Self { report, summary: Summary::new(report), overview: None }
+    }
+
+    pub(crate) fn with(self, overview: &'r Overview) -> Self {
+        Self { overview: Some(overview), ..self }
     }
 }
 

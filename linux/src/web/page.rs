@@ -13,6 +13,7 @@ use self::text::Text;
 use super::response::{Kind, Response, Status};
 use crate::control::follow::Sight;
 use crate::control::protocol::Picture;
+use crate::control::report::overview::Overview;
 use crate::control::verdict::Health;
 
 /// The style, as it stands in the page.
@@ -21,8 +22,9 @@ pub(super) const STYLE: &str = include_str!("page/style.css");
 pub(super) const SCRIPT: &str = include_str!("page/script.js");
 
 /// Returns the whole page, with a form if there `are_actions`.
-pub(super) fn document(sight: &Sight, are_actions: bool) -> String {
-    let mut body = format!("<p id=\"lost\" role=\"alert\" hidden></p>\n{}\n", state(sight));
+pub(super) fn document(sight: &Sight, overview: &Overview, are_actions: bool) -> String {
+    let mut body =
+        format!("<p id=\"lost\" role=\"alert\" hidden></p>\n{}\n", state(sight, overview));
     if let Sight::Picture(Picture::Report(report)) = sight
         && are_actions
     {
@@ -63,10 +65,10 @@ fn frame(title: &str, head: &str, body: &str) -> String {
 }
 
 /// Returns the part of the page that changes, in one line.
-pub(super) fn state(sight: &Sight) -> String {
+pub(super) fn state(sight: &Sight, overview: &Overview) -> String {
     let mut html = format!("<main data-title=\"{}\">", Text(&title(sight)));
     match sight {
-        Sight::Picture(Picture::Report(report)) => cluster::write(&mut html, report),
+        Sight::Picture(Picture::Report(report)) => cluster::write(&mut html, report, overview),
         Sight::Picture(Picture::Witness(report)) => witness::write(&mut html, report),
         Sight::Gone(why) => {
             let verdict = Verdict { class: "down", mark: "✗", word: "NO ANSWER", why };

@@ -15,6 +15,7 @@ use super::token::Token;
 use super::{metrics, page};
 use crate::control::follow::Sight;
 use crate::control::protocol::{Picture, Request as Order};
+use crate::control::report::overview::Overview;
 use crate::control::summary::Summarised;
 
 /// The age at which what is known of the daemon is too old to be shown.
@@ -41,6 +42,7 @@ pub(super) struct Site {
     token: Option<Token>,
     policy: String,
     sight: Sight,
+    overview: Overview,
     seen: Option<Instant>,
 }
 
@@ -53,7 +55,14 @@ impl Site {
             hash(page::STYLE),
             hash(page::SCRIPT)
         );
-        Self { names, token, policy, sight: Sight::Gone(String::new()), seen: None }
+        Self {
+            names,
+            token,
+            policy,
+            sight: Sight::Gone(String::new()),
+            overview: Overview::default(),
+            seen: None,
+        }
     }
 
     /// Returns the Content-Security-Policy of every answer.
@@ -62,13 +71,13 @@ impl Site {
     }
 
     /// Takes in what is known of the daemon now.
-    pub(super) fn see(&mut self, sight: Sight, now: Instant) {
-        (self.sight, self.seen) = (sight, Some(now));
+    pub(super) fn see(&mut self, (sight, overview): (Sight, Overview), now: Instant) {
+        (self.sight, self.overview, self.seen) = (sight, overview, Some(now));
     }
 
     /// Returns the present state as a server-sent event.
     pub(super) fn event(&self) -> Arc<[u8]> {
-        format!("data: {}\n\n", page::state(&self.sight)).into_bytes().into()
+        format!("data: {}\n\n", page::state(&self.sight, &self.overview)).into_bytes().into()
     }
 
     pub(super) fn answer(&self, request: &Request, now: Instant) -> Answer {
@@ -82,7 +91,7 @@ impl Site {
             (Method::Get | Method::Head, "/") => Answer::Now(Response::new(
                 Status::Ok,
                 Kind::Html,
-                page::document(&self.sight, self.token.is_some()),
+                page::document(&self.sight, &self.overview, self.token.is_some()),
             )),
             (Method::Get | Method::Head, "/status.json") => Answer::Now(self.json()),
             (Method::Get | Method::Head, "/metrics") => Answer::Now(self.metrics()),
@@ -126,7 +135,7 @@ impl Site {
     fn json(&self) -> Response {
         let text = match &self.sight {
             Sight::Picture(Picture::Report(report)) => {
-                serde_json::to_string_pretty(&Summarised::new(report))
+                serde_json::to_string_pretty(&Summarised::new(report).with(&self.overview))
             }
             Sight::Picture(Picture::Witness(report)) => serde_json::to_string_pretty(report),
             Sight::Gone(why) => {

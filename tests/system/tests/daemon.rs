@@ -27,6 +27,7 @@ mod names;
 mod network_changes;
 mod notify;
 mod outages;
+mod overview;
 mod place;
 mod promoted;
 mod ready;

@@ -2,6 +2,7 @@
 
 use super::line::{Line, wrapped};
 use crate::commands::status::{column, mark};
+use crate::control::report::overview::Overview;
 use crate::control::report::{GroupReport, GroupRole, PeerKind, PeerState, Report};
 use crate::control::summary::{Holding, Summary};
 use crate::system::text::{Page, Paint, span};
@@ -10,7 +11,13 @@ use crate::system::text::{Page, Paint, span};
 const NAME_LEN: usize = 16;
 
 /// Returns the lines for `report`; `chosen` is the chosen group, counted from 1.
-pub(super) fn lines(report: &Report, chosen: usize, page: Page, width: usize) -> Vec<Line> {
+pub(super) fn lines(
+    report: &Report,
+    overview: &Overview,
+    chosen: usize,
+    page: Page,
+    width: usize,
+) -> Vec<Line> {
     let summary = Summary::new(report);
     let verdict = summary.verdict;
     let mut lines = wrapped(verdict.paint(), verdict.word(), &summary.why, width);
@@ -27,7 +34,7 @@ pub(super) fn lines(report: &Report, chosen: usize, page: Page, width: usize) ->
         lines.extend(wrapped(Paint::Warning, "NOW", change, width));
     }
     lines.push(Line::default());
-    add_groups(&mut lines, report, chosen, page);
+    add_groups(&mut lines, report, overview, chosen, page);
     if let Some(next) = &summary.next_failure {
         lines.push(Line::default());
         let paint = if next.survived { Paint::Good } else { Paint::Bad };
@@ -38,7 +45,7 @@ pub(super) fn lines(report: &Report, chosen: usize, page: Page, width: usize) ->
         lines.extend(next.effects.iter().map(|effect| Line::from(format!("  {effect}").as_str())));
     }
     lines.push(Line::default());
-    add_members(&mut lines, report, page);
+    add_members(&mut lines, report, overview, page);
     if summary.calm.is_calm {
         lines.push(Line::painted(Paint::Heading, &format!("  calm: {}", summary.calm.text)));
     }
@@ -57,7 +64,13 @@ pub(super) fn lines(report: &Report, chosen: usize, page: Page, width: usize) ->
     lines
 }
 
-fn add_groups(lines: &mut Vec<Line>, report: &Report, chosen: usize, page: Page) {
+fn add_groups(
+    lines: &mut Vec<Line>,
+    report: &Report,
+    overview: &Overview,
+    chosen: usize,
+    page: Page,
+) {
     let names = report.groups.iter().map(|group| group.name.as_str());
     let names = column("GROUP", names, NAME_LEN);
     let holders = report.groups.iter().filter_map(|group| group.holder.as_deref());
@@ -69,12 +82,16 @@ fn add_groups(lines: &mut Vec<Line>, report: &Report, chosen: usize, page: Page)
         let mut line = Line::from(format!("{mark}{}  ", page.fit(&group.name, names - 2)).as_str());
         let holder = group.holder.as_deref().unwrap_or("nobody");
         line.add(Some(paint(group)), page.fit(holder, holders - 2));
-        let (since, why) = match Holding::new(report, group) {
+        let (since, why) = match Holding::with(report, overview, group) {
             Some(known) => (span(known.since_ms), known.why.to_owned()),
             None => (String::new(), format!("{holder} knows")),
         };
         line.add(None, format!("  {since:14}{why}"));
         lines.push(line);
+        let servers = overview.servers(group, &report.node).into_iter();
+        lines.extend(
+            servers.map(|(server, states)| Line::from(&*format!("    on {server}: {states}"))),
+        );
     }
 }
 
@@ -85,7 +102,7 @@ const fn paint(group: &GroupReport) -> Paint {
     }
 }
 
-fn add_members(lines: &mut Vec<Line>, report: &Report, page: Page) {
+fn add_members(lines: &mut Vec<Line>, report: &Report, overview: &Overview, page: Page) {
     let names = report.peers.iter().map(|peer| peer.name.as_str()).chain([report.node.as_str()]);
     let names = column("MEMBER", names, NAME_LEN);
     let links: Vec<usize> =
@@ -104,7 +121,7 @@ fn add_members(lines: &mut Vec<Line>, report: &Report, page: Page) {
             PeerState::Left => Paint::Warning,
             PeerState::Lost | PeerState::Unmet | PeerState::OneWay => Paint::Bad,
         };
-        line.add(Some(paint), format!("{:11}", peer.state.word()));
+        line.add(Some(paint), format!("{:11}", overview.word(peer)));
         for (link, width) in report.links.iter().zip(&links) {
             let mark = mark(peer, &link.name, page).to_string();
             line.add(None, page.fit(&mark, *width));

@@ -1,5 +1,7 @@
 //! Since when a group has its holder, and why.
 
+use crate::control::explain::UNHELD;
+use crate::control::report::overview::Overview;
 use crate::control::report::{GroupReport, Report};
 
 /// What the reporting node knows of the last change of a holder.
@@ -12,6 +14,16 @@ pub struct Holding<'r> {
 }
 
 impl<'r> Holding<'r> {
+    /// Returns what is known of the last move, or else what the report alone tells.
+    pub(crate) fn with(
+        report: &'r Report,
+        overview: &'r Overview,
+        group: &'r GroupReport,
+    ) -> Option<Self> {
+        let moved = overview.last_move(group).map(|it| Self { since_ms: it.ago_ms, why: &it.why });
+        moved.or_else(|| Self::new(report, group))
+    }
+
     /// Returns what is known, or nothing if only the holder knows.
     #[must_use]
     pub fn new(report: &'r Report, group: &'r GroupReport) -> Option<Self> {
@@ -31,7 +43,8 @@ impl<'r> Holding<'r> {
 /// Returns why this node has claimed the group that it holds, if that is among the last decisions.
 fn claimed_because<'r>(report: &'r Report, group: &GroupReport) -> Option<&'r str> {
     let start = format!("claims {} (token {}): ", group.name, group.token);
-    report.decisions.iter().find_map(|decision| decision.text.strip_prefix(&start))
+    let why = report.decisions.iter().find_map(|decision| decision.text.strip_prefix(&start))?;
+    Some(if why == UNHELD { "it is the first holder since its start" } else { why })
 }
 
 #[cfg(test)]
@@ -51,6 +64,8 @@ mod tests {
         let text = "claims www (token 17): the holder beta fell silent on every link".to_owned();
         report.decisions.push(Decision { ago_ms: 7_381_000, text });
         assert_eq!(why(&report), Some("the holder beta fell silent on every link"));
+        report.decisions.last_mut().unwrap().text = format!("claims www (token 17): {UNHELD}");
+        assert_eq!(why(&report), Some("it is the first holder since its start"));
         report.groups[0].token = 18;
         assert_eq!(why(&report), Some("the group has started"), "that was an earlier claim");
     }

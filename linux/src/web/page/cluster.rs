@@ -4,6 +4,7 @@ use core::fmt::Write;
 
 use super::text::Text;
 use super::{Verdict, heading};
+use crate::control::report::overview::Overview;
 use crate::control::report::{
     GroupReport, GroupRole, NodeState, PeerKind, PeerReport, PeerState, Report,
 };
@@ -14,7 +15,7 @@ use crate::system::text::span;
 const MOST_LINES: usize = 12;
 
 /// Writes the state of a cluster.
-pub(super) fn write(html: &mut String, report: &Report) {
+pub(super) fn write(html: &mut String, report: &Report, overview: &Overview) {
     let summary = Summary::new(report);
     let state = match report.state {
         NodeState::Booting => "starting",
@@ -31,7 +32,8 @@ pub(super) fn write(html: &mut String, report: &Report) {
         write_list(html, "moving", &summary.under_way);
         html.push_str("</section>");
     }
-    write_groups(html, report);
+    write_groups(html, report, overview);
+    write_services(html, report, overview);
     if let Some(next) = &summary.next_failure {
         heading(html, "next", "The next failure");
         let (class, mark, word) = match next.survived {
@@ -42,7 +44,7 @@ pub(super) fn write(html: &mut String, report: &Report) {
         write_list(html, "", &next.effects);
         html.push_str("</section>");
     }
-    write_members(html, report);
+    write_members(html, report, overview);
     write_alerts(html, report);
     write_moves(html, report);
     let mark = if summary.calm.is_calm { "Calm" } else { "Restless" };
@@ -57,7 +59,7 @@ fn write_list(html: &mut String, class: &str, lines: &[String]) {
     html.push_str("</ul>");
 }
 
-fn write_groups(html: &mut String, report: &Report) {
+fn write_groups(html: &mut String, report: &Report, overview: &Overview) {
     heading(html, "groups", "Who holds what");
     if report.groups.is_empty() {
         html.push_str("<p>The settings have no group.</p></section>");
@@ -74,7 +76,7 @@ fn write_groups(html: &mut String, report: &Report) {
             (None, _) if group.disabled => ("degraded", "nobody (disabled)"),
             (None, _) => ("down", "nobody"),
         };
-        let (since, why) = match Holding::new(report, group) {
+        let (since, why) = match Holding::with(report, overview, group) {
             Some(known) => (format!("for {}", span(known.since_ms)), known.why.to_owned()),
             None => (String::new(), format!("{holder} knows why: see its page")),
         };
@@ -92,6 +94,21 @@ fn write_groups(html: &mut String, report: &Report) {
     html.push_str("</tbody></table></section>");
 }
 
+fn write_services(html: &mut String, report: &Report, overview: &Overview) {
+    let mut lines = Vec::new();
+    for group in &report.groups {
+        let servers = overview.servers(group, &report.node).into_iter();
+        lines.extend(
+            servers.map(|(server, states)| format!("{} on {server}: {states}", group.name)),
+        );
+    }
+    if !lines.is_empty() {
+        heading(html, "services", "Services and checks");
+        write_list(html, "", &lines);
+        html.push_str("</section>");
+    }
+}
+
 /// Returns what would bring a group back that nobody holds.
 fn remedies(group: &GroupReport) -> String {
     let remedies = group.would_change.iter().filter(|_| group.holder.is_none());
@@ -102,7 +119,7 @@ fn remedies(group: &GroupReport) -> String {
     format!("<small>until {}</small>", said.join(", or "))
 }
 
-fn write_members(html: &mut String, report: &Report) {
+fn write_members(html: &mut String, report: &Report, overview: &Overview) {
     heading(html, "members", "Members and links");
     html.push_str("<table><thead><tr><th scope=\"col\">Member</th><th scope=\"col\">State</th>");
     for link in &report.links {
@@ -135,7 +152,7 @@ fn write_members(html: &mut String, report: &Report) {
             html,
             "<tr><th scope=\"row\">{}{kind}</th><td class=\"{class}\">{}</td>",
             Text(&peer.name),
-            peer.state.word()
+            overview.word(peer)
         );
         for link in &report.links {
             html.push_str(link_cell(peer, &link.name));

@@ -4,6 +4,7 @@
   const lost = document.getElementById("lost");
   let source = null;
   let heard = Date.now();
+  let opened = heard;
 
   // Changes only what differs, so that focus, selection and screen readers stay where they are.
   const adapt = (old, now) => {
@@ -39,7 +40,7 @@
     if (source) source.close();
     source = null;
     if (document.hidden) return;
-    heard = Date.now();
+    opened = heard = Date.now();
     source = new EventSource("events");
     source.onmessage = show;
   };
@@ -51,8 +52,10 @@
     if (lost.hidden) {
       lost.textContent = `No connection since ${new Date(heard).toLocaleTimeString()}: this is old.`;
       lost.hidden = false;
+      document.title = "No connection: lifesign";
     }
-    if (!source || source.readyState === EventSource.CLOSED) {
+    // A connection that was cut looks open for minutes.
+    if (Date.now() - opened >= 5000) {
       const since = heard;
       follow();
       heard = since;
