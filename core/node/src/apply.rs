@@ -40,7 +40,7 @@ pub enum Input {
 }
 
 /// Why a server does not take a file.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub enum Refusal {
     /// It does not answer.
@@ -54,7 +54,7 @@ pub enum Refusal {
 }
 
 /// How far a file has come that was given to this server.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub enum Stage {
     /// This server reads it.
@@ -72,7 +72,7 @@ pub enum Stage {
 }
 
 /// A file that was given to this server.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 #[non_exhaustive]
 pub struct Application {
     /// How far it has come.
@@ -92,7 +92,7 @@ pub struct Application {
 }
 
 /// How far one server is with a file.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 enum Progress {
     Judging,
     /// It is good, and ready for its place.
@@ -102,7 +102,7 @@ enum Progress {
 }
 
 /// A file that another server offers.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Hash)]
 struct Offer {
     file: FileId,
     progress: Progress,
@@ -111,7 +111,7 @@ struct Offer {
 }
 
 /// Files that go to all servers, from this one or another.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, Hash)]
 pub(crate) struct Apply {
     pub(crate) own: Option<Application>,
     offer: Option<Offer>,

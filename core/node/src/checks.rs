@@ -15,7 +15,7 @@ use crate::effect::{Effects, Job, JobId};
 use crate::input::Outcome;
 
 /// The checks of one group.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, Hash)]
 pub struct Checks {
     all: Vec<Check>,
     is_ready: bool,
@@ -23,7 +23,7 @@ pub struct Checks {
 }
 
 /// One check, and what has come of it.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 #[non_exhaustive]
 pub struct Check {
     /// Its configuration.

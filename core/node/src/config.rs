@@ -13,7 +13,7 @@ use crate::service::Probes;
 
 /// Stands for a part of the configuration that a node only compares with an earlier one, such as a
 /// command line.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Fingerprint(u64);
 
 impl From<u64> for Fingerprint {
@@ -23,7 +23,7 @@ impl From<u64> for Fingerprint {
 }
 
 /// The configuration of one server.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub struct Config {
     /// The groups by their numbers; a vacant number has the default.
@@ -45,7 +45,7 @@ pub struct Config {
 }
 
 /// One group.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub struct GroupConfig {
     /// The servers that may hold it, the preferred first.
@@ -91,7 +91,7 @@ impl Default for GroupConfig {
 }
 
 /// Where the effect of a service is.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub enum Site {
     /// On this machine.
@@ -104,7 +104,7 @@ pub enum Site {
 }
 
 /// One service.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub struct ServiceConfig {
     /// Its name, with that of its group.
@@ -126,7 +126,7 @@ pub struct ServiceConfig {
 }
 
 /// One health check.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub struct CheckConfig {
     /// All of its configuration.
@@ -146,7 +146,7 @@ pub struct CheckConfig {
 }
 
 /// A promotable service.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub struct ReplicaConfig {
     /// Whether it can say how advanced it is.
@@ -156,7 +156,7 @@ pub struct ReplicaConfig {
 }
 
 /// What fences one server.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub struct FenceConfig {
     /// How the devices are called.
@@ -166,7 +166,7 @@ pub struct FenceConfig {
 }
 
 /// A dongle with reset lines.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct DongleConfig {
     pub(crate) link: LinkId,
     pub(crate) resets: NodeSet,

@@ -14,7 +14,7 @@ use lifesign_core::time::{Duration, Instant};
 use crate::failures::Budget;
 
 /// How the checks of a group are on one node; the later, the worse.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[non_exhaustive]
 pub enum Health {
     /// It can serve, and its failed checks have this weight.
@@ -24,7 +24,7 @@ pub enum Health {
 }
 
 /// What the checks of one group have lately done on this node.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, Hash)]
 pub struct Damper {
     health: Option<Health>,
     /// When the checks last got better.

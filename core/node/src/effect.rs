@@ -24,7 +24,7 @@ use crate::sweep::Fate;
 use crate::watchdog::Limit;
 
 /// Something to carry out.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub enum Effect {
     /// Give the node the frames, notes and answers of dongles that have arrived.
@@ -109,7 +109,7 @@ pub enum Effect {
 }
 
 /// Why a process ends.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub enum Exit {
     /// The node has left gracefully, and is to start again if there is a reason.
@@ -123,7 +123,7 @@ pub enum Exit {
 }
 
 /// What servers tell each other beside the heartbeats.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub enum Note {
     /// How well the sender could serve its groups, by the configuration with this digest.
@@ -147,7 +147,7 @@ pub enum Note {
 }
 
 /// Until when the virtual IPs of a group are to answer.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub struct Lease {
     /// The group.
@@ -159,7 +159,7 @@ pub struct Lease {
 }
 
 /// What is to be done for a lease.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub enum LeaseStep {
     /// Take the addresses, then the routes.
@@ -171,7 +171,7 @@ pub enum LeaseStep {
 }
 
 /// What is up of a group.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub struct Supervision {
     /// Under which token, if anything may be.
@@ -181,11 +181,11 @@ pub struct Supervision {
 }
 
 /// Names a job while it runs.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct JobId(u32);
 
 /// A command of a service.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub struct ServiceCommand {
     /// The group.
@@ -201,7 +201,7 @@ pub struct ServiceCommand {
 }
 
 /// A program to run.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub enum Job {
     /// A command for a group that is up under this token.
@@ -219,7 +219,7 @@ pub enum Job {
 }
 
 /// What must outlive the process.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub enum Save {
     /// The tokens up to this one are used.
@@ -233,7 +233,7 @@ pub enum Save {
 }
 
 /// What people are told once. What lasts is an [alert](crate::alert).
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub enum News {
     /// The engine has decided something.
@@ -269,7 +269,7 @@ pub enum News {
 }
 
 /// The effects that wait to be carried out, and the jobs that have not ended.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, Hash)]
 pub(crate) struct Effects {
     waiting: VecDeque<Effect>,
     jobs: Vec<(JobId, Job)>,

@@ -9,7 +9,7 @@ use lifesign_core::node::NodeId;
 use crate::standing::{ReplicaRole, Standing};
 
 /// What speaks against a promotion; the later, the graver.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[non_exhaustive]
 pub enum Objection {
     /// This server has not said yet what matters.

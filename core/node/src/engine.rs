@@ -94,7 +94,7 @@ pub trait Driven: Deref<Target = Engine> {
 }
 
 /// An engine of which nothing is recorded.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 pub struct Unrecorded(Engine);
 
 impl Unrecorded {

@@ -25,7 +25,7 @@ use crate::service::Action;
 type Cause = (Option<(usize, Action)>, String);
 
 /// How often a group may move away from one node because something has failed.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Budget {
     pub(crate) window: Duration,
     pub(crate) share: usize,
@@ -40,7 +40,7 @@ impl Budget {
 }
 
 /// What has failed of one group on this node.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Failures {
     /// How long a failure counts.
     window: Duration,
@@ -60,7 +60,7 @@ pub struct Failures {
 }
 
 /// How often one service was restarted in place.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct Restarts {
     /// How often that may be within the window.
     most: usize,

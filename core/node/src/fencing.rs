@@ -26,7 +26,7 @@ const SILENT_AFTER: u64 = 5;
 pub(crate) type Start = (NodeId, Option<BootId>);
 
 /// Who is being fenced, and how.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 pub struct Fencing {
     targets: Vec<Target>,
     lines: ResetLines,
@@ -41,7 +41,7 @@ pub struct Fencing {
 }
 
 /// One start of one server that is being fenced, for those claims that wait for it.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 #[non_exhaustive]
 pub struct Target {
     /// What is tried next.
@@ -60,7 +60,7 @@ pub struct Target {
 }
 
 /// What tries to fence a server.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub enum Means {
     /// The agent of this device.
@@ -72,7 +72,7 @@ pub enum Means {
 }
 
 /// An attempt to fence a server that is over.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub struct Attempt {
     /// The server.

@@ -22,7 +22,7 @@ use crate::config::Fingerprint;
 const KEEP: Duration = Duration::from_millis(60_000);
 
 /// One interface, or several that are judged together.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub struct InterfaceConfig {
     /// Its name.
@@ -34,7 +34,7 @@ pub struct InterfaceConfig {
 }
 
 /// What is known of this server's interfaces.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 pub struct Interfaces {
     all: Vec<(InterfaceConfig, Condition)>,
     /// The moment from which silence counts.
@@ -44,7 +44,7 @@ pub struct Interfaces {
 }
 
 /// Why a group may be here although its interface is down: no other server does better.
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Clone, Copy, Debug, Default, Hash)]
 pub(crate) struct Fallback {
     /// Until when it is kept, because nobody took it.
     kept_until: Option<Instant>,
@@ -162,7 +162,7 @@ fn is_vacant(group: GroupId, engine: &Engine) -> bool {
 }
 
 /// How an interface is, from the best to the worst.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[non_exhaustive]
 pub enum State {
     /// There are signs of life, or nobody else could serve.
@@ -176,7 +176,7 @@ pub enum State {
 }
 
 /// What this node notices at one moment.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 enum Observation {
     /// No other server is alive.
     Alone,
@@ -187,7 +187,7 @@ enum Observation {
 }
 
 /// How long things must last to count.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 struct Timeouts {
     /// The silence after which an interface is down.
     down: Duration,
@@ -197,7 +197,7 @@ struct Timeouts {
 }
 
 /// The state of an interface, damped so that a blink or a start does not count.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 struct Condition {
     state: State,
     /// When the state began, or will begin to count.

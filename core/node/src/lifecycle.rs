@@ -44,7 +44,7 @@ pub enum Step {
 }
 
 /// How far a group is.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub enum Progress {
     /// Nothing of it is up.
@@ -68,7 +68,7 @@ pub enum Progress {
 }
 
 /// How far one group is on its way up or down.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 pub struct Lifecycle {
     progress: Progress,
     /// By which each service is asked before its start and after its stop, or not.
@@ -84,7 +84,7 @@ pub struct Lifecycle {
 }
 
 /// The conventions of one service.
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Clone, Copy, Debug, Default, Hash)]
 struct Conventions {
     /// That of what runs, or ran last.
     present: Probes,

@@ -69,7 +69,7 @@ impl Start {
 }
 
 /// One server of a cluster, with all that it decides. The [crate] says how it is run.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 pub struct Node<E> {
     engine: E,
     config: Config,

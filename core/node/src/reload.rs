@@ -10,7 +10,7 @@ use alloc::string::String;
 use lifesign_core::change::Digest;
 
 /// How a configuration differs from the one in force.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub struct File {
     /// By which digest the servers agree on it.
@@ -51,7 +51,7 @@ pub enum Obstacle {
 }
 
 /// Why a process leaves to be started again.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub enum Restart {
     /// The servers name each other by other numbers than it does.
@@ -61,7 +61,7 @@ pub enum Restart {
 }
 
 /// How far a reload is.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub(crate) enum Reading {
     #[default]
     Nothing,
@@ -71,7 +71,7 @@ pub(crate) enum Reading {
 }
 
 /// What is known of the configuration file.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, Hash)]
 pub(crate) struct Reload {
     /// Whether the file is read once the keys are.
     pub(crate) awaits_keys: bool,

@@ -19,7 +19,7 @@ use crate::standing::{ReplicaRole, Score, Standing};
 const CATCH_UP: Duration = Duration::from_millis(200);
 
 /// What is done with a replica while its group is elsewhere.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub enum Task {
     /// It is asked how it is.
@@ -62,7 +62,7 @@ impl Task {
 }
 
 /// What the monitor of a promotable service has found.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub enum Found {
     /// It does not run.
@@ -115,7 +115,7 @@ impl Situation<'_> {
 }
 
 /// What becomes of a candidate.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub enum Verdict {
     /// It is not known yet.
@@ -131,7 +131,7 @@ pub enum Verdict {
 }
 
 /// The replica of one promotable service on this server.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, Hash)]
 pub struct Replica {
     found: Option<Found>,
     /// When the monitor is asked next; at once if there is none.

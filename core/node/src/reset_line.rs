@@ -13,7 +13,7 @@ use lifesign_core::reset::{Arm, Asker, Outcome, RequestId, ResetAnswer, Step};
 use lifesign_core::time::{Duration, Instant};
 
 /// The resets that this node asks dongles for.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 pub(crate) struct ResetLines {
     boot: BootId,
     /// The number of the next request of this start.
@@ -24,7 +24,7 @@ pub(crate) struct ResetLines {
 }
 
 /// A server to be reset for a claim.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 #[non_exhaustive]
 pub struct Reset {
     /// The link of the dongle.
@@ -43,7 +43,7 @@ pub struct Reset {
 }
 
 /// How a reset is.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub enum Status {
     /// The dongle does not answer.

@@ -11,7 +11,7 @@ use crate::config::ServiceConfig;
 use crate::input::{Outcome, Said};
 
 /// When a service is asked whether it runs.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Probes {
     pub(crate) is_asked_first: bool,
     pub(crate) is_verified: bool,
@@ -27,7 +27,7 @@ impl Probes {
 }
 
 /// What a service is asked to do, or is asked about.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Action {
     /// To say whether it runs, before it is started.
     Look,
@@ -73,7 +73,7 @@ impl fmt::Display for Action {
 }
 
 /// How a service is.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub enum State {
     /// It does not run.
@@ -89,7 +89,7 @@ pub enum State {
 }
 
 /// How long a service has been on its way from one state to the other, by its regular answers.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Transition {
     since: Option<Instant>,
 }
@@ -104,7 +104,7 @@ impl Transition {
 }
 
 /// What is wrong with a service.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum Fault {
     Failed(Action),
     Unanswered,
@@ -122,7 +122,7 @@ pub(crate) enum Judged {
 }
 
 /// One service on this server.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 pub struct Service {
     /// By which it was started last. What runs is watched and stopped as it was started.
     pub(crate) present: ServiceConfig,

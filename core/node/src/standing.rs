@@ -19,7 +19,7 @@ const REPEAT: Duration = Duration::from_millis(1000);
 const FORGET: Duration = Duration::from_millis(5000);
 
 /// How well one server could serve one group.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Standing {
     /// The group.
     pub group: GroupId,
@@ -36,7 +36,7 @@ pub struct Standing {
 }
 
 /// How a replica is.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum ReplicaRole {
     /// It has not been asked yet.
     Unknown,
@@ -71,7 +71,7 @@ impl ReplicaRole {
 }
 
 /// How advanced a replica is.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Score {
     /// It was measured after the group had been won under this token.
     pub token: Token,
@@ -92,7 +92,7 @@ pub enum Unready {
 }
 
 /// The standings of all servers.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, Hash)]
 pub(crate) struct Standings {
     own: Vec<Standing>,
     /// Who was alive when they were last told, and under which configuration.
@@ -103,7 +103,7 @@ pub(crate) struct Standings {
 }
 
 /// What one server has said last.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 struct Heard {
     boot: BootId,
     digest: u32,

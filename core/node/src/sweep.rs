@@ -27,7 +27,7 @@ pub enum Finding {
 }
 
 /// Why a sweep is made, which decides what counts as a reason to stop a service.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum Occasion {
     /// The group is elsewhere. Only what says that it runs is stopped.
     Routine,
@@ -38,7 +38,7 @@ pub(crate) enum Occasion {
 }
 
 /// What has become of a service that was not found to be down.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub enum Fate {
     /// It was stopped.
@@ -50,7 +50,7 @@ pub enum Fate {
 }
 
 /// Which command of which service comes next.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 struct Sweep {
     occasion: Occasion,
     /// Those that are not done with, each with its place in the group. The last has its turn.
@@ -110,7 +110,7 @@ impl Sweep {
 }
 
 /// One pass over the services of a group.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 pub(crate) struct Pass {
     pub(crate) group: GroupId,
     sweep: Sweep,

@@ -11,7 +11,7 @@ use lifesign_core::watchdog::fed_until;
 const ARMING: Duration = Duration::from_millis(3000);
 
 /// How the watchdog is.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub enum Device {
     /// There is none, or it cannot be armed.
@@ -26,7 +26,7 @@ pub enum Device {
 }
 
 /// Until when the machine is fed, and because of what no longer.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub struct Limit {
     /// Until when.
@@ -38,7 +38,7 @@ pub struct Limit {
 }
 
 /// When the time of a group that may be up ends.
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Clone, Copy, Debug, Default, Hash)]
 pub(crate) struct End {
     /// The end of its authority, as it was last known.
     authority: Option<Instant>,

@@ -36,7 +36,7 @@ impl Condition {
 }
 
 /// Something that the caller must do or may want to log.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum Event {
     /// This node has another role for a group. With `Starting` and `Stopping`, the caller must

@@ -1,6 +1,6 @@
 //! Everything that can happen in a small cluster, tried.
 //!
-//! The states are those of the real engines and the real witness, of messages on their way, and of
+//! The states are those of the real nodes and the real witness, of messages on their way, and of
 //! what each kernel has up until when by its own clock. True time goes on in coarse units; clocks
 //! run as fast and as slow as is assumed. From the first quiet moment in which somebody holds the
 //! group, every message may come at once, later, twice or never, processes may stop to run or start
@@ -10,12 +10,12 @@
 //! | module | what it is |
 //! |---|---|
 //! | [`setup`] | what is explored: a small cluster, its clocks, and how much may go wrong |
-//! | [`actor`] | one host: the real engine or witness, and what its kernel has up |
+//! | [`actor`] | one host: the real node or witness, and what its kernel has up |
 //! | [`stage`] | every different host and message once, and what each did with each |
 //! | [`state`] | a state of the whole cluster, and everything that can happen next |
 //! | [`law`] | what must hold in every state |
 //! | [`prologue`] | how everything begins |
-//! | [`search`] | breadth first through every state |
+//! | [`search`] | through every state |
 //! | [`list`] | what is explored |
 //! | [`run`] | one exploration from beginning to end |
 //! | [`tell`] | a path told step by step |

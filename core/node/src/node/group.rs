@@ -19,7 +19,7 @@ use crate::service::Service;
 use crate::watchdog::End;
 
 /// One group on one server.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 pub struct Group {
     pub(super) config: GroupConfig,
     /// Whether this server may hold it.

@@ -14,14 +14,14 @@ use crate::effect::{Effect, Save};
 use crate::engine::{Call, Driven};
 
 /// The latest of each kind that is not known to be on the disk.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, Hash)]
 pub(super) struct Saving {
     pending: Vec<Pending>,
     /// The groups that the engine may hold under tokens that are not saved.
     unsaved: GroupSet,
 }
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 struct Pending {
     save: Save,
     retry: Option<Instant>,

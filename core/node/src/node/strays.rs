@@ -14,7 +14,7 @@ use crate::service::Action;
 use crate::sweep::{Fate, Finding, Occasion, Pass, is_local};
 
 /// The sweeps of one group.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, Hash)]
 pub(super) struct Strays {
     /// When the next one begins. There is none while the group is up, or one is under way.
     pub(super) due: Option<Instant>,

@@ -31,7 +31,7 @@ pub enum Wake {
 
 /// What comes next in a turn. The engine's events are carried out before each phase from `Kernel`
 /// on, and before `Beat`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 enum Phase {
     Links,
     /// The choice between the fast path and a full turn.
@@ -55,7 +55,7 @@ enum Phase {
 }
 
 /// How far a turn is.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 pub(super) struct Turn {
     phase: Phase,
     /// Whether it has to look at every part.

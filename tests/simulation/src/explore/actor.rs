@@ -1,17 +1,23 @@
-//! One host as the exploration sees it: the real engine or witness, and what its kernel has up.
+//! One host as the exploration sees it: the real node or witness, and what its kernel has up.
 
-use lifesign_core::engine::{Engine, Event};
+use lifesign_core::engine::Engine;
+use lifesign_core::frame::MAX_FRAME_LEN;
 use lifesign_core::group::{GroupId, Role, Token};
-use lifesign_core::node::{LinkId, NodeId};
+use lifesign_core::node::NodeId;
 use lifesign_core::promise::Promise;
-use lifesign_core::reset::{self, Arm, Asker, RequestId, Resetter, Step};
+use lifesign_core::reset::{self, Arm, Resetter, Step};
 use lifesign_core::time::{Duration, Instant};
 use lifesign_core::witness::Witness;
+use lifesign_node::effect::{Effect, Lease, LeaseStep, Save};
+use lifesign_node::engine::Unrecorded;
+use lifesign_node::first_sweep::Swept;
+use lifesign_node::input::{Input as NodeInput, Leased};
+use lifesign_node::{Node, Start, Wake};
 
-use super::setup::{Flaw, HOSTS, LAST_KEYS, Order, PROMISE, Setup, boot, keyring};
+use super::setup::{Flaw, HOSTS, LAST_KEYS, LINK, Order, PROMISE, PULSE, Setup, boot, keyring};
 
-/// A server of the clusters explored: three members, one group, one link.
-pub type Server = Engine<HOSTS, 2, 1, 1>;
+/// A server of the clusters explored.
+pub type Server = Node<Unrecorded>;
 /// A witness of the clusters explored.
 pub type Arbiter = Witness<HOSTS, 2, 1, 1>;
 
@@ -20,18 +26,12 @@ pub const GROUP: GroupId = match GroupId::new(0) {
     Some(group) => group,
     None => panic!("there is a first group"),
 };
-const LINK: LinkId = match LinkId::new(0) {
-    Some(link) => link,
-    None => panic!("there is a first link"),
-};
 const FRAME_LEN: usize = 256;
 /// The end of what no kernel ends.
 const NEVER: Instant = Instant::from_micros(1 << 50);
-/// How long a reset line is active, and the least time between two pulses.
-const PULSE: Duration = Duration::from_micros(5000);
 
 /// What runs on a host.
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Debug, Hash)]
 pub enum Brain {
     /// A server's process.
     Server(Box<Server>),
@@ -88,7 +88,7 @@ pub struct Answering {
 }
 
 /// One host.
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Debug, Hash)]
 pub struct Actor {
     /// Which.
     pub host: usize,
@@ -104,7 +104,8 @@ pub struct Actor {
     pub forgotten: Vec<(NodeId, Token, Instant)>,
     /// How many steps of a key rotation it has made.
     pub keys: u8,
-    asker: Option<Asker>,
+    /// Until when a server sleeps. One that has left is not woken.
+    sleep: Option<Instant>,
     resetter: Option<Resetter>,
     /// How many numbers the dongle has drawn.
     draws: u64,
@@ -131,7 +132,7 @@ impl Actor {
             saved: Token(0),
             forgotten: Vec::new(),
             keys: 0,
-            asker: None,
+            sleep: None,
             resetter: None,
             draws: 0,
         }
@@ -142,10 +143,12 @@ impl Actor {
         let keys = keyring(self.keys);
         let is_hasty = setup.flaw == Some(Flaw::NoBootWait) && self.starts > 1;
         let begun = if is_hasty { now - PROMISE } else { now };
-        self.asker = None;
+        self.sleep = Some(now);
         self.brain = if self.host < usize::from(setup.servers) {
-            let config = setup.config(self.host);
-            Brain::Server(Box::new(Server::new(config, keys, boot, self.saved, begun)))
+            let engine = Engine::new(setup.config(self.host), keys, boot, self.saved, begun);
+            let mut start = Start::new(Swept::default());
+            start.tested_lines = setup.quorum().nodes();
+            Brain::Server(Box::new(Node::new(Unrecorded::new(engine), setup.node_config(), start)))
         } else {
             let witness = Arbiter::new(&setup.witness(), keys, boot, self.saved, begun);
             let lines = setup.has_reset_lines;
@@ -176,9 +179,11 @@ impl Actor {
         self.forgotten.retain(|(_, _, until)| !now.has_reached(*until));
         let mut deeds = Deeds::default();
         match std::mem::replace(&mut self.brain, Brain::Nothing) {
-            Brain::Server(mut engine) => {
-                self.run_server(&mut engine, setup, input, now, &mut deeds);
-                self.brain = Brain::Server(engine);
+            Brain::Server(mut node) => {
+                if self.sleep.is_some() {
+                    self.sleep = self.run_server(&mut node, setup, input, now, &mut deeds);
+                }
+                self.brain = Brain::Server(node);
             }
             Brain::Witness(mut witness) => {
                 self.run_witness(&mut witness, setup, input, now, &mut deeds);
@@ -197,106 +202,71 @@ impl Actor {
         self.answering = None;
     }
 
+    /// Carries out one turn of a node in no time, and returns until when it sleeps.
     fn run_server(
         &mut self,
-        engine: &mut Server,
+        node: &mut Server,
         setup: &Setup,
         input: &Input<'_>,
         now: Instant,
         deeds: &mut Deeds,
-    ) {
-        engine.check_authority(now);
-        match input {
-            Input::Hear(Message { parcel: Parcel::Frame(bytes), .. }) => {
-                let _rejected = engine.handle_frame(LINK, bytes, now);
-            }
-            Input::Hear(Message { parcel: Parcel::Answer(answer), .. }) => {
-                if let Some(asker) = &mut self.asker
-                    && asker.handle_answer(answer, now)
-                    && asker.is_done()
-                {
-                    engine.handle_fenced(asker.arm().target, asker.arm().target_boot, now);
+    ) -> Option<Instant> {
+        let mut buffer = [0; MAX_FRAME_LEN];
+        node.wake(if matches!(input, Input::Order(_)) { Wake::Host } else { Wake::Links }, now);
+        loop {
+            match (node.poll(now, &mut buffer), input) {
+                (Effect::Sleep(until), _) => return Some(until),
+                (Effect::Exit(_), _) => return None,
+                (Effect::ReadLinks, Input::Hear(message)) => match &message.parcel {
+                    Parcel::Frame(bytes) => _ = node.handle_frame(LINK, bytes, now),
+                    Parcel::Answer(answer) => node.handle(NodeInput::Reset(*answer), now),
+                    Parcel::Step(_) => {}
+                },
+                (Effect::TendHost, Input::Order(order)) => match order {
+                    Order::Standby => _ = node.order_standby(None, now),
+                    Order::Takeover => _ = node.order_takeover(None, now),
+                    Order::Leave => node.handle(NodeInput::Leave, now),
+                    Order::Rekey => node.engine_mut().get_mut().set_keyring(keyring(self.keys)),
+                },
+                (Effect::Send { len, .. }, _) => {
+                    for to in (0..HOSTS).filter(|to| *to != self.host) {
+                        deeds.send(self.host, to, Parcel::Frame(buffer[..len].to_vec()));
+                    }
                 }
-            }
-            Input::Order(Order::Standby) => engine.handle_standby(None, now),
-            Input::Order(Order::Takeover) => engine.handle_takeover(None, now),
-            Input::Order(Order::Leave) => engine.handle_leave(now),
-            Input::Order(Order::Rekey) => engine.set_keyring(keyring(self.keys)),
-            Input::Hear(_) | Input::Wake | Input::Restart | Input::Reset => {}
-        }
-        engine.handle_timeout(now);
-        while let Some(event) = engine.poll_event() {
-            self.carry_out(event, engine, setup, now, deeds);
-        }
-        let holds = engine.group(GROUP).is_some_and(|state| state.role().needs_authority());
-        let end = engine.authority_end(GROUP).filter(|_| holds);
-        if let (Some(answering), Some(end)) = (&mut self.answering, end) {
-            answering.until = if setup.has_kernel_lease { end } else { NEVER };
-        }
-        let mut buffer = [0; FRAME_LEN];
-        while let Some(transmit) = engine.poll_transmit(now, &mut buffer) {
-            for to in (0..HOSTS).filter(|to| *to != self.host) {
-                deeds.send(self.host, to, Parcel::Frame(buffer[..transmit.len].to_vec()));
-            }
-        }
-        self.press(engine, setup, now, deeds);
-    }
-
-    /// Carries out what the engine decides, in no time.
-    fn carry_out(
-        &mut self,
-        event: Event,
-        engine: &mut Server,
-        setup: &Setup,
-        now: Instant,
-        deeds: &mut Deeds,
-    ) {
-        match event {
-            Event::Group { role: Role::Starting(token), group, .. } => {
-                self.answering = Some(Answering { token, until: now });
-                deeds.begun = Some(token);
-                engine.handle_started(group, true, now);
-            }
-            Event::Group { role: Role::Stopping(_), group, .. } => {
-                if setup.flaw == Some(Flaw::StopsLate) {
-                    let late = now + Duration::from_micros(setup.rates[self.host]);
-                    self.answering = self.answering.map(|at| Answering { until: late, ..at });
-                } else {
-                    self.answering = None;
+                (Effect::Reset(_, step, _), _) => {
+                    deeds.send(self.host, setup.servers.into(), Parcel::Step(step));
                 }
-                engine.handle_stopped(group, true, now);
+                (Effect::Lease(lease), _) => {
+                    self.lease(lease, node.engine(), setup, deeds);
+                    node.handle(NodeInput::Leased(lease, Leased::Held), now);
+                }
+                (Effect::Silence(_), _) => self.release(setup, now),
+                (Effect::Release(group), _) => {
+                    self.release(setup, now);
+                    node.handle(NodeInput::Released(group, true), now);
+                }
+                (Effect::Save(save @ Save::Tokens(token)), _) => {
+                    self.saved = token;
+                    node.handle(NodeInput::Saved(save, Ok(())), now);
+                }
+                _ => {}
             }
-            Event::Reserve(token) => {
-                self.saved = token;
-                engine.handle_reserved(token, now);
-            }
-            Event::FenceNeeded { group, node, boot } => {
-                let token = engine.group(group).and_then(|state| state.role().token());
-                let id = RequestId {
-                    asker: engine.config().me,
-                    boot: engine.member().sequence.boot(),
-                    number: self.asker.as_ref().map_or(1, |before| before.arm().id.number + 100),
-                };
-                self.asker = token.map(|token| {
-                    let arm = Arm { id, group, token, target: node, target_boot: boot };
-                    Asker::new(arm, PULSE, now)
-                });
-            }
-            _ => {}
         }
     }
 
-    /// Asks for a reset, as long as the claim that needs it lasts.
-    fn press(&mut self, engine: &Server, setup: &Setup, now: Instant, deeds: &mut Deeds) {
-        let role = engine.group(GROUP).map(|state| state.role());
-        let claimed = if let Some(Role::Claiming(claim)) = role { Some(claim.token) } else { None };
-        self.asker = self.asker.take().filter(|asker| claimed == Some(asker.arm().token));
-        let asking = self.asker.as_mut();
-        let asking =
-            asking.filter(|it| engine.waits_for_fence(GROUP, it.arm().token, it.arm().target));
-        if let Some(step) = asking.and_then(|asker| asker.poll_transmit(now)) {
-            deeds.send(self.host, setup.servers.into(), Parcel::Step(step));
+    fn lease(&mut self, lease: Lease, engine: &Engine, setup: &Setup, deeds: &mut Deeds) {
+        let token = engine.group(GROUP).and_then(|state| state.role().token()).unwrap_or_default();
+        let until = if setup.has_kernel_lease { lease.until } else { NEVER };
+        self.answering = Some(Answering { token, until });
+        if lease.step == LeaseStep::Take {
+            deeds.begun = Some(token);
         }
+    }
+
+    fn release(&mut self, setup: &Setup, now: Instant) {
+        let until = now + Duration::from_micros(setup.rates[self.host]);
+        let late = self.answering.filter(|_| setup.flaw == Some(Flaw::StopsLate));
+        self.answering = late.map(|answering| Answering { until, ..answering });
     }
 
     fn run_witness(
@@ -352,25 +322,21 @@ impl Actor {
     /// Returns when it next has something to do by itself.
     #[must_use]
     pub fn wake(&self) -> Option<Instant> {
-        let (brain, asker) = match &self.brain {
-            Brain::Server(engine) => {
-                let asks =
-                    |it: &&Asker| engine.waits_for_fence(GROUP, it.arm().token, it.arm().target);
-                (engine.poll_timeout(), self.asker.as_ref().filter(asks))
+        match &self.brain {
+            Brain::Server(_) => self.sleep,
+            Brain::Witness(witness) => {
+                let pulse = self.resetter.as_ref().and_then(Resetter::poll_timeout);
+                Some(pulse.into_iter().fold(witness.poll_timeout(), Instant::min))
             }
-            Brain::Witness(witness) => (witness.poll_timeout(), None),
-            Brain::Nothing => return None,
-        };
-        let step = asker.and_then(Asker::poll_timeout);
-        let pulse = self.resetter.as_ref().and_then(Resetter::poll_timeout);
-        Some([step, pulse].into_iter().flatten().fold(brain, Instant::min))
+            Brain::Nothing => None,
+        }
     }
 
     /// Returns what it has promised, as a voter, and remembers.
     #[must_use]
     pub fn promise(&self, now: Instant) -> Option<Promise> {
         match &self.brain {
-            Brain::Server(engine) => engine.member().voter.promise(GROUP, now),
+            Brain::Server(node) => node.engine().member().voter.promise(GROUP, now),
             Brain::Witness(witness) => witness.member().voter.promise(GROUP, now),
             Brain::Nothing => None,
         }
@@ -386,7 +352,7 @@ impl Actor {
     #[must_use]
     pub fn role(&self) -> Option<Role> {
         match &self.brain {
-            Brain::Server(engine) => engine.group(GROUP).map(|state| state.role()),
+            Brain::Server(node) => node.engine().group(GROUP).map(|state| state.role()),
             Brain::Witness(_) | Brain::Nothing => None,
         }
     }

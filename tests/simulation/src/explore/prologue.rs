@@ -2,7 +2,6 @@
 
 use lifesign_core::group::Token;
 
-use super::actor::Actor;
 use super::setup::{HOSTS, Limits, Order};
 use super::stage::Stage;
 use super::state::{Action, Cut, State};
@@ -24,10 +23,9 @@ const LATER: u16 = 3;
 impl<'s> Prologue<'s> {
     /// Sets the stage; nobody runs yet.
     pub fn new(stage: &'s mut Stage) -> Self {
-        let actors: [Actor; HOSTS] = std::array::from_fn(Actor::new);
         let state = State {
             at: 0,
-            actors: actors.map(|actor| stage.actor_id(actor, 0)),
+            actors: std::array::from_fn(|host| stage.new_host(host)),
             paused: 0,
             cut: Cut::default(),
             left: Limits { pauses: 1, orders: 1, ..Limits::NONE },

@@ -4,7 +4,7 @@ use std::fmt;
 use std::fs;
 
 use super::list::Variant;
-use super::search::{Report, Search};
+use super::search::{Report, Search, Strategy};
 use super::tell::story;
 
 /// How many different states are met at most; as many take about 3 GB.
@@ -25,7 +25,10 @@ pub struct Outcome {
 /// Explores a variant; a path that breaks a law as expected is told if `shows_story`.
 #[must_use]
 pub fn explore(variant: &Variant, shows_story: bool) -> Outcome {
-    let (report, mut stage) = Search::new(variant.setup).run(MOST);
+    let search = |strategy| Search::new(variant.setup).run(strategy, MOST);
+    let proof = (!variant.must_break).then(|| search(Strategy::DepthFirst));
+    let proof = proof.filter(|(report, _)| report.violation.is_none());
+    let (report, mut stage) = proof.unwrap_or_else(|| search(Strategy::BreadthFirst));
     let story = report.violation.as_ref().map(|violation| story(&mut stage, violation));
     let (what, must_break) = (variant.what.clone(), variant.must_break);
     Outcome { what, must_break, report, story, shows_story }

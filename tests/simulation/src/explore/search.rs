@@ -1,4 +1,4 @@
-//! Breadth first through every state, so that what goes wrong first goes wrong in the fewest steps.
+//! Through every state, depth first or breadth first.
 //!
 //! Of each state that was met only a hash of 64 bits is kept, and from which state by which step it
 //! was met first. States that were met and not gone on from yet are kept whole; they are small.
@@ -51,10 +51,20 @@ pub struct Report {
     pub violation: Option<Violation>,
 }
 
+/// Which state a search goes on from next.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Strategy {
+    /// The latest. That is quick, because the stage still has its hosts.
+    DepthFirst,
+    /// The earliest, so that what goes wrong first goes wrong in the fewest steps.
+    BreadthFirst,
+}
+
 /// How a state was met first.
 #[derive(Clone, Copy, Debug)]
 struct Origin {
     parent: u32,
+    depth: u16,
     action: Action,
 }
 
@@ -70,8 +80,8 @@ pub struct Search {
     began: Instant,
 }
 
-/// How many different states of hosts are kept at most, of about 2.5 KiB each.
-const MOST_HOSTS: usize = 1_000_000;
+/// How many different states of hosts are met at most, which take about 400 bytes each.
+const MOST_HOSTS: usize = 5_000_000;
 /// Where the beginning comes from: nowhere.
 const NOBODY: u32 = u32::MAX;
 
@@ -103,7 +113,7 @@ impl Search {
         Self {
             stage,
             met,
-            origins: vec![Origin { parent: NOBODY, action: Action::Tick }],
+            origins: vec![Origin { parent: NOBODY, depth: 0, action: Action::Tick }],
             waiting: VecDeque::from([(0, root.clone())]),
             root,
             report,
@@ -113,10 +123,13 @@ impl Search {
 
     /// Goes on until everything was met, a law is broken, or `most` different states were met.
     #[must_use]
-    pub fn run(mut self, most: u64) -> (Report, Stage) {
+    pub fn run(mut self, strategy: Strategy, most: u64) -> (Report, Stage) {
         let horizon = self.root.at + self.stage.setup.horizon;
-        let mut level_ends = 0;
-        while let Some((id, state)) = self.waiting.pop_front() {
+        let next = match strategy {
+            Strategy::DepthFirst => VecDeque::pop_back,
+            Strategy::BreadthFirst => VecDeque::pop_front,
+        };
+        while let Some((id, state)) = next(&mut self.waiting) {
             let actions = state.actions(&self.stage, horizon);
             if actions.is_empty() {
                 let is_held = state.answering(&self.stage).next().is_some();
@@ -127,10 +140,6 @@ impl Search {
             let is_over = actions.into_iter().any(|action| self.go_on(id, &state, action));
             if is_over || self.report.unique >= most || self.stage.counts().0 >= MOST_HOSTS {
                 return self.end(false);
-            }
-            if id == level_ends && !self.waiting.is_empty() {
-                level_ends = newest(&self.origins);
-                self.report.depth += 1;
             }
         }
         self.end(true)
@@ -145,7 +154,9 @@ impl Search {
             return false;
         }
         self.report.unique += 1;
-        self.origins.push(Origin { parent: id, action });
+        let depth = self.origins[id as usize].depth + 1;
+        self.report.depth = self.report.depth.max(depth.into());
+        self.origins.push(Origin { parent: id, depth, action });
         let at = newest(&self.origins);
         if let Some(broken) = broken {
             let (root, path) = (self.root.clone(), self.path(at));

@@ -2,12 +2,14 @@
 
 use lifesign_core::auth::{KEY_LEN, Key, KeyId, Keyring};
 use lifesign_core::config::{Config, Timing};
+use lifesign_core::fence::{FenceDevice, FenceMethod};
 use lifesign_core::frame::LinkClass;
 use lifesign_core::group::{Failback, GroupConfig, GroupSet, Guard};
-use lifesign_core::node::{BootId, ClusterId, NodeId};
+use lifesign_core::node::{BootId, ClusterId, LinkId, NodeId};
 use lifesign_core::quorum::{Module, Quorum};
 use lifesign_core::time::{Duration, Instant};
 use lifesign_core::witness::WitnessConfig;
+use lifesign_node::config::{self as node, DongleConfig, FenceConfig};
 
 /// The most servers and witnesses together.
 pub const HOSTS: usize = 3;
@@ -132,6 +134,13 @@ pub struct Setup {
 pub const PROMISE: Duration = Duration::from_millis(20);
 /// D, at the limit of the inequality: what the slowest clock shows while the fastest shows L.
 pub const AUTHORITY_US: u64 = 16_000;
+/// The only link.
+pub const LINK: LinkId = match LinkId::new(0) {
+    Some(link) => link,
+    None => panic!("there is a first link"),
+};
+/// How long a reset line is active, and the least time between two pulses.
+pub const PULSE: Duration = Duration::from_micros(5000);
 const HEARTBEAT: Duration = Duration::from_millis(4);
 const DEAD: Duration = Duration::from_millis(12);
 
@@ -209,7 +218,7 @@ impl Setup {
     /// # Panics
     /// If the setup is inconsistent.
     #[must_use]
-    pub fn config(&self, host: usize) -> Config<1, 1> {
+    pub fn config(&self, host: usize) -> Config {
         let quorum = self.quorum();
         let group = GroupConfig {
             guard: self.guard,
@@ -238,6 +247,24 @@ impl Setup {
             digest: 1,
         })
         .expect("a consistent configuration")
+    }
+
+    /// Returns what a node knows besides: the group has addresses alone.
+    #[must_use]
+    pub fn node_config(&self) -> node::Config {
+        let (servers, mut group) = (self.quorum().nodes(), node::GroupConfig::default());
+        (group.nodes, group.guard) = (servers.iter().collect(), self.guard);
+        group.has_addresses = true;
+        let mut config = node::Config::default();
+        config.groups = vec![group];
+        if self.has_reset_lines {
+            let (mut fence, limit) = (FenceConfig::default(), Duration::ZERO);
+            fence.devices =
+                vec![FenceDevice { manner: FenceMethod::Line, level: 0, limit, tells: false }];
+            config.fences = vec![fence; self.servers.into()];
+            config.dongles = vec![DongleConfig::new(LINK, servers, PULSE)];
+        }
+        config
     }
 
     /// Returns the settings of the witness.

@@ -95,7 +95,7 @@ fn said(header: &Header, body: &Body<2, 1>) -> String {
 }
 
 fn describe(stage: &Stage, state: &State, begins: u16, host: usize) -> String {
-    let (actor, summary) = (stage.actor(state.actors[host]), stage.summary(state.actors[host]));
+    let summary = stage.summary(state.actors[host]);
     let units = |moment: Instant| {
         let start = stage.setup.local(host, 0);
         #[expect(clippy::cast_precision_loss, reason = "for people")]
@@ -103,7 +103,7 @@ fn describe(stage: &Stage, state: &State, begins: u16, host: usize) -> String {
         units - f64::from(begins)
     };
     let mut told = format!("host {host}:");
-    let _ = match actor.role() {
+    let _ = match summary.role {
         Some(Role::Idle) => write!(told, " idle"),
         Some(Role::Claiming(claim)) => write!(told, " claims under {}", claim.token.0),
         Some(role) => {
