@@ -340,7 +340,7 @@ pub enum Fault {
         /// Which.
         pick: u32,
     },
-    /// The reset lines do not follow the dongle any more, or do so again.
+    /// The reset lines do not follow the dongle any more and fence agents fail, or all work again.
     ResetStuck {
         /// Whether they do not.
         stuck: bool,

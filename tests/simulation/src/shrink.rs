@@ -60,7 +60,9 @@ impl<F: FnMut(&Plan) -> bool> Shrinking<F> {
     }
 
     fn simplify_setup(&mut self) {
-        let changes: [fn(&mut Setup); 11] = [
+        let changes: [fn(&mut Setup); 13] = [
+            |setup| setup.has_replicas = false,
+            |setup| setup.weight = None,
             |setup| setup.with.clear(),
             |setup| setup.apart.clear(),
             |setup| setup.groups = 1,

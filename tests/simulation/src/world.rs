@@ -98,7 +98,7 @@ pub struct World {
     pub network: Network,
     /// The serial lines, each direction of its own; a line's two stand side by side.
     pub lines: Vec<SerialLine>,
-    /// The reset lines do not follow the dongle.
+    /// The reset lines do not follow the dongle, and fence agents fail.
     pub reset_stuck: bool,
     resets: Resets,
     /// Every frame that was ever sent, for an attacker to replay.

@@ -1,5 +1,6 @@
 //! Named stories in virtual time, one test each.
 
+mod agents;
 mod status;
 mod steady;
 mod turns;

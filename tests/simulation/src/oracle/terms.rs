@@ -75,7 +75,8 @@ impl Terms {
             stop: if has_to_stop { (setup.stop_ms + 2 * setup.watchdog_ms) * 1000 } else { 0 },
             error: setup.clock_error.into(),
             witness_error: setup.witness_error.into(),
-            start: setup.start_us,
+            // Before a promotion, the other replicas are asked for their scores.
+            start: setup.start_us + if setup.has_replicas { ROUND_TRIP } else { 0 },
             returns: setup.failback != Failback::Off,
             hold_off: match setup.failback {
                 Failback::Off => 0,

@@ -68,7 +68,9 @@ impl Draw {
         let percent = random.pick(&[0, 10, 25, 25, 50, 80]);
         let fits = |kind: &&str| {
             (is_beyond || is_assumed(kind, setup.guard))
-                && (setup.wiring.is_some() || !LINES.contains(kind))
+                && (setup.wiring.is_some()
+                    || !LINES.contains(kind)
+                    || (setup.has_fence_agents && *kind == "reset-stuck"))
         };
         let mut kinds: Vec<&'static str> = KINDS.into_iter().filter(fits).collect();
         kinds.retain(|kind| {

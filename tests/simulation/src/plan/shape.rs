@@ -74,7 +74,7 @@ impl Profile {
         let groups = random.pick(&[1, 1, 2, 3]);
         // Drawn beside the rest, so that seeds mean the same otherwise.
         let (with, apart) = places(groups, &mut random.clone());
-        Setup {
+        let setup = Setup {
             groups,
             with,
             apart,
@@ -82,7 +82,8 @@ impl Profile {
             start_us: random.pick(&[1, heartbeat / 50, heartbeat, heartbeat]),
             watchdog_ms: if setup.guard == Guard::Stop { setup.stop_ms / 6 } else { 0 },
             ..setup
-        }
+        };
+        equipped(setup, &mut Random::new(random.clone().bits()))
     }
 
     fn spans(self, nodes: u8, witnesses: u8) -> Setup {
@@ -97,6 +98,24 @@ impl Profile {
                 ..Setup::fast(nodes, witnesses)
             },
         }
+    }
+}
+
+/// Draws what groups have and what fences servers. Notes on replicas and weights need a network.
+fn equipped(setup: Setup, random: &mut Random) -> Setup {
+    let has_network = setup.links > 0;
+    let has_fence_agents = setup.wiring.is_none() && random.chance(15);
+    let guard = if has_fence_agents { Guard::Fence } else { setup.guard };
+    Setup {
+        guard,
+        has_fence_agents,
+        is_bare: guard == Guard::Address && random.chance(15),
+        has_replicas: guard != Guard::Address
+            && has_network
+            && setup.with.is_empty()
+            && random.chance(30),
+        weight: (has_network && random.chance(15)).then_some(10),
+        ..setup
     }
 }
 

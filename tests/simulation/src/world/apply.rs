@@ -178,7 +178,7 @@ impl World {
                     self.end_watches(place);
                 }
                 Order::Failed => {
-                    site.is_said_to_run = false;
+                    (site.is_said_to_run, site.has_replica) = (false, false);
                     self.set_running(place, id, false);
                 }
                 Order::Able | Order::Unable => {

@@ -1,11 +1,13 @@
-//! What runs beside the process of a server, and takes its time: the agents of services, health
-//! checks, and writes to the disk.
+//! What runs beside the process of a server, and takes its time: the agents of services, replicas
+//! and fences, health checks, and writes to the disk.
 
 use lifesign_core::engine::Engine;
+use lifesign_core::fence::AgentAnswer;
 use lifesign_core::group::{GroupId, Token};
-use lifesign_core::node::BootId;
+use lifesign_core::node::{BootId, NodeId};
 use lifesign_node::effect::{Job, JobId, Save, ServiceCommand};
 use lifesign_node::input::{Input, Outcome, Said};
+use lifesign_node::replica::{self, Found};
 use lifesign_node::service::Action;
 use lifesign_node::sweep::Finding;
 
@@ -13,7 +15,7 @@ use super::host::{Brain, Hosts};
 use super::queue::Happening;
 use super::{Micros, World};
 use crate::fault::Manner;
-use crate::seen::Seen;
+use crate::seen::{End, Seen};
 
 /// Something that runs on a machine.
 #[derive(Clone, Copy, Debug)]
@@ -34,6 +36,10 @@ enum What {
         is_good: bool,
     },
     Check(JobId, GroupId),
+    /// A task of a replica, which succeeds or not.
+    Replica(JobId, GroupId, replica::Task, bool),
+    /// A fence agent that reboots a start of a server.
+    Fence(JobId, NodeId, Option<BootId>),
     Cancelled(JobId),
     Write(Save, bool),
 }
@@ -46,12 +52,22 @@ impl World {
 
     pub(super) fn run_job(&mut self, place: usize, boot: u64, id: JobId, job: Job) {
         match job {
-            Job::Service(command, _) => self.run_agent(place, boot, (Some(id), false), command),
+            Job::Service(command, token) => {
+                self.hosts.at(place).sites[command.group.index()].token = token;
+                self.run_agent(place, boot, (Some(id), false), command);
+            }
             Job::Sweep(command) => self.run_agent(place, boot, (Some(id), true), command),
             Job::Check(group, _, watch) => {
                 let is_well = self.hosts.at(place).sites[group.index()].is_well(self.now);
                 let span = if is_well { watch.as_micros() } else { 0 };
                 self.begin_task(place, boot, span, What::Check(id, group));
+            }
+            Job::Replica(group, task, _) => {
+                let (span, is_good) = self.agent_result(place, group, task.action());
+                self.begin_task(place, boot, span, What::Replica(id, group, task, is_good));
+            }
+            Job::Fence(_, server, start, _) => {
+                self.begin_task(place, boot, self.setup.start_us, What::Fence(id, server, start));
             }
             _ => {}
         }
@@ -64,17 +80,9 @@ impl World {
         (job, is_sweep): (Option<JobId>, bool),
         command: ServiceCommand,
     ) {
-        let (usual, limit) = (self.setup.start_us, self.setup.command_limit());
+        let (span, is_good) = self.agent_result(place, command.group, command.action);
         let site = &mut self.hosts.at(place).sites[command.group.index()];
         let (manner, is_start) = (site.manner, command.action == Action::Start);
-        let (span, is_good) = match manner {
-            _ if !command.action.is_change() => (0, true),
-            Manner::Hang => (limit, false),
-            Manner::FailStart => (usual, !is_start),
-            Manner::FailStop => (usual, is_start),
-            Manner::Slow(span) => (span.min(limit), span <= limit),
-            Manner::Honest | Manner::LieStarted | Manner::LieStopped => (usual, true),
-        };
         // From the first moment of its start a service may do its work.
         if is_start && manner != Manner::FailStart {
             site.is_said_to_run = true;
@@ -83,10 +91,34 @@ impl World {
         self.begin_task(place, boot, span, What::Agent { job, command, is_sweep, is_good });
     }
 
+    /// Returns how long an agent takes, and whether it succeeds.
+    fn agent_result(&mut self, place: usize, group: GroupId, action: Action) -> (Micros, bool) {
+        let (usual, limit) = (self.setup.start_us, self.setup.command_limit());
+        let is_start = action == Action::Start;
+        match self.hosts.at(place).sites[group.index()].manner {
+            _ if !action.is_change() => (0, true),
+            Manner::Hang => (limit, false),
+            Manner::FailStart => (usual, !is_start),
+            Manner::FailStop => (usual, is_start),
+            Manner::Slow(span) => (span.min(limit), span <= limit),
+            Manner::Honest | Manner::LieStarted | Manner::LieStopped => (usual, true),
+        }
+    }
+
+    /// Lets the replica of a group on a server be so advanced.
+    pub fn set_score(&mut self, number: u8, group: u8, score: u64) {
+        if let Some(host) = self.hosts.get_mut(number) {
+            host.sites[usize::from(group)].score = score;
+        }
+    }
+
     pub(super) fn cancel_job(&mut self, place: usize, id: JobId) {
         let now = self.now;
         for task in &mut self.hosts.at(place).tasks {
-            if let What::Agent { job: Some(it), .. } | What::Check(it, _) = task.what
+            if let What::Agent { job: Some(it), .. }
+            | What::Check(it, _)
+            | What::Replica(it, ..)
+            | What::Fence(it, ..) = task.what
                 && it == id
             {
                 (task.what, task.ends) = (What::Cancelled(id), now);
@@ -149,6 +181,13 @@ impl World {
                     let is_well = self.hosts.at(place).sites[group.index()].is_well(now);
                     ended(id, if is_well { Outcome::Good } else { Outcome::Bad })
                 }
+                What::Replica(id, .., false) => ended(id, Outcome::Bad),
+                What::Replica(id, group, task, true) => {
+                    ended(id, self.end_replica(place, group, task))
+                }
+                What::Fence(id, server, start) => {
+                    ended(id, Outcome::Fence(self.end_fence(place, server.number(), start)))
+                }
                 What::Cancelled(id) => ended(id, Outcome::Cancelled),
                 What::Write(save, is_good) => Some(self.end_write(place, save, is_good)),
             };
@@ -176,11 +215,42 @@ impl World {
         }
         let is_stop = command.action == Action::Stop;
         site.is_said_to_run &= !is_stop;
+        site.has_replica &= !command.is_forced;
         let finding = if site.is_said_to_run { Finding::Runs } else { Finding::Down };
         if is_stop && site.manner != Manner::LieStopped {
             self.set_running(place, command.group, false);
         }
         finding
+    }
+
+    fn end_replica(&mut self, place: usize, group: GroupId, task: replica::Task) -> Outcome {
+        use replica::Task::{Demote, Monitor, Score, Start, Stop};
+        let site = &mut self.hosts.at(place).sites[group.index()];
+        match task {
+            Monitor if site.is_said_to_run => return Outcome::Found(Found::Promoted),
+            Monitor if site.has_replica => return Outcome::Found(Found::Unpromoted),
+            Monitor => return Outcome::Found(Found::Down),
+            Score => return Outcome::Score(site.score),
+            Start => site.has_replica = true,
+            Demote | Stop => {
+                (site.is_said_to_run, site.has_replica) = (false, task == Demote);
+                self.set_running(place, group, false);
+            }
+            _ => {}
+        }
+        Outcome::Good
+    }
+
+    fn end_fence(&mut self, place: usize, target: u8, start: Option<BootId>) -> AgentAnswer {
+        if self.reset_stuck {
+            return AgentAnswer::Failed;
+        }
+        let to = self.hosts.at(place).number;
+        self.note(format!("{to} has {target} rebooted"));
+        self.end(target, End::Reset);
+        self.see(Seen::Vouched { to, target, boot: start.map(BootId::bits) });
+        self.queue.push(self.now + self.setup.boot_us, Happening::Boot { node: target });
+        AgentAnswer::Done
     }
 
     fn end_write(&mut self, place: usize, save: Save, is_good: bool) -> Input {

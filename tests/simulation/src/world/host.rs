@@ -39,6 +39,10 @@ pub(super) struct Site {
     pub(super) runs: bool,
     pub(super) is_said_to_run: bool,
     pub(super) manner: Manner,
+    /// Whether its replica is started. The service runs while that is promoted.
+    pub(super) has_replica: bool,
+    /// How advanced the replica is.
+    pub(super) score: u64,
     /// Whether what the health check asks for works.
     pub(super) is_ready: bool,
     /// For how long in turns it works and does not, if it flaps.
@@ -55,6 +59,8 @@ impl Default for Site {
             runs: false,
             is_said_to_run: false,
             manner: Manner::Honest,
+            has_replica: false,
+            score: 0,
             is_ready: true,
             flaps: None,
             role: (Role::Idle, Reason::Start),

@@ -93,7 +93,7 @@ impl World {
         let Some(place) = self.hosts.find(number) else { return };
         for group in GroupId::all().take(self.setup.groups.into()) {
             let site = &mut self.hosts.at(place).sites[group.index()];
-            (site.lease, site.is_said_to_run) = (None, false);
+            (site.lease, site.is_said_to_run, site.has_replica) = (None, false, false);
             self.set_running(place, group, false);
         }
         self.feed_watchdog(place, None, false);

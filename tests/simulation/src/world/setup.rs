@@ -9,7 +9,9 @@ use lifesign_core::node::{LinkId, NodeId};
 use lifesign_core::quorum::{Module, Quorum};
 use lifesign_core::time::Duration;
 use lifesign_core::watchdog;
-use lifesign_node::config::{self as node, CheckConfig, DongleConfig, FenceConfig, ServiceConfig};
+use lifesign_node::config::{
+    self as node, CheckConfig, DongleConfig, FenceConfig, ReplicaConfig, ServiceConfig,
+};
 use lifesign_node::failures::Budget;
 use serde::{Deserialize, Serialize};
 
@@ -94,6 +96,15 @@ pub struct Setup {
     /// Whether groups have addresses alone; otherwise each has one service.
     #[serde(default)]
     pub is_bare: bool,
+    /// Whether that service is promotable, with a replica on each server.
+    #[serde(default)]
+    pub has_replicas: bool,
+    /// What the failure of a health check weighs; without a weight its server is not ready.
+    #[serde(default)]
+    pub weight: Option<u16>,
+    /// Whether an agent can reboot each server.
+    #[serde(default)]
+    pub has_fence_agents: bool,
 }
 
 impl Setup {
@@ -124,6 +135,9 @@ impl Setup {
             with: Vec::new(),
             apart: Vec::new(),
             is_bare: false,
+            has_replicas: false,
+            weight: None,
+            has_fence_agents: false,
         }
     }
 
@@ -216,10 +230,14 @@ impl Setup {
         let heartbeat = config.timing.heartbeat;
         let mut service = ServiceConfig::default();
         (service.has_monitor, service.monitor_interval) = (true, heartbeat.times(8));
-        (service.start_limit, service.restarts) = (Duration::from_micros(self.command_limit()), 1);
+        (service.start_limit, service.restarts) =
+            (Duration::from_micros(self.command_limit()), u32::from(!self.has_replicas));
         let mut check = CheckConfig::default();
         (check.interval, check.timeout) = (heartbeat.times(8), heartbeat.times(20));
         (check.rise, check.fall, check.can_watch) = (1, 1, true);
+        check.weight = self.weight;
+        let mut replica = ReplicaConfig::default();
+        (replica.has_score, replica.has_follow) = (true, true);
         let group = |engine: &GroupConfig| {
             let mut group = node::GroupConfig::default();
             (group.nodes, group.guard, group.with) =
@@ -231,20 +249,26 @@ impl Setup {
             group.watchdog = (self.guard == Guard::Stop).then(|| self.stop());
             group.services = if self.is_bare { Vec::new() } else { vec![service] };
             group.checks = vec![check];
+            group.replica = self.has_replicas.then_some(replica);
             group
         };
         let mut node = node::Config::default();
         (node.retry, node.requires_watchdog) = (heartbeat.times(5), true);
         node.groups = config.groups.iter().map(group).collect();
+        let mut fence = FenceConfig::default();
         if let Some(link) = LinkId::new(self.links).filter(|_| self.wiring == Some(Wiring::Dongle))
         {
-            let (mut fence, limit) = (FenceConfig::default(), Duration::ZERO);
-            fence.devices =
-                vec![FenceDevice { manner: FenceMethod::Line, level: 0, limit, tells: false }];
-            node.fences = vec![fence; self.nodes.into()];
+            let (manner, limit) = (FenceMethod::Line, Duration::ZERO);
+            fence.devices.push(FenceDevice { manner, level: 0, limit, tells: false });
             node.dongles =
                 vec![DongleConfig::new(link, config.quorum.nodes(), Duration::from_millis(100))];
         }
+        if self.has_fence_agents {
+            let (manner, limit) =
+                (FenceMethod::Reboot, Duration::from_micros(self.command_limit()));
+            fence.devices.push(FenceDevice { manner, level: 1, limit, tells: false });
+        }
+        node.fences = vec![fence; self.nodes.into()];
         node
     }
 
