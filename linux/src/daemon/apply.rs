@@ -1,60 +1,20 @@
-//! The files of [`lifesign apply`](lifesign_node::apply): read, installed and reported.
+//! The files of [`lifesign apply`](lifesign_node::apply): read and installed.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
-use lifesign_node::apply::{self, Refusal, Stage, TIMEOUT};
+use lifesign_node::apply::{self, TIMEOUT};
 use lifesign_node::input::Input;
 use lifesign_node::reload::Obstacle;
 
 use super::Daemon;
 use super::agreement::Known;
+use super::files::Given;
 use super::loading::{Loaded, Order, Outcome};
-use super::node::Node;
 use super::options::Options;
 use super::texts::Purpose;
-use super::wording::refusal_text;
 use crate::control::protocol::Response;
-use crate::control::report::{ApplyReport, ApplyStage, RefusalReport};
-use crate::net::texts::{FileId, id_of};
+use crate::net::texts::id_of;
 use crate::settings::change::{effects, needs_stop};
-
-/// The last file that was given to this server.
-#[derive(Debug, Default)]
-pub(super) struct Given {
-    path: PathBuf,
-    source: String,
-    effects: Vec<String>,
-}
-
-impl Given {
-    /// Returns its text, if it is this file.
-    pub(super) fn source_of(&self, file: FileId) -> Option<&str> {
-        Some(self.source.as_str()).filter(|source| id_of(source) == file)
-    }
-
-    /// Returns how far it has come, if there is one.
-    pub(super) fn report(&self, node: &Node) -> Option<ApplyReport> {
-        let own = node.core.application()?;
-        let refusal = |(server, why): &(_, Refusal)| RefusalReport {
-            node: node.settings.name_of(*server),
-            why: refusal_text(why).to_owned(),
-        };
-        Some(ApplyReport {
-            file: self.path.display().to_string(),
-            stage: match own.stage {
-                Stage::Reading => ApplyStage::Reading,
-                Stage::Judging => ApplyStage::Judging,
-                Stage::Installing => ApplyStage::Installing,
-                Stage::Agreeing => ApplyStage::Agreeing,
-                Stage::Done => ApplyStage::Done,
-                _ => ApplyStage::Refused,
-            },
-            waiting: own.waiting().iter().map(|server| node.settings.name_of(server)).collect(),
-            refusals: own.refusals.iter().map(refusal).collect(),
-            effects: self.effects.clone(),
-        })
-    }
-}
 
 impl Daemon {
     /// Begins to bring a file to all servers, or only has them judge it.

@@ -3,10 +3,10 @@
 
 use std::path::Path;
 
-use super::leaving::longest_end;
 use super::options::{StartError, refused};
 use super::preflight;
 use super::single_instance::{SingleInstance, Wait};
+use super::stop_time::longest_end;
 use crate::net::address::lease::EnforcerChoice;
 use crate::net::address::{Addresses, MacPlan, ServiceAddress};
 use crate::net::gateway::Gateway;

@@ -13,7 +13,7 @@ use lifesign_node::sweep::Finding;
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 
 use super::jobs::{Job, Jobs, Work};
-use super::leaving::longest_end;
+use super::stop_time::longest_end;
 use super::{commands, wording};
 use crate::process::executor::message::Reply;
 use crate::settings::Settings;

@@ -14,9 +14,9 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use super::companions::clients::{Users, find_users};
-use super::leaving::longest_end;
 use super::options::{self, Options, StartError};
 use super::preflight;
+use super::stop_time::longest_end;
 use crate::process::agent::{Places, unit};
 use crate::process::probe::Try;
 use crate::settings::routing::Routing;

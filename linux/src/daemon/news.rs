@@ -5,7 +5,7 @@ use lifesign_core::group::Reason;
 use lifesign_node::effect::News;
 
 use super::alert::Alert;
-use super::leaving::longest_end;
+use super::stop_time::longest_end;
 use super::{Daemon, wording};
 
 impl Daemon {

@@ -7,9 +7,9 @@ use lifesign_core::node::NodeId;
 use lifesign_core::time::Duration;
 use nix::fcntl::Flock;
 
-use super::leaving::longest_end;
 use super::options::StartError;
 use super::single_instance::{self, SingleInstance, Wait};
+use super::stop_time::longest_end;
 use crate::process::agent::inspect::{Lack, inspect, longest_inspection};
 use crate::process::agent::{Places, unit};
 use crate::settings::{LoadError, Settings};

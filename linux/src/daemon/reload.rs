@@ -15,52 +15,13 @@ use lifesign_node::reload::Proposal;
 
 use super::agreement::Known;
 use super::jobs::{Job, Work};
-use super::loading::{Loaded, Order, read_outcome};
+use super::loading::{Order, read_outcome};
 use super::options::Options;
 use super::{Daemon, agreement, node_config};
-use crate::control::report::{PendingReport, PendingSettingReport};
 use crate::process::supervisor;
 use crate::settings::Settings;
 use crate::settings::change::{Change, Circumstances, Needs, Waiting};
 use crate::system::log::Level;
-
-/// What is known of the file of settings since the last reload.
-#[derive(Debug)]
-pub(super) struct Reload {
-    pub(super) options: Options,
-    /// The file, which the next settings on which the servers agree are compared with.
-    file: Box<Loaded>,
-    /// What the executor has read since.
-    newer: Option<Box<Loaded>>,
-    /// What is not in force.
-    waiting: Vec<Waiting>,
-}
-
-impl Reload {
-    /// Begins with the file that the `options` name.
-    pub(super) fn new(options: Options, file: Loaded) -> Self {
-        Self { options, file: Box::new(file), newer: None, waiting: Vec::new() }
-    }
-
-    /// Returns the settings of the file that was read last.
-    pub(super) fn file_settings(&self) -> &Settings {
-        &self.file.settings
-    }
-
-    /// Returns what the status says of settings that are not in force, if there are any.
-    pub(super) fn report(&self) -> Option<PendingReport> {
-        let needs = self.waiting.iter().map(|waiting| waiting.needs).max()?;
-        let setting = |waiting: &Waiting| PendingSettingReport {
-            what: waiting.what.clone(),
-            needs: waiting.needs.word().to_owned(),
-        };
-        Some(PendingReport {
-            file: self.options.file.display().to_string(),
-            settings: self.waiting.iter().map(setting).collect(),
-            remedy: needs.to_string(),
-        })
-    }
-}
 
 impl Daemon {
     /// Has the file of settings read again.

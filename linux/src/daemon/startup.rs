@@ -10,11 +10,11 @@ use lifesign_node::Start;
 use nix::errno::Errno;
 
 use super::agreement::{Agreement, Memory, Outset};
-use super::apply::Given;
 use super::companions::Companions;
 use super::companions::clients::find_users;
 use super::companions::recording;
 use super::disk::Disk;
+use super::files::{Given, Reload};
 use super::groups::Groups;
 use super::jobs::Jobs;
 use super::journal::Journal;
@@ -25,7 +25,6 @@ use super::options::{Options, StartError, choose_node, failed, failed_call, load
 use super::overview::Elsewhere;
 use super::processes::{Processes, Sockets, clean_up, start_supervisor};
 use super::reachability::Reachability;
-use super::reload::Reload;
 use super::single_instance::SingleInstance;
 use super::texts::Texts;
 use super::wake_ups::{Ready, Source, WakeUps};

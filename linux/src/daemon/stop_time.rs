@@ -1,0 +1,28 @@
+//! How long a daemon may take to end.
+
+use lifesign_core::time::Duration;
+
+use super::companions::clients::PATIENCE;
+use crate::process::executor::GRACE;
+use crate::settings::Settings;
+
+/// How long a node that has left waits for its last notices.
+pub(super) const LAST_DELIVERIES: Duration = Duration::from_millis(2000);
+/// How long addresses, frames and files take at most when a daemon ends.
+const ALL_ELSE: Duration = Duration::from_millis(10_000);
+
+/// Returns how long a daemon may take to end: each service and each client as long as its limit
+/// lets it, one after the other, as the supervisor of a killed daemon stops them.
+pub(super) fn longest_end(settings: &Settings) -> Duration {
+    let services = settings.groups.iter().flat_map(|group| &group.services);
+    let limits = services.map(|service| service.stop_limit + GRACE.times(4));
+    limits
+        .fold(settings.timing.offer + longest_end_of_clients(settings) + ALL_ELSE, |sum, limit| {
+            sum + limit
+        })
+}
+
+pub(super) fn longest_end_of_clients(settings: &Settings) -> Duration {
+    let limits = settings.clients.iter().map(|client| client.stop_limit + PATIENCE);
+    limits.fold(LAST_DELIVERIES, |sum, limit| sum + limit)
+}
