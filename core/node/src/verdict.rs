@@ -31,7 +31,7 @@ pub struct MemberFacts {
     pub is_alive: bool,
     /// Whether it has just started.
     pub is_booting: bool,
-    /// Whether it says that it cannot serve or stop a group.
+    /// Whether it says that it cannot serve or stop a group, or that a health check fails.
     pub is_impaired: bool,
     /// Whether it has another configuration.
     pub disagrees: bool,

@@ -119,7 +119,10 @@ fn facts(report: &Report, has_alerts: bool) -> Facts {
     facts.members.extend(report.peers.iter().map(|peer| {
         let mut it = MemberFacts::default();
         (it.is_alive, it.is_booting) = (peer.state == PeerState::Alive, peer.waits);
-        (it.is_impaired, it.disagrees) = (peer.impaired, peer.settings_agree == Some(false));
+        let mut standings = report.groups.iter().flat_map(|group| &group.standings);
+        it.is_impaired =
+            peer.impaired || standings.any(|it| it.node == peer.name && it.lost_weight > 0);
+        it.disagrees = peer.settings_agree == Some(false);
         it
     }));
     facts.groups.extend(report.groups.iter().map(|told| {

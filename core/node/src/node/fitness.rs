@@ -183,7 +183,11 @@ impl<E: Driven> Node<E> {
         let is_failing = |(id, group): (GroupId, &Group)| {
             let is_unfit = !group.is_able || group.checks.has_failed();
             let is_unserved = match group.lifecycle.progress() {
-                Progress::Up => group.services.iter().any(|service| !service.faults.is_empty()),
+                // While it is up, only addresses that the kernel has refused are tried again.
+                Progress::Up => {
+                    group.retry.is_some()
+                        || group.services.iter().any(|service| !service.faults.is_empty())
+                }
                 Progress::Down => false,
                 _ => self.has_long_been_changing(id),
             };
@@ -191,7 +195,10 @@ impl<E: Driven> Node<E> {
                 || is_unserved
                 || !group.strays.stuck.is_empty()
         };
-        self.is_ailing || self.saving.tokens_error().is_some() || self.groups().any(is_failing)
+        self.is_ailing
+            || self.turn.is_executor_gone
+            || self.saving.tokens_error().is_some()
+            || self.groups().any(is_failing)
     }
 
     /// Returns whether a start, a restart or a stop takes longer than a failover would.

@@ -23,10 +23,12 @@ impl<E: Driven> Node<E> {
         let member = |member: &NodeId| {
             let body = engine.member().peers.session(*member).map(|session| &session.body);
             let says = |flag| body.is_some_and(|body| body.flags.has(flag));
+            let has_lost_weight =
+                |id| Prospects::standing(self, id, *member).is_some_and(|(_, lost)| lost > 0);
             MemberFacts {
                 is_alive: *member == me || body.is_some(),
                 is_booting: says(Flags::BOOTING) || (*member == me && self.is_booting()),
-                is_impaired: says(Flags::IMPAIRED),
+                is_impaired: says(Flags::IMPAIRED) || self.ids().any(has_lost_weight),
                 disagrees: !member.is_witness()
                     && body.is_some_and(|body| body.digest != config.digest.to_le_bytes()),
             }

@@ -113,6 +113,16 @@ pub const SET: &[Kill] = &[
         Layer::Scenarios,
         "scenarios::status::nobody_says_good_while_the_only_holder_fails_its_check",
     ),
+    kill(
+        "weight-of-a-peer-ignored",
+        Layer::Scenarios,
+        "scenarios::status::nobody_says_good_while_a_peer_fails_a_check_with_a_weight",
+    ),
+    kill(
+        "successor-without-a-quorum",
+        Layer::Scenarios,
+        "scenarios::status::a_failure_is_called_survivable_only_if_it_is",
+    ),
     kill("alert-never-ends", Layer::Scenarios, "scenarios::status::alerts_end_with_their_causes"),
     kill("freshness-unchecked", Layer::Scenarios, "rules::frames_that_were_held_back_are_not_life"),
     kill(

@@ -3,6 +3,7 @@
 use lifesign_core::group::{Failback, GroupId, Guard, Role};
 use lifesign_core::time::Duration;
 use lifesign_node::alert::Alert;
+use lifesign_node::input::Input;
 use lifesign_node::outlook::Outlook;
 use lifesign_node::verdict::Verdict;
 use lifesign_tests::fault::{Fault, Order};
@@ -41,6 +42,26 @@ fn nobody_says_good_while_the_only_holder_fails_its_check() {
     assert!(world.holder(0).is_some() && !world.is_served(0));
     world.try_status();
     safe(&world);
+}
+
+#[test]
+fn nobody_says_good_while_a_peer_fails_a_check_with_a_weight() {
+    let mut world = World::running(Setup { weight: Some(10), ..Setup::fast(2, 1) }, 1);
+    order(&mut world, 1, Order::Standby);
+    order(&mut world, 0, Order::Unready);
+    expect_holder(&mut world, 100, Some(0));
+    world.try_status();
+    safe(&world);
+}
+
+#[test]
+fn a_standby_that_can_run_no_program_is_no_certain_successor() {
+    let mut world = World::running(Setup::fast(2, 1), 1);
+    world.command(1, |node, now| node.handle(Input::ExecutorGone, now));
+    expect_holder(&mut world, 2000, Some(0));
+    let node = world.daemon(0).unwrap();
+    assert_ne!(node.verdict(), Verdict::Good);
+    assert!(matches!(node.outlook(GroupId::new(0).unwrap()), Some(Outlook::Successor(_, Some(_)))));
 }
 
 #[test]

@@ -258,6 +258,7 @@ fn a_group_goes_where_the_least_weight_is_lost() {
             trial.await_that(shown, |trial| trial.ask("alpha", &["status"]).contains(shown));
         };
         fail(trial, "beta.10", "beta ready, has lost weight 10");
+        assert!(trial.ask("alpha", &["status"]).contains("health checks of www fail on beta"));
         assert_eq!(trial.status("beta")["summary"]["next_failure"]["survived"], true);
         fail(trial, "alpha.10", "alpha ready, has lost weight 10");
         trial.expect_to_stay("alpha", 500);

@@ -66,6 +66,15 @@ pub(super) const MUTANTS: &[Mutant] = &[
         ],
     ),
     caught(
+        "weight-of-a-peer-ignored",
+        "No server says GOOD while a peer fails a health check with a weight.",
+        &[Change {
+            file: "core/node/src/node/status.rs",
+            find: "lost > 0",
+            replace: "lost > 1000",
+        }],
+    ),
+    caught(
         "successor-without-a-quorum",
         "A failure is called survivable only if the voters that are left have a quorum.",
         &[Change {
