@@ -2,7 +2,7 @@
 
 use alloc::vec::Vec;
 
-use lifesign_core::group::GroupId;
+use lifesign_core::group::{GroupId, Guard};
 use lifesign_core::time::Instant;
 
 use super::Node;
@@ -83,7 +83,11 @@ impl<E: Driven> Node<E> {
     }
 
     pub(super) fn handle_swept(&mut self, id: GroupId, outcome: Outcome) {
-        let finding = if let Outcome::Shown(it) = outcome { it } else { Finding::Unknown };
+        let finding = match outcome {
+            _ if self.asks_shared_service(id) => Finding::Down,
+            Outcome::Shown(finding) => finding,
+            _ => Finding::Unknown,
+        };
         let Some(strays) = self.groups.get_mut(id.index()).map(|it| &mut it.strays) else { return };
         let Some(pass) = &mut strays.pass else { return };
         let asked = pass.asked();
@@ -112,6 +116,16 @@ impl<E: Driven> Node<E> {
             group.strays.pass = None;
         }
         group.strays.pass.is_some()
+    }
+
+    /// Returns whether the sweep of a group asks an unguarded service that is also one of a group
+    /// that is up here, such as one proxy behind two virtual IPs.
+    fn asks_shared_service(&self, id: GroupId) -> bool {
+        let group = self.group(id).filter(|group| group.config.guard == Guard::Address);
+        let asked = group.and_then(|it| it.config.services.get(it.strays.pass.as_ref()?.asked()?));
+        let mut up =
+            self.groups.iter().filter(|it| it.lifecycle.is_up()).flat_map(|it| &it.services);
+        asked.is_some_and(|asked| up.any(|service| service.present.program == asked.program))
     }
 
     fn continue_sweep(&mut self, id: GroupId) {

@@ -238,7 +238,8 @@ impl Setup {
         check.weight = self.weight;
         let mut replica = ReplicaConfig::default();
         (replica.has_score, replica.has_follow) = (true, true);
-        let group = |engine: &GroupConfig| {
+        let group = |(number, engine): (u64, &GroupConfig)| {
+            service.program = number.into();
             let mut group = node::GroupConfig::default();
             (group.nodes, group.guard, group.with) =
                 (engine.order.to_vec(), self.guard, engine.with);
@@ -254,7 +255,7 @@ impl Setup {
         };
         let mut node = node::Config::default();
         (node.retry, node.requires_watchdog) = (heartbeat.times(5), true);
-        node.groups = config.groups.iter().map(group).collect();
+        node.groups = (0..).zip(&config.groups).map(group).collect();
         let mut fence = FenceConfig::default();
         if let Some(link) = LinkId::new(self.links).filter(|_| self.wiring == Some(Wiring::Dongle))
         {

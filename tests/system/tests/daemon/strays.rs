@@ -1,4 +1,4 @@
-//! Guarded services that run where their group is not.
+//! Services that run where their group is not.
 
 use lifesign_system_tests::trial::{self, Setup, Trial};
 
@@ -62,6 +62,30 @@ fn a_standby_stops_a_service_that_somebody_starts_or_says_that_it_cannot() {
         std::fs::remove_file(trial.cluster().directory().join("stuck")).unwrap();
         trial.await_that("all is well", |trial| trial.is_good("alpha") && trial.is_good("beta"));
         assert!(!exists(trial, "runs.beta") && exists(trial, "runs.alpha"));
+    });
+}
+
+#[test]
+fn an_unguarded_service_of_two_groups_runs_wherever_one_of_them_is() {
+    let keys = format!(
+        "{AGENT}[[group]]\nname = \"mail\"\naddresses = [\"10.77.0.101/24\"]\n\
+         apart = [\"www\"]\n[[group.service]]\nname = \"db\"\n{AGENT}"
+    );
+    guarded("address", &keys, |trial| {
+        trial.write_script(
+            "db",
+            &SCRIPT.replace("status)", "status) echo $LIFESIGN_GROUP >>asked.$LIFESIGN_NODE;"),
+        );
+        trial.start_all();
+        trial.await_that("it runs on both", |trial| {
+            exists(trial, "runs.alpha") && exists(trial, "runs.beta")
+        });
+        trial.write("asked.alpha", "");
+        trial.await_that("alpha has swept mail twice", |trial| {
+            let asked = std::fs::read_to_string(trial.cluster().directory().join("asked.alpha"));
+            asked.unwrap().matches("mail").count() > 2
+        });
+        assert!(!exists(trial, "stops"), "{}", trial.cluster().journal("alpha"));
     });
 }
 
