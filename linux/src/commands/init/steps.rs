@@ -55,11 +55,14 @@ impl Firewall {
 pub(super) fn firewall(tcp: bool) -> String {
     let firewall = Firewall::here();
     let why = if tcp { "UDP for heartbeats, TCP for this offer" } else { "UDP for heartbeats" };
-    let whose = match firewall {
-        Firewall::Unknown => "If a firewall runs here, open",
-        Firewall::Ufw | Firewall::Firewalld => "A firewall runs here. Open",
+    let (whose, rest) = match firewall {
+        Firewall::Unknown => (
+            "If a firewall runs here, open",
+            "\nAdd the rule to /etc/nftables.conf too, or a reboot removes it.",
+        ),
+        Firewall::Ufw | Firewall::Firewalld => ("A firewall runs here. Open", ""),
     };
-    format!("{whose} port {PORT} ({why}):\n  {}", firewall.opened(tcp))
+    format!("{whose} port {PORT} ({why}):\n  {}{rest}", firewall.opened(tcp))
 }
 
 /// Returns the commands that start lifesign with these settings and show it.
