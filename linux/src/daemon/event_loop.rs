@@ -274,6 +274,9 @@ impl Daemon {
         self.groups.repair_routing(&mut self.node, now);
         self.look_at_routing();
         wording::update_alerts(&mut self.node);
+        while let Some((group, reason)) = self.groups.poll_reason(&self.node) {
+            self.tell_servers(&Said::Reason(group, reason), now);
+        }
         self.groups.look_at_holders(&self.node);
         for group in self.elsewhere.poll_own(&self.node) {
             self.tell_servers(&Said::Group(group), now);

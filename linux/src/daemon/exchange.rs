@@ -29,6 +29,12 @@ impl Daemon {
         for (from, boot, said) in std::mem::take(&mut self.texts.inbox) {
             let message = match said {
                 Said::Message(message) => message,
+                Said::Reason(group, reason) => {
+                    if let Ok(id) = self.node.settings.known_group(&group) {
+                        self.groups.handle_reason(id, reason);
+                    }
+                    continue;
+                }
                 Said::Group(group) => {
                     self.elsewhere.handle_heard((from, boot), group, now);
                     continue;

@@ -47,7 +47,7 @@ impl Daemon {
             };
             if let Event::Group { group, role, reason: cause } = *event {
                 self.groups.note_role(group, (role, cause), &self.node);
-                self.groups.note_reason(group, (role, cause), &reason);
+                self.groups.note_reason(group, (role, cause), &reason, &self.node);
                 self.elsewhere.hasten(self.node.now);
             }
             self.operators.notices.handle_event(event, (text.clone(), reason), &mut self.node);

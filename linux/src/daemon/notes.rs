@@ -11,6 +11,10 @@ use crate::net::texts::{Message, VERSION, cut, decode, encode, seal};
 const SHORTEST_STATE: usize = 16;
 /// The kind of a note on a group.
 const GROUP: u8 = 64;
+/// The kind of a note on the reason for a move.
+const REASON: u8 = 65;
+/// The longest reason, in bytes.
+const REASON_LEN: usize = 500;
 
 /// All that such a note can say.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -19,6 +23,9 @@ pub(super) enum Said {
     /// How a group is on the sender. It comes behind [`GROUP`], where a message has its kind, so a
     /// daemon that knows no such kind drops the note.
     Group(GroupElsewhere),
+    /// Why the sender has the group of this name move, or that it does not any more. Behind
+    /// [`REASON`].
+    Reason(String, Option<String>),
 }
 
 impl Said {
@@ -26,6 +33,10 @@ impl Said {
     pub(super) fn encode(&self, origin: &Origin, cluster: ClusterId, keys: &Keyring) -> Vec<u8> {
         let mut group = match self {
             Self::Message(message) => return encode(origin, cluster, message, keys),
+            Self::Reason(group, reason) => {
+                let reason = reason.as_deref().map(|it| cut(it, REASON_LEN));
+                return seal(origin, cluster, &(REASON, group, reason), keys);
+            }
             Self::Group(group) => group.clone(),
         };
         let mut most = note::MAX_NOTE_LEN;
@@ -53,9 +64,12 @@ impl Said {
         keys: &Keyring,
     ) -> Result<(Origin, Self), NoteError> {
         match decode(bytes, cluster, keys) {
-            Err(NoteError::Form) => match note::open(VERSION, bytes, cluster, keys)? {
-                (origin, (GROUP, group)) => Ok((origin, Self::Group(group))),
-                _ => Err(NoteError::Form),
+            Err(NoteError::Form) => match note::open(VERSION, bytes, cluster, keys) {
+                Ok((origin, (GROUP, group))) => Ok((origin, Self::Group(group))),
+                _ => match note::open(VERSION, bytes, cluster, keys)? {
+                    (origin, (REASON, group, reason)) => Ok((origin, Self::Reason(group, reason))),
+                    _ => Err(NoteError::Form),
+                },
             },
             read => read.map(|(origin, message)| (origin, Self::Message(message))),
         }

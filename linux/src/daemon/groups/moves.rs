@@ -26,8 +26,10 @@ enum End {
 pub(super) struct Moves {
     /// The last holder with the start of its daemon, and its end once it has one.
     holder: Option<(NodeId, BootId, Option<End>)>,
-    /// Why this server has stopped the group, or has claimed it as the operator asked.
-    own_reason: Option<String>,
+    /// Why a server has offered or stopped the group, or has claimed it as the operator asked.
+    reason: Option<String>,
+    /// Whether that is this server, and the others have yet to be told.
+    is_untold: bool,
     /// From whom to whom, when, and why.
     last: Option<(NodeId, NodeId, Instant, String)>,
 }
@@ -51,8 +53,8 @@ impl Moves {
             let end = end.map_or(seen, |end| end.max(seen));
             self.holder = Some((before, boot, Some(end)));
             if let Some((to, ..)) = present {
-                let own = self.own_reason.take().filter(|_| end == End::Released);
-                let why = own.unwrap_or_else(|| sentence(end, &node.settings.name_of(before)));
+                let reason = self.reason.take().filter(|_| end == End::Released);
+                let why = reason.unwrap_or_else(|| sentence(end, &node.settings.name_of(before)));
                 self.last = Some((before, to, node.now, why));
             }
         }
@@ -76,14 +78,38 @@ impl Groups {
     }
 
     /// Keeps the `text` of this server's reason for a new role, if it explains a move.
-    pub(in crate::daemon) fn note_reason(&mut self, id: GroupId, why: (Role, Reason), text: &str) {
+    pub(in crate::daemon) fn note_reason(
+        &mut self,
+        id: GroupId,
+        why: (Role, Reason),
+        text: &str,
+        node: &Node,
+    ) {
         let Some(group) = self.all.get_mut(id.index()) else { return };
-        match why {
-            (_, Reason::HandedTo(_)) => {}
-            (_, Reason::NoTaker | Reason::Unanswered) => group.moves.own_reason = None,
+        group.moves.reason = match why {
+            (_, Reason::HandedTo(_)) => return,
+            (_, Reason::NoTaker | Reason::Unanswered | Reason::Ready) => None,
             (Role::Stopping(_) | Role::Holding { offered_until: Some(_), .. }, _)
-            | (_, Reason::Asked) => group.moves.own_reason = Some(text.to_owned()),
-            _ => {}
+            | (_, Reason::Asked) => Some(text.replacen("this node", &node.name(), 1)),
+            _ => return,
+        };
+        group.moves.is_untold = true;
+    }
+
+    /// Returns the name of a group, and what the other servers are to be told of its next move.
+    pub(in crate::daemon) fn poll_reason(
+        &mut self,
+        node: &Node,
+    ) -> Option<(String, Option<String>)> {
+        let (at, group) = self.all.iter_mut().enumerate().find(|(_, it)| it.moves.is_untold)?;
+        group.moves.is_untold = false;
+        Some((node.group_name(at), group.moves.reason.clone()))
+    }
+
+    /// Keeps what another server says of the next move of a group.
+    pub(in crate::daemon) fn handle_reason(&mut self, id: GroupId, reason: Option<String>) {
+        if let Some(group) = self.all.get_mut(id.index()) {
+            group.moves.reason = reason;
         }
     }
 

@@ -40,6 +40,22 @@ fn a_server_shows_the_services_and_checks_of_its_peer() {
 }
 
 #[test]
+fn both_servers_know_the_reason_of_a_handover() {
+    trial::run(PROGRAM, Setup::pair().with_services(GROUP), |trial| {
+        trial.write_script("check", CHECK);
+        trial.begin();
+        trial.order("beta", &["takeover"]);
+        for name in ["alpha", "beta"] {
+            await_said(trial, name, "why", &["ago: the operator asked beta to take the group"]);
+        }
+        trial.write("bad.beta", "");
+        for name in ["alpha", "beta"] {
+            await_said(trial, name, "why", &["ago: beta is not ready", "no backend"]);
+        }
+    });
+}
+
+#[test]
 fn a_killed_daemon_is_told_from_one_that_was_stopped_and_from_a_crash() {
     trial::run(PROGRAM, Setup::patient_pair(), |trial| {
         trial.begin();
