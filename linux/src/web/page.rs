@@ -126,3 +126,16 @@ impl<'v> Verdict<'v> {
 fn heading(html: &mut String, id: &str, text: &str) {
     let _ = write!(html, "<section aria-labelledby=\"{id}\"><h2 id=\"{id}\">{}</h2>", Text(text));
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::control::report::tests::good;
+
+    #[test]
+    fn the_page_shows_the_whole_cluster() {
+        let (overview, parts) = Overview::example();
+        let html = state(&Sight::Picture(Picture::Report(Box::new(good()))), &overview);
+        assert!(parts.iter().all(|part| html.contains(part)), "{html}");
+    }
+}

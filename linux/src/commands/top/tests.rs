@@ -119,3 +119,11 @@ fn a_daemon_that_has_gone_is_waited_for() {
     top.see(Sight::Picture(Picture::Report(Box::new(safe()))));
     assert!(top.draw(Page::PLAIN, 80, 24)[0].starts_with("GOOD"));
 }
+
+#[test]
+fn the_screen_shows_the_whole_cluster() {
+    let (mut top, (overview, parts)) = (Top::default(), Overview::example());
+    top.see_with(Sight::Picture(Picture::Report(Box::new(safe()))), overview);
+    let lines = top.draw(Page::PLAIN, 80, 24);
+    assert!(parts.iter().all(|part| lines.iter().any(|line| line.contains(part))), "{lines:#?}");
+}

@@ -80,3 +80,24 @@ impl Move {
         format!("{way}, {} ago: {why}", span(self.ago_ms))
     }
 }
+
+#[cfg(test)]
+impl Overview {
+    /// Returns an overview with something of each kind, and what a display has to say of it.
+    pub(crate) fn example() -> (Self, [&'static str; 3]) {
+        let overview = serde_json::json!({
+            "elsewhere": [{
+                "node": "beta", "group": "www", "checks": [],
+                "services": [{ "name": "db", "state": "stopping" }],
+            }],
+            "moves": [{
+                "group": "www", "from": "beta", "to": "alpha", "ago_ms": 9, "why": "fire",
+            }],
+            "killed": ["beta"],
+        });
+        (
+            serde_json::from_value(overview).unwrap(),
+            ["on beta: service db: stopping", "fire", "killed"],
+        )
+    }
+}
