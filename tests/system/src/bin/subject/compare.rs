@@ -23,12 +23,14 @@ use self::scene::Scene;
 use crate::{Outcome, Tool};
 
 const HELP: &str = "\
-usage: compare [--rounds N] [--seconds N] [--scene NAME].. [--program FILE] [--json] [CONTENDER]..
+usage: compare [--rounds N] [--seconds N] [--scene NAME].. [--program FILE] [--before FILE]
+               [--json] [CONTENDER]..
 
   --rounds N      play each scene so often (default 10: a quarter of an hour)
   --seconds N     measure for so long what an idle server costs (default 20)
   --scene NAME    this scene alone; can be given several times
   --program FILE  measure this build of lifesign, such as /usr/bin/lifesign
+  --before FILE   measure this build too, in rows that begin with before-
   --json          write one JSON object
 
 The contenders are keepalived, lifesign-fast and lifesign-standard, unless some are named. There are
@@ -60,20 +62,26 @@ fn compare(words: &[String]) -> Outcome {
         eprintln!("no real-time priority, so lifesign-fast has longer spans: run this as root");
     }
     let mut report = Report::new(keepalived, wanted.rounds);
-    for contender in &wanted.contenders {
-        eprintln!("{} is set up", contender.name());
-        let place = directory.join(contender.name());
+    let rows = wanted.contenders.iter().flat_map(|contender| {
+        let before = wanted.before.as_ref().filter(|_| !contender.is_keepalived());
+        let before =
+            before.map(|it| (*contender, it, contender.name().replace("lifesign", "before")));
+        [(*contender, &program, contender.name().to_owned())].into_iter().chain(before)
+    });
+    for (contender, program, name) in rows {
+        eprintln!("{name} is set up");
+        let place = directory.join(&name);
         std::fs::create_dir(&place)?;
-        let mut course = Course::set(*contender, program.clone(), place)?;
+        let mut course = Course::set(contender, program.clone(), place)?;
         for scene in &wanted.scenes {
-            eprintln!("{}: {}", contender.name(), scene.name());
+            eprintln!("{name}: {}", scene.name());
             let rounds = (0..wanted.rounds).map(|round| scene.play(&mut course, round));
             let rounds = rounds.collect::<Result<Vec<_>, _>>()?;
-            report.scenes.push(Entry::new(*scene, *contender, &rounds));
+            report.scenes.push(Entry::new(*scene, &name, &rounds));
         }
         if wanted.is_idle {
-            eprintln!("{}: idle", contender.name());
-            report.costs.extend(course.idle(wanted.seconds)?);
+            eprintln!("{name}: idle");
+            report.costs.extend(course.idle(&name, wanted.seconds)?);
         }
     }
     if wanted.is_idle {
@@ -95,6 +103,7 @@ struct Wanted {
     is_idle: bool,
     is_json: bool,
     program: Option<PathBuf>,
+    before: Option<PathBuf>,
     contenders: Vec<Contender>,
 }
 
@@ -107,6 +116,7 @@ impl Wanted {
             is_idle: false,
             is_json: false,
             program: None,
+            before: None,
             contenders: Vec::new(),
         };
         let mut words = words.iter().map(String::as_str);
@@ -116,15 +126,14 @@ impl Wanted {
                 let number = text.parse().ok().filter(|number| *number > 0);
                 number.ok_or_else(|| format!("{word} {text}: not a number above 0"))
             };
+            let file =
+                |it: &str| std::fs::canonicalize(it).map_err(|error| format!("{it}: {error}"));
             match word {
                 "--json" => wanted.is_json = true,
                 "--rounds" => wanted.rounds = number(value()?)?,
                 "--seconds" => wanted.seconds = number(value()?)?,
-                "--program" => {
-                    let file = value()?;
-                    let found = std::fs::canonicalize(file);
-                    wanted.program = Some(found.map_err(|error| format!("{file}: {error}"))?);
-                }
+                "--program" => wanted.program = Some(file(value()?)?),
+                "--before" => wanted.before = Some(file(value()?)?),
                 "--scene" => match value()? {
                     "idle" => wanted.is_idle = true,
                     name => {

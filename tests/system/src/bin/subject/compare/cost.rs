@@ -22,7 +22,7 @@ pub(crate) struct Usage {
 /// What a machine costs by the second.
 #[derive(Clone, Debug, Serialize)]
 pub(crate) struct Cost {
-    pub(crate) contender: &'static str,
+    pub(crate) contender: String,
     /// `holder` or `standby`.
     pub(crate) part: &'static str,
     /// Time of one processor.
@@ -68,11 +68,11 @@ impl Usage {
         self,
         before: Self,
         seconds: f64,
-        (contender, part): (&'static str, &'static str),
+        (contender, part): (&str, &'static str),
     ) -> Cost {
         let rate = |after: u64, before: u64| super::scene::real(after - before) / seconds;
         Cost {
-            contender,
+            contender: contender.to_owned(),
             part,
             processor_percent: rate(self.processor_ns, before.processor_ns) / 1e7,
             wakeups_per_second: rate(self.wakeups, before.wakeups),

@@ -61,12 +61,12 @@ impl Course {
     }
 
     /// Lets `seconds` pass and returns what that cost on each server.
-    pub(crate) fn idle(&mut self, seconds: u64) -> Result<[Cost; 2], Failure> {
+    pub(crate) fn idle(&mut self, name: &str, seconds: u64) -> Result<[Cost; 2], Failure> {
         let holder = self.holder().ok_or("nobody or more than one holds the address")?;
         // Questions and echo requests would be paid for by whichever process runs meanwhile.
         self.client = None;
         self.cluster.lab().switch().set_asking(false);
-        let costs = costs(&mut self.cluster, (self.contender.name(), holder), seconds)?;
+        let costs = costs(&mut self.cluster, (name, holder), seconds)?;
         self.cluster.lab().switch().set_asking(true);
         let machine = self.cluster.lab_mut().machine("client");
         self.client = Some(Client::start(machine, ADDRESS.parse()?)?);
@@ -140,7 +140,7 @@ impl Course {
 /// Lets `seconds` pass and returns what that cost on each server.
 pub(super) fn costs(
     cluster: &mut Cluster,
-    (contender, holder): (&'static str, &str),
+    (contender, holder): (&str, &str),
     seconds: u64,
 ) -> Result<[Cost; 2], Failure> {
     let begun_us = cluster.lab().now_us();

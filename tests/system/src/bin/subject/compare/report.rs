@@ -4,7 +4,6 @@ use std::fmt;
 
 use serde::Serialize;
 
-use super::contender::Contender;
 use super::cost::Cost;
 use super::scene::{Measured, Scene, milliseconds};
 
@@ -25,7 +24,7 @@ pub(crate) struct Report {
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub(crate) struct Entry {
     scene: &'static str,
-    contender: &'static str,
+    contender: String,
     /// The longest outage of a round that is no better than half of them.
     median_outage_ms: f64,
     /// The longest outage of all rounds.
@@ -45,13 +44,13 @@ impl Report {
 
 impl Entry {
     /// Returns what came of `rounds`, of which there is one at least.
-    pub(crate) fn new(scene: Scene, contender: Contender, rounds: &[Measured]) -> Self {
+    pub(crate) fn new(scene: Scene, contender: &str, rounds: &[Measured]) -> Self {
         let mut outages_us: Vec<u64> = rounds.iter().map(|round| round.outage_us).collect();
         outages_us.sort_unstable();
         let two_holders_us = rounds.iter().map(|round| round.two_holders_us).sum();
         Self {
             scene: scene.name(),
-            contender: contender.name(),
+            contender: contender.to_owned(),
             median_outage_ms: milliseconds(outages_us[outages_us.len() / 2]),
             worst_outage_ms: milliseconds(outages_us[outages_us.len() - 1]),
             two_holders_ms: milliseconds(two_holders_us),
@@ -129,7 +128,7 @@ mod tests {
         let round = |outage_us, moves| Measured { outage_us, two_holders_us: 1_500, moves };
         let rounds = [round(40_000, 1), round(20_000, 0), round(30_000, 2)];
         let mut report = Report::new(Some("2.2.7".to_owned()), 3);
-        for contender in [Contender::Keepalived, Contender::LifesignFast] {
+        for contender in ["keepalived", "lifesign-fast"] {
             report.scenes.push(Entry::new(Scene::Crash, contender, &rounds));
         }
         let entry = &report.scenes[0];
