@@ -276,7 +276,9 @@ impl<E: Driven> Node<E> {
 
     fn configure(&mut self, mut config: Config) {
         let me = self.me();
-        let groups = core::mem::take(&mut config.groups);
+        let mut groups = core::mem::take(&mut config.groups);
+        // A group that has gone may still have something to stop.
+        groups.resize_with(groups.len().max(self.groups.len()), Default::default);
         self.groups.resize_with(groups.len(), Group::default);
         for ((id, group), new) in GroupId::all().zip(&mut self.groups).zip(groups) {
             group.configure(id, new, me, &mut self.out, self.now);

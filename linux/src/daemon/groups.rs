@@ -29,7 +29,7 @@ pub(super) struct Groups {
     pub(super) addresses: Addresses,
     pub(super) gateway: Gateway,
     pub(super) supervisor: Supervisor,
-    /// In the order of the settings.
+    /// By their numbers, up to the last that was ever in use.
     all: Vec<Group>,
     /// The interfaces that are gone or cannot be used, each with what is said of it.
     lost: Vec<(String, String)>,
@@ -66,7 +66,7 @@ impl Groups {
         gateway: Gateway,
         supervisor: Supervisor,
     ) -> Self {
-        let all = settings.groups.iter().map(|_| Group::default()).collect();
+        let all = settings.groups_in_use().iter().map(|_| Group::default()).collect();
         Self { addresses, gateway, supervisor, all, lost: Vec::new(), is_unsupervised: false }
     }
 

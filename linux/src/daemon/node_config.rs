@@ -47,7 +47,7 @@ pub(super) fn config(settings: &Settings, me: NodeId, has_file: bool) -> Config 
     let own_name = settings.name_of(me);
     let later = settings.members().filter(|(_, name)| own_name.as_str() < *name);
     let mut config = Config::default();
-    config.groups = settings.groups.iter().map(group).collect();
+    config.groups = settings.groups_in_use().iter().map(group).collect();
     config.retry = RETRY;
     config.granularity = settings.timing.heartbeat;
     config.requires_watchdog = settings.watchdog.as_ref().is_some_and(|it| it.required);

@@ -177,6 +177,11 @@ impl Settings {
         self.links.resize(MAX_LINKS, vacant_link());
         self
     }
+
+    /// Returns the groups by their numbers, up to the last that is not vacant.
+    pub(crate) fn groups_in_use(&self) -> &[Group] {
+        &self.groups[..self.groups().last().map_or(0, |(id, _)| id.index() + 1)]
+    }
 }
 
 /// Where the numbers of a file go.

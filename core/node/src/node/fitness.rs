@@ -285,7 +285,7 @@ impl<E: Driven> Node<E> {
 }
 
 impl Group {
-    fn has_standing(&self) -> bool {
+    pub(super) fn has_standing(&self) -> bool {
         !self.checks.all().is_empty() || self.replica.is_some()
     }
 }

@@ -13,8 +13,10 @@ use lifesign_core::time::{Duration, Instant};
 use super::Node;
 use crate::effect::{Effect, Exit, News, Save};
 use crate::engine::{Call, Driven};
+use crate::interface::State;
 
-/// For how long a steady cluster's heartbeats go out without a full turn.
+/// For how long a steady cluster's heartbeats go out without a full turn while anything waits that
+/// has no timer of its own. Otherwise they do so until the next review.
 const REST: Duration = Duration::from_millis(250);
 /// How often peers learn whether something is wrong here.
 const REVIEW: Duration = Duration::from_millis(1000);
@@ -65,7 +67,8 @@ pub(super) struct Turn {
     pub(super) is_set_back: bool,
     pub(super) has_kept_address: bool,
     pub(super) is_executor_gone: bool,
-    last_full: Instant,
+    /// When a heartbeat takes a full turn again.
+    rests_until: Instant,
     /// The groups that have their addresses, which only a full turn changes.
     leased: GroupSet,
     next_review: Instant,
@@ -84,7 +87,7 @@ impl Turn {
             is_set_back: false,
             has_kept_address: false,
             is_executor_gone: false,
-            last_full: now,
+            rests_until: now,
             leased: GroupSet::EMPTY,
             next_review: now,
             host_due: None,
@@ -249,7 +252,7 @@ impl<E: Driven> Node<E> {
             // A frame may tell of a change only after `Narrow`.
             && member.change.next().is_none()
             && !self.engine.is_leaving()
-            && self.now.since(self.turn.last_full) < REST
+            && self.now < self.turn.rests_until
             && self.turn.parts_due.is_none_or(|due| self.now < due)
     }
 
@@ -318,7 +321,9 @@ impl<E: Driven> Node<E> {
         ];
         let groups = self.groups.iter().map(super::Group::poll_timeout);
         self.turn.parts_due = parts.into_iter().chain(groups).flatten().min();
-        self.turn.last_full = self.now;
+        let is_waiting = self.groups.iter().any(|it| it.has_standing() || it.is_asked_for)
+            || self.interfaces.states().any(|state| state != State::Works);
+        self.turn.rests_until = if is_waiting { self.now + REST } else { self.turn.next_review };
         let leased = self.groups().filter(|(_, group)| group.lifecycle.has_addresses());
         self.turn.leased = leased.map(|(id, _)| id).collect();
         None

@@ -242,7 +242,8 @@ impl Connections {
 
     /// Sends the segments that are due, each while its group's authority lasts.
     fn tickle_due(&mut self, node: &Node) {
-        for (group, tickling) in GroupId::all().zip(&mut self.tickling) {
+        let all = GroupId::all().zip(&mut self.tickling);
+        for (group, tickling) in all.filter(|(_, it)| it.poll_timeout().is_some()) {
             // Between the wake-up and here this process may have been stopped.
             let now = clock::now();
             let until = node.engine().authority_end(group).unwrap_or(now);

@@ -103,7 +103,7 @@ impl Groups {
     /// whether this node can serve them.
     pub(in crate::daemon) fn look_at_routing(&mut self, node: &mut Node) -> GroupSet {
         let (mut changed, now) = (GroupSet::EMPTY, node.now);
-        for (id, known) in GroupId::all().zip(&node.settings.groups) {
+        for (id, known) in self.ids().iter().zip(&node.settings.groups) {
             self.tell_routing(id);
             let is_ours = known.prefer.contains(&node.id);
             let interface = self.gateway.interface_fault(id).filter(|_| is_ours);

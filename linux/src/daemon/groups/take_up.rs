@@ -16,6 +16,8 @@ impl Groups {
     /// Goes on with the settings that `node` has by now in place of those `before`, and returns
     /// whether every address has gone that had to.
     pub(in crate::daemon) fn take_up(&mut self, before: &Settings, node: &mut Node) -> bool {
+        let count = node.settings.groups_in_use().len().max(self.all.len());
+        self.all.resize_with(count, Group::default);
         self.take_up_services(before, node);
         let known = before.groups.iter().zip(&node.settings.groups);
         let moved = GroupId::all().zip(known);
