@@ -74,8 +74,9 @@ impl Alarm {
         let millis = until.map(|until| until.since(clock::now()).as_micros().div_ceil(1000));
         let timeout = millis.and_then(|millis| PollTimeout::try_from(millis).ok());
         // An interruption is like an early wake-up, and a silent bell has nothing to read.
-        let _ = poll(&mut sources, timeout.unwrap_or(PollTimeout::NONE));
-        let _ = self.bell.read();
+        if poll(&mut sources, timeout.unwrap_or(PollTimeout::NONE)) != Ok(0) {
+            let _ = self.bell.read();
+        }
         !self.is_over()
     }
 

@@ -3,7 +3,10 @@
 //! The kernel decides about NAT at the first packet of a connection, and keeps to that when the
 //! address comes or goes.
 
+use std::fs::File;
+use std::iter::once_with;
 use std::net::IpAddr;
+use std::os::unix::fs::FileExt;
 
 use nix::errno::Errno;
 use nix::sys::socket::SockProtocol;
@@ -12,9 +15,20 @@ use super::error::Error;
 use super::message::{Attributes, Message, NETFILTER_HEADER_LEN};
 use super::netlink::{Netlink, read_ip};
 
-/// Returns whether the host tracks any connection. A request would load the module where none is.
-pub(super) fn is_in_use() -> bool {
-    std::fs::read_to_string(COUNT).is_ok_and(|count| count.trim() != "0")
+/// The number of tracked connections. Its file stays open, because it is read often.
+#[derive(Debug, Default)]
+pub(super) struct Count(Option<File>);
+
+impl Count {
+    /// Returns whether the host tracks any connection. A request would load the module where none
+    /// is.
+    pub(super) fn is_in_use(&mut self) -> bool {
+        let mut digits = [b'0'; 16];
+        // The file comes and goes with the module.
+        let mut files = self.0.take().into_iter().chain(once_with(|| File::open(COUNT)).flatten());
+        self.0 = files.find(|file| file.read_at(&mut digits, 0).is_ok());
+        digits[0] != b'0'
+    }
 }
 
 /// Deletes the connections that were translated from one of `services`, unless the host has that
@@ -23,7 +37,7 @@ pub(super) fn is_in_use() -> bool {
 /// # Errors
 /// [`Error::Call`] where connections are tracked and cannot be listed.
 pub(super) fn forget_translated(services: &[IpAddr]) -> Result<(), Error> {
-    if !is_in_use() {
+    if !Count::default().is_in_use() {
         return Ok(());
     }
     let installed = Netlink::open()?.addresses()?;

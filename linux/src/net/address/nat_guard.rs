@@ -109,6 +109,7 @@ pub(super) fn remove_tables() -> Result<(), Error> {
 #[derive(Debug)]
 struct Watcher {
     tables: Option<[NatTable; 2]>,
+    tracked: conntrack::Count,
     addresses: Vec<Covered>,
     /// Those whose translated connections are to be deleted. One that has left the settings stays
     /// in the table until then.
@@ -137,6 +138,7 @@ impl Watcher {
     fn new(addresses: Vec<Covered>, news: Receiver<News>, events: Sender<AddressEvent>) -> Self {
         Self {
             tables: None,
+            tracked: conntrack::Count::default(),
             addresses,
             gone: BTreeSet::new(),
             taken: BTreeMap::new(),
@@ -215,7 +217,7 @@ impl Watcher {
     /// Returns whether there is a table.
     fn maintain_tables(&mut self) -> Result<bool, Error> {
         // An empty NAT table does not switch connection tracking on, and ours would.
-        if !conntrack::is_in_use() {
+        if !self.tracked.is_in_use() {
             return Ok(false);
         }
         let tables = match &mut self.tables {

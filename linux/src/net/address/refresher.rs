@@ -114,7 +114,11 @@ impl Refresher {
     }
 
     /// Has the routes put back that somebody has deleted.
-    pub(super) fn look_at_routes(&self) {
+    pub(super) fn look_at_routes(&mut self) {
+        // The thread looks at the addresses as well.
+        for (woken_for, deadline) in self.woken_for.iter_mut().zip(&self.shared.deadlines) {
+            *woken_for = Instant::from_micros(deadline.load(Ordering::SeqCst));
+        }
         self.shared.are_routes_due.store(true, Ordering::SeqCst);
         self.worker.iter().for_each(Worker::wake);
     }
