@@ -117,6 +117,9 @@ impl Lease {
 
     /// Starts the threads that the lease needs, if they have not been started.
     pub(crate) fn start_threads(&mut self) -> Result<(), Error> {
+        if !matches!(self.mechanism, Mechanism::Nftables(_)) {
+            self.nat.rest_until_firewall();
+        }
         self.nat.start()?;
         match &mut self.mechanism {
             Mechanism::Bpf(_, guard) => guard.start(),

@@ -6,16 +6,18 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
+use std::os::fd::{AsFd, OwnedFd};
 use std::sync::Mutex;
 use std::sync::mpsc::{Receiver, Sender, channel};
 
 use lifesign_core::time::{Duration, Instant};
+use nix::sys::socket::SockProtocol;
 
 use super::conntrack;
 use super::error::Error;
 use super::event::AddressEvent;
 use super::interface;
-use super::netlink::{Installed, Netlink};
+use super::netlink::{Installed, Netlink, connect, receive};
 use super::nftables::nat::{Covered, NatTable, has_any_legacy_nat};
 use crate::system::clock;
 use crate::system::worker::{Alarm, Worker, lock};
@@ -55,6 +57,15 @@ impl NatGuard {
         let mut watcher = Watcher::new(addresses, heard, told);
         watcher.look();
         Self { watcher: Some(watcher), worker: None, news, events: Mutex::new(events) }
+    }
+
+    /// Lets the thread look less often until the host changes its ruleset or tracks a connection.
+    /// Not for a lease that changes the ruleset itself.
+    pub(super) fn rest_until_firewall(&mut self) {
+        if let Some(watcher) = &mut self.watcher {
+            let group = 1 << (libc::NFNLGRP_NFTABLES - 1);
+            watcher.rules = connect(SockProtocol::NetlinkNetFilter, group).ok();
+        }
     }
 
     /// Starts the thread, unless it has been started.
@@ -110,6 +121,8 @@ pub(super) fn remove_tables() -> Result<(), Error> {
 struct Watcher {
     tables: Option<[NatTable; 2]>,
     tracked: conntrack::Count,
+    /// Hears of the first change of the ruleset, while the thread rests.
+    rules: Option<OwnedFd>,
     addresses: Vec<Covered>,
     /// Those whose translated connections are to be deleted. One that has left the settings stays
     /// in the table until then.
@@ -138,6 +151,7 @@ impl Watcher {
     fn new(addresses: Vec<Covered>, news: Receiver<News>, events: Sender<AddressEvent>) -> Self {
         Self {
             tables: None,
+            rules: None,
             tracked: conntrack::Count::default(),
             addresses,
             gone: BTreeSet::new(),
@@ -151,7 +165,7 @@ impl Watcher {
     }
 
     fn run(mut self, alarm: &Alarm) {
-        while alarm.wait(None, Some(self.next_look)) {
+        while alarm.wait(self.rules.as_ref().map(AsFd::as_fd), Some(self.next_look)) {
             self.look();
         }
         // The table goes next, and nobody is left to try again.
@@ -160,7 +174,9 @@ impl Watcher {
 
     fn look(&mut self) {
         let outcome = self.maintain(clock::now());
-        let pause = if outcome.is_ok() { LOOK_EVERY } else { AFTER_FAILURE };
+        self.rules.take_if(|rules| self.tables.is_some() || receive(rules, &mut [0]) != Ok(None));
+        let usual = if self.rules.is_some() { REST } else { LOOK_EVERY };
+        let pause = if outcome.is_ok() { usual } else { AFTER_FAILURE };
         // A kernel without nftables has nothing to cover, unless iptables translates.
         let failure = outcome.err().filter(|_| self.tables.is_some() || has_any_legacy_nat());
         if std::mem::replace(&mut self.has_failed, failure.is_some()) != failure.is_some() {
@@ -251,6 +267,8 @@ impl Watcher {
 }
 
 const LOOK_EVERY: Duration = Duration::from_millis(250);
+/// No event tells of a rule of iptables-legacy.
+const REST: Duration = Duration::from_millis(1_000);
 /// Each attempt may have the kernel look for a module.
 const AFTER_FAILURE: Duration = Duration::from_millis(5_000);
 
