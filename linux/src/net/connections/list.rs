@@ -27,6 +27,36 @@ pub fn connections(services: &[IpAddr]) -> Result<(Vec<Connection>, bool), Error
     Ok((found, !is_whole))
 }
 
+/// Lists again and again. The kernel walks its whole table even for an empty list, so that is left
+/// out until the host has opened a connection.
+#[derive(Debug, Default)]
+pub(crate) struct Lister {
+    /// The addresses that had no connection, with the host's counters from just before.
+    idle: Option<(Vec<IpAddr>, [u64; 3])>,
+}
+
+impl Lister {
+    /// See [`connections`].
+    pub(crate) fn list(&mut self, services: &[IpAddr]) -> Result<(Vec<Connection>, bool), Error> {
+        let present = counters().map(|counters| (services.to_vec(), counters));
+        if present.is_some() && present == self.idle {
+            return Ok((Vec::new(), false));
+        }
+        let listed = connections(services)?;
+        self.idle = present.filter(|_| listed.0.is_empty());
+        Ok(listed)
+    }
+}
+
+/// Returns how many TCP connections of both IP versions were opened and are established (RFC 4022).
+fn counters() -> Option<[u64; 3]> {
+    let text = std::fs::read_to_string("/proc/net/snmp").ok()?;
+    let mut lines = text.lines().filter(|line| line.starts_with("Tcp:"));
+    let all = lines.next()?.split(' ').zip(lines.next()?.split(' '));
+    let value = |name| all.clone().find(|it| it.0 == name)?.1.parse().ok();
+    Some([value("ActiveOpens")?, value("PassiveOpens")?, value("CurrEstab")?])
+}
+
 /// Hands over what the kernel says of each TCP socket that is in one of `states` and whose own
 /// address is one of `services`, until `handle` says no. Returns whether it never did.
 ///
@@ -171,6 +201,17 @@ mod tests {
             }
             assert!(!accepts(&program, "10.77.0.1".parse().unwrap()));
         }
+    }
+
+    #[test]
+    fn the_first_connection_after_an_idle_time_is_listed() {
+        let listener = TcpListener::bind("127.76.83.9:0").unwrap();
+        let (address, mut lister) = (listener.local_addr().unwrap(), Lister::default());
+        assert_eq!(lister.list(&[address.ip()]).unwrap().0.len(), 0);
+        assert!(lister.idle.is_some());
+        let _ends = (TcpStream::connect(address).unwrap(), listener.accept().unwrap());
+        assert_eq!(lister.list(&[address.ip()]).unwrap().0.len(), 1);
+        assert!(lister.idle.is_none());
     }
 
     #[test]

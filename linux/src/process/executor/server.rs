@@ -49,6 +49,7 @@ pub fn serve_with(clients: Vec<OwnedFd>, work: Work) -> std::io::Result<()> {
         lingering: VecDeque::new(),
         files,
         worker,
+        lister: list::Lister::default(),
     };
     while server.has_work() {
         server.wait();
@@ -77,6 +78,7 @@ struct Server {
     lingering: VecDeque<PipeReader>,
     files: Files,
     worker: Worker,
+    lister: list::Lister,
 }
 
 struct Owned {
@@ -172,7 +174,7 @@ impl Server {
                 }
             }
             Request::List { id, services } => {
-                let list = list::connections(&services).map_err(|error| error.to_string());
+                let list = self.lister.list(&services).map_err(|error| error.to_string());
                 self.clients[client].replies.push_back(Reply::Listed { id, list });
             }
             Request::Destroy { id, services } => {
