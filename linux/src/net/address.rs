@@ -177,6 +177,9 @@ impl Addresses {
         subjects.extend(vmacs.iter().flat_map(VirtualMacs::macs).map(Subject::Mac));
         let lease = Lease::open(&subjects, &leftovers(&slots, &installed), &indices, choice)?;
         let refresher = Refresher::new(lease.enforcer(), members.len())?;
+        if let Some(port) = refresher.port() {
+            wires.ignore_addresses_from(port);
+        }
         let mut addresses = Self {
             netlink,
             lease,

@@ -10,6 +10,7 @@ use super::message::Messages;
 use super::netlink::{
     Adapter, BUFFER_LEN, Installed, connect, read_adapter, read_address, receive,
 };
+use super::packet::{Operation, attach};
 use super::routing::MAIN_TABLE;
 use crate::system::sys;
 
@@ -45,6 +46,23 @@ impl Monitor {
             )?;
         }
         Ok(())
+    }
+
+    /// Does not hear that the netlink socket with this `port` has installed an address. The kernel
+    /// names it for IPv4 only.
+    pub(super) fn ignore_addresses_from(&self, port: u32) {
+        // A filter reads in network order: here type and flags of the header, then its port.
+        let [a, b] = libc::RTM_NEWADDR.to_ne_bytes();
+        let filter = [
+            Operation::word(4),
+            Operation::equal(u32::from_be_bytes([a, b, 0, 0]), 0, 3),
+            Operation::word(12),
+            Operation::equal(port.to_be(), 0, 1),
+            Operation::end(false),
+            Operation::end(true),
+        ];
+        // Without it there are only more wake-ups.
+        let _ = attach(&self.socket, &filter);
     }
 
     /// Hands over the changes that one datagram tells of; false where there is none.

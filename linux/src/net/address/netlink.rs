@@ -168,6 +168,11 @@ impl Netlink {
         self.sequence
     }
 
+    /// Returns the number by which events name this socket as their cause.
+    pub(super) fn port(&self) -> Option<u32> {
+        socket::getsockname::<NetlinkAddr>(self.socket.as_raw_fd()).ok().map(|it| it.pid())
+    }
+
     /// Returns what writes the request that has been begun.
     pub(super) const fn writer(&mut self) -> &mut Writer {
         &mut self.writer

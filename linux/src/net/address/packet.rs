@@ -26,16 +26,7 @@ impl PacketSocket {
         // Without a protocol it hears nothing until the filter stands and it is bound.
         let socket =
             socket::socket(AddressFamily::Packet, SockType::Raw, flags, None).map_err(failed())?;
-        let filter: Vec<_> = filter
-            .iter()
-            .map(|operation| {
-                let Operation { code, if_true, if_false, value } = *operation;
-                socket2::SockFilter::new(code, if_true, if_false, value)
-            })
-            .collect();
-        socket2::SockRef::from(&socket)
-            .attach_filter(&filter)
-            .map_err(|error| failed()(Errno::from_raw(error.raw_os_error().unwrap_or(0))))?;
+        attach(&socket, filter).map_err(failed())?;
         sys::bind_packet(socket.as_fd(), ethertype, index).map_err(failed())?;
         Ok(Self { socket })
     }
@@ -102,6 +93,16 @@ impl Operation {
     pub(crate) const fn end(heard: bool) -> Self {
         Self { code: RETURN, if_true: 0, if_false: 0, value: if heard { u32::MAX } else { 0 } }
     }
+}
+
+/// Lets a socket hear only what passes `filter`.
+pub(super) fn attach(socket: &OwnedFd, filter: &[Operation]) -> Result<(), Errno> {
+    let filter = filter
+        .iter()
+        .map(|it| socket2::SockFilter::new(it.code, it.if_true, it.if_false, it.value));
+    socket2::SockRef::from(socket)
+        .attach_filter(&filter.collect::<Vec<_>>())
+        .map_err(|error| Errno::from_raw(error.raw_os_error().unwrap_or(0)))
 }
 
 /// Adds operations that end with "heard" where the frame comes from one of `macs`.

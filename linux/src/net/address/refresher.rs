@@ -67,6 +67,11 @@ impl Refresher {
         Ok(Self { shared: Arc::new(shared), worker: None, woken_for: vec![Instant::ZERO; groups] })
     }
 
+    /// Returns the port of its netlink socket.
+    pub(super) fn port(&self) -> Option<u32> {
+        lock(&self.shared.kept).netlink.port()
+    }
+
     /// Starts the thread, unless it has been started.
     pub(super) fn start(&mut self) -> Result<(), Error> {
         if self.worker.is_none() {

@@ -57,6 +57,11 @@ impl Wires {
         self.monitor.hear_routes()
     }
 
+    /// See [`Monitor::ignore_addresses_from`].
+    pub(super) fn ignore_addresses_from(&self, port: u32) {
+        self.monitor.ignore_addresses_from(port);
+    }
+
     /// Opens the sockets on adapter `index`, which hear of `services`, answers of the stations
     /// `asked`, and what comes from `macs`.
     ///
