@@ -12,6 +12,8 @@ use std::path::PathBuf;
 use std::process::Command;
 
 use lifesign_system_tests::trial::{self, Setup, Trial, WITNESS, pause};
+use nix::sys::stat::Mode;
+use nix::unistd::mkfifo;
 
 use crate::PROGRAM;
 
@@ -33,6 +35,11 @@ const SPANS: [(&str, &str); 4] = [
     ("warntime 1", "warntime 400ms"),
     ("initdead 10", "initdead 2"),
 ];
+
+/// The first lines of the script that a starting daemon asks last. At their first start both meet
+/// there at a FIFO, as two heartbeats wait for each other: who is ready first would take all lines.
+const MEETING: &str = "\nmet=FIFO.$LIFESIGN_NODE\n[ -e $met ] || trap ': >$met; \
+    if [ $LIFESIGN_NODE = alpha ]; then : >FIFO; else : <FIFO; fi' EXIT\n";
 
 /// An event after which lifesign calls other scripts than heartbeat does.
 struct Difference {
@@ -139,9 +146,13 @@ fn write(trial: &Trial, failback: &str) {
     for name in ["ha.d/authkeys", "ha.d/haresources"] {
         trial.write(name, &read(name));
     }
+    let fifo = place.join("meeting");
+    mkfifo(&fifo, Mode::S_IRWXU).unwrap();
+    let meeting = MEETING.replace("FIFO", &fifo.to_string_lossy());
     for name in GROUPS.concat() {
         let script = place.join("ha.d/resource.d").join(name);
-        fs::write(&script, read("script")).unwrap();
+        let lines = if name == "mail" { &meeting } else { "\n" };
+        fs::write(&script, read("script").replacen('\n', lines, 1)).unwrap();
         fs::set_permissions(script, fs::Permissions::from_mode(0o755)).unwrap();
     }
     let mut import = Command::new(PROGRAM);
