@@ -7,6 +7,7 @@
 //! Cargo's messages are read from `FOLDER/build.json`. For each test a line is appended to
 //! `FOLDER/results.tsv`: verdict, seconds, name, and the reason of a skip or the log of a failure.
 //! With `PART`s, only tests run that have one of them in their names.
+//! A test that has passed by that file is left out.
 //!
 //! Exit status: 0 if no test has failed, 1 if one has, 2 if the tests could not be run.
 
@@ -17,6 +18,7 @@ mod job;
 mod listing;
 mod suite;
 
+use std::collections::BTreeSet;
 use std::fs::{self, File};
 use std::io::Write;
 use std::num::NonZero;
@@ -73,6 +75,12 @@ fn run(arguments: &[String]) -> Result<usize, Error> {
     if jobs.is_empty() {
         return Err(Error::NoTests);
     }
+    let results = fs::read_to_string(folder.join("results.tsv")).unwrap_or_default();
+    let passed: BTreeSet<&str> = results
+        .lines()
+        .filter_map(|line| line.strip_prefix("passed\t")?.split('\t').nth(1))
+        .collect();
+    jobs.retain(|job| !passed.contains(job.to_string().as_str()));
     // Two runs of one test side by side would want the processors at the same moments.
     jobs.sort_by_key(|job| job.enforcer);
     let (busy, waiting): (Vec<_>, Vec<_>) = jobs.into_iter().partition(|job| job.is_busy);
