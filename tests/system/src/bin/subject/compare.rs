@@ -17,7 +17,7 @@ use std::path::PathBuf;
 use lifesign::lab::namespace::Users;
 
 use self::contender::Contender;
-use self::course::Course;
+use self::course::{Course, Failure};
 use self::report::{Entry, Report};
 use self::scene::Scene;
 use crate::{Outcome, Tool};
@@ -26,8 +26,8 @@ const HELP: &str = "\
 usage: compare [--rounds N] [--seconds N] [--scene NAME].. [--program FILE] [--before FILE]
                [--json] [CONTENDER]..
 
-  --rounds N      play each scene so often (default 10: a quarter of an hour)
-  --seconds N     measure for so long what an idle server costs (default 20)
+  --rounds N      play each scene so often (default 10: 20 minutes)
+  --seconds N     measure for so long in each round what an idle server costs (default 5)
   --scene NAME    this scene alone; can be given several times
   --program FILE  measure this build of lifesign, such as /usr/bin/lifesign
   --before FILE   measure this build too, in rows that begin with before-
@@ -45,7 +45,7 @@ which has the outage of keepalived. The scenes:
   frozen          everything on the holder stands still for 3 s and goes on
   restless        everything on the holder stands still for 30 ms, ten times a minute
   paused          the same on all machines at once, as on one hypervisor, every two seconds
-  idle            nothing happens: what do the processes cost? Beside them stands bare-exchange:
+  idle            nothing happens: what do they cost, side by side? With them runs bare-exchange:
                   one datagram there and one back each 5 ms, and nothing else
   busy            sixteen processes want the processors for 6 s; only if it is named";
 
@@ -68,25 +68,33 @@ fn compare(words: &[String]) -> Outcome {
             before.map(|it| (*contender, it, contender.name().replace("lifesign", "before")));
         [(*contender, &program, contender.name().to_owned())].into_iter().chain(before)
     });
-    for (contender, program, name) in rows {
+    let set = |contender, program: &PathBuf, name: &str| -> Result<Course, Failure> {
         eprintln!("{name} is set up");
-        let place = directory.join(&name);
+        let place = directory.join(name);
         std::fs::create_dir(&place)?;
-        let mut course = Course::set(contender, program.clone(), place)?;
+        Course::set(contender, program.clone(), place)
+    };
+    for (contender, program, name) in rows.clone().filter(|_| !wanted.scenes.is_empty()) {
+        let mut course = set(contender, program, &name)?;
         for scene in &wanted.scenes {
             eprintln!("{name}: {}", scene.name());
-            let rounds = (0..wanted.rounds).map(|round| scene.play(&mut course, round));
+            let rounds =
+                (0..wanted.rounds).map(|round| scene.play(&mut course, (round, wanted.rounds)));
             let rounds = rounds.collect::<Result<Vec<_>, _>>()?;
             report.scenes.push(Entry::new(*scene, &name, &rounds));
         }
-        if wanted.is_idle {
-            eprintln!("{name}: idle");
-            report.costs.extend(course.idle(&name, wanted.seconds)?);
+    }
+    // Set up anew for each round: who wakes up right after another one finds warm caches.
+    let mut costs = Vec::new();
+    for round in (0..wanted.rounds).filter(|_| wanted.is_idle) {
+        let mut all = Vec::new();
+        for (contender, program, name) in rows.clone() {
+            all.push(set(contender, program, &format!("{name}-idle-{round}"))?.into_idle(name)?);
         }
+        all.push(bare::start(directory.clone())?);
+        costs.push(cost::measure(&mut all, wanted.seconds)?);
     }
-    if wanted.is_idle {
-        report.costs.extend(bare::measure(directory, wanted.seconds)?);
-    }
+    report.costs = cost::medians(&costs);
     if wanted.is_json {
         println!("{}", serde_json::to_string_pretty(&report)?);
     } else {
@@ -111,7 +119,7 @@ impl Wanted {
     fn read(words: &[String]) -> Result<Self, String> {
         let mut wanted = Self {
             rounds: 10,
-            seconds: 20,
+            seconds: 5,
             scenes: Vec::new(),
             is_idle: false,
             is_json: false,

@@ -8,11 +8,10 @@ use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use lifesign::lab::cluster::Cluster;
-use lifesign::lab::laboratory::Lab;
 use lifesign::settings::profile::Profile;
 
 use super::contender::SERVERS;
-use super::cost::Cost;
+use super::cost::Idle;
 use super::course::{self, Failure};
 use crate::{Outcome, Tool};
 
@@ -22,10 +21,10 @@ const ADDRESSES: [&str; 2] = ["10.77.0.1:6940", "10.77.0.2:6940"];
 
 pub(crate) const TOOL: Tool = Tool { name: NAME, help: HELP, users: None, run: exchange };
 
-/// Returns what asking and answering cost, in a laboratory in `directory`.
-pub(super) fn measure(directory: PathBuf, seconds: u64) -> Result<[Cost; 2], Failure> {
+/// Starts the exchange in a laboratory in `directory`.
+pub(super) fn start(directory: PathBuf) -> Result<Idle, Failure> {
     let program = std::env::current_exe()?;
-    let lab = Lab::build(&program, &course::plan())?;
+    let lab = course::build_lab()?;
     lab.switch().set_asking(false);
     let mut cluster = Cluster::new(lab, program.clone(), directory);
     for (at, server) in SERVERS.into_iter().enumerate() {
@@ -33,8 +32,7 @@ pub(super) fn measure(directory: PathBuf, seconds: u64) -> Result<[Cost; 2], Fai
         command.arg(NAME).args(&ADDRESSES[at..]);
         cluster.start(server, command)?;
     }
-    sleep(Duration::from_millis(500));
-    course::costs(&mut cluster, (NAME, SERVERS[0]), seconds)
+    Ok(Idle { name: NAME.to_owned(), cluster, holder: SERVERS[0] })
 }
 
 fn exchange(words: &[String]) -> Outcome {

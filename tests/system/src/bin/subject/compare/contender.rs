@@ -8,6 +8,7 @@ use std::time::Duration;
 use lifesign::lab::cluster::Cluster;
 use lifesign::lab::example::{KEY, PAIR, QUORUM_SERVER};
 use lifesign::lab::stage::is_complete;
+use lifesign::settings::profile::Profile;
 use lifesign::system::realtime::{self, Scheduling};
 
 /// The two servers.
@@ -72,6 +73,17 @@ impl Contender {
 
     pub(crate) const fn is_keepalived(self) -> bool {
         matches!(self, Self::Keepalived | Self::KeepalivedRealtime | Self::KeepalivedMac)
+    }
+
+    /// Returns the interval between two heartbeats or adverts.
+    pub(crate) fn heartbeat(self) -> Duration {
+        Duration::from_micros(match self {
+            _ if self.is_keepalived() => 10_000,
+            Self::LifesignStandard => Profile::Standard.heartbeat().as_micros(),
+            Self::LifesignMatched => 7_750,
+            _ if is_realtime() => Profile::Fast.heartbeat().as_micros(),
+            _ => 20_000,
+        })
     }
 
     /// Starts what the quorum server runs.

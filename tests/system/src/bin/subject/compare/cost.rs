@@ -1,10 +1,56 @@
 //! What the processes of a machine cost: processor time, wake-ups, frames and memory.
 
 use std::path::PathBuf;
-use std::{fs, io};
+use std::time::{Duration, Instant};
+use std::{fs, io, thread};
 
+use lifesign::lab::cluster::Cluster;
 use lifesign::lab::machine::Machine;
 use serde::Serialize;
+
+use super::contender::SERVERS;
+
+/// A contender to which nothing happens.
+pub(super) struct Idle {
+    pub(super) name: String,
+    pub(super) cluster: Cluster,
+    pub(super) holder: &'static str,
+}
+
+/// How long the slowest contender takes to become steady.
+const SETTLING: Duration = Duration::from_secs(4);
+
+/// Lets `seconds` pass and returns what that cost on each server. All are measured at once: on a
+/// shared machine the same work costs a fifth more or less from one minute to the next.
+pub(super) fn measure(all: &mut [Idle], seconds: u64) -> io::Result<Vec<Cost>> {
+    let mut read = |after| {
+        thread::sleep(after);
+        let servers = all.iter_mut().flat_map(|idle| {
+            SERVERS
+                .map(|name| Ok((Instant::now(), Usage::of(idle.cluster.lab_mut().machine(name))?)))
+        });
+        servers.collect::<io::Result<Vec<_>>>()
+    };
+    let readings = read(SETTLING)?.into_iter().zip(read(Duration::from_secs(seconds))?);
+    let rows = all.iter().flat_map(|idle| {
+        SERVERS.map(|name| (&*idle.name, if name == idle.holder { "holder" } else { "standby" }))
+    });
+    let costs = readings.zip(rows).map(|(((begun, before), (ended, after)), row)| {
+        after.since(before, (ended - begun).as_secs_f64(), row)
+    });
+    Ok(costs.collect())
+}
+
+/// Returns for each server the round with the median of its processor time.
+pub(super) fn medians(rounds: &[Vec<Cost>]) -> Vec<Cost> {
+    let median = |row: &Cost| {
+        let is_same = |it: &&Cost| it.contender == row.contender && it.part == row.part;
+        let mut all: Vec<&Cost> = rounds.iter().flatten().filter(is_same).collect();
+        all.sort_by(|one, other| one.processor_percent.total_cmp(&other.processor_percent));
+        all[all.len() / 2].clone()
+    };
+    rounds.first().into_iter().flatten().map(median).collect()
+}
 
 /// What all processes on a machine have used until one moment.
 #[derive(Clone, Copy, Debug, Default)]
@@ -35,8 +81,8 @@ pub(crate) struct Cost {
 impl Usage {
     /// Returns the usage of what runs on `machine`, without the laboratory's own process there.
     pub(crate) fn of(machine: &Machine) -> io::Result<Self> {
-        let adapters = machine.within(|| fs::read_to_string("/proc/thread-self/net/dev"))?;
-        Ok(Self { frames: sent_frames(&adapters), ..Self::of_processes(&machine.process_ids()?)? })
+        let frames = machine.within(|| sent_frames("eth"))?;
+        Ok(Self { frames, ..Self::of_processes(&machine.process_ids()?)? })
     }
 
     /// Returns the usage of these processes, without their frames.
@@ -93,9 +139,13 @@ fn ticks_of_children(stat: &str) -> u64 {
     after_name.split_whitespace().skip(16 - 3).take(2).map(|field| number(Some(field))).sum()
 }
 
-/// Returns the frames that all cables together have carried away, by `/proc/net/dev`.
-fn sent_frames(adapters: &str) -> u64 {
-    let cables = adapters.lines().filter_map(|line| line.trim_start().strip_prefix("eth"));
+/// Returns the frames that this thread's interfaces have sent whose names begin with `prefix`.
+pub(super) fn sent_frames(prefix: &str) -> io::Result<u64> {
+    Ok(sent_by(&fs::read_to_string("/proc/thread-self/net/dev")?, prefix))
+}
+
+fn sent_by(adapters: &str, prefix: &str) -> u64 {
+    let cables = adapters.lines().filter_map(|line| line.trim_start().strip_prefix(prefix));
     let counts = cables.filter_map(|line| Some(line.split_once(':')?.1));
     // Eight counters of what came in, then the bytes that went out, then the frames.
     counts.map(|counts| number(counts.split_whitespace().nth(9))).sum()
@@ -122,7 +172,7 @@ mod tests {
         let adapters = "Inter-|   Receive  |  Transmit\n face |bytes packets\n\
             lo: 9 9 9 9 9 9 9 9 9 9 9 9 9 9 9 9\n\
             eth0: 1 2 3 4 5 6 7 8 900 100 0 0 0 0 0 0\n  eth1:1 2 3 4 5 6 7 8 900 11 0 0 0 0 0 0\n";
-        assert_eq!(sent_frames(adapters), 111);
+        assert_eq!(sent_by(adapters, "eth"), 111);
         assert_eq!(field("Rss: 5 kB\nPrivate_Clean:    44 kB\n", "Private_Clean:"), 44);
     }
 }

@@ -5,16 +5,17 @@ use std::error::Error;
 use std::net::IpAddr;
 use std::path::PathBuf;
 use std::thread;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
-use lifesign::lab::client::{Client, Log};
+use lifesign::lab::client::Client;
 use lifesign::lab::cluster::Cluster;
 use lifesign::lab::laboratory::{Lab, MachinePlan, Plan, Role};
 use lifesign::net::address::netlink::Netlink;
+use nix::sched::{CloneFlags, unshare};
 
 use super::contender::{Contender, SERVERS, WITNESS};
-use super::cost::{Cost, Usage};
-use super::scene::{Measured, milliseconds};
+use super::cost::{Idle, sent_frames};
+use super::scene::Measured;
 
 /// Why a course was not finished.
 pub(crate) type Failure = Box<dyn Error>;
@@ -23,7 +24,7 @@ pub(crate) type Failure = Box<dyn Error>;
 pub(crate) struct Course {
     pub(crate) contender: Contender,
     pub(crate) cluster: Cluster,
-    client: Option<Client>,
+    client: Client,
 }
 
 impl Course {
@@ -33,14 +34,14 @@ impl Course {
         program: PathBuf,
         directory: PathBuf,
     ) -> Result<Self, Failure> {
-        let mut lab = Lab::build(&std::env::current_exe()?, &plan())?;
+        let mut lab = build_lab()?;
         let client = Client::start(lab.machine("client"), ADDRESS.parse::<IpAddr>()?)?;
         let mut cluster = Cluster::new(lab, program, directory);
         for name in SERVERS {
             contender.start_server(&mut cluster, name)?;
         }
         contender.start_witness(&mut cluster)?;
-        let course = Self { contender, cluster, client: Some(client) };
+        let course = Self { contender, cluster, client };
         course.await_ready()?;
         Ok(course)
     }
@@ -54,23 +55,27 @@ impl Course {
         let mut last = lab.index_of(holder);
         let is_move = |server: usize| std::mem::replace(&mut last, server) != server;
         Measured {
-            outage_us: self.log().longest_outage_us(begun_us, now_us),
+            outage_us: self.client.log().longest_outage_us(begun_us, now_us),
             two_holders_us: record.two_holders_us(begun_us, now_us),
             moves: begun.map(|span| span.server).map(is_move).filter(|is_move| *is_move).count(),
         }
     }
 
-    /// Lets `seconds` pass and returns what that cost on each server.
-    pub(crate) fn idle(&mut self, name: &str, seconds: u64) -> Result<[Cost; 2], Failure> {
+    /// Stops questions and echo requests, which whichever process runs meanwhile would pay for.
+    pub(super) fn into_idle(self, name: String) -> Result<Idle, Failure> {
         let holder = self.holder().ok_or("nobody or more than one holds the address")?;
-        // Questions and echo requests would be paid for by whichever process runs meanwhile.
-        self.client = None;
         self.cluster.lab().switch().set_asking(false);
-        let costs = costs(&mut self.cluster, (name, holder), seconds)?;
-        self.cluster.lab().switch().set_asking(true);
-        let machine = self.cluster.lab_mut().machine("client");
-        self.client = Some(Client::start(machine, ADDRESS.parse()?)?);
-        Ok(costs)
+        Ok(Idle { name, cluster: self.cluster, holder })
+    }
+
+    /// Waits until `share` of a heartbeat has passed since one of `holder`. The outage depends on
+    /// that, so all builds of lifesign get the same shares. With keepalived it is left to chance.
+    pub(crate) fn await_phase(&mut self, holder: &str, share: f64) -> Result<(), Failure> {
+        if !self.contender.is_keepalived() {
+            self.cluster.lab_mut().machine(holder).within(await_heartbeat)?;
+        }
+        thread::sleep(self.contender.heartbeat().mul_f64(share));
+        Ok(())
     }
 
     /// Boots a crashed server as after a loss of power: nothing is left of its addresses.
@@ -105,7 +110,7 @@ impl Course {
         let mut since_us = begun_us;
         loop {
             let now_us = self.cluster.lab().now_us();
-            let last_us = self.client.as_ref().and_then(Client::last_arrival_us);
+            let last_us = self.client.last_arrival_us();
             let answered = last_us.is_some_and(|at| at + ANSWERED_US >= now_us);
             if self.holder().is_none() || !answered {
                 since_us = now_us;
@@ -131,32 +136,24 @@ impl Course {
         };
         SERVERS.into_iter().find(|name| lab.index_of(name) == holder)
     }
+}
 
-    fn log(&self) -> Log {
-        self.client.as_ref().map(Client::log).unwrap_or_default()
+/// Waits for a frame to leave on the second network, which carries nothing but heartbeats.
+fn await_heartbeat() -> std::io::Result<()> {
+    let (before, begun) = (sent_frames("eth1")?, Instant::now());
+    while sent_frames("eth1")? == before {
+        if begun.elapsed() > Duration::from_micros(PATIENCE_US) {
+            return Err(std::io::Error::other("the holder sends no heartbeat"));
+        }
+        thread::sleep(Duration::from_micros(100));
     }
+    Ok(())
 }
 
-/// Lets `seconds` pass and returns what that cost on each server.
-pub(super) fn costs(
-    cluster: &mut Cluster,
-    (contender, holder): (&str, &str),
-    seconds: u64,
-) -> Result<[Cost; 2], Failure> {
-    let begun_us = cluster.lab().now_us();
-    let before = usage(cluster)?;
-    thread::sleep(Duration::from_secs(seconds));
-    let after = usage(cluster)?;
-    let seconds = milliseconds(cluster.lab().now_us() - begun_us) / 1_000.0;
-    Ok([0, 1].map(|server| {
-        let part = if SERVERS[server] == holder { "holder" } else { "standby" };
-        after[server].since(before[server], seconds, (contender, part))
-    }))
-}
-
-fn usage(cluster: &mut Cluster) -> Result<[Usage; 2], Failure> {
-    let [one, other] = SERVERS.map(|name| Usage::of(cluster.lab_mut().machine(name)));
-    Ok([one?, other?])
+/// Builds a laboratory with its switch in a new network namespace, beside the earlier ones.
+pub(super) fn build_lab() -> Result<Lab, Failure> {
+    unshare(CloneFlags::CLONE_NEWNET)?;
+    Ok(Lab::build(&std::env::current_exe()?, &plan())?)
 }
 
 fn last_lines(text: &str) -> String {
@@ -181,7 +178,7 @@ const SETTLED_US: u64 = 300_000;
 /// How long one waits for either, in microseconds.
 const PATIENCE_US: u64 = 30_000_000;
 
-pub(super) fn plan() -> Plan {
+fn plan() -> Plan {
     let server = |name, number| {
         let machine = MachinePlan::new(name, Role::Server);
         let machine = machine.with_cable(0, &format!("10.77.0.{number}/24"));

@@ -106,7 +106,7 @@ impl fmt::Display for Report {
             for it in self.costs.iter().filter(|it| it.part == part) {
                 writeln!(
                     f,
-                    "  {:<20}{:>14.2}{:>12.0}{:>12.0}{:>14.1}",
+                    "  {:<20}{:>14.3}{:>12.0}{:>12.0}{:>14.1}",
                     it.contender,
                     it.processor_percent,
                     it.wakeups_per_second,

@@ -72,10 +72,13 @@ impl Scene {
     }
 
     /// Plays the scene once and returns what was measured.
-    pub(crate) fn play(self, course: &mut Course, round: u64) -> Result<Measured, Failure> {
+    pub(crate) fn play(
+        self,
+        course: &mut Course,
+        (round, rounds): (u64, u64),
+    ) -> Result<Measured, Failure> {
         let holder = course.holder().ok_or("nobody or more than one holds the address")?;
-        // The phase between the harm and the heartbeats is to differ from round to round.
-        thread::sleep(Duration::from_micros(round * 1_700));
+        course.await_phase(holder, (real(round) + 0.5) / real(rounds))?;
         let begun_us = course.cluster.lab().now_us();
         self.harm(course, holder)?;
         course.await_ready()?;
