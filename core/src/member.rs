@@ -199,8 +199,11 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
         admits: impl Fn(&Body<ECHOES, GROUPS>, NodeId, &Want) -> bool,
         now: Instant,
     ) -> Result<AcceptedFrame, Rejected> {
-        let frame = frame::read(bytes, self.cluster, &self.keyring).map_err(Rejected::Frame)?;
-        let Frame { header, body, settings, admin } = self.identify(frame, now)?;
+        // A body has room for a kilobyte, so it stays where it was read.
+        let mut read = frame::read(bytes, self.cluster, &self.keyring);
+        let frame = read.as_mut().map_err(|error| Rejected::Frame(*error))?;
+        self.identify(frame, now)?;
+        let Frame { header, ref body, settings, admin } = *frame;
         if header.class != class
             || !(self.any_link || header.sender.is_witness() || header.link == link)
         {
@@ -217,7 +220,7 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
         }
         let arrival = self.may_be_steady().then(|| self.foresee(&header, link, now)).flatten();
         let accepted =
-            self.peers.accept(&header, body, link, fresh, now).map_err(Rejected::Stale)?;
+            self.peers.accept(&header, body.clone(), link, fresh, now).map_err(Rejected::Stale)?;
         if let Some(arrival) = arrival {
             self.record_arrival((&header, link), accepted, arrival, now);
         }
@@ -293,6 +296,11 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
     /// counts the promise from the echoed frame.
     #[must_use]
     pub fn body(&self, now: Instant) -> Body<ECHOES, GROUPS> {
+        self.body_for(GROUPS, now)
+    }
+
+    /// Returns a [`body`](Self::body) that tells of the first `groups` only.
+    pub(crate) fn body_for(&self, groups: usize, now: Instant) -> Body<ECHOES, GROUPS> {
         let booting = !now.has_reached(self.voter.ready());
         let mut body = Body {
             flags: if booting { self.flags().with(Flags::BOOTING) } else { self.flags() },
@@ -304,7 +312,7 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
         body.echoes.extend(
             self.peers.echoes(now).filter(|echo| echo.node != self.me).take(body.echoes.capacity()),
         );
-        for group in GroupId::all().take(GROUPS) {
+        for group in GroupId::all().take(groups) {
             let status = self.voter_status(group, now);
             if status.to.is_some() || status.token.0 > 0 {
                 let _room = body.words.push(status);

@@ -220,6 +220,12 @@ impl<const GROUPS: usize> Voter<GROUPS> {
         last.is_some_and(|promise| promise.to == *to)
     }
 
+    /// Returns the groups that were promised last to `node`, also if that has expired.
+    pub(crate) fn last_promised_to(&self, node: NodeId) -> GroupSet {
+        let is_it = |slot: &Slot| slot.promise.as_ref().is_some_and(|it| it.to.node == node);
+        GroupId::all().zip(&self.groups).filter(|(_, slot)| is_it(slot)).map(|(id, _)| id).collect()
+    }
+
     /// Returns whether another start of `node` than `boot` was promised something.
     pub(crate) fn has_promised(&self, node: NodeId, boot: BootId) -> bool {
         let promises = self.slots().filter_map(Slot::live);

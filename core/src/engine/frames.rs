@@ -62,15 +62,15 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
         }
         let link = self.pending.links.iter().next()?;
         self.pending.links.remove(link);
-        let (body, class, number) = (self.body(), self.class(link), self.pending.sequence);
+        let (class, number) = (self.class(link), self.pending.sequence);
         let message = self.admin.state().map(|state| state.to_message(self.now));
         let message = message.as_ref();
         let written = self.settings_message().and_then(|settings| {
             let way = (link, class, number);
-            self.member.write_2::<true, _>(way, body.clone(), (&settings, message), buffer)
+            self.member.write_2::<true, _>(way, self.body(), (&settings, message), buffer)
         });
         let len = written.unwrap_or_else(|| {
-            self.member.write_with_admin(link, class, number, (&body, message), buffer)
+            self.member.write_with_admin(link, class, number, (&self.body(), message), buffer)
         });
         Some(Transmit { link, len })
     }
@@ -91,11 +91,9 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
     }
 
     pub(super) fn body(&self) -> Body<ECHOES, GROUPS> {
-        let mut body = self.member.body(self.now);
         // After a start the voter has a token for every possible group. A small witness has room
         // only for the configured ones.
-        let groups = self.groups.len();
-        body.words.retain(|status| status.group.index() < groups);
+        let mut body = self.member.body_for(self.groups.len(), self.now);
         body.digest = self.member.change.version().digest;
         if self.standby.is_on() {
             body.flags = body.flags.with(Flags::STANDBY);

@@ -254,6 +254,13 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
         if self.config.digest.to_le_bytes() == digest {
             return self.find_place();
         }
+        self.take_up_read(digest);
+    }
+
+    // Inlined, its 80 KiB of stack would be probed page by page for every frame.
+    #[cold]
+    #[inline(never)]
+    fn take_up_read(&mut self, digest: Digest) {
         let is_it = |read: &mut (Candidate<GROUPS, LINKS>, u32)| {
             read.0.config.digest.to_le_bytes() == digest
         };

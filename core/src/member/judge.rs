@@ -3,7 +3,7 @@
 use super::Member;
 use crate::change::LOCK;
 use crate::frame::{Body, SPEAKS_2, Want};
-use crate::group::GroupId;
+use crate::group::{GroupId, GroupSet};
 use crate::node::NodeId;
 use crate::peer::Accepted;
 use crate::promise::{Claimant, Supported};
@@ -37,7 +37,10 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
         let from = Claimant { node, boot: session.boot, sequence: session.newest };
         let counted = self.counted_by(node);
         let has_lock = self.lock_claim(node).is_some();
-        for group in GroupId::all().take(GROUPS).filter(|group| *group != LOCK || !has_lock) {
+        let wanted: GroupSet = session.body.wants.iter().map(|want| want.group).collect();
+        let groups =
+            wanted.union(self.voter.last_promised_to(node)).intersection(GroupSet::first(GROUPS));
+        for group in groups.iter().filter(|group| *group != LOCK || !has_lock) {
             let asked = self.peers.session(node).and_then(|session| {
                 let want = session.body.want(group)?;
                 Some((want, admits(&session.body, node, &want)))

@@ -15,20 +15,20 @@ const FOR_SILENT_WITNESSES: u64 = 8;
 impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS: usize>
     Member<MEMBERS, ECHOES, GROUPS, LINKS>
 {
-    /// Returns who has sent a frame, and gives all members in it the numbers that they have here.
+    /// Gives the sender of a frame, and all members in it, the numbers that they have here.
     pub(super) fn identify(
         &mut self,
-        frame: Frame<ECHOES, GROUPS>,
+        frame: &mut Frame<ECHOES, GROUPS>,
         now: Instant,
-    ) -> Result<Frame<ECHOES, GROUPS>, Rejected> {
-        let Frame { mut header, mut body, settings, admin } = frame;
+    ) -> Result<(), Rejected> {
+        let Frame { header, body, settings, .. } = frame;
         let own_boot = self.sequence.boot();
         let own = if header.boot == own_boot { Rejected::Loop } else { Rejected::OwnId };
-        let Some(mut settings) = settings else {
-            let is_known = self.knows_number(&header, &body, now);
+        let Some(settings) = settings else {
+            let is_known = self.knows_number(header, body, now);
             return match header.sender {
                 sender if sender == self.me => Err(own),
-                _ if is_known => Ok(Frame { header, body, settings, admin }),
+                _ if is_known => Ok(()),
                 _ => Err(Rejected::Stranger),
             };
         };
@@ -68,7 +68,7 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
             *to = to.and_then(|node| numbers.get(node));
         }
         header.sender = sender;
-        Ok(Frame { header, body, settings: Some(settings), admin })
+        Ok(())
     }
 
     /// Returns whether the number means a member here that a frame of version 1 gives its sender.
@@ -207,8 +207,10 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
             return false;
         }
         let has_begun = patience.is_some_and(|patience| self.change.follow(patience, now));
-        let is_settled = self.voter.is_settled(&self.change.counted(), now);
-        self.change.accept(is_settled, self.voter.largest_token(LOCK));
+        if self.change.next().is_some() {
+            let is_settled = self.voter.is_settled(&self.change.counted(), now);
+            self.change.accept(is_settled, self.voter.largest_token(LOCK));
+        }
         has_begun
     }
 
