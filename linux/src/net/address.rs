@@ -138,6 +138,8 @@ pub struct Addresses {
     source_routing: SourceRouting,
     refresher: Refresher,
     upkeep: Upkeep,
+    /// The places in the lease that were renewed last. Kept so that a heartbeat allocates nothing.
+    renewed: Vec<usize>,
 }
 
 impl Addresses {
@@ -196,6 +198,7 @@ impl Addresses {
             source_routing: SourceRouting::new(macs),
             refresher,
             upkeep: Upkeep::default(),
+            renewed: Vec::new(),
         };
         addresses.hear_routes()?;
         for index in indices {

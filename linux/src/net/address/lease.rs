@@ -307,7 +307,7 @@ impl Lease {
             self.revoke(slots)?;
             return Err(Error::TooShort { remaining_us, least_us });
         }
-        let (mut open, mut waiting) = (Vec::with_capacity(slots.len()), Vec::new());
+        let mut waiting = Vec::new();
         for slot in slots {
             let Some(term) = self.terms.get_mut(*slot) else { continue };
             term.installed_us = term.installed_us.max(deadline_us.saturating_add(OUTLIVES_US));
@@ -318,11 +318,18 @@ impl Lease {
             if term.challenged_us.take_if(|since_us| *since_us < asked_us).is_some() {
                 only_open = false;
             }
-            if term.challenged_us.is_none() { &mut open } else { &mut waiting }.push(*slot);
+            if term.challenged_us.is_some() {
+                waiting.push(*slot);
+            }
         }
-        let outcome = self
-            .keep_closed(&waiting)
-            .and_then(|()| self.open_until(&open, deadline_us, now_us, only_open));
+        let outcome = if waiting.is_empty() {
+            self.open_until(slots, deadline_us, now_us, only_open)
+        } else {
+            let open: Vec<_> =
+                slots.iter().copied().filter(|it| !self.is_challenged(*it)).collect();
+            self.keep_closed(&waiting)
+                .and_then(|()| self.open_until(&open, deadline_us, now_us, only_open))
+        };
         let until_us = if outcome.is_ok() { deadline_us } else { 0 };
         self.change_terms(slots, |term| term.until_us = until_us);
         outcome
@@ -337,7 +344,8 @@ impl Lease {
     ) -> Result<(), Error> {
         let (closed_until_us, is_closed_longer) = self.close_longer(slots);
         let to = Extension { deadline_us, closed_until_us, is_closed_longer };
-        let subjects = self.subjects_of(slots);
+        let is_nftables = matches!(self.mechanism, Mechanism::Nftables(_));
+        let subjects = if is_nftables { self.subjects_of(slots) } else { Vec::new() };
         match &mut self.mechanism {
             Mechanism::Bpf(records, _) => {
                 for slot in slots {

@@ -14,18 +14,26 @@ impl Addresses {
     /// [`Error::Expired`] where their lease has run out: they are silent, and are to be released or
     /// acquired anew. [`Error::NoGroup`], [`Error::TooShort`], [`Error::Call`].
     pub fn renew(&mut self, group: usize, deadline: Instant, now: Instant) -> Result<(), Error> {
-        let members = self.members(group)?;
-        self.lease.renew(&self.leased(group)?, deadline.as_micros(), now.as_micros())?;
-        for slot in &members {
+        let memory = std::mem::take(&mut self.renewed);
+        self.renewed = self.leased_in(group, memory)?;
+        self.lease.renew(&self.renewed, deadline.as_micros(), now.as_micros())?;
+        let mut is_challenged = false;
+        for slot in self.groups.get(group).into_iter().flatten() {
             if let Some(slot) = self.slots.get_mut(*slot) {
                 slot.deadline = deadline;
                 slot.detection.speak_until(deadline.as_micros());
+                is_challenged |= slot.challenger.is_some();
             }
         }
-        self.end_challenges(&members);
+        if is_challenged {
+            self.end_challenges(&self.members(group)?);
+        }
         if self.enforcer() == Enforcer::ValidLifetime {
             // The lifetime is the lease, so it may have to become shorter as well.
-            return members.into_iter().try_for_each(|slot| self.install(slot, deadline, now));
+            return self
+                .members(group)?
+                .into_iter()
+                .try_for_each(|slot| self.install(slot, deadline, now));
         }
         self.refresher.follow(group, deadline);
         Ok(())

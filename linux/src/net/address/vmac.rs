@@ -354,7 +354,18 @@ impl Addresses {
 
     /// Returns the places of a group's addresses, and of its hardware address, in the lease.
     pub(super) fn leased(&self, group: usize) -> Result<Vec<usize>, Error> {
-        let mut places = self.places(group)?;
+        self.leased_in(group, Vec::new())
+    }
+
+    /// Returns the same in the memory of `places`.
+    pub(super) fn leased_in(
+        &self,
+        group: usize,
+        mut places: Vec<usize>,
+    ) -> Result<Vec<usize>, Error> {
+        let members = self.groups.get(group).ok_or(Error::NoGroup { group })?;
+        places.clear();
+        places.extend(members.iter().filter_map(|it| Some(self.slots.get(*it)?.subject)));
         places.extend(self.vmacs.as_ref().and_then(|vmacs| vmacs.subject(group)));
         Ok(places)
     }
