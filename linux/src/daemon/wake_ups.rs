@@ -1,12 +1,14 @@
 //! What wakes the decision thread: descriptors in one epoll set, and one timer.
 
+use std::mem::MaybeUninit;
 use std::os::fd::AsFd;
 
 use lifesign_core::time::Instant;
 use nix::errno::Errno;
-use nix::sys::epoll::{Epoll, EpollCreateFlags, EpollEvent, EpollFlags, EpollTimeout};
+use nix::sys::epoll::{Epoll, EpollCreateFlags, EpollEvent, EpollFlags};
 use nix::sys::signal::{SigSet, Signal};
 use nix::sys::signalfd::{SfdFlags, SignalFd};
+use rustix::event::{Timespec, epoll};
 
 use crate::net::link::Link;
 use crate::system::clock::Timer;
@@ -55,8 +57,8 @@ impl Ready {
     /// No source has anything to read.
     pub(super) const NOTHING: Self = Self(0);
 
-    fn of(events: &[EpollEvent]) -> Self {
-        Self(events.iter().fold(0, |bits, event| bits | 1 << event.data().min(63)))
+    fn of(events: &[epoll::Event]) -> Self {
+        Self(events.iter().fold(0, |bits, event| bits | 1 << event.data.u64().min(63)))
     }
 
     /// Returns whether nothing but links or the timer has ended the wait.
@@ -121,17 +123,14 @@ impl WakeUps {
     /// # Errors
     /// The kernel refuses to wait.
     pub(super) fn wait(&mut self, due: Instant) -> Result<Ready, Errno> {
-        let mut events = [EpollEvent::empty(); 32];
+        let mut events = [MaybeUninit::uninit(); 32];
         // Without a timer the loop would sleep through its deadlines: then it polls instead.
-        let timeout = match self.timer.arm(due) {
-            Ok(()) => EpollTimeout::NONE,
-            Err(_) => EpollTimeout::from(1u8),
+        let timeout = self.timer.arm(due).err().map(|_| Timespec { tv_sec: 0, tv_nsec: 1_000_000 });
+        let ready = match epoll::wait(&self.epoll.0, &mut events, timeout.as_ref()) {
+            Ok((events, _)) => Ready::of(events),
+            Err(rustix::io::Errno::INTR) => Ready::NOTHING,
+            Err(error) => return Err(Errno::from_raw(error.raw_os_error())),
         };
-        let count = match self.epoll.wait(&mut events, timeout) {
-            Err(Errno::EINTR) => 0,
-            result => result?,
-        };
-        let ready = Ready::of(&events[..count]);
         if ready.has(Source::Timer) {
             self.timer.expire();
         }

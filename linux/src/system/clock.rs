@@ -10,9 +10,9 @@ use std::time::{SystemTime, UNIX_EPOCH};
 
 use lifesign_core::time::Instant;
 use nix::errno::Errno;
-use nix::sys::time::TimeSpec;
-use nix::sys::timerfd::{ClockId, Expiration, TimerFd, TimerFlags, TimerSetTimeFlags};
+use nix::sys::timerfd::{ClockId, TimerFd, TimerFlags};
 use nix::time::ClockId as Clock;
+use rustix::time::{Itimerspec, TimerfdTimerFlags, Timespec, timerfd_settime};
 
 /// Returns the time since the machine started, sleep included.
 ///
@@ -23,9 +23,10 @@ use nix::time::ClockId as Clock;
 /// If the kernel has no `CLOCK_BOOTTIME` (Linux older than 2.6.39): without a clock nothing here is
 /// safe.
 #[must_use]
+#[inline]
 pub fn now() -> Instant {
-    let time = Clock::CLOCK_BOOTTIME.now().expect("CLOCK_BOOTTIME is readable");
-    Instant::from_micros(micros(time.into()))
+    let time = rustix::time::clock_gettime(rustix::time::ClockId::Boottime);
+    Instant::from_micros(micros(time.try_into().expect("the boot is in the past")))
 }
 
 /// Returns the microseconds since 1970 by the wall clock, for log lines alone; 0 if it is set
@@ -84,6 +85,7 @@ impl Timer {
     ///
     /// The kernel's, which it has no reason to give: deadlines past what it can count (`i64`
     /// seconds) are clamped.
+    #[inline]
     pub fn arm(&mut self, at: Instant) -> Result<(), Errno> {
         if self.armed == Some(at) {
             return Ok(());
@@ -91,8 +93,10 @@ impl Timer {
         // Zero would disarm, so the earliest deadline is one microsecond after the start of the
         // machine.
         let since = std::time::Duration::from_micros(at.as_micros().clamp(1, FURTHEST_US));
-        let time = TimeSpec::from_duration(since);
-        self.descriptor.set(Expiration::OneShot(time), TimerSetTimeFlags::TFD_TIMER_ABSTIME)?;
+        let it_value = since.try_into().map_err(|_| Errno::EINVAL)?;
+        let time = Itimerspec { it_interval: Timespec::default(), it_value };
+        timerfd_settime(&self.descriptor, TimerfdTimerFlags::ABSTIME, &time)
+            .map_err(|error| Errno::from_raw(error.raw_os_error()))?;
         self.armed = Some(at);
         Ok(())
     }
