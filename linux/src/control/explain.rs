@@ -125,7 +125,7 @@ pub fn obstacle(obstacle: &Obstacle, names: Names<'_>, now: Instant) -> Explanat
             vec![format!("another {} pass", left(*until))],
         ),
         Obstacle::Waiting(until) => (
-            "the last attempt has failed".to_owned(),
+            "this node has just given up the group, or its claim to it".to_owned(),
             vec![format!("another {} pass; then this node tries again", left(*until))],
         ),
         Obstacle::Unreserved(_) => (
@@ -399,7 +399,7 @@ mod tests {
                 "the group is in maintenance for another 60 ms, so it is not moved",
             ),
             (Obstacle::Settling(LATER), "this node has just started and is waiting for its peers"),
-            (Obstacle::Waiting(LATER), "the last attempt has failed"),
+            (Obstacle::Waiting(LATER), "this node has just given up the group, or its claim to it"),
             (Obstacle::Unreserved(Token(1)), "the next token is not yet saved on disk"),
             (Obstacle::HeldBy(beta()), "beta holds the group and is alive"),
             (Obstacle::ClaimedBy(beta()), "beta also claims the group, and has precedence"),
