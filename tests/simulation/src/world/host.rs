@@ -33,6 +33,7 @@ pub(super) enum Brain {
 pub(super) struct Site {
     /// Until when its kernel answers for the addresses, by its own clock.
     pub(super) lease: Option<Instant>,
+    pub(super) refuses_addresses: bool,
     /// Under which token it took them last.
     pub(super) token: Token,
     /// Whether the service runs, and whether its agent says so.
@@ -55,6 +56,7 @@ impl Default for Site {
     fn default() -> Self {
         Self {
             lease: None,
+            refuses_addresses: false,
             token: Token(0),
             runs: false,
             is_said_to_run: false,

@@ -20,6 +20,8 @@ impl World {
         let (local, site) = (host.clock.read(self.now), &mut host.sites[lease.group.index()]);
         if local.has_reached(lease.until) {
             return Leased::TooShort;
+        } else if site.refuses_addresses {
+            return Leased::Failed;
         } else if lease.step == LeaseStep::Renew && site.lease.is_none_or(|end| end <= local) {
             return Leased::Lapsed;
         }
@@ -28,6 +30,14 @@ impl World {
             engine.group(lease.group).and_then(|it| it.role().token()).unwrap_or(site.token);
         self.show(place, lease.group);
         Leased::Held
+    }
+
+    /// Lets the kernel of a server refuse the addresses of all groups, or accept them again.
+    pub fn refuse_addresses(&mut self, number: u8, refuses: bool) {
+        self.by_hand();
+        for site in self.hosts.get_mut(number).into_iter().flat_map(|host| &mut host.sites) {
+            site.refuses_addresses = refuses;
+        }
     }
 
     pub(super) fn release(&mut self, place: usize, group: GroupId) {

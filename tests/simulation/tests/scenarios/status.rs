@@ -65,6 +65,17 @@ fn a_standby_that_can_run_no_program_is_no_certain_successor() {
 }
 
 #[test]
+fn a_standby_does_not_say_good_while_the_kernel_of_the_holder_refuses_the_addresses() {
+    let mut world = World::running(Setup::fast(2, 1), 1);
+    for refuses in [true, false] {
+        world.refuse_addresses(0, refuses);
+        world.run_for(2000 * MS);
+        assert_eq!(world.is_served(0), !refuses, "{}", world.told());
+        assert_eq!(world.daemon(1).unwrap().verdict() == Verdict::Good, !refuses);
+    }
+}
+
+#[test]
 fn a_failure_is_called_survivable_only_if_it_is() {
     let mut world = World::running(Setup::fast(2, 0), 1);
     assert_eq!(world.daemon(1).unwrap().verdict(), Verdict::Good);
