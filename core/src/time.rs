@@ -42,6 +42,13 @@ impl Instant {
     pub const fn has_reached(self, deadline: Self) -> bool {
         self.0 >= deadline.0
     }
+
+    /// Returns the next moment at which the clock shows a multiple of `period`. Periodic jobs that
+    /// are due at such moments share one wake-up.
+    #[must_use]
+    pub fn next_tick(self, period: Duration) -> Self {
+        self - Duration(self.0.checked_rem(period.0).unwrap_or(0)) + period
+    }
 }
 
 impl Add<Duration> for Instant {
@@ -157,6 +164,14 @@ impl fmt::Display for Duration {
 mod tests {
     use super::*;
     use std::string::ToString;
+
+    #[test]
+    fn the_next_tick_is_a_later_multiple_of_the_period() {
+        for (now, tick) in [(0, 10), (9, 10), (10, 20), (u64::MAX, u64::MAX)] {
+            assert_eq!(Instant(now).next_tick(Duration(10)), Instant(tick));
+        }
+        assert_eq!(Instant(7).next_tick(Duration::ZERO), Instant(7));
+    }
 
     #[test]
     fn arithmetic_saturates_at_both_ends() {

@@ -180,3 +180,14 @@ impl Driven for Unrecorded {
         self.0.poll_transmit(now, buffer)
     }
 }
+
+// A generic node would bring a second copy of the engine's code for each heartbeat to run through.
+#[inline(never)]
+pub(crate) fn poll_timeout(engine: &Engine) -> Instant {
+    engine.poll_timeout()
+}
+
+#[inline(never)]
+pub(crate) fn authority_end(engine: &Engine, group: GroupId) -> Option<Instant> {
+    engine.authority_end(group)
+}

@@ -39,34 +39,37 @@ impl Daemon {
     /// This machine was set back to an earlier state, or cannot give up an address, and the
     /// supervisor cleans up. Or the daemon has to start anew with other numbers.
     pub(super) fn run(&mut self) -> Result<(), &'static str> {
-        let mut buffer = [0; MAX_FRAME_LEN];
+        let (mut buffer, mut received) = ([0; MAX_FRAME_LEN], [0; MAX_FRAME_LEN + 1]);
         self.wake(Ready::ANYTHING);
         loop {
             let now = clock::now();
+            // What each heartbeat needs stands apart, so that it touches few pages of memory.
             match self.node.core.poll(now, &mut buffer) {
+                Effect::ReadLinks => self.read_links(&mut received),
+                Effect::Lease(lease) => self.lease(lease, now),
+                Effect::Send { link, len, is_for_witnesses } => {
+                    let to = if is_for_witnesses { Audience::Everybody } else { Audience::Servers };
+                    if let Some(link) = self.reachability.links.get_mut(link.index()) {
+                        link.send_to(to, &buffer[..len], now);
+                    }
+                }
+                Effect::Sleep(until) => self.sleep(until),
                 Effect::Exit(exit) => return self.exit(exit),
-                effect => self.carry_out(effect, &buffer, now),
+                effect => self.carry_out(effect, now),
             }
         }
     }
 
-    /// Carries out an effect at the moment `clock`; `buffer` has the frame that it may send.
+    /// Carries out any other effect, at the moment `clock`.
+    #[inline(never)]
     #[deny(clippy::wildcard_enum_match_arm, reason = "no effect may be dropped")]
-    fn carry_out(&mut self, effect: Effect, buffer: &[u8], clock: Instant) {
+    fn carry_out(&mut self, effect: Effect, clock: Instant) {
         let (node, links) = (&mut self.node, &mut self.reachability.links);
         match effect {
-            Effect::ReadLinks => self.read_links(),
             Effect::ReadHost => self.read_host(),
             Effect::TendHost => self.tend_host(),
             Effect::ReadKernel => self.read_kernel(),
             Effect::Report => self.tell_all(),
-            Effect::Sleep(until) => self.sleep(until),
-            Effect::Send { link, len, is_for_witnesses } => {
-                let to = if is_for_witnesses { Audience::Everybody } else { Audience::Servers };
-                if let Some(link) = links.get_mut(link.index()) {
-                    link.send_to(to, &buffer[..len], clock);
-                }
-            }
             Effect::Note(note) => self.send_note(note),
             Effect::Reset(link, step, _) => {
                 let request = match step {
@@ -76,7 +79,6 @@ impl Daemon {
                 self.reachability.dongles.ask((link, &request), links, clock);
             }
             Effect::Probe(group, window) => self.groups.probe(group, window, node, clock),
-            Effect::Lease(lease) => self.lease(lease, clock),
             Effect::Silence(group) => _ = self.groups.release(group, node),
             Effect::Release(group) => self.release(group),
             Effect::Supervise(group, what) => self.groups.supervise(group, what, node),
@@ -99,10 +101,17 @@ impl Daemon {
             Effect::Fetch(file) => self.texts.fetch_offer(file, clock),
             Effect::Install => self.install(),
             Effect::Tell(news) => self.tell(news),
-            Effect::Exit(_) | _ => {}
+            Effect::ReadLinks
+            | Effect::Lease(_)
+            | Effect::Send { .. }
+            | Effect::Sleep(_)
+            | Effect::Exit(_)
+            | _ => {}
         }
     }
 
+    #[cold]
+    #[inline(never)]
     fn exit(&mut self, exit: Exit) -> Result<(), &'static str> {
         let why = match exit {
             Exit::Left(restart) => {
@@ -134,15 +143,15 @@ impl Daemon {
     }
 
     /// Reads frames, notes, and the answers of dongles.
-    fn read_links(&mut self) {
-        let (mut buffer, now) = ([0; MAX_FRAME_LEN + 1], self.node.now);
+    fn read_links(&mut self, buffer: &mut [u8]) {
+        let now = self.node.now;
         for (link, id) in self.reachability.links.iter_mut().zip(LinkId::all()) {
             if !self.ready.has(Source::Link(id.number().into())) {
                 continue;
             }
             let (core, connections) = (&mut self.node.core, &mut self.companions.connections);
             let texts = &mut self.texts;
-            link.receive(&mut buffer, now, &mut |frame, _| {
+            link.receive(buffer, now, &mut |frame, _| {
                 if !note::is_note(frame) {
                     // The engine counts the frames that it rejects.
                     return link::Verdict::of(&core.handle_frame(id, frame, clock::now()));
@@ -281,7 +290,8 @@ impl Daemon {
         for group in self.elsewhere.poll_own(&self.node) {
             self.tell_servers(&Said::Group(group), now);
         }
-        if now.since(self.last_look) >= LOOK {
+        // Not twice in a moment: some alerts are raised by what two looks in a row have found.
+        if now.has_reached((self.last_look + LOOK.scaled(1, 2)).next_tick(LOOK)) {
             self.last_look = now;
             self.look(now);
         }

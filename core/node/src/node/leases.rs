@@ -6,7 +6,7 @@ use lifesign_core::time::{Duration, Instant};
 use super::Node;
 use crate::config::Site;
 use crate::effect::{Effect, Lease, LeaseStep, News};
-use crate::engine::Driven;
+use crate::engine::{Driven, authority_end};
 use crate::input::Leased;
 use crate::lifecycle::Step;
 use crate::watchdog::{Device, End, Limit};
@@ -56,7 +56,7 @@ impl<E: Driven> Node<E> {
         }
         let least = self.engine.config().timing.heartbeat.scaled(1, 4);
         let is_worth = |end: &Instant| self.clock < *end && end.since(group.lease_end) >= least;
-        if let Some(until) = self.engine.authority_end(id).filter(is_worth) {
+        if let Some(until) = authority_end(&self.engine, id).filter(is_worth) {
             self.lease(id, until, LeaseStep::Renew);
         }
     }

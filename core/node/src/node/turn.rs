@@ -3,7 +3,7 @@
 //!
 //! Most wake-ups bring nothing but time. The processor's caches are cold at each of them, so even
 //! a look at parts that have nothing to do takes as long as all the rest. Such a turn takes the
-//! fast path, on which leases and frames are all that moves.
+//! fast path, on which leases and frames are all that moves. The rest is not inlined into it.
 
 use lifesign_core::engine::Event;
 use lifesign_core::frame::MAX_FRAME_LEN;
@@ -12,7 +12,7 @@ use lifesign_core::time::{Duration, Instant};
 
 use super::Node;
 use crate::effect::{Effect, Exit, News, Save};
-use crate::engine::{Call, Driven};
+use crate::engine::{self, Call, Driven};
 use crate::interface::State;
 
 /// For how long a steady cluster's heartbeats go out without a full turn while anything waits that
@@ -148,6 +148,7 @@ impl<E: Driven> Node<E> {
         event
     }
 
+    #[inline(never)]
     fn handle_event(&mut self, event: Event) {
         self.out.tell(News::Event(event));
         match event {
@@ -256,6 +257,7 @@ impl<E: Driven> Node<E> {
             && self.turn.parts_due.is_none_or(|due| self.now < due)
     }
 
+    #[inline(never)]
     fn handle_timeouts(&mut self) {
         self.call(Call::Timeout);
         self.retry_saving();
@@ -290,6 +292,7 @@ impl<E: Driven> Node<E> {
     }
 
     /// Does what no frame waits for.
+    #[inline(never)]
     fn review(&mut self) {
         self.tell_standings();
         for id in self.ids() {
@@ -300,11 +303,12 @@ impl<E: Driven> Node<E> {
             self.save(Save::TestedLines(tested));
         }
         if self.now.has_reached(self.turn.next_review) {
-            self.turn.next_review = self.now + REVIEW;
+            self.turn.next_review = self.now.next_tick(REVIEW);
             self.engine.call(Call::Impaired(self.is_impaired()), self.now);
         }
     }
 
+    #[inline(never)]
     fn end_full_turn(&mut self) -> Option<Effect> {
         let is_stuck = self.turn.is_executor_gone && self.groups.iter().any(|it| it.is_stuck());
         if self.engine.has_said_farewell() {
@@ -330,6 +334,6 @@ impl<E: Driven> Node<E> {
     }
 
     fn next_due(&self) -> Instant {
-        self.turn.parts_due.into_iter().fold(self.engine.poll_timeout(), Instant::min)
+        self.turn.parts_due.into_iter().fold(engine::poll_timeout(&self.engine), Instant::min)
     }
 }

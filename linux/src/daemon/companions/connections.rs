@@ -121,7 +121,7 @@ impl Connections {
         if self.is_listing || !now.has_reached(self.due) {
             return;
         }
-        self.due = now + EVERY;
+        self.due = now.next_tick(EVERY);
         self.known.forget(now);
         let services: Vec<IpAddr> = addresses(here, &node.settings).collect();
         if services.is_empty() {

@@ -159,7 +159,7 @@ impl Watcher {
             let now = clock::now();
             self.read_events(&mut buffer, now);
             if now.has_reached(next_look) {
-                next_look = now + LOOK_EVERY;
+                next_look = now.next_tick(LOOK_EVERY);
                 self.look(now);
             }
             let due = self.due.extract_if(.., |_, due| now.has_reached(*due));

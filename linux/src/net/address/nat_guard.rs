@@ -176,14 +176,16 @@ impl Watcher {
         let outcome = self.maintain(clock::now());
         self.rules.take_if(|rules| self.tables.is_some() || receive(rules, &mut [0]) != Ok(None));
         let usual = if self.rules.is_some() { REST } else { LOOK_EVERY };
-        let pause = if outcome.is_ok() { usual } else { AFTER_FAILURE };
+        let now = clock::now();
+        self.next_look = if outcome.is_ok() { now.next_tick(usual) } else { now + AFTER_FAILURE };
+        let ready = self.taken.values().map(|taken| taken.ready).filter(|ready| now < *ready);
+        self.next_look = ready.fold(self.next_look, Instant::min);
         // A kernel without nftables has nothing to cover, unless iptables translates.
         let failure = outcome.err().filter(|_| self.tables.is_some() || has_any_legacy_nat());
         if std::mem::replace(&mut self.has_failed, failure.is_some()) != failure.is_some() {
             let unguarded = |reason| AddressEvent::NatUnguarded { reason };
             let _ = self.events.send(failure.map_or(AddressEvent::NatGuarded, unguarded));
         }
-        self.next_look = clock::now() + pause;
     }
 
     /// Takes in the news, and deletes the connections of the addresses that are gone.

@@ -67,7 +67,7 @@ impl Addresses {
         if !self.slots.iter().any(|slot| slot.is_installed) {
             self.upkeep.look = None;
         } else if self.upkeep.look.is_none_or(|look| now.has_reached(look)) {
-            self.upkeep.look = Some(now + LOOK_EVERY);
+            self.upkeep.look = Some(now.next_tick(LOOK_EVERY));
             self.refresher.look_at_routes();
             self.counters.failures += self.refresher.take_failures();
             self.keep_source_routes(now);

@@ -170,6 +170,7 @@ impl SerialLink {
 
     /// Sends a frame out of every port; see [`Link::send`](super::Link::send). It replaces an own
     /// frame that still waits.
+    #[inline(never)]
     pub fn send(&mut self, frame: &[u8], now: Instant) {
         self.own = frame::peek(frame).ok().map(|header| (header.sender, header.boot));
         let sent = self.relay.send(Origin::Node(self.spec.own), frame, self.open_ports());
@@ -197,6 +198,7 @@ impl SerialLink {
     }
 
     /// Takes what has come in at the ports; see [`Link::receive`](super::Link::receive).
+    #[inline(never)]
     pub fn receive(
         &mut self,
         buffer: &mut [u8],

@@ -28,6 +28,7 @@ const ICMPV6: u8 = 58;
 ///
 /// # Errors
 /// What the kernel refused.
+#[inline(never)]
 pub(super) fn report(group: IpAddr, own: IpAddr, adapter: &str, index: u32) -> io::Result<()> {
     let (domain, packet, to) = match (group, own) {
         (IpAddr::V4(group), IpAddr::V4(own)) => {
