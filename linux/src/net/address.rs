@@ -264,8 +264,6 @@ impl Addresses {
                 return Err(error);
             }
         }
-        self.refresher.follow(group, deadline);
-        self.keep_subnet_routes();
         self.end_challenges(&members);
         let installed = clock::now();
         let routers = self.routers_among(&members);
@@ -284,11 +282,12 @@ impl Addresses {
                 self.counters.frames_unsent += slot.speak(&self.wires, now.as_micros()).0;
             }
         }
-        Ok(Taken {
-            lease: leased.since(start),
-            install: installed.since(leased),
-            announce: clock::now().since(installed),
-        })
+        let announce = clock::now().since(installed);
+        // Clients wait for the announcement, and these can be done while it is on its way.
+        self.keep_subnet_routes();
+        self.lease.note_installed();
+        self.refresher.follow_installed(group, deadline);
+        Ok(Taken { lease: leased.since(start), install: installed.since(leased), announce })
     }
 
     /// Gives up the addresses of `group`: closes their lease, deletes them and looks again.

@@ -243,6 +243,11 @@ impl Lease {
         self.mechanism.close(slots, &self.subjects_of(slots))
     }
 
+    /// Takes in that the addresses are installed which were [located](Self::locate).
+    pub(crate) fn note_installed(&self) {
+        self.nat.wake();
+    }
+
     /// Takes in that the kernel has been told to delete `ips`.
     pub(crate) fn note_deleted(&self, ips: Vec<IpAddr>) {
         let translated = match self.mechanism {

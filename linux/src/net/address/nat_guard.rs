@@ -82,9 +82,15 @@ impl NatGuard {
         self.tell(News::Covered(addresses));
     }
 
-    /// Takes in that `ip` is being installed on interface `index`.
+    /// Takes in that `ip` is being installed on interface `index`. The thread learns of it at its
+    /// next look, or at a [`wake`](Self::wake).
     pub(super) fn note_taken(&self, ip: IpAddr, index: u32) {
-        self.tell(News::Taken(ip, index));
+        self.queue(News::Taken(ip, index));
+    }
+
+    /// Has the thread look now.
+    pub(super) fn wake(&self) {
+        self.worker.iter().for_each(Worker::wake);
     }
 
     /// Takes in that `ips` have been deleted.
@@ -104,9 +110,13 @@ impl NatGuard {
     }
 
     fn tell(&self, news: News) {
+        self.queue(news);
+        self.wake();
+    }
+
+    fn queue(&self, news: News) {
         // Nobody listens only while the daemon ends.
         let _ = self.news.send(news);
-        self.worker.iter().for_each(Worker::wake);
     }
 }
 

@@ -104,6 +104,15 @@ impl Refresher {
         std::mem::replace(&mut lock(&self.shared.kept).routes, routes)
     }
 
+    /// Takes in the lease with which the addresses of a group have just been installed. Their
+    /// lifetimes fit it, so the thread has nothing to do.
+    pub(super) fn follow_installed(&mut self, group: usize, deadline: Instant) {
+        if let Some(woken_for) = self.woken_for.get_mut(group) {
+            *woken_for = deadline;
+        }
+        self.follow(group, deadline);
+    }
+
     /// Takes in that the lease of a group has moved.
     pub(super) fn follow(&mut self, group: usize, deadline: Instant) {
         let Some((known, woken_for)) =
