@@ -27,6 +27,9 @@ pub(crate) struct Entry {
     contender: String,
     /// The longest outage of a round that is no better than half of them.
     median_outage_ms: f64,
+    /// The mean of the rounds. It resolves less than the millisecond between two of the client's
+    /// requests, which the median does not.
+    mean_outage_ms: f64,
     /// The longest outage of all rounds.
     worst_outage_ms: f64,
     /// For how long two servers answered, in all rounds together.
@@ -52,6 +55,7 @@ impl Entry {
             scene: scene.name(),
             contender: contender.to_owned(),
             median_outage_ms: milliseconds(outages_us[outages_us.len() / 2]),
+            mean_outage_ms: milliseconds(outages_us.iter().sum::<u64>() / rounds.len() as u64),
             worst_outage_ms: milliseconds(outages_us[outages_us.len() - 1]),
             two_holders_ms: milliseconds(two_holders_us),
             moves: rounds.iter().map(|round| round.moves).sum(),
@@ -67,12 +71,12 @@ impl fmt::Display for Report {
         }
         writeln!(f, "; rounds of each scene: {}", self.rounds)?;
         if !self.scenes.is_empty() {
-            writeln!(f, "\n{:<22}{:>20}{:>15}", "", "longest outage, ms", "two holders,")?;
-            let heads = ["median", "worst", "ms", "moves"];
+            writeln!(f, "\n{:<22}{:>30}{:>15}", "", "longest outage, ms", "two holders,")?;
+            let heads = ["median", "mean", "worst", "ms", "moves"];
             writeln!(
                 f,
-                "{:<22}{:>10}{:>10}{:>15}{:>10}",
-                "", heads[0], heads[1], heads[2], heads[3]
+                "{:<22}{:>10}{:>10}{:>10}{:>15}{:>10}",
+                "", heads[0], heads[1], heads[2], heads[3], heads[4]
             )?;
         }
         for scene in Scene::ALL {
@@ -83,9 +87,10 @@ impl fmt::Display for Report {
             for it in entries {
                 writeln!(
                     f,
-                    "  {:<20}{:>10.1}{:>10.1}{:>15.1}{:>10}",
+                    "  {:<20}{:>10.1}{:>10.1}{:>10.1}{:>15.1}{:>10}",
                     it.contender,
                     it.median_outage_ms,
+                    it.mean_outage_ms,
                     it.worst_outage_ms,
                     it.two_holders_ms,
                     it.moves
@@ -126,7 +131,7 @@ mod tests {
     #[test]
     fn rounds_are_summed_up_and_printed_side_by_side() {
         let round = |outage_us, moves| Measured { outage_us, two_holders_us: 1_500, moves };
-        let rounds = [round(40_000, 1), round(20_000, 0), round(30_000, 2)];
+        let rounds = [round(40_000, 1), round(14_000, 0), round(30_000, 2)];
         let mut report = Report::new(Some("2.2.7".to_owned()), 3);
         for contender in ["keepalived", "lifesign-fast"] {
             report.scenes.push(Entry::new(Scene::Crash, contender, &rounds));
@@ -138,7 +143,7 @@ mod tests {
         let lines: Vec<Vec<&str>> =
             text.lines().map(|line| line.split_whitespace().collect()).collect();
         let crash = lines.iter().position(|line| line == &["crash"]).unwrap();
-        assert_eq!(lines[crash + 1], ["keepalived", "30.0", "40.0", "4.5", "3"]);
+        assert_eq!(lines[crash + 1], ["keepalived", "30.0", "28.0", "40.0", "4.5", "3"]);
         assert_eq!(lines[crash + 2][0], "lifesign-fast");
     }
 }
