@@ -201,14 +201,18 @@ impl<const ECHOES: usize, const GROUPS: usize> Body<ECHOES, GROUPS> {
         self.favours = self.favours.iter().filter_map(|node| numbers.get(node)).collect();
     }
 
+    /// Returns the groups for which the sender asks.
+    pub(crate) fn wanted(&self) -> GroupSet {
+        self.wants.iter().map(|want| want.group).collect()
+    }
+
     /// Returns whether the body has two entries for one node or one group. No member sends such a
     /// body.
     pub(super) fn repeats(&self) -> bool {
-        let wanted: GroupSet = self.wants.iter().map(|want| want.group).collect();
         let promised: GroupSet = self.words.iter().map(|status| status.group).collect();
         let is_fewer = |different: u32, all: usize| usize::try_from(different) != Ok(all);
         is_fewer(self.hears().len(), self.echoes.len())
-            || is_fewer(wanted.len(), self.wants.len())
+            || is_fewer(self.wanted().len(), self.wants.len())
             || is_fewer(promised.len(), self.words.len())
     }
 }

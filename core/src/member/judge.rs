@@ -37,7 +37,7 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
         let from = Claimant { node, boot: session.boot, sequence: session.newest };
         let counted = self.counted_by(node);
         let has_lock = self.lock_claim(node).is_some();
-        let wanted: GroupSet = session.body.wants.iter().map(|want| want.group).collect();
+        let wanted = session.body.wanted();
         let groups =
             wanted.union(self.voter.last_promised_to(node)).intersection(GroupSet::first(GROUPS));
         for group in groups.iter().filter(|group| *group != LOCK || !has_lock) {

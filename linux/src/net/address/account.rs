@@ -117,7 +117,7 @@ impl Addresses {
     /// When another machine announces an address of the group, only support that was asked for
     /// after that lets it answer again. Without this call, any does.
     pub fn know_authority(&mut self, group: usize, span: Duration) {
-        if let Ok(slots) = self.places(group) {
+        if let Ok(slots) = self.places(group).map(Vec::from_iter) {
             self.lease.know_span(&slots, span.as_micros());
         }
     }

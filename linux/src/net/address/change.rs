@@ -22,7 +22,7 @@ impl Addresses {
         let members = self.members(group)?;
         let own = members.iter().filter_map(|slot| self.slots.get(*slot));
         let mut sets = own.filter_map(|slot| AdapterSet::of(&self.adapter_sets, slot.service.ip));
-        let has_mac = self.leased(group)?.len() > self.places(group)?.len();
+        let has_mac = self.leased(group)?.len() > self.places(group)?.count();
         if has_mac || sets.any(AdapterSet::is_shared) {
             return Err(Error::Tied { group });
         }

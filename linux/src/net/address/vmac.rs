@@ -347,9 +347,9 @@ impl Addresses {
     }
 
     /// Returns the places of a group's addresses in the lease.
-    pub(super) fn places(&self, group: usize) -> Result<Vec<usize>, Error> {
-        let slots = self.members(group)?.into_iter().filter_map(|slot| self.slots.get(slot));
-        Ok(slots.map(|slot| slot.subject).collect())
+    pub(super) fn places(&self, group: usize) -> Result<impl Iterator<Item = usize>, Error> {
+        let members = self.groups.get(group).ok_or(Error::NoGroup { group })?;
+        Ok(members.iter().filter_map(|slot| Some(self.slots.get(*slot)?.subject)))
     }
 
     /// Returns the places of a group's addresses, and of its hardware address, in the lease.
@@ -363,9 +363,8 @@ impl Addresses {
         group: usize,
         mut places: Vec<usize>,
     ) -> Result<Vec<usize>, Error> {
-        let members = self.groups.get(group).ok_or(Error::NoGroup { group })?;
         places.clear();
-        places.extend(members.iter().filter_map(|it| Some(self.slots.get(*it)?.subject)));
+        places.extend(self.places(group)?);
         places.extend(self.vmacs.as_ref().and_then(|vmacs| vmacs.subject(group)));
         Ok(places)
     }
