@@ -10,7 +10,7 @@ use crate::PROGRAM;
 /// Waits until the status on `at` is not good because of what `name` says of itself.
 fn await_told(trial: &Trial, at: &str, name: &str) {
     trial.await_that("a peer tells of it", |trial| trial.peer(at, name)["impaired"] == true);
-    let status = trial.ask(at, &["status"]);
+    let status = trial.ask(at, &["status"]).split_whitespace().collect::<Vec<_>>().join(" ");
     let expected = format!("{name} cannot serve or stop a group");
     assert!(status.starts_with("DEGRADED") && status.contains(&expected), "{status}");
 }

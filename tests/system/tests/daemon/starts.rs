@@ -4,6 +4,7 @@
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
 
+use lifesign::lab::observer::SILENCE_US;
 use lifesign_system_tests::trial::{self, Setup, Trial};
 use nix::sys::signal::Signal;
 
@@ -128,6 +129,8 @@ fn a_takeover_right_after_another_waits_until_that_one_is_known_to_be_done() {
         trial.begin();
         for name in ["beta", "alpha"].repeat(15) {
             trial.order(name, &["takeover", "www"]);
+            // To the observer, a server that is back sooner has never let go.
+            trial::pause(SILENCE_US / 1000 + 5);
         }
         trial.await_holder("alpha");
     });
