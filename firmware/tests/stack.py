@@ -15,10 +15,10 @@ stack = importlib.util.module_from_spec(importlib.util.spec_from_loader("stack",
 LOADER.exec_module(stack)
 
 
-def image(text):
+def image(text, has_pointers=False):
     """Returns the image of functions that begin at multiples of 0x100."""
     ends = {start: start + 0x100 for start in range(0, 0x1000, 0x100)}
-    return stack.Image(stack.read_functions(textwrap.dedent(text), ends))
+    return stack.Image(stack.read_functions(textwrap.dedent(text), ends), has_pointers)
 
 
 class Stack(unittest.TestCase):
@@ -108,6 +108,50 @@ class Stack(unittest.TestCase):
                8:\tb.w\tc <chooser+0xc>
                c:\tpop\t{r4, r5, r6, pc}
             """, 16)
+
+    def test_the_idioms_of_a_cortex_m0_are_followed(self):
+        self.check("""
+            00000000 <large>:
+               0:\tpush\t{r4, lr}
+               2:\tldr\tr6, [pc, #28]\t@ (20 <large+0x20>)
+               4:\tadd\tsp, r6
+               6:\tmov\tpc, r1
+               8:\t.word\t0x0000000d
+               c:\tbl\t18 <large+0x18>
+              10:\tadd\tpc, r0
+              12:\t.short\t0x0201
+              14:\tmov\tsp, r6
+              16:\tpop\t{r4, pc}
+              18:\tpush\t{r0}
+              1a:\tbl\t100 <last>
+              1e:\tnop
+              20:\t.word\t0xfffff000
+            00000100 <last>:
+             100:\tudf\t#254
+            """, 8 + 0x1000 + 4)
+
+    def test_with_a_hal_all_functions_behind_pointers_count(self):
+        tried = image("""
+            00000000 <one>:
+               0:\tpush\t{r4, lr}
+               2:\tblx\tr3
+               4:\tpop\t{r4, pc}
+            00000100 <other>:
+             100:\tpush\t{r0}
+             102:\tbx\tip
+            """, has_pointers=True)
+        self.assertEqual((tried.behind({0, 0x100, 0x4444}), tried.wrong), (stack.ROM + 12, set()))
+
+    def test_only_the_cipher_may_panic(self):
+        tried = image("""
+            00000000 <careless>:
+               0:\tb.w\t200 <core::result::unwrap_failed>
+            00000100 <lifesign_core::auth::cipher::encrypt>:
+             100:\tbl\t200 <core::result::unwrap_failed>
+            00000200 <core::result::unwrap_failed>:
+             200:\tudf\t#254
+            """)
+        self.assertEqual(list(stack.panicking(tried.functions)), ["careless"])
 
     def test_what_has_no_bound_is_refused(self):
         self.refuse("""
