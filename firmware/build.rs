@@ -11,8 +11,10 @@ use std::path::PathBuf;
 struct Layout {
     flash: u32,
     flash_len: u32,
-    /// The sectors that hold the settings, if they are in this flash. The code comes behind them.
+    /// The sectors that hold the settings, if they are in this flash.
     store: Option<Range<u32>>,
+    /// What else the linker's script has to say.
+    more: &'static str,
     /// The memory begins with the stack.
     stack: u32,
     stack_len: u32,
@@ -30,12 +32,14 @@ fn main() {
         return;
     }
     let has = |feature: &str| env::var_os(format!("CARGO_FEATURE_{feature}")).is_some();
-    let layout = match (has("BOARD_MPS2_AN385"), has("BOARD_STM32F405")) {
-        (true, false) => MPS2_AN385,
-        (false, true) => STM32F405,
-        (false, false) => return,
-        (true, true) => panic!("choose one board, not both"),
-    };
+    let boards = [
+        ("BOARD_MPS2_AN385", MPS2_AN385),
+        ("BOARD_RP2040", RP2040),
+        ("BOARD_STM32F405", STM32F405),
+    ];
+    let mut chosen = boards.into_iter().filter(|(feature, _)| has(feature));
+    let Some((_, layout)) = chosen.next() else { return };
+    assert!(chosen.next().is_none(), "choose one board, not several");
     let out = PathBuf::from(env::var_os("OUT_DIR").unwrap_or_default());
     let written = fs::write(out.join("memory.x"), layout.script())
         .and_then(|()| fs::write(out.join("device.x"), "/* vectors: board.rs */\n"));
@@ -54,26 +58,45 @@ const MPS2_AN385: Layout = Layout {
     flash: 0x0000_0000,
     flash_len: 1 << 20,
     store: None,
+    more: "",
     stack: 0x2000_0000,
-    stack_len: 48 << 10,
-    data: 0x2000_c000,
-    data_len: 56 << 10,
+    stack_len: 64 << 10,
+    data: 0x2001_0000,
+    data_len: 64 << 10,
     kept: 0x2100_0000,
     kept_len: 2 << 10,
 };
 
 /// Flash can only be erased by sectors. Sector 0 holds the vector table, and the code begins with
 /// sector 5. Sectors 3 (16 KiB) and 4 (64 KiB) hold the settings, and stay where they are in every
-/// version of the firmware. So does what outlives a reset.
+/// version of the firmware. The emulator keeps its store behind what outlives a reset.
 const STM32F405: Layout = Layout {
     flash: 0x0800_0000,
     flash_len: 1 << 20,
     store: Some(0x0800_c000..0x0802_0000),
+    more: "_stext = _store_end;",
     stack: 0x2000_0000,
-    stack_len: 14 << 10,
-    data: 0x2000_5000,
-    data_len: 12 << 10,
-    kept: 0x2000_4c00,
+    stack_len: 50 << 10,
+    data: 0x2000_c800,
+    data_len: 44 << 10,
+    kept: 0x2001_7800,
+    kept_len: 1 << 10,
+};
+
+/// The first 256 bytes of flash are the second stage of the boot loader. The last 128 KiB of the
+/// Pico's 2 MiB hold the settings, in every version of the firmware. The boot ROM uses the memory
+/// from 0x20040000 on.
+const RP2040: Layout = Layout {
+    flash: 0x1000_0100,
+    flash_len: 0x1e_0000 - 0x100,
+    store: Some(0x101e_0000..0x1020_0000),
+    more: "MEMORY { BOOT2 : ORIGIN = 0x10000000, LENGTH = 0x100 }\n\
+           SECTIONS { .boot2 ORIGIN(BOOT2) : { KEEP(*(.boot2)); } > BOOT2 }",
+    stack: 0x2000_0000,
+    stack_len: 128 << 10,
+    data: 0x2002_0000,
+    data_len: 127 << 10,
+    kept: 0x2003_fc00,
     kept_len: 1 << 10,
 };
 
@@ -81,10 +104,20 @@ impl Layout {
     /// Returns the linker's script: the stack below all else, so that a stack too deep leaves the
     /// memory and faults, and does not run into data.
     fn script(&self) -> String {
-        let Self { flash, flash_len, store, stack, stack_len, data, data_len, kept, kept_len } =
-            self;
+        let Self {
+            flash,
+            flash_len,
+            store,
+            more,
+            stack,
+            stack_len,
+            data,
+            data_len,
+            kept,
+            kept_len,
+        } = self;
         let store = store.as_ref().map_or_else(String::new, |Range { start, end }| {
-            format!("_store_start = {start:#x};\n_store_end = {end:#x};\n_stext = _store_end;\n")
+            format!("_store_start = {start:#x};\n_store_end = {end:#x};\n")
         });
         format!(
             "MEMORY\n{{\n\
@@ -97,7 +130,7 @@ impl Layout {
              _stack_end = ORIGIN(STACK);\n\
              _kept_start = ORIGIN(KEPT);\n\
              _kept_end = ORIGIN(KEPT) + LENGTH(KEPT);\n\
-             {store}\
+             {store}{more}\n\
              _flash_start = ORIGIN(FLASH);\n\
              _flash_len = LENGTH(FLASH);\n\
              _data_len = LENGTH(RAM);\n"

@@ -160,6 +160,12 @@ impl Change {
         }
     }
 
+    /// Returns whether this member is known to have forgotten nothing.
+    #[must_use]
+    pub const fn has_memory(&self) -> bool {
+        matches!(self.memory, Memory::Whole)
+    }
+
     /// Returns whether this member has no memory.
     #[must_use]
     pub const fn is_new(&self) -> bool {

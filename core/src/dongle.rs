@@ -8,13 +8,17 @@
 //! | 1 | [`OPEN`] or [`SIGNED`] |
 //! | 1 | key id; only if signed |
 //! | n | [`Request`] or [`Reply`] in postcard's format |
+//! | m | optional: an [`Extension`] behind a provisioning, the target's name behind an [`Arm`] |
 //! | 16 | tag over everything before it, by the cluster's keys for [`PURPOSE`]; only if signed |
+//!
+//! A dongle that knows no optional part answers [`Reply::NotUnderstood`].
 //!
 //! Everybody with a cable to a dongle may read its log and its state. A message that changes the
 //! dongle must be signed: each reset, and each provisioning with the present key, unless the dongle
 //! is new or unlocked by hand. No recorded message works a second time: a provisioning carries the
 //! challenge of the last [`Info`], and a reset has a number of its own ([`reset`](crate::reset)).
 
+mod extension;
 pub mod settings;
 
 use heapless::{String, Vec};
@@ -25,6 +29,7 @@ use crate::node::{BootId, ClusterId, NodeId, NodeSet};
 use crate::reset::{Arm, Fire, ResetAnswer};
 use crate::time::Instant;
 
+pub use extension::Extension;
 pub use settings::{NotProvisioned, PortSettings, Settings};
 
 #[doc(hidden)]
@@ -155,7 +160,7 @@ pub struct Info {
     pub uptime: Instant,
     /// Why it started.
     pub cause: Cause,
-    /// How often it has started; 0 if it cannot count.
+    /// How often it has started; 0 if it cannot count, or has failed to store something else.
     pub starts: u32,
     /// Its boot id.
     pub boot: BootId,
@@ -306,7 +311,23 @@ pub fn decode<'a, T: Deserialize<'a>>(
     bytes: &'a [u8],
     control: Option<&Keyring>,
 ) -> Result<(T, Signed), NotAMessage> {
-    let (body, signed) = match bytes {
+    let (body, signed) = open(bytes, control)?;
+    match postcard::take_from_bytes(body) {
+        Ok((message, [])) => Ok((message, signed)),
+        _ => Err(NotAMessage::Body),
+    }
+}
+
+/// Returns what is between the head and the tag of a message, and whether a key of `control` has
+/// signed it.
+///
+/// # Errors
+/// Says why the bytes are not a message.
+pub fn open<'a>(
+    bytes: &'a [u8],
+    control: Option<&Keyring>,
+) -> Result<(&'a [u8], Signed), NotAMessage> {
+    Ok(match bytes {
         [OPEN, body @ ..] => (body, Signed::No),
         [SIGNED, key, _body @ ..] => {
             let control = control.ok_or(NotAMessage::Key)?;
@@ -318,11 +339,7 @@ pub fn decode<'a, T: Deserialize<'a>>(
             }
         }
         _ => return Err(NotAMessage::OtherKind),
-    };
-    match postcard::take_from_bytes(body) {
-        Ok((message, [])) => Ok((message, signed)),
-        _ => Err(NotAMessage::Body),
-    }
+    })
 }
 
 /// Returns whether `message` is to or from a dongle, and not a frame.

@@ -60,8 +60,6 @@ use crate::node::{ClusterId, MAX_MEMBERS};
 pub const VERSION: u8 = 1;
 /// The version that has members known by their names, and changes of the settings.
 pub const VERSION_2: u8 = 2;
-/// Whether this build understands that version.
-pub(crate) const SPEAKS_2: bool = cfg!(feature = "changes");
 /// The length of a frame's header, in bytes.
 pub const HEADER_LEN: usize = HEAD_LEN;
 /// The shortest frame: a header and a tag.
@@ -283,7 +281,7 @@ fn messages(
     version: u8,
     bytes: &[u8],
 ) -> Result<(Option<SettingsMessage>, Option<AdminMessage>), FrameError> {
-    let (settings, admin, rest) = if SPEAKS_2 && version == VERSION_2 {
+    let (settings, admin, rest) = if version == VERSION_2 {
         let (settings, rest) = take(bytes)?;
         let (admin, _later) = take::<Option<AdminMessage>>(rest)?;
         (Some(settings), admin, &[][..])

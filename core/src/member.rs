@@ -19,7 +19,7 @@ use crate::admin::AdminMessage;
 use crate::auth::Keyring;
 use crate::change::{Change, LOCK};
 use crate::frame::{
-    self, Body, Flags, Frame, FrameError, Header, LinkClass, MAX_ECHOES, SPEAKS_2, SettingsMessage,
+    self, Body, Flags, Frame, FrameError, Header, LinkClass, MAX_ECHOES, SettingsMessage,
     VoterStatus, Want,
 };
 use crate::group::{GroupId, MAX_GROUPS, Token};
@@ -130,7 +130,7 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
             suspicious: 0,
             names: Names::default(),
             change: Change::default(),
-            remembers: SPEAKS_2,
+            remembers: true,
             steadiness: Steadiness::default(),
         }
     }
@@ -214,7 +214,7 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
             return Err(Rejected::SetBack);
         }
         let fresh = echo.is_some_and(|echo| self.sequence.sent(&echo).is_some());
-        if SPEAKS_2 && self.names.own().is_some() {
+        if self.names.own().is_some() {
             let speaks_2 = settings.is_some() || body.flags.has(Flags::SPEAKS_2);
             self.peers.record_version(header.sender, speaks_2, now);
         }
@@ -224,7 +224,7 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
         if let Some(arrival) = arrival {
             self.record_arrival((&header, link), accepted, arrival, now);
         }
-        if SPEAKS_2 && matches!(accepted, Accepted::Newest | Accepted::Opened) {
+        if matches!(accepted, Accepted::Newest | Accepted::Opened) {
             self.peers.record_settings(header.sender, settings);
             self.learn_settings(header.sender, now);
         }

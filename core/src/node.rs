@@ -1,6 +1,7 @@
 //! The ids of nodes, of their starts, of clusters and of links.
 
 use serde::{Deserialize, Serialize};
+use sha2::{Digest, Sha256};
 
 use crate::numbered::numbered;
 
@@ -88,6 +89,23 @@ impl<'de> Deserialize<'de> for BootId {
     Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
 )]
 pub struct MemberName(pub [u8; 4]);
+
+impl MemberName {
+    /// Returns the name in frames of the server called `name`. That of a witness is made of its
+    /// number, as its own settings do not name it.
+    #[must_use]
+    pub fn of(member: NodeId, name: &str) -> Self {
+        const { assert!(MAX_WITNESSES < 10, "the number of a witness is one digit") };
+        let hash = match member.witness_number() {
+            Some(number) => {
+                let digit = (b'1'..=b'9').nth(number.into()).unwrap_or_default();
+                Sha256::new_with_prefix("lifesign witness ").chain_update([digit])
+            }
+            None => Sha256::new_with_prefix("lifesign member ").chain_update(name),
+        };
+        Self(hash.finalize().first_chunk().copied().unwrap_or_default())
+    }
+}
 
 /// A cluster. The id distinguishes clusters that share a network or a key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

@@ -21,7 +21,7 @@ pub(crate) use snapshot::Supplement;
 use serde::{Deserialize, Serialize};
 
 use crate::change::{Counted, Digest, LOCK};
-use crate::frame::{Phase, SPEAKS_2, Want};
+use crate::frame::{Phase, Want};
 use crate::group::{GroupId, GroupSet, MAX_GROUPS, Token};
 use crate::node::{BootId, NodeId};
 use crate::time::{Duration, Instant};
@@ -324,7 +324,7 @@ impl<const GROUPS: usize> Voter<GROUPS> {
         for slot in self.slots_mut() {
             if let Some(promise) = slot.live().filter(|promise| now.has_reached(promise.until)) {
                 let over = Promise { renewed_by: 0, until: Instant::ZERO, ..promise };
-                slot.promise = SPEAKS_2.then_some(over);
+                slot.promise = Some(over);
                 changed = true;
             }
         }
@@ -365,20 +365,20 @@ impl<const GROUPS: usize> Voter<GROUPS> {
     }
 
     fn slots(&self) -> impl Iterator<Item = &Slot> {
-        self.groups.iter().chain(SPEAKS_2.then_some(&self.lock))
+        self.groups.iter().chain([&self.lock])
     }
 
     fn slots_mut(&mut self) -> impl Iterator<Item = &mut Slot> {
-        self.groups.iter_mut().chain(SPEAKS_2.then_some(&mut self.lock))
+        self.groups.iter_mut().chain([&mut self.lock])
     }
 
     fn slot(&self, group: GroupId) -> Option<&Slot> {
-        let lock = (SPEAKS_2 && group == LOCK).then_some(&self.lock);
+        let lock = (group == LOCK).then_some(&self.lock);
         self.groups.get(group.index()).or(lock)
     }
 
     fn slot_mut(&mut self, group: GroupId) -> Option<&mut Slot> {
-        let lock = (SPEAKS_2 && group == LOCK).then_some(&mut self.lock);
+        let lock = (group == LOCK).then_some(&mut self.lock);
         self.groups.get_mut(group.index()).or(lock)
     }
 

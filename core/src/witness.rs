@@ -17,7 +17,7 @@ use crate::node::{BootId, ClusterId, LinkId, MAX_LINKS, MAX_MEMBERS, MemberName,
 use crate::partition::PartitionChoice;
 use crate::peer::{Accepted, Ending};
 use crate::promise::Supported;
-use crate::reset::{Arm, Refusal, TEST};
+use crate::reset::{Arm, Refusal, RequestId, TEST};
 use crate::send_schedule::SendSchedule;
 use crate::time::{Duration, Instant};
 
@@ -188,7 +188,7 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
         }
         let to = self.owed.iter().next()?;
         self.owed.remove(to);
-        let mut body = self.member.body(self.written);
+        let mut body = self.member.body_for(self.groups_to_tell(), self.written);
         body.favours = self.partition.favoured();
         if self.member.is_steady() {
             body.flags = body.flags.with(Flags::STEADY);
@@ -253,6 +253,27 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
             return Err(Refusal::OtherStart);
         }
         Ok(())
+    }
+
+    /// Judges a request as [`allows`](Self::allows) does, whose numbers are the asker's. This
+    /// witness may have others for the same servers. The target is called `name`, if that is known.
+    ///
+    /// # Errors
+    /// Says why the target must not be reset.
+    pub fn allows_named(&self, arm: &Arm, name: Option<MemberName>) -> Result<(), Refusal> {
+        let (peers, names) = (&self.member.peers, self.member.names());
+        let by_name = name.and_then(|name| names.find(name));
+        let by_start = arm.target_boot.and_then(|boot| peers.by_start(boot));
+        let is_another = name.is_some() && names.name_of(arm.target).is_some();
+        let by_number = (!is_another).then_some(arm.target);
+        // No peer has the own number: it stands for a server that was never heard.
+        let target = by_name.or(by_start).or(by_number).unwrap_or_else(|| self.member.me());
+        let asker = peers.by_start(arm.id.boot).unwrap_or(arm.id.asker);
+        self.allows(&Arm { id: RequestId { asker, ..arm.id }, target, ..*arm })?;
+        // Another start of the target may have said its number, and not yet its name.
+        let mut others = [by_start, by_number].into_iter().flatten().filter(|it| *it != target);
+        let is_heard = arm.token != TEST && others.any(|node| peers.session(node).is_some());
+        if is_heard { Err(Refusal::Alive) } else { Ok(()) }
     }
 
     /// Judges a test of a reset line: the target must be alive in the named start, or else nobody
@@ -343,6 +364,19 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
     /// Uses the keys of `keyring` from the next frame on.
     pub fn set_keyring(&mut self, keyring: Keyring) {
         self.member.set_keyring(keyring);
+    }
+
+    /// Returns of how many groups a frame tells. After a restart every group has a token to tell
+    /// of, and a serial line has room only for those that the servers have.
+    fn groups_to_tell(&self) -> usize {
+        if self.class != LinkClass::Serial {
+            return GROUPS;
+        }
+        let named = self.member.peers.sessions().flat_map(|(_, session)| {
+            let Body { wants, words, .. } = &session.body;
+            wants.iter().map(|want| want.group).chain(words.iter().map(|status| status.group))
+        });
+        named.max().map_or(0, |last| last.index() + 1).min(GROUPS)
     }
 
     fn advance(&mut self, now: Instant) {
@@ -477,7 +511,7 @@ mod tests {
     }
 
     fn arm() -> Arm {
-        let id = crate::reset::RequestId { asker: node(0), boot: BootId::new(10), number: 1 };
+        let id = RequestId { asker: node(0), boot: BootId::new(10), number: 1 };
         let (group, target_boot) = (GroupId::new(0).unwrap(), Some(BootId::new(11)));
         Arm { id, group, token: Token(5), target: node(1), target_boot }
     }
@@ -504,8 +538,8 @@ mod tests {
         let strangers = [
             Arm { token: Token(6), ..arm() },
             Arm { group: GroupId::new(1).unwrap(), ..arm() },
-            Arm { id: crate::reset::RequestId { asker: node(2), ..id }, ..arm() },
-            Arm { id: crate::reset::RequestId { boot: BootId::new(9), ..id }, ..arm() },
+            Arm { id: RequestId { asker: node(2), ..id }, ..arm() },
+            Arm { id: RequestId { boot: BootId::new(9), ..id }, ..arm() },
         ];
         assert_eq!(witness.allows(&arm()), Ok(()));
         for stranger in strangers {

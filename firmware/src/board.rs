@@ -20,8 +20,13 @@ use lifesign_firmware::store::{Area, Medium};
 #[path = "board/mps2_an385.rs"]
 #[expect(clippy::arithmetic_side_effects, reason = "addresses and fields are constants")]
 mod mps2_an385;
+#[cfg(not(feature = "board-rp2040"))]
 #[path = "board/register.rs"]
 mod register;
+#[cfg(feature = "board-rp2040")]
+#[path = "board/rp2040.rs"]
+#[expect(clippy::arithmetic_side_effects, reason = "addresses and fields are constants")]
+mod rp2040;
 #[cfg(feature = "board-stm32f405")]
 #[path = "board/stm32f405.rs"]
 #[expect(clippy::arithmetic_side_effects, reason = "addresses and fields are constants")]
@@ -29,6 +34,8 @@ mod stm32f405;
 
 #[cfg(feature = "board-mps2-an385")]
 use mps2_an385 as chip;
+#[cfg(feature = "board-rp2040")]
+use rp2040 as chip;
 #[cfg(feature = "board-stm32f405")]
 use stm32f405 as chip;
 
@@ -36,6 +43,10 @@ use stm32f405 as chip;
 pub(crate) const NAME: &str = chip::NAME;
 /// How many ports it has.
 pub(crate) const PORTS: usize = chip::PORTS;
+/// Whether one light has to tell all.
+pub(crate) const HAS_ONE_LED: bool = cfg!(feature = "board-rp2040");
+/// How many bytes of a port are taken in before the next port has its turn: a packet of USB.
+pub(crate) const BATCH: usize = 64;
 
 /// One entry of the table of interrupts.
 pub(crate) type Vector = extern "C" fn();
@@ -52,8 +63,8 @@ unsafe impl InterruptNumber for Interrupt {
 }
 
 /// How many received bytes wait for the loop at most. At 115200 baud
-/// this is 22 ms, several times as long as the slowest turn of the loop.
-const RX_LEN: usize = 256;
+/// this is 44 ms, several times as long as the slowest turn of the loop.
+const RX_LEN: usize = 512;
 /// How many bytes wait for the UART at most.
 const TX_LEN: usize = 64;
 /// The loop is woken to send more when there is room for this many bytes.
@@ -73,7 +84,7 @@ static PORT: [Port; PORTS] =
     [const { Port { received: Queue::new(), to_send: Queue::new(), lost: AtomicU32::new(0) } };
         PORTS];
 
-/// Serves the UART of `port`. Only the interrupt of that port calls it.
+/// Serves the UART of `port`. Only the interrupt of that port calls it; for USB, only the loop.
 fn service(port: usize) {
     let Some(Port { received, to_send, lost }) = PORT.get(port) else { return };
     let mut count = 0u32;
@@ -132,6 +143,10 @@ impl Board {
 
     /// Moves what port `port` has received to `into`, as much as fits, and returns how many bytes.
     pub(crate) fn receive(&mut self, port: usize, into: &mut [u8]) -> usize {
+        #[cfg(feature = "board-rp2040")]
+        if port == chip::USB && chip::is_usb_due() {
+            service(port);
+        }
         let Some(port) = PORT.get(port) else { return 0 };
         let received = core::iter::from_fn(|| port.received.take());
         let mut count = 0usize;
@@ -237,6 +252,10 @@ impl Board {
 
 /// Returns whether a byte has come, or a port of `sending` has room for more.
 fn is_due(sending: u8) -> bool {
+    #[cfg(feature = "board-rp2040")]
+    if chip::is_usb_due() {
+        return true;
+    }
     let mut bit = 1u8;
     PORT.iter().any(|port| {
         let is_sending = sending & bit != 0;
@@ -246,12 +265,14 @@ fn is_due(sending: u8) -> bool {
 }
 
 /// Sets the hardware's counter, which only a test does.
+#[cfg(feature = "board-mps2-an385")]
 #[cfg_attr(not(test), expect(dead_code, reason = "for the test on the target"))]
 pub(crate) fn set_counter(count: u32) {
     chip::set_counter(count);
 }
 
 /// Returns a count that goes down with time, for a test.
+#[cfg(feature = "board-mps2-an385")]
 #[cfg_attr(not(test), expect(dead_code, reason = "for the test on the target"))]
 pub(crate) fn ticks() -> u32 {
     chip::ticks()
@@ -260,6 +281,14 @@ pub(crate) fn ticks() -> u32 {
 /// Makes all reset lines inactive, whatever else is wrong.
 pub(crate) fn release_lines() {
     chip::set_lines(0);
+}
+
+/// Resets the chip.
+pub(crate) fn restart() -> ! {
+    #[cfg(feature = "board-rp2040")]
+    chip::restart();
+    #[cfg(not(feature = "board-rp2040"))]
+    cortex_m::peripheral::SCB::sys_reset();
 }
 
 /// Returns what has reset the chip, and forgets it.
@@ -298,8 +327,17 @@ impl Medium for Flash {
     }
 
     fn program(&mut self, area: Area, offset: usize, word: u32) {
-        if offset <= chip::AREA_LEN.saturating_sub(4) && offset.is_multiple_of(4) {
-            chip::program(area, offset, word);
+        self.program_all(area, offset, &word.to_le_bytes());
+    }
+
+    fn program_all(&mut self, area: Area, offset: usize, bytes: &[u8]) {
+        if offset.saturating_add(bytes.len()) <= chip::AREA_LEN && offset.is_multiple_of(4) {
+            #[cfg(feature = "board-rp2040")]
+            chip::program(area, offset, bytes);
+            #[cfg(not(feature = "board-rp2040"))]
+            for (at, word) in (offset..).step_by(4).zip(bytes.as_chunks().0) {
+                chip::program(area, at, u32::from_le_bytes(*word));
+            }
         }
     }
 }

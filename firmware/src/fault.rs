@@ -2,7 +2,6 @@
 
 use core::panic::PanicInfo;
 
-use cortex_m::peripheral::SCB;
 use cortex_m_rt::{ExceptionFrame, exception};
 
 use crate::board;
@@ -12,12 +11,13 @@ use crate::kept;
 fn die(fault: kept::Fault, place: u32) -> ! {
     board::release_lines();
     kept::leave_mark(fault, place);
-    SCB::sys_reset()
+    board::restart()
 }
 
+/// It reads nothing of the panic, so that no message is linked.
 #[panic_handler]
-fn panic(info: &PanicInfo<'_>) -> ! {
-    die(kept::Fault::Panic, info.location().map_or(0, core::panic::Location::line))
+fn panic(_: &PanicInfo<'_>) -> ! {
+    die(kept::Fault::Panic, 0)
 }
 
 /// A fault of the processor: the mark tells the instruction.

@@ -32,7 +32,7 @@ unsafe extern "C" {
 const MAGIC: u32 = u32::from_le_bytes(*b"mark");
 const _: () = assert!(size_of::<Kept>() <= 1024, "there is room on every board");
 
-/// Leaves a mark of `fault` for the next start; `place` is a line or an instruction.
+/// Leaves a mark of `fault` for the next start; `place` is an instruction, or 0.
 pub(crate) fn leave_mark(fault: Fault, place: u32) {
     let kind = fault as u32;
     // SAFETY: the linker's script sets this memory aside and nothing else refers to the mark. The
@@ -58,9 +58,11 @@ static TAKEN: AtomicBool = AtomicBool::new(false);
 /// Returns the ring of events, empty if power has just come. To be called once.
 #[must_use]
 pub(crate) fn ring() -> &'static mut Ring {
-    if TAKEN.swap(true, Ordering::Relaxed) {
+    // No interrupt asks for it, and a Cortex-M0+ cannot do both in one step.
+    if TAKEN.load(Ordering::Relaxed) {
         crate::fault::interrupt();
     }
+    TAKEN.store(true, Ordering::Relaxed);
     // SAFETY: the place alone is named here.
     let place = unsafe { &raw mut _kept_start.ring };
     // SAFETY: any bits are a ring, and nobody else has it.

@@ -60,6 +60,15 @@ impl Light {
     }
 }
 
+/// Returns whether a light is lit that stands for those of life, witness and alarm.
+pub(crate) const fn is_single_lit(lights: [Light; 3], now: Instant) -> bool {
+    match lights {
+        [_, _, Light::Slow | Light::Lit] => Light::Slow.is_lit(now) && Light::Fast.is_lit(now),
+        [_, Light::Lit, _] => true,
+        [life, ..] => life.is_lit(now),
+    }
+}
+
 /// Returns when a light next changes, at the latest.
 #[must_use]
 pub fn next_change(now: Instant) -> Instant {

@@ -11,13 +11,8 @@ use lifesign_firmware::store::Store;
 use crate::board::{self, Board, Flash, PORTS};
 use crate::{fault, kept};
 
-#[cfg(feature = "board-mps2-an385")]
-type Dongle = lifesign_firmware::Large<'static, PORTS, 12>;
-#[cfg(feature = "board-stm32f405")]
-type Dongle = lifesign_firmware::Small<'static, PORTS, 5>;
-
-/// How many bytes of a port are taken in before the next port has its turn.
-const MOUTHFUL: usize = 32;
+/// Each port may be sending a message while the frames of all members wait, and an answer.
+type Dongle = lifesign_firmware::Large<'static, PORTS, { 2 * PORTS + 2 }>;
 
 /// Where the dongle lies: not on the stack, which has no room for it.
 pub(crate) struct Place(MaybeUninit<Dongle>);
@@ -33,22 +28,27 @@ impl Place {
 pub(crate) fn run(place: &'static mut Place) -> ! {
     let Some(peripherals) = cortex_m::Peripherals::take() else { fault::interrupt() };
     let mut board = Board::start(peripherals.SYST);
-    let mut store = Store::open(Flash);
     let now = board.now();
     let dongle = put(place, now);
-    begin(dongle, &mut store);
+    let mut store = open_store();
+    dongle.load(&mut store);
     let (mut due, mut pins) = (now, Pins::default());
     loop {
+        let has_ended = take_in(&mut board, dongle);
         let now = board.now();
-        let has_ended = take_in(&mut board, dongle, now);
         let seen = look(&board);
         // A byte in the middle of a message changes nothing but the message.
         if has_ended || now.has_reached(due) || seen != pins {
             pins = seen;
             dongle.handle_timeout(pins, now);
-            save(&mut store, dongle, now);
+            // Before flash is erased, which would make a pulse longer.
             board.set_lines(dongle.lines().bits());
-            board.set_leds(dongle.leds(now).bits());
+            dongle.save(&mut store, now);
+            board.set_leds(if board::HAS_ONE_LED {
+                dongle.single_led(now).into()
+            } else {
+                dongle.leds(now).bits()
+            });
             due = dongle.poll_timeout();
         }
         let sending = give_out(&mut board, dongle);
@@ -72,10 +72,9 @@ fn put(place: &'static mut Place, now: Instant) -> &'static mut Dongle {
     place.0.write(Dongle::idle(on, ring, board::seed(), now))
 }
 
-/// Lets the dongle go on from what the store held.
 #[inline(never)]
-fn begin(dongle: &mut Dongle, store: &mut Store<Flash>) {
-    dongle.begin(store.start());
+fn open_store() -> Store<Flash> {
+    Store::open(Flash)
 }
 
 /// Returns what the pins say.
@@ -86,30 +85,18 @@ fn look(board: &Board) -> Pins {
 }
 
 /// Gives the dongle what has come in, and returns whether a message may have ended.
-fn take_in(board: &mut Board, dongle: &mut Dongle, now: Instant) -> bool {
-    let mut has_ended = false;
+fn take_in(board: &mut Board, dongle: &mut Dongle) -> bool {
+    let (mut has_ended, mut bytes) = (false, [0; board::BATCH]);
     for (port, id) in (0..PORTS).zip(PortId::all()) {
-        let mut bytes = [0; MOUTHFUL];
-        loop {
-            let count = board.receive(port, &mut bytes);
-            let Some(bytes) = bytes.get(..count).filter(|bytes| !bytes.is_empty()) else { break };
+        let count = board.receive(port, &mut bytes);
+        if let Some(bytes) = bytes.get(..count).filter(|bytes| !bytes.is_empty()) {
             has_ended |= bytes.contains(&0);
-            dongle.handle_bytes(id, bytes, now);
-            if count < MOUTHFUL {
-                break;
-            }
+            // A promise counts from this moment, which must not be before its frame has come.
+            dongle.handle_bytes(id, bytes, board.now());
+            dongle.set_overruns(id, board.lost(port));
         }
-        dongle.set_overruns(id, board.lost(port));
     }
     has_ended
-}
-
-/// Saves what must outlive a reset.
-fn save(store: &mut Store<Flash>, dongle: &mut Dongle, now: Instant) {
-    while let Some(wanted) = dongle.poll_save() {
-        let saved = store.save(&wanted);
-        dongle.handle_saved(saved, now);
-    }
 }
 
 /// Sends as much as there is room for, and returns the ports that have more, one bit each.

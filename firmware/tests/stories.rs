@@ -10,6 +10,8 @@
 
 #[path = "bench/bench.rs"]
 mod bench;
+#[path = "stories/member.rs"]
+mod member;
 
 use bench::{Bench, Server, keyring, live, node, port, settings};
 use lifesign_core::dongle::{
@@ -179,7 +181,7 @@ fn settings_are_taken_from_those_who_may_give_them() {
     assert_eq!(bench.provision(&settings(2), None), Err(NotProvisioned::Locked));
     assert_eq!(bench.provision(&settings(2), Some(&other)), Err(NotProvisioned::Locked));
     let mut wrong = settings(2);
-    wrong.ports[0].resets = Some(node(4));
+    wrong.ports[0].resets = Some(node(17));
     assert_eq!(
         bench.provision(&wrong, Some(&present)),
         Err(NotProvisioned::Ports),

@@ -7,7 +7,7 @@ use super::{MAX_NAME_LEN, MAX_PORTS};
 use crate::auth::{KEY_LEN, Key, KeyId, Keyring};
 use crate::node::{ClusterId, NodeId, NodeSet};
 
-/// The most keys of a dongle.
+/// The most keys in [`Settings`]; others are in the [`Extension`](super::Extension).
 pub const MAX_DONGLE_KEYS: usize = 2;
 
 /// The settings of a dongle.

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{FrameError, HEADER_LEN, SPEAKS_2, VERSION, VERSION_2};
+use super::{FrameError, HEADER_LEN, VERSION, VERSION_2};
 use crate::auth::KeyId;
 use crate::node::{BootId, ClusterId, LinkId, NodeId};
 
@@ -80,7 +80,7 @@ impl Header {
             return Err(FrameError::Length);
         };
         let [version, link, sender, key, cluster @ ..] = *first;
-        if version != VERSION && !(SPEAKS_2 && version == VERSION_2) {
+        if version != VERSION && version != VERSION_2 {
             return Err(FrameError::Version);
         }
         let header = Self {

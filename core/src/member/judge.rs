@@ -2,7 +2,7 @@
 
 use super::Member;
 use crate::change::LOCK;
-use crate::frame::{Body, SPEAKS_2, Want};
+use crate::frame::{Body, Want};
 use crate::group::{GroupId, GroupSet};
 use crate::node::NodeId;
 use crate::peer::Accepted;
@@ -29,7 +29,7 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
             return false;
         }
         let mut changed = accepted == Accepted::Opened
-            && if SPEAKS_2 && self.peers.settings(node).is_none() {
+            && if self.peers.settings(node).is_none() {
                 self.voter.handle_numbered_start(node, session.boot, session.body.digest)
             } else {
                 self.voter.handle_restart(node, session.boot)
@@ -83,9 +83,6 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
     /// Judges as a voter whether the sender of a frame may have the change lock, and returns
     /// whether the promise has changed hands.
     fn judge_lock(&mut self, from: Claimant, now: Instant) -> bool {
-        if !SPEAKS_2 {
-            return false;
-        }
         let Some(want) = self.lock_claim(from.node) else {
             // A voter with room for all groups has released it among them.
             return GROUPS <= LOCK.index() && self.voter.release(LOCK, from.node, from.boot);

@@ -45,6 +45,12 @@ impl<const MEMBERS: usize> Names<MEMBERS> {
         self.others.iter().find(|(_, known)| *known == name).map(|(node, _)| *node)
     }
 
+    /// Returns the name of the peer that has the number `node` here.
+    #[must_use]
+    pub fn name_of(&self, node: NodeId) -> Option<MemberName> {
+        self.others.iter().find(|(known, _)| *known == node).map(|(_, name)| *name)
+    }
+
     /// Notes that somebody speaks by this `node` number alone. Whoever had it by name gets another
     /// one, unless it is free again.
     pub(super) fn forget(&mut self, node: NodeId) {

@@ -3,7 +3,7 @@
 use super::{Member, Rejected};
 use crate::change::{Counted, LOCK, Next, Version};
 use crate::frame::{
-    Body, Flags, Frame, FrameError, Header, Phase, Progress, SPEAKS_2, SettingsMessage, Want,
+    Body, Flags, Frame, FrameError, Header, Phase, Progress, SettingsMessage, Want,
 };
 use crate::node::{BootId, NodeId, NodeSet};
 use crate::promise::{Claimant, Supported};
@@ -32,7 +32,7 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
                 _ => Err(Rejected::Stranger),
             };
         };
-        let Some(name) = self.names.own().filter(|_| SPEAKS_2) else {
+        let Some(name) = self.names.own() else {
             return Err(Rejected::Frame(FrameError::Version));
         };
         if settings.name == name {
@@ -73,9 +73,6 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
 
     /// Returns whether the number means a member here that a frame of version 1 gives its sender.
     fn knows_number(&mut self, header: &Header, body: &Body<ECHOES, GROUPS>, now: Instant) -> bool {
-        if !SPEAKS_2 {
-            return self.others.contains(header.sender);
-        }
         // It is the number in the sender's settings. Whoever can say its name will do so once it
         // knows that somebody understands that.
         let speaks_2 = body.flags.has(Flags::SPEAKS_2) && self.names.own().is_some();
@@ -131,9 +128,6 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
 
     /// Returns whose votes `node` counts, or `None` if it has no memory and counts none.
     pub(crate) fn counted_by(&self, node: NodeId) -> Option<Counted> {
-        if !SPEAKS_2 {
-            return Some(Counted::default());
-        }
         let Some((digest, told)) = self.peers.settings(node) else {
             // Who speaks version 1 knows of no change, and has these settings in force or others.
             let digest = self.peers.session(node)?.body.digest;
@@ -149,7 +143,7 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
     pub(super) fn admits(&self, want: &Want, counted: &Counted) -> bool {
         let holds = want.phase.is_held();
         let is_admitted = || self.change.is_unchanged() || self.change.admits(holds, counted);
-        !SPEAKS_2 || (!self.change.is_new() && is_admitted())
+        !self.change.is_new() && is_admitted()
     }
 
     /// Promises what is wanted to somebody who counts these votes, if it can. While settings have
@@ -162,9 +156,6 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
         counted: Counted,
         now: Instant,
     ) -> bool {
-        if !SPEAKS_2 {
-            return self.voter.consider(want, from, now).is_ok();
-        }
         let to = Supported { node: from.node, boot: from.boot, token: want.token };
         if self.has_woken(from.node) && !self.voter.remembers(want.group, &to) {
             return false;
@@ -177,7 +168,7 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
     /// Returns whether `node` has stood still while it held a group, which may have been held
     /// elsewhere since.
     fn has_woken(&self, node: NodeId) -> bool {
-        let session = self.peers.session(node).filter(|_| SPEAKS_2 && self.remembers);
+        let session = self.peers.session(node).filter(|_| self.remembers);
         session.is_some_and(|session| session.body.flags.has(Flags::WOKEN))
     }
 
@@ -203,9 +194,6 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
     /// Begins to count the votes of a change once it has waited for `patience`, if there is one,
     /// and accepts the change if it can. Returns whether it has begun.
     pub fn follow_change(&mut self, patience: Option<Duration>, now: Instant) -> bool {
-        if !SPEAKS_2 {
-            return false;
-        }
         let has_begun = patience.is_some_and(|patience| self.change.follow(patience, now));
         if self.change.next().is_some() {
             let is_settled = self.voter.is_settled(&self.change.counted(), now);
@@ -231,7 +219,7 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
     #[must_use]
     pub fn can_change(&self, now: Instant) -> bool {
         let [_, old] = self.peers.understood(now);
-        SPEAKS_2 && self.names.own().is_some() && !old
+        self.names.own().is_some() && !old
     }
 
     /// Returns whether this frame is one for silent witnesses. One of an earlier release answers
@@ -245,7 +233,7 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
     /// Returns what this member says of the settings, if it speaks version 2 now.
     #[must_use]
     pub fn settings_message(&self, now: Instant) -> Option<SettingsMessage> {
-        let name = self.names.own().filter(|_| SPEAKS_2 && self.speaks_2(now))?;
+        let name = self.names.own().filter(|_| self.speaks_2(now))?;
         let wants_lock = |(_, told): (_, SettingsMessage)| told.lock.is_some();
         let is_wanted = self.peers.all_settings().any(wants_lock);
         let status = self.voter_status(LOCK, now);
@@ -289,9 +277,8 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
     /// Returns the flags of all of this member's frames.
     #[must_use]
     pub fn flags(&self) -> Flags {
-        let remembers = SPEAKS_2 && self.remembers;
-        let flags = if remembers { Flags::REMEMBERS } else { Flags::default() };
-        let speaks_2 = SPEAKS_2 && self.names.own().is_some();
+        let flags = if self.remembers { Flags::REMEMBERS } else { Flags::default() };
+        let speaks_2 = self.names.own().is_some();
         if speaks_2 { flags.with(Flags::SPEAKS_2) } else { flags }
     }
 }

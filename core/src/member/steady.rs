@@ -2,7 +2,7 @@
 
 use super::Member;
 use crate::arrival::ArrivalStats;
-use crate::frame::{Flags, Header, SPEAKS_2};
+use crate::frame::{Flags, Header};
 use crate::node::LinkId;
 use crate::peer::Accepted;
 use crate::steady::Steadiness;
@@ -26,8 +26,7 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
     /// Returns whether this member is steady, and all whom it hears say that they are.
     #[must_use]
     pub fn is_steady(&self) -> bool {
-        SPEAKS_2
-            && self.steadiness.is_reached()
+        self.steadiness.is_reached()
             && self.peers.sessions().all(|(_, session)| session.body.flags.has(Flags::STEADY))
     }
 
@@ -38,9 +37,12 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
     }
 
     pub(crate) fn may_be_steady(&self) -> bool {
-        SPEAKS_2
-            && self.steadiness.is_allowed()
-            && self.peers.dead() >= self.peers.heartbeat().times(LEAST_DEAD)
+        self.steadiness.is_allowed() && self.has_slack()
+    }
+
+    /// Returns whether the dead time leaves room for heartbeats that are put off.
+    pub(crate) fn has_slack(&self) -> bool {
+        self.peers.dead() >= self.peers.heartbeat().times(LEAST_DEAD)
     }
 
     /// Returns how many peers wait for answers, because they hold or claim groups.

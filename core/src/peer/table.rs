@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{Accepted, Peer, Session, Stale};
 use crate::change::Digest;
-use crate::frame::{Body, Echo, Header, MAX_ECHOES, SPEAKS_2, SettingsMessage};
+use crate::frame::{Body, Echo, Header, MAX_ECHOES, SettingsMessage};
 use crate::group::MAX_GROUPS;
 use crate::node::{BootId, LinkId, MAX_LINKS, MAX_MEMBERS, NodeId, NodeSet, rearranged};
 use crate::time::{Duration, Instant};
@@ -82,7 +82,7 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
     }
 
     fn used_len(&self) -> usize {
-        if SPEAKS_2 { MEMBERS.saturating_sub(self.unused.into()) } else { MEMBERS }
+        MEMBERS.saturating_sub(self.unused.into())
     }
 
     /// Returns whether the table was made with these arguments.
@@ -142,7 +142,7 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
 
     pub(crate) fn get_mut(&mut self, node: NodeId) -> Option<&mut Peer<ECHOES, GROUPS, LINKS>> {
         let place = self.others.place(node)?;
-        if SPEAKS_2 && place >= self.used_len() {
+        if place >= self.used_len() {
             self.unused = u8::try_from(MEMBERS.saturating_sub(place + 1)).unwrap_or_default();
         }
         self.table.get_mut(place)
@@ -214,22 +214,18 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
     /// version 2.
     #[must_use]
     pub fn settings(&self, node: NodeId) -> Option<(Digest, SettingsMessage)> {
-        let peer = self.get(node).filter(|_| SPEAKS_2)?;
+        let peer = self.get(node)?;
         Some((peer.session()?.body.digest, peer.settings?))
     }
 
     /// Returns what each living peer says of the settings.
     pub fn all_settings(&self) -> impl Iterator<Item = (NodeId, SettingsMessage)> {
-        let sessions = SPEAKS_2.then(|| self.sessions()).into_iter().flatten();
-        sessions.filter_map(|(node, _)| Some((node, self.settings(node)?.1)))
+        self.sessions().filter_map(|(node, _)| Some((node, self.settings(node)?.1)))
     }
 
     /// Returns the living peers that are members, as far as they say.
     #[must_use]
     pub fn members(&self) -> NodeSet {
-        if !SPEAKS_2 {
-            return self.alive();
-        }
         let outside = self.all_settings().filter(|(_, told)| told.progress.is_outside());
         self.alive().difference(outside.map(|(node, _)| node).collect())
     }

@@ -1,6 +1,7 @@
 //! When a witness sends: in a [steady](crate::steady) cluster, at every second heartbeat.
 
 use super::Witness;
+use crate::frame::LinkClass;
 use crate::steady::Steadiness;
 use crate::time::Duration;
 
@@ -13,12 +14,17 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
         self.member.peers.expect_few();
     }
 
+    /// Returns whether its heartbeats fall in step with those of a single holder, as their answers.
+    fn keeps_step(&self) -> bool {
+        self.member.may_be_steady() || (self.class == LinkClass::Serial && self.member.has_slack())
+    }
+
     /// Plans the next heartbeat after a frame has come, whose sender `waits` for it or not.
     pub(super) fn plan_answer(&mut self, waits: bool) {
         if waits {
             self.schedule.hasten(self.now);
         }
-        if !self.member.may_be_steady() {
+        if !self.keeps_step() {
             return;
         }
         if waits && self.member.askers() == 1 {
@@ -33,11 +39,11 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
     pub(super) fn take_heartbeat(&mut self) -> bool {
         let is_regular = self.schedule.is_regular(self.now);
         let is_due = self.schedule.take(self.now);
+        if is_due && is_regular && self.keeps_step() && self.member.askers() == 1 {
+            self.schedule.await_question();
+        }
         if is_due && self.member.may_be_steady() {
             self.member.steadiness.record(is_regular && self.hears_all_in_time());
-            if is_regular && self.member.askers() == 1 {
-                self.schedule.await_question();
-            }
             if self.member.is_steady() {
                 self.schedule.skip();
             } else {

@@ -1,13 +1,6 @@
 //! STM32F405 boards, and the same program under `qemu-system-arm -M netduinoplus2`.
 //!
-//! | pins | what |
-//! |---|---|
-//! | PA9, PA10 | port 0: USART1, transmit and receive |
-//! | PA2, PA3 | port 1: USART2, transmit and receive |
-//! | PB10, PB11 | port 2: USART3, transmit and receive |
-//! | PB13, PB14, PB15 | reset lines of ports 0, 1 and 2: open drain, pulled low while active |
-//! | PC12, PC11, PC10 | LEDs, lit while low |
-//! | PA0 | high unlocks; pulled low inside |
+//! `linux/docs/dongle.md` has the pins.
 //!
 //! The chip runs from its internal oscillator at 16 MHz, so the program needs to know nothing of a
 //! board's crystal: it is right to 1 % at room temperature and to 4 % from -10 to 85 degrees. After
@@ -299,16 +292,6 @@ pub(super) fn exchange(
 /// Returns the microseconds since the start, in 32 bits.
 pub(super) fn counter() -> u32 {
     TIMER_COUNT.read()
-}
-
-/// Sets the counter, which only a test does.
-pub(super) fn set_counter(count: u32) {
-    TIMER_COUNT.write(count);
-}
-
-/// Returns a count that goes down with time, for a test.
-pub(super) fn ticks() -> u32 {
-    !TIMER_COUNT.read()
 }
 
 /// Tells the watchdog that all is well.

@@ -3,13 +3,17 @@
 use heapless::String;
 use lifesign_core::auth::TAG_LEN;
 use lifesign_core::dongle::{
-    self, Info, Lock, MAX_MESSAGE_LEN, MAX_NAME_LEN, NotAMessage, NotProvisioned, PortInfo,
-    Provision, Reply, Request, SIGNED, Signed, VERSION, What,
+    self, Extension, Info, Lock, MAX_MESSAGE_LEN, MAX_NAME_LEN, NotAMessage, NotProvisioned,
+    PortInfo, Provision, Reply, Request, SIGNED, Signed, VERSION, What,
 };
+use lifesign_core::node::MemberName;
 use lifesign_core::relay::{Origin, PortId, PortSet};
+use lifesign_core::reset::Step;
 
-use super::desk::Desk;
-use super::post::Post;
+use super::Dongle;
+use super::reset_lines::Target;
+use super::saving::Offer;
+use super::setup::Setup;
 
 impl<
     const PORTS: usize,
@@ -18,72 +22,109 @@ impl<
     const GROUPS: usize,
     const SLOTS: usize,
     const LINE: usize,
-> Desk<'_, PORTS, MEMBERS, ECHOES, GROUPS, SLOTS, LINE>
+    const HELD: usize,
+> Dongle<'_, PORTS, MEMBERS, ECHOES, GROUPS, SLOTS, LINE, HELD>
 {
     /// Takes in what is asked at `port`.
     pub(super) fn handle_request(&mut self, port: PortId, message: &[u8]) {
-        let control = self.post.as_ref().map(|post| &post.control);
-        let (request, sealed) = match dongle::decode::<Request>(message, control) {
-            Ok(read) => read,
+        let is_understood = match dongle::open(message, self.setup.as_ref().map(|it| &it.control)) {
+            Ok((body, signed)) => self.obey(port, body, signed),
             // Signed by a key that is not the present one, or forged.
-            Err(NotAMessage::Key | NotAMessage::Tag) => match unsealed(message) {
-                Some(request) => (request, Signed::No),
-                None => return self.count(port, |arrivals| &mut arrivals.refused),
-            },
-            Err(_) => return self.reply(port, &Reply::NotUnderstood, Signed::No),
+            Err(NotAMessage::Key | NotAMessage::Tag) => {
+                if !self.obey(port, unverified(message), Signed::No) {
+                    self.count(port, |arrivals| &mut arrivals.refused);
+                }
+                return;
+            }
+            Err(_) => false,
         };
-        match request {
-            Request::Info => {
-                let info = self.info(port);
-                self.reply(port, &Reply::Info(info), Signed::No);
-            }
-            Request::Log { from } => {
-                let log = self.ring.log(from);
-                self.reply(port, &Reply::Log(log), Signed::No);
-            }
-            Request::Echo { number, filler } => {
-                self.reply(port, &Reply::Echo { number, filler }, Signed::No);
-            }
-            Request::Provision(provision) => self.provision(port, provision, sealed),
-            Request::Arm(_) | Request::Fire(_) => self.reset(port, &request, sealed),
+        if !is_understood {
+            self.reply(port, &Reply::NotUnderstood, Signed::No);
         }
     }
 
-    fn reset(&mut self, port: PortId, request: &Request, sealed: Signed) {
-        let nonce = self.draw();
-        let post = self.post.as_mut().filter(|_| sealed == Signed::Yes);
-        let Some(post) = post else {
-            self.alarm(port, What::Forged(port.number()));
-            return;
-        };
-        if let Some((answer, what)) = post.handle_reset(port, request, nonce, self.now) {
-            if let Some(what) = what {
-                self.note(what);
+    /// Carries out the request in `body`, and returns whether it is one.
+    fn obey(&mut self, port: PortId, body: &[u8], signed: Signed) -> bool {
+        match postcard::take_from_bytes(body) {
+            Ok((Request::Info, [])) => self.reply(port, &Reply::Info(self.info(port)), Signed::No),
+            Ok((Request::Log { from }, [])) => {
+                self.reply(port, &Reply::Log(self.ring.log(from)), Signed::No);
             }
-            self.reply(port, &Reply::Reset(answer), Signed::Yes);
+            Ok((Request::Echo { number, filler }, [])) => {
+                self.reply(port, &Reply::Echo { number, filler }, Signed::No);
+            }
+            Ok((Request::Provision(provision), [])) => {
+                self.provision(port, provision, Extension::default(), signed);
+            }
+            Ok((Request::Provision(provision), rest)) if self.memory.has_journal => {
+                let Ok((extension, [])) = postcard::take_from_bytes(rest) else { return false };
+                self.provision(port, provision, extension, signed);
+            }
+            Ok((Request::Arm(arm), [])) => self.reset(port, Step::Arm(arm), None, signed),
+            Ok((Request::Arm(arm), rest)) => {
+                let Ok((name, [])) = postcard::take_from_bytes(rest) else { return false };
+                self.reset(port, Step::Arm(arm), Some(name), signed);
+            }
+            Ok((Request::Fire(fire), [])) => self.reset(port, Step::Fire(fire), None, signed),
+            Ok(_) | Err(_) => return false,
         }
+        true
+    }
+
+    /// Takes in a step of the reset of the server called `name`.
+    fn reset(&mut self, port: PortId, step: Step, name: Option<MemberName>, signed: Signed) {
+        let (nonce, now) = (self.draw(), self.now);
+        let setup = self.setup.as_ref().filter(|_| signed == Signed::Yes);
+        let Some((witness, setup)) = self.witness.as_mut().zip(setup) else {
+            return self.alarm(port, What::Forged(port.number()));
+        };
+        witness.handle_timeout(now);
+        let (member, allows) = (witness.member(), |arm: &_, name| witness.allows_named(arm, name));
+        let (answer, what) = match step {
+            Step::Arm(arm) => {
+                let by_start = || member.names().name_of(member.peers.by_start(arm.target_boot?)?);
+                let has_changed = member.change.version().epoch > 0;
+                let target = Target::find(arm.target, name.or_else(by_start), has_changed, setup);
+                self.reset_lines.arm(&arm, target, allows, nonce, now)
+            }
+            Step::Fire(fire) => self.reset_lines.fire(&fire, port, allows, now),
+        };
+        if let Some(what) = what {
+            self.note(what);
+        }
+        self.reply(port, &Reply::Reset(answer), Signed::Yes);
     }
 
     fn lock(&self) -> Lock {
-        match &self.post {
+        match &self.setup {
             None => Lock::Unprovisioned,
             Some(_) if self.pins.unlocked => Lock::Unlocked,
             Some(_) => Lock::Locked,
         }
     }
 
-    fn provision(&mut self, port: PortId, provision: Provision, sealed: Signed) {
+    fn provision(
+        &mut self,
+        port: PortId,
+        provision: Provision,
+        extension: Extension,
+        signed: Signed,
+    ) {
         let Provision { challenge, settings } = provision;
-        let verdict = if self.lock() == Lock::Locked && sealed == Signed::No {
+        let setup = if self.lock() == Lock::Locked && signed == Signed::No {
             Err(NotProvisioned::Locked)
         } else if challenge != self.challenge {
             Err(NotProvisioned::Challenge)
         } else {
-            Post::<PORTS, MEMBERS, ECHOES, GROUPS>::check(&settings)
+            Setup::new(settings, extension, PORTS, MEMBERS)
         };
-        match verdict {
+        match setup {
             // The answer comes when they are stored.
-            Ok(()) => self.offered = Some((settings, port)),
+            Ok(setup) => {
+                let is_same = self.setup.as_ref().is_some_and(|old| old.member() == setup.member());
+                let is_same_member = is_same && signed == Signed::Yes;
+                self.memory.offer = Some(Offer { setup, port, is_same_member });
+            }
             Err(wrong) => {
                 self.note(What::NotProvisioned(wrong));
                 self.reply(port, &Reply::Provisioned(Err(wrong)), Signed::No);
@@ -92,10 +133,7 @@ impl<
     }
 
     fn info(&self, port: PortId) -> Info {
-        let post = self.post.as_ref();
-        let member = post.map(|post| (post.settings.cluster, post.settings.me));
-        let named = post.map(|post| post.settings.ports.as_slice()).unwrap_or_default();
-        let mut named = named.iter();
+        let mut named = self.settings().map(|it| it.ports.as_slice()).unwrap_or_default().iter();
         let ports = PortId::all().zip(&self.arrivals).map(|(id, arrivals)| {
             let counters = self.relay.counters(id);
             let settings = named.next();
@@ -119,15 +157,15 @@ impl<
             port: port.number(),
             lock: self.lock(),
             challenge: self.challenge,
-            member,
-            longest_promise_ms: post.map_or(0, |post| post.settings.longest_promise_ms),
+            member: self.setup.as_ref().map(Setup::member),
+            longest_promise_ms: self.settings().map_or(0, |it| it.longest_promise_ms),
             promises: self.promises(),
             uptime: self.now,
             cause: self.board.cause,
-            starts: self.starts.unwrap_or(0),
+            starts: self.memory.starts.filter(|_| !self.memory.has_failed).unwrap_or(0),
             boot: self.boot,
             limits: Self::LIMITS,
-            hears: post.map(Post::hears).unwrap_or_default(),
+            hears: self.heard,
             ports: ports.take(dongle::MAX_PORTS).collect(),
         }
     }
@@ -146,7 +184,7 @@ impl<
     /// Sends `reply` out of `port`.
     pub(super) fn reply(&mut self, port: PortId, reply: &Reply, sealed: Signed) {
         let mut buffer = [0; MAX_MESSAGE_LEN];
-        let control = self.post.as_ref().map(|post| &post.control);
+        let control = self.setup.as_ref().map(|setup| &setup.control);
         let len = match (sealed, control) {
             (Signed::Yes, Some(control)) => dongle::encode_signed(reply, control, &mut buffer),
             (Signed::Yes | Signed::No, _) => dongle::encode(reply, &mut buffer),
@@ -157,9 +195,10 @@ impl<
     }
 }
 
-/// Returns what a message says whose seal is not right.
-fn unsealed(message: &[u8]) -> Option<Request> {
-    let [SIGNED, _key, body @ ..] = message else { return None };
-    let (body, _tag) = body.split_last_chunk::<TAG_LEN>()?;
-    postcard::from_bytes(body).ok()
+/// Returns the body of a message whose tag is not right.
+fn unverified(message: &[u8]) -> &[u8] {
+    match message.split_last_chunk::<TAG_LEN>() {
+        Some(([SIGNED, _key, body @ ..], _tag)) => body,
+        _ => &[],
+    }
 }

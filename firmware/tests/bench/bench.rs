@@ -2,27 +2,32 @@
 
 use lifesign_core::auth::{KEY_LEN, Key, KeyId, Keyring};
 use lifesign_core::dongle::{
-    self, Cause, Info, MAX_MESSAGE_LEN, PURPOSE, PortSettings, Provision, Reply, Request, Settings,
+    self, Cause, Extension, Info, MAX_MESSAGE_LEN, PURPOSE, PortSettings, Provision, Reply,
+    Request, Settings,
 };
-use lifesign_core::frame::{self, Body, Echo, Header, LinkClass, MAX_FRAME_LEN, Phase, Want};
+use lifesign_core::frame::{
+    self, Body, Echo, Frame, Header, LinkClass, MAX_FRAME_LEN, Phase, Progress, SettingsMessage,
+    Want,
+};
 use lifesign_core::group::{GroupId, Token};
-use lifesign_core::node::{BootId, ClusterId, LinkId, LinkSet, NodeId};
+use lifesign_core::node::{BootId, ClusterId, LinkId, LinkSet, MemberName, NodeId};
 use lifesign_core::relay::{PortId, PortSet};
 use lifesign_core::stream::{Deframer, enframe, line_len};
 use lifesign_core::time::{Duration, Instant};
-use lifesign_firmware::Small;
-use lifesign_firmware::dongle::{Board, Pins, Stored};
+use lifesign_firmware::Large;
+use lifesign_firmware::dongle::{Board, Pins};
 use lifesign_firmware::events::Ring;
 use lifesign_firmware::store::{Area, MIN_AREA_LEN, Medium, Store};
 
 pub(crate) const PORTS: usize = 3;
-pub(crate) type Dongle = Small<'static, PORTS, 5>;
+pub(crate) type Dongle = Large<'static, PORTS, 8>;
 
 /// Flash that never wears out, and fails on demand.
 #[derive(Clone, Debug)]
 pub(crate) struct Flash {
     pub(crate) areas: [Vec<u32>; 2],
     pub(crate) is_stuck: bool,
+    pub(crate) erases: usize,
 }
 
 impl Medium for Flash {
@@ -35,6 +40,7 @@ impl Medium for Flash {
     }
 
     fn erase(&mut self, area: Area) {
+        self.erases += 1;
         if !self.is_stuck {
             self.areas[area as usize].fill(u32::MAX);
         }
@@ -97,19 +103,15 @@ pub(crate) fn settings(key: u8) -> Settings {
 impl Bench {
     pub(crate) fn new() -> Self {
         let areas = [const { Vec::new() }; 2].map(|_: Vec<u32>| vec![0; MIN_AREA_LEN / 4]);
-        Self::on(Store::open(Flash { areas, is_stuck: false }), Cause::Power)
+        Self::on(Store::open(Flash { areas, is_stuck: false, erases: 0 }), Cause::Power)
     }
 
     /// Starts a dongle on what `store` holds.
     pub(crate) fn on(mut store: Store<Flash>, cause: Cause) -> Self {
-        let stored = store.start();
-        Self::from(stored, store, cause)
-    }
-
-    pub(crate) fn from(stored: Stored, store: Store<Flash>, cause: Cause) -> Self {
         let ring = Box::leak(Box::new(Ring::new()));
         let board = Board { name: "bench", cause };
-        let dongle = Dongle::new(board, stored, ring, 42, Instant::ZERO);
+        let mut dongle = Dongle::idle(board, ring, 42, Instant::ZERO);
+        dongle.load(&mut store);
         let deframers = [const { Deframer::new() }; PORTS];
         Self {
             dongle,
@@ -146,10 +148,7 @@ impl Bench {
 
     pub(crate) fn turn(&mut self) {
         self.dongle.handle_timeout(self.pins, self.now);
-        while let Some(save) = self.dongle.poll_save() {
-            let saved = self.store.save(&save);
-            self.dongle.handle_saved(saved, self.now);
-        }
+        self.dongle.save(&mut self.store, self.now);
         for at in PortId::all().take(PORTS) {
             loop {
                 let bytes = self.dongle.pending(at).to_vec();
@@ -185,7 +184,7 @@ impl Bench {
     pub(crate) fn ask(
         &mut self,
         at: PortId,
-        request: &Request,
+        request: &impl serde::Serialize,
         control: Option<&Keyring>,
     ) -> Vec<Reply> {
         let mut buffer = [0; MAX_MESSAGE_LEN];
@@ -214,10 +213,23 @@ impl Bench {
     ) -> Result<(), dongle::NotProvisioned> {
         let challenge = self.info().challenge;
         let provision = Provision { challenge, settings: settings.clone() };
-        let replies = self.ask(port(0), &Request::Provision(provision), control);
-        let Some(Reply::Provisioned(result)) = replies.first() else { panic!("{replies:?}") };
-        *result
+        provisioned(&self.ask(port(0), &Request::Provision(provision), control))
     }
+
+    pub(crate) fn provision_with(
+        &mut self,
+        settings: &Settings,
+        extension: &Extension,
+        control: Option<&Keyring>,
+    ) -> Result<(), dongle::NotProvisioned> {
+        let provision = Provision { challenge: self.info().challenge, settings: settings.clone() };
+        provisioned(&self.ask(port(0), &(Request::Provision(provision), extension), control))
+    }
+}
+
+fn provisioned(replies: &[Reply]) -> Result<(), dongle::NotProvisioned> {
+    let Some(Reply::Provisioned(result)) = replies.first() else { panic!("{replies:?}") };
+    *result
 }
 
 /// A server, as far as a dongle sees one.
@@ -225,12 +237,17 @@ pub(crate) struct Server {
     pub(crate) id: NodeId,
     pub(crate) boot: BootId,
     pub(crate) sequence: u64,
-    keyring: Keyring,
+    pub(crate) keyring: Keyring,
     cluster: ClusterId,
     echo: Option<Echo>,
+    /// What it says of another server.
+    pub(crate) peer: Option<Echo>,
+    /// With this, it speaks version 2.
+    pub(crate) settings: Option<SettingsMessage>,
     pub(crate) wants: Vec<Want>,
     /// What the witness said last.
     pub(crate) witness: Option<Body>,
+    pub(crate) witness_settings: Option<SettingsMessage>,
 }
 
 impl Server {
@@ -242,9 +259,18 @@ impl Server {
             keyring: keyring(1),
             cluster: ClusterId(7),
             echo: None,
+            peer: None,
+            settings: None,
             wants: Vec::new(),
             witness: None,
+            witness_settings: None,
         }
+    }
+
+    pub(crate) fn named(number: u8, name: MemberName) -> Self {
+        let (progress, next, lock, locked) = (Progress::INFORMED, None, None, None);
+        let settings = Some(SettingsMessage { name, progress, epoch: 0, next, lock, locked });
+        Self { settings, ..Self::new(number) }
     }
 
     pub(crate) fn want(group: u8, phase: Phase, token: u32) -> Want {
@@ -259,31 +285,41 @@ impl Server {
             class: LinkClass::Serial,
             link: LinkId::new(0).unwrap(),
             sender: self.id,
-            key: KeyId(1),
+            key: self.keyring.signer(),
             cluster: self.cluster,
             boot: self.boot,
             sequence: self.sequence,
         };
         let body: Body = Body {
             longest_promise_ms: 1000,
-            echoes: self.echo.into_iter().collect(),
+            echoes: self.peer.into_iter().chain(self.echo).collect(),
             wants: self.wants.iter().copied().collect(),
             ..Body::default()
         };
         let mut buffer = [0; MAX_FRAME_LEN];
-        let len = frame::encode(&header, &body, &self.keyring, &mut buffer);
+        let len = match &self.settings {
+            Some(told) => frame::encode_2::<true, _, _, _>(
+                &header,
+                body,
+                (told, None),
+                &self.keyring,
+                &mut buffer,
+            )
+            .unwrap(),
+            None => frame::encode(&header, &body, &self.keyring, &mut buffer),
+        };
         buffer[..len].to_vec()
     }
 
     /// Takes in what came out of its port.
     pub(crate) fn hear(&mut self, messages: &[Vec<u8>]) {
         for message in messages {
-            let read = frame::decode::<18, 32>(message, self.cluster, &self.keyring);
-            let Ok((header, body)) = read else { continue };
+            let read = frame::read::<18, 32>(message, self.cluster, &self.keyring);
+            let Ok(Frame { header, body, settings, .. }) = read else { continue };
             if header.sender.is_witness() {
                 let (node, boot, sequence) = (header.sender, header.boot, header.sequence);
                 self.echo = Some(Echo { node, boot, sequence, links: LinkSet::first(1) });
-                self.witness = Some(body);
+                (self.witness, self.witness_settings) = (Some(body), settings);
             }
         }
     }

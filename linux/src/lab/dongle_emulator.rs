@@ -17,8 +17,9 @@ use lifesign_core::node::NodeId;
 use lifesign_core::relay::{PortId, PortSet};
 use lifesign_core::time::Instant;
 use lifesign_firmware::Large;
-use lifesign_firmware::dongle::{Board, Pins, Save};
+use lifesign_firmware::dongle::{Board, Pins};
 use lifesign_firmware::events::Ring;
+use lifesign_firmware::store::Store;
 use nix::fcntl::{Flock, FlockArg};
 use nix::poll::{PollFd, PollFlags, ppoll};
 use nix::sys::time::TimeSpec;
@@ -94,24 +95,21 @@ fn run_with<const PORTS: usize>(
     fs::create_dir_all(directory).map_err(|error| failed(directory, &error))?;
     let _lock = lock(directory)?;
     let state = options.state.clone().unwrap_or_else(|| directory.join("flash"));
-    let mut flash = Flash::open(&state)?;
+    let store = Store::open(Flash::open(&state)?);
     let mut ports = Vec::new();
     for number in 1..=PORTS {
         let path = directory.join(format!("port{number}"));
         ports.push(Port::new(&path, options.speed).map_err(|error| failed(&path, &error))?);
     }
-    let stored = flash.start();
-    let settings = stored.settings.clone().and_then(Result::ok);
     let started = clock::now();
     let board = Board { name: "emulated", cause: Cause::Power };
     let mut ring = Ring::new();
     let mut emulator = Emulator {
-        dongle: Large::<PORTS, SLOTS>::new(board, stored, &mut ring, seed()?, Instant::ZERO),
+        dongle: Large::<PORTS, SLOTS>::idle(board, &mut ring, seed()?, Instant::ZERO),
         ports,
-        flash,
+        store,
         pins: Pins { unlocked: options.is_unlocked, lines: PortSet::EMPTY },
         pulses: Pulses::new(options.on_reset.clone()),
-        settings,
         told: 0,
         started,
         say,
@@ -150,11 +148,9 @@ fn seed() -> Result<u64, DongleError> {
 struct Emulator<'r, 's, const PORTS: usize> {
     dongle: Large<'r, PORTS, SLOTS>,
     ports: Vec<Port>,
-    flash: Flash,
+    store: Store<Flash>,
     pins: Pins,
     pulses: Pulses,
-    /// What it has stored, for names.
-    settings: Option<Stored>,
     /// The number of the next event to tell.
     told: u32,
     started: Instant,
@@ -163,11 +159,12 @@ struct Emulator<'r, 's, const PORTS: usize> {
 
 impl<const PORTS: usize> Emulator<'_, '_, PORTS> {
     fn begin(&mut self) {
+        self.dongle.load(&mut self.store);
         for (at, id) in (0..self.ports.len()).zip(PortId::all()) {
             let path = self.ports[at].path().display().to_string();
             self.tell("port", Some(id), format!("port {} is {path}", at + 1));
         }
-        let state = match &self.settings {
+        let state = match self.dongle.settings() {
             Some(settings) => format!("has settings of cluster {:08x}", settings.cluster.0),
             None => format!(
                 "has no settings: `lifesign dongle provision {} --help`",
@@ -184,7 +181,7 @@ impl<const PORTS: usize> Emulator<'_, '_, PORTS> {
             let now = self.now();
             self.take_in(now);
             self.dongle.handle_timeout(self.pins, now);
-            self.save(now);
+            self.dongle.save(&mut self.store, now);
             self.give_out();
             self.drive();
             self.tell_events();
@@ -209,16 +206,6 @@ impl<const PORTS: usize> Emulator<'_, '_, PORTS> {
                     break;
                 }
             }
-        }
-    }
-
-    fn save(&mut self, now: Instant) {
-        while let Some(wanted) = self.dongle.poll_save() {
-            let is_saved = self.flash.save(&wanted);
-            if let (Save::Settings { settings, .. }, true) = (wanted, is_saved) {
-                self.settings = Some(settings.clone());
-            }
-            self.dongle.handle_saved(is_saved, now);
         }
     }
 
@@ -264,7 +251,7 @@ impl<const PORTS: usize> Emulator<'_, '_, PORTS> {
             let event = self.dongle.ring().get(self.told);
             self.told += 1;
             if let Some(event) = event {
-                let settings = self.settings.as_ref();
+                let settings = self.dongle.settings();
                 let text = history::sentence(&event.what, &|node| name_of(settings, node));
                 self.tell("noted", None, text);
             }
@@ -283,7 +270,7 @@ impl<const PORTS: usize> Emulator<'_, '_, PORTS> {
     }
 
     fn port_name(&self, port: PortId) -> Option<String> {
-        let name = self.settings.as_ref()?.ports.get(port.index())?.name.to_string();
+        let name = self.dongle.settings()?.ports.get(port.index())?.name.to_string();
         Some(name).filter(|name| !name.is_empty())
     }
 

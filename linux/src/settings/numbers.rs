@@ -13,7 +13,6 @@ use lifesign_core::node::{LinkId, MAX_LINKS, MAX_NODES, MemberName, NodeId, Node
 use lifesign_core::quorum::Quorum;
 use lifesign_core::time::Duration;
 use serde::{Deserialize, Serialize};
-use sha2::{Digest, Sha256};
 
 use super::safety::{UnsafeError, first_word};
 use super::{Callers, Group, Link, LinkKind, Node, Settings, UdpLinkSettings};
@@ -344,12 +343,7 @@ fn vacant_group(promise: Duration) -> Group {
 /// That of a witness is made of its number, as its own file does not name it.
 #[must_use]
 pub fn member_name(member: NodeId, name: &str) -> MemberName {
-    let text = match member.witness_number() {
-        Some(number) => format!("lifesign witness {}", number + 1),
-        None => format!("lifesign member {name}"),
-    };
-    let hash = Sha256::digest(text);
-    MemberName([hash[0], hash[1], hash[2], hash[3]])
+    MemberName::of(member, name)
 }
 
 #[cfg(test)]

@@ -16,7 +16,7 @@ const _: () = assert!(
 );
 const FIRST_SECTOR: u32 = 3;
 /// The store under the emulator.
-const EMULATED_STORE: usize = 0x2001_0000;
+const EMULATED_STORE: usize = 0x2001_7c00;
 const FLASH_KEY: Register = register(0x4002_3c04);
 const FLASH_STATUS: Register = register(0x4002_3c0c);
 const FLASH_CONTROL: Register = register(0x4002_3c10);

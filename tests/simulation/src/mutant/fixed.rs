@@ -78,6 +78,11 @@ pub const SET: &[Kill] = &[
         "witness::tests::nobody_is_reset_who_is_alive_or_has_left_or_is_in_another_start",
     ),
     kill(
+        "erase-while-relaying",
+        Layer::Dongle,
+        "member::flash_is_not_erased_while_a_holder_needs_the_dongle",
+    ),
+    kill(
         "agent-failed-counts",
         Layer::Units,
         "fence::tests::nothing_but_the_right_answer_is_believed",

@@ -27,14 +27,26 @@ pub enum Layer {
     Exhaustive,
     /// The own tests of `core/node`.
     Node,
+    /// The firmware's own tests, of its store above all.
+    Firmware,
+    /// The dongle's stories on its bench.
+    Dongle,
     /// The daemon's own tests of what it does around the core.
     Shell,
 }
 
 impl Layer {
     /// The layers in their order.
-    pub const ALL: [Self; 6] =
-        [Self::Units, Self::Node, Self::Scenarios, Self::Swarm, Self::Exhaustive, Self::Shell];
+    pub const ALL: [Self; 8] = [
+        Self::Firmware,
+        Self::Dongle,
+        Self::Units,
+        Self::Node,
+        Self::Scenarios,
+        Self::Swarm,
+        Self::Exhaustive,
+        Self::Shell,
+    ];
 
     /// Returns whether this layer can tell what a change in `file` does.
     #[must_use]
@@ -43,6 +55,8 @@ impl Layer {
         match self {
             Self::Shell => is_shell,
             Self::Node => is_node,
+            Self::Firmware => file.starts_with("firmware/"),
+            Self::Dongle => file.starts_with("firmware/") || file.starts_with("core/src/witness"),
             Self::Scenarios | Self::Swarm => !is_shell,
             Self::Units | Self::Exhaustive => !is_shell && !is_node,
         }
@@ -55,6 +69,8 @@ impl Layer {
                 &["-p", "lifesign-tests", "--test", "all"]
             }
             Self::Node => &["-p", "lifesign-node", "--lib"],
+            Self::Firmware => &["--manifest-path", "firmware/Cargo.toml", "--lib"],
+            Self::Dongle => &["--manifest-path", "firmware/Cargo.toml", "--test", "stories"],
             Self::Shell => &["-p", "lifesign", "--lib"],
         }
     }
@@ -68,7 +84,7 @@ impl Layer {
     /// Returns how the tests begin that are run, all of them if there is nothing here.
     const fn tests(self) -> &'static [&'static str] {
         match self {
-            Self::Units | Self::Node => &[],
+            Self::Units | Self::Node | Self::Firmware | Self::Dongle => &[],
             Self::Scenarios => &["scenarios::", "rules::", "wires::", "places::", "changes::"],
             Self::Swarm => &["simulation::"],
             Self::Exhaustive => &["exhaustive::"],
@@ -85,6 +101,8 @@ impl fmt::Display for Layer {
             Self::Swarm => "swarm",
             Self::Exhaustive => "exhaustive",
             Self::Node => "node",
+            Self::Firmware => "firmware",
+            Self::Dongle => "dongle",
             Self::Shell => "shell",
         })
     }

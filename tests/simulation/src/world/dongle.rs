@@ -2,29 +2,42 @@
 
 use lifesign_core::dongle::{Cause, PortSettings, Settings};
 use lifesign_core::frame::MAX_FRAME_LEN;
-use lifesign_core::group::Token;
 use lifesign_core::node::{ClusterId, NodeId};
 use lifesign_core::relay::PortId;
 use lifesign_core::stream::line_len;
 use lifesign_core::time::{Duration, Instant};
 use lifesign_core::witness::Witness;
-use lifesign_firmware::dongle::{Board, Pins, Save, Stored};
+use lifesign_firmware::dongle::{Board, Pins, Save};
 use lifesign_firmware::events::Ring;
+use lifesign_firmware::store::{self, Area, Medium};
 
 use super::setup::Setup;
 use super::{GROUPS, MEMBERS, keyring};
 
-/// What a dongle keeps over its starts.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct Store {
-    starts: u32,
-    tokens: Token,
-    wait: Duration,
-}
+/// What a dongle keeps over its starts. Other hosts have none.
+pub(super) type Store = Option<Box<store::Store<Flash>>>;
 
-impl Store {
-    pub(super) const fn new() -> Self {
-        Self { starts: 0, tokens: Token(0), wait: Duration::ZERO }
+/// Two areas of flash.
+#[derive(Clone, Debug)]
+pub(super) struct Flash([[u32; AREA_LEN / 4]; 2]);
+
+const AREA_LEN: usize = 8 << 10;
+
+impl Medium for Flash {
+    fn area_len(&self) -> usize {
+        AREA_LEN
+    }
+
+    fn read(&self, area: Area, offset: usize) -> u32 {
+        self.0[area as usize].get(offset / 4).copied().unwrap_or(u32::MAX)
+    }
+
+    fn erase(&mut self, area: Area) {
+        self.0[area as usize].fill(u32::MAX);
+    }
+
+    fn program(&mut self, area: Area, offset: usize, word: u32) {
+        self.0[area as usize][offset / 4] &= word;
     }
 }
 
@@ -61,19 +74,17 @@ impl Dongle {
         seed: u64,
         now: Instant,
     ) -> Self {
-        store.starts += 1;
-        // Saved in one step with the settings.
-        store.wait = store.wait.max(Duration::from_millis(setup.promise_ms));
-        let stored = Stored {
-            settings: Some(Ok(settings(setup, me))),
-            starts: Some(store.starts),
-            tokens: store.tokens,
-            wait: store.wait,
-        };
+        let blank = Flash([[u32::MAX; AREA_LEN / 4]; 2]);
+        let flash = store.take().map_or(blank, |old| old.medium().clone());
+        let store = store.insert(Box::new(store::Store::open(flash)));
+        let wait = Duration::from_millis(setup.promise_ms.max(store.wait_ms().into()));
+        assert!(store.save(&Save::Settings { settings: &settings(setup, me), wait }));
         let board = Board { name: "simulated", cause: Cause::Unknown };
         // It borrows its ring for good, as on a board; a start costs the test half a kilobyte.
         let ring = Box::leak(Box::new(Ring::new()));
-        Self { inner: Firmware::new(board, stored, ring, seed, now) }
+        let mut inner = Firmware::idle(board, ring, seed, now);
+        inner.load(store);
+        Self { inner }
     }
 
     pub(super) fn handle_bytes(&mut self, port: PortId, bytes: &[u8], now: Instant) {
@@ -84,13 +95,7 @@ impl Dongle {
     pub(super) fn handle_timeout(&mut self, follows: bool, store: &mut Store, now: Instant) {
         let lines = if follows { self.inner.lines() } else { Default::default() };
         self.inner.handle_timeout(Pins { unlocked: false, lines }, now);
-        while let Some(save) = self.inner.poll_save() {
-            match save {
-                Save::Settings { wait, .. } | Save::Wait(wait) => store.wait = wait,
-                Save::Tokens(tokens) => store.tokens = tokens,
-            }
-            self.inner.handle_saved(true, now);
-        }
+        self.inner.save(store.as_mut().expect("the store of its start"), now);
     }
 
     /// Returns the witness that it is.

@@ -204,7 +204,7 @@ impl Host {
             given: vec![None; groups],
             disk: Disk::default(),
             settings: Settings::new(setup),
-            store: Store::new(),
+            store: None,
             dies: None,
             wake: 0,
         }

@@ -285,6 +285,8 @@ fn a_port_that_never_reads_loses_its_own_frames_alone() {
     provisioned(3, |rig| {
         await_path(rig, 0, 1);
         faults(rig, 2, Side::Right, Faults { is_stalled: true, ..Faults::default() });
+        // What had passed the line before it stalled.
+        talk_in_step(rig, &[0], &[1], 5);
         // More than everything between the dongle and that speaker can hold.
         let first = [0, 1].map(|at| rig.speakers[at].say() + 1);
         let rounds = 400;

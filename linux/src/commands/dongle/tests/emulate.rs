@@ -154,9 +154,10 @@ fn damaged_settings_are_none() {
     drop(dongle);
     let state = folder.path.join("dongle/flash");
     let mut bytes = std::fs::read(&state).unwrap();
-    let len = bytes.len();
-    // The offset is behind the head of the second area, which has the settings.
-    bytes[len / 2 + 40] ^= 4;
+    // In every copy of them.
+    while let Some(at) = bytes.windows(5).position(|name| name == b"alpha") {
+        bytes[at] ^= 4;
+    }
     std::fs::write(&state, &bytes).unwrap();
     let dongle = Emulated::start(&folder, false);
     assert_eq!(dongle.info(1).lock, Lock::Unprovisioned);

@@ -17,9 +17,9 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "relay-of-anything",
         "Only frames with a right tag are passed on.",
         &[Change {
-            file: "firmware/src/dongle/desk.rs",
-            find: "Judged::Forged => self.alarm(port, What::Forged(port.number())),",
-            replace: "Judged::Forged => self.forward(port, message),",
+            file: "firmware/src/dongle.rs",
+            find: "(FrameError::Tag)) => self.alarm(port, What::Forged(port.number())),",
+            replace: "(FrameError::Tag)) => self.forward(port, message),",
         }],
     ),
     caught(
@@ -78,8 +78,8 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "A request for a reset is obeyed only if a key of the cluster has sealed it.",
         &[Change {
             file: "firmware/src/dongle/request.rs",
-            find: "filter(|_| sealed == Signed::Yes)",
-            replace: "filter(|_| sealed == Signed::Yes || true)",
+            find: "filter(|_| signed == Signed::Yes)",
+            replace: "filter(|_| signed == Signed::Yes || true)",
         }],
     ),
     caught(
@@ -155,9 +155,9 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "pulse-unread",
         "What the line reads as is asked of the pins.",
         &[Change {
-            file: "firmware/src/dongle/post.rs",
-            find: "lines.contains(line) || !self.expected.contains(line)",
-            replace: "lines.contains(line) || !lines.contains(line)",
+            file: "firmware/src/dongle/reset_lines.rs",
+            find: "lines.covers(self.expected)",
+            replace: "lines.covers(lines)",
         }],
     ),
     caught(
@@ -210,9 +210,9 @@ pub(super) const MUTANTS: &[Mutant] = &[
         &[
             WAIT_FORGOTTEN,
             Change {
-                file: "firmware/src/dongle/post.rs",
-                find: "tokens.unwrap_or_default(), now),",
-                replace: "tokens.unwrap_or_default(), now - longest - longest),",
+                file: "firmware/src/dongle/saving.rs",
+                find: "self.boot, tokens, now)",
+                replace: "self.boot, tokens, now - memory.wait - memory.wait)",
             },
         ],
     ),
@@ -225,9 +225,9 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "dongle-forgets-tokens",
         "A dongle that was reset takes every token that may have been used for old.",
         &[Change {
-            file: "firmware/src/dongle/post.rs",
-            find: "tokens.unwrap_or_default(), now),",
-            replace: "Token(0), now),",
+            file: "firmware/src/dongle/saving.rs",
+            find: "self.boot, tokens, now)",
+            replace: "self.boot, Token(0), now)",
         }],
     ),
     caught(
@@ -244,12 +244,113 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "A reset is asked for only as long as the claim that needs it has a quorum and consent.",
         &[RESET_WITHOUT_QUORUM],
     ),
+    // What it remembers, and whom it knows.
+    caught(
+        "dongle-forgets-change",
+        "A dongle that was reset is bound by the change that it has accepted.",
+        &[Change {
+            file: "firmware/src/dongle/saving.rs",
+            find: "(true, store.record())",
+            replace: "(true, None)",
+        }],
+    ),
+    caught(
+        "provisioning-forgets-change",
+        "New settings from the same cluster leave what a dongle has accepted.",
+        &[Change {
+            file: "firmware/src/dongle/saving.rs",
+            find: "record.filter(|_| *is_same_member)",
+            replace: "record.filter(|_| false)",
+        }],
+    ),
+    caught(
+        "unsaved-counts",
+        "A dongle acts only on what its flash has taken.",
+        &[Change { file: "firmware/src/dongle/saving.rs", find: "saved.is_ok()", replace: "true" }],
+    ),
+    caught(
+        "new-dongle-votes",
+        "A dongle without a record has to be taught once the cluster has changed.",
+        &[Change {
+            file: "firmware/src/dongle/saving.rs",
+            find: "None => witness.handle_empty_disk(),",
+            replace: "None => {}",
+        }],
+    ),
+    caught(
+        "erase-while-relaying",
+        "Flash is not erased while servers hear each other through the dongle alone.",
+        &[Change {
+            file: "firmware/src/dongle/saving.rs",
+            find: "are_all_heard && has_bypass",
+            replace: "are_all_heard",
+        }],
+    ),
+    caught(
+        "erase-while-voting",
+        "Flash is not erased while a holder needs the dongle's vote.",
+        &[Change {
+            file: "firmware/src/dongle/saving.rs",
+            find: "are_all_heard && has_bypass",
+            replace: "has_bypass",
+        }],
+    ),
+    caught(
+        "nonces-repeated",
+        "A start that was not counted encrypts nothing.",
+        &[Change { file: "firmware/src/dongle.rs", find: ".filter(|_| may_send)", replace: "" }],
+    ),
+    caught(
+        "line-by-number",
+        "A reset line is found by the name of its server.",
+        &[Change {
+            file: "firmware/src/dongle/reset_lines.rs",
+            find: "setup.number(name).or_else(",
+            replace: "Some(number).or_else(",
+        }],
+    ),
+    caught(
+        "living-by-number",
+        "Whether the target of a reset lives is judged by its name.",
+        &[Change {
+            file: "core/src/witness.rs",
+            find: "by_name.or(by_start)",
+            replace: "by_start",
+        }],
+    ),
+    caught(
+        "entry-unchecked",
+        "An entry of the journal that was cut short does not count.",
+        &[Change {
+            file: "firmware/src/store/journal.rs",
+            find: "entry_check(at, values) == medium.read(area, at.saturating_add(4))",
+            replace: "true",
+        }],
+    ),
+    caught(
+        "entry-written-once",
+        "A bit that decays in the journal loses nothing.",
+        &[Change {
+            file: "firmware/src/store/journal.rs",
+            find: "const COPIES: usize = 2;",
+            replace: "const COPIES: usize = 1;",
+        }],
+    ),
+    caught(
+        "older-area-used",
+        "Of two areas of the journal, the later one counts.",
+        &[Change {
+            file: "firmware/src/store/journal.rs",
+            find: "first.generation() > second.generation()",
+            replace: "first.generation() > 0",
+        }],
+    ),
 ];
 
 const WAIT_FORGOTTEN: Change = Change {
-    file: "firmware/src/dongle/desk.rs",
-    find: "post.witness.handle_earlier_promises(self.wait, now);",
-    replace: "let _ = post;",
+    file: "firmware/src/dongle/saving.rs",
+    find: "witness.handle_earlier_promises(memory.wait, now);",
+    replace: "",
 };
 const FENCED_WITHOUT_QUORUM: Change = Change {
     file: "core/src/engine/event.rs",

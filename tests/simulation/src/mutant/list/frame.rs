@@ -235,8 +235,8 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "All copies of a witness's number say what was true when the first was written.",
         &[Change {
             file: "core/src/witness.rs",
-            find: "self.member.body(self.written)",
-            replace: "self.member.body(self.now)",
+            find: "self.groups_to_tell(), self.written",
+            replace: "self.groups_to_tell(), self.now",
         }],
     ),
     caught(
