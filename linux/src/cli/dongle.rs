@@ -12,17 +12,20 @@ use nix::errno::Errno;
 use nix::sys::signal::{SigSet, Signal};
 use nix::sys::signalfd::{SfdFlags, SignalFd};
 
+use super::grammar::CONTROL;
 use super::grammar::dongle::{
-    DeviceArgs, DongleCommand, EmulateArgs, ProvisionArgs, QueryArgs, TestArgs, TryResetArgs,
+    DaemonArgs, DeviceArgs, DongleCommand, EmulateArgs, FlashArgs, OutputArgs, ProvisionArgs,
+    QueryArgs, TestArgs, TryResetArgs,
 };
 use super::{fail_to_load, is_confirmed, print_json, print_text};
 use crate::commands::dongle::client::Client;
+use crate::commands::dongle::flash::{self, Drive};
 use crate::commands::dongle::history::History;
 use crate::commands::dongle::line::Line;
 use crate::commands::dongle::provision::{ProvisionOptions, Provisioning};
 use crate::commands::dongle::state::DongleState;
 use crate::commands::dongle::try_reset::ResetTest;
-use crate::commands::dongle::{DongleError, trial};
+use crate::commands::dongle::{DongleError, route, trial};
 use crate::lab::dongle_emulator;
 use crate::settings::{Settings, host_name};
 use crate::system::clock;
@@ -31,6 +34,7 @@ use crate::system::text::Page;
 /// Runs `command`, and returns the exit status.
 pub(super) fn main(command: DongleCommand) -> ExitCode {
     let done = match command {
+        DongleCommand::Flash(args) => return flash(args),
         DongleCommand::Info(args) => info(&args),
         DongleCommand::Provision(args) => provision(args),
         DongleCommand::Log(args) => log(&args),
@@ -52,8 +56,36 @@ fn fail(error: &DongleError) -> ExitCode {
     ExitCode::from(error.status())
 }
 
-fn open(at: &DeviceArgs) -> Result<Client, DongleError> {
-    Ok(Client::new(Line::open(&at.device, at.speed)?))
+fn flash(FlashArgs { drive, image }: FlashArgs) -> ExitCode {
+    let root = Path::new("/");
+    let drive = drive.map_or_else(|| Drive::find(root), |path| Ok(Drive::at(path)));
+    match drive.and_then(|drive| flash::flash(root, &drive, image.as_deref())) {
+        Ok(device) => {
+            print_text(&format!("The dongle runs, as {}", device.display()));
+            ExitCode::SUCCESS
+        }
+        Err(error) => {
+            eprintln!("error: {error}");
+            ExitCode::from(error.status())
+        }
+    }
+}
+
+fn control<'a>(daemon: &'a DaemonArgs, settings: Option<&'a Settings>) -> &'a Path {
+    let named = daemon.control.as_deref().or_else(|| settings.map(|it| it.control.as_path()));
+    named.unwrap_or_else(|| Path::new(CONTROL))
+}
+
+fn open(at: &DeviceArgs, daemon: &DaemonArgs, settings: &Settings) -> Result<Line, DongleError> {
+    route::open(&at.device, at.line.speed, control(daemon, Some(settings)))
+}
+
+fn connect(args: &QueryArgs, settings: Option<&Settings>) -> Result<Client, DongleError> {
+    let control = control(&args.daemon, settings);
+    Ok(Client::new(match &args.device {
+        Some(device) => route::open(device, args.line.speed, control)?,
+        None => route::open_only(control)?,
+    }))
 }
 
 fn load(path: Option<&Path>) -> Result<Option<Settings>, DongleError> {
@@ -61,13 +93,14 @@ fn load(path: Option<&Path>) -> Result<Option<Settings>, DongleError> {
 }
 
 fn info(args: &QueryArgs) -> Result<ExitCode, DongleError> {
-    let settings = load(args.settings.as_deref())?;
-    let mut client = open(&args.at)?;
+    let settings = load(args.output.settings.as_deref())?;
+    let mut client = connect(args, settings.as_ref())?;
     let info = client.info()?;
     let wall_us = clock::wall_us();
     let history = History::new(&client.log()?, &info, wall_us, settings.as_ref());
-    let state = DongleState::of(&info, &args.at.device, settings.as_ref()).with_pulses(&history);
-    if args.json {
+    let state =
+        DongleState::of(&info, client.line().path(), settings.as_ref()).with_pulses(&history);
+    if args.output.json {
         print_json(&state);
     } else {
         print_text(state.render(Page::of(&io::stdout())).trim_end());
@@ -85,10 +118,10 @@ fn info(args: &QueryArgs) -> Result<ExitCode, DongleError> {
 }
 
 fn provision(args: ProvisionArgs) -> Result<ExitCode, DongleError> {
-    let ProvisionArgs { at, settings, ports, witness, resets, pulse, yes } = args;
+    let ProvisionArgs { at, daemon, settings, ports, witness, resets, pulse, yes } = args;
     let settings = Settings::load(&settings).map_err(DongleError::Settings)?;
     let plan = Provisioning::new(&settings, &ProvisionOptions { ports, witness, resets, pulse })?;
-    let mut client = open(&at)?;
+    let mut client = Client::new(open(&at, &daemon, &settings)?);
     let info = client.info()?;
     let faults = Provisioning::faults(&info, &settings);
     if !faults.is_empty() {
@@ -109,12 +142,12 @@ fn provision(args: ProvisionArgs) -> Result<ExitCode, DongleError> {
 }
 
 fn log(args: &QueryArgs) -> Result<ExitCode, DongleError> {
-    let settings = load(args.settings.as_deref())?;
-    let mut client = open(&args.at)?;
+    let settings = load(args.output.settings.as_deref())?;
+    let mut client = connect(args, settings.as_ref())?;
     let info = client.info()?;
     let wall_us = clock::wall_us();
     let history = History::new(&client.log()?, &info, wall_us, settings.as_ref());
-    if args.json {
+    if args.output.json {
         print_json(&history);
     } else {
         print_text(history.render().trim_end());
@@ -123,10 +156,10 @@ fn log(args: &QueryArgs) -> Result<ExitCode, DongleError> {
 }
 
 fn test(args: &TestArgs) -> Result<ExitCode, DongleError> {
-    let TestArgs { query: QueryArgs { at, settings, json }, seconds } = args;
+    let TestArgs { at, output: OutputArgs { settings, json }, seconds } = args;
     let allowed = load(settings.as_deref())?.map(|settings| settings.clock_error);
     let span = Duration::from_millis(u64::from(*seconds) * 1000);
-    let trial = trial::run(&at.device, at.speed, span, allowed)?;
+    let trial = trial::run(&at.device, at.line.speed, span, allowed)?;
     if *json {
         print_json(&trial);
     } else {
@@ -136,10 +169,10 @@ fn test(args: &TestArgs) -> Result<ExitCode, DongleError> {
 }
 
 fn try_reset(args: TryResetArgs) -> Result<ExitCode, DongleError> {
-    let TryResetArgs { at, target, settings, node, state_dir, limit, yes } = args;
+    let TryResetArgs { at, daemon, target, settings, node, state_dir, limit, yes } = args;
     let settings = Settings::load(&settings).map_err(DongleError::Settings)?;
     let me = node.unwrap_or_else(host_name);
-    let line = Line::open(&at.device, at.speed)?;
+    let line = open(&at, &daemon, &settings)?;
     let mut test = ResetTest::new(line, &settings, (&me, &target), state_dir)?;
     let name_of = |group: GroupId| {
         settings.groups.get(group.index()).map_or_else(String::new, |group| group.name.clone())
@@ -158,7 +191,7 @@ fn try_reset(args: TryResetArgs) -> Result<ExitCode, DongleError> {
     let file = test.run(boot, limit)?;
     print_text(&format!(
         "{target} was reset and is back: its reset line works. This is noted in {}; a daemon that \
-         runs here reads it on `systemctl reload lifesign`.",
+         uses another port reads it on `systemctl reload lifesign`.",
         file.display()
     ));
     Ok(ExitCode::SUCCESS)

@@ -3,6 +3,8 @@
 //! | file | what it is |
 //! |---|---|
 //! | [`mod@line`] | the serial device, which only one process can use |
+//! | `route` | that device, or the daemon that uses it |
+//! | `flash` | copies the firmware to a Pico |
 //! | [`client`] | requests to a dongle, and its answers |
 //! | [`state`] | the state of a dongle, as text and as JSON |
 //! | [`provision`] | stores settings in a dongle |
@@ -12,10 +14,12 @@
 //! | [`measure`] | round-trip times, and the rate of the dongle's clock |
 
 pub mod client;
+pub(crate) mod flash;
 pub mod history;
 pub mod line;
 pub mod measure;
 pub mod provision;
+pub(crate) mod route;
 pub mod state;
 pub mod trial;
 pub mod try_reset;

@@ -110,8 +110,8 @@ const fn warning(kind: key::Kind) -> &'static str {
     match kind {
         key::Kind::Signing => "",
         key::Kind::Encrypting => {
-            "This key encrypts. First see to it that every node and quorum server runs this \
-             release or a later one: earlier ones refuse the file. A dongle cannot use the key.\n"
+            "This key encrypts. First see to it that every node and witness runs this \
+             release or a later one: earlier ones refuse the file.\n"
         }
     }
 }

@@ -9,7 +9,9 @@ use std::time::Duration as Wait;
 use lifesign_core::time::{Duration, Instant};
 use socket2::{Domain, SockAddr, Socket, Type};
 
-use super::protocol::{Command, LONGEST_RESPONSE, Request, Response, VERSION, Versioned};
+use super::protocol::{
+    Command, LONGEST_RESPONSE, Request, Response, TunnelRequest, VERSION, Versioned,
+};
 use crate::control::report::overview::Overview;
 use crate::system::{clock, error_text};
 
@@ -30,6 +32,18 @@ pub(crate) fn ask_status(path: &Path, limit: Duration) -> Result<(Response, Over
     let received = exchange(path, &Request::new(Command::Status, None), limit)?;
     let Beside { overview } = serde_json::from_str(&received.line).unwrap_or_default();
     Ok((received.response, overview))
+}
+
+/// Asks for a line to the dongle on `link`, and returns the answer with the connection.
+pub(crate) fn ask_tunnel(
+    path: &Path,
+    link: String,
+    limit: Duration,
+) -> Result<(Response, UnixStream), AskError> {
+    let request = TunnelRequest { version: VERSION, dongle: link };
+    let mut conversation = Conversation::send(path, &request, limit)?;
+    let received = conversation.receive(Some(clock::now() + limit))?;
+    Ok((received.response, conversation.stream.into_inner()))
 }
 
 fn exchange(path: &Path, request: &Request, limit: Duration) -> Result<ReceivedLine, AskError> {
@@ -63,6 +77,14 @@ impl Conversation {
     /// # Errors
     /// Says why the request could not be sent.
     pub fn begin(path: &Path, request: &Request, limit: Duration) -> Result<Self, AskError> {
+        Self::send(path, request, limit)
+    }
+
+    fn send(
+        path: &Path,
+        request: &impl serde::Serialize,
+        limit: Duration,
+    ) -> Result<Self, AskError> {
         let failed = |kind| AskError { path: path.to_owned(), kind };
         let io_failed = |error: io::Error| failed(Kind::from(error));
         let stream = connect(path, limit).map_err(io_failed)?;

@@ -8,7 +8,7 @@ use nix::sys::epoll::EpollFlags;
 use serde::Serialize;
 
 use super::feed::{Feed, Reader};
-use super::protocol::{LONGEST_REQUEST, Request, Response, VERSION, line};
+use super::protocol::{LONGEST_REQUEST, Request, Response, TunnelRequest, VERSION, line};
 use super::server::{BATCH, PATIENCE, WATCHER_PATIENCE};
 
 /// One client.
@@ -24,6 +24,8 @@ pub(super) struct Connection {
     pub(super) input: Vec<u8>,
     /// A request that the daemon has not fetched yet.
     pub(super) request: Option<Request>,
+    /// The link for whose dongle the client has asked instead.
+    pub(super) dongle: Option<String>,
     /// Whether the daemon has fetched a request and not answered it yet.
     is_asking: bool,
     /// The client's position in the feed of events, if it watches.
@@ -45,6 +47,7 @@ impl Connection {
             stream,
             input: Vec::new(),
             request: None,
+            dongle: None,
             is_asking: false,
             reader: None,
             output: Vec::new(),
@@ -185,7 +188,12 @@ impl Connection {
                 self.deadline = None;
             }
             Ok(_) => self.refuse("this daemon supports only version 1 of requests", now),
-            Err(_) => self.refuse("the request is not valid", now),
+            Err(_) => match serde_json::from_slice(&line) {
+                Ok(TunnelRequest { version: VERSION, dongle }) => {
+                    (self.dongle, self.is_asking) = (Some(dongle), true);
+                }
+                _ => self.refuse("the request is not valid", now),
+            },
         }
     }
 

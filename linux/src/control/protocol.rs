@@ -15,6 +15,9 @@
 //! < {"version":1,"answer":"event","event":"group","group":"www",...,"sequence":42,...}
 //! ```
 //!
+//! `{"version":1,"dongle":"LINK"}` asks for the dongle on a serial link. Once it is accepted, the
+//! connection is like a line to that dongle: it takes requests, and carries replies and frames.
+//!
 //! The [`server`](super::server) is made for an event loop that never waits. The
 //! [`client`](super::client) waits, with a limit. All clients that watch share one `feed` of the
 //! last events, and each has its own position in it.
@@ -113,6 +116,14 @@ impl Request {
     pub fn lasting(self, span: Duration) -> Self {
         Self { for_ms: Some(span.as_millis()), ..self }
     }
+}
+
+/// The request to make the connection a line to the dongle on a link.
+#[derive(Debug, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct TunnelRequest {
+    pub(super) version: u32,
+    pub(super) dongle: String,
 }
 
 /// What a daemon can be asked to do.

@@ -44,6 +44,7 @@ pub use self::failures::{FailuresReport, RestartsReport};
 pub use self::fence::{FenceReport, FencedReport};
 pub use self::history::{HistoryReport, OutagesReport};
 pub use self::lateness::Lateness;
+pub(crate) use self::line::FLASH_FAILS;
 pub use self::line::{DongleReport, IpSideReport, LineErrorsReport, PingReport, PortReport};
 pub use self::network::{AdapterReport, NetworkReport};
 pub use self::news::{Alert, Decision};

@@ -22,7 +22,7 @@ use std::fs::{self, File};
 use std::io;
 use std::os::fd::{AsFd, BorrowedFd};
 use std::os::unix::fs::{FileTypeExt, OpenOptionsExt, PermissionsExt};
-use std::os::unix::net::UnixListener;
+use std::os::unix::net::{UnixListener, UnixStream};
 use std::path::{Path, PathBuf};
 
 use lifesign_core::time::{Duration, Instant};
@@ -161,6 +161,24 @@ impl Control {
             self.connections.iter_mut().find(|(_, connection)| connection.request.is_some())?;
         let request = connection.request.take()?;
         Some((ConnectionId(*key), request))
+    }
+
+    /// Returns a client that asks for a dongle, and the name of the link.
+    pub(crate) fn poll_tunnel(&mut self) -> Option<(ConnectionId, String)> {
+        let mut connections = self.connections.iter_mut();
+        connections.find_map(|(key, it)| Some((ConnectionId(*key), it.dongle.take()?)))
+    }
+
+    /// Accepts what `connection` has asked for, and leaves its socket to the caller.
+    pub(crate) fn hand_over(
+        &mut self,
+        connection: ConnectionId,
+        now: Instant,
+    ) -> Option<UnixStream> {
+        self.answer(connection, &Response::Accepted { wait_ms: 0 }, now);
+        let Connection { stream, .. } = self.connections.remove(&connection.0)?;
+        self.listen_if_there_is_room();
+        self.epoll.delete(&stream).ok().map(|()| stream)
     }
 
     /// Answers `connection`. If the client has gone meanwhile, nothing happens.

@@ -13,6 +13,7 @@ use super::loading::{Loaded, Order, Outcome};
 use super::options::Options;
 use super::texts::Purpose;
 use crate::control::protocol::Response;
+use crate::net::link::Link;
 use crate::net::texts::id_of;
 use crate::settings::change::{effects, needs_stop};
 
@@ -26,6 +27,12 @@ impl Daemon {
         }
         if self.node.core.application().is_some_and(|own| !own.is_over()) {
             return Response::refused("another file is just being applied");
+        }
+        let has_network = self.reachability.links.iter().any(Link::is_network);
+        if !has_network && self.node.engine().config().quorum.nodes().len() > 1 {
+            return Response::refused(
+                "serial links carry no files: copy the file to every server, and reload lifesign",
+            );
         }
         if !Path::new(path).is_absolute() {
             return Response::refused("say the whole path of the file");
@@ -63,11 +70,11 @@ impl Daemon {
                 "{} can change only while lifesign is stopped on all servers",
                 needs_stop(in_force, &known.numbered.settings).unwrap_or_default()
             )),
-            Some(_) => Err(
-                "a member is a dongle, or runs an earlier lifesign that cannot take part: upgrade \
+            Some(_) => {
+                Err("a member runs an earlier lifesign or firmware that cannot take part: upgrade \
                  it first, or stop the cluster to change the settings"
-                    .to_owned(),
-            ),
+                    .to_owned())
+            }
         }
     }
 

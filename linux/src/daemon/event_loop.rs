@@ -2,11 +2,9 @@
 //!
 //! It knows every part, and hands on what comes out of one part to the others.
 
-use lifesign_core::dongle::Request;
 use lifesign_core::frame::MAX_FRAME_LEN;
 use lifesign_core::group::GroupId;
 use lifesign_core::node::LinkId;
-use lifesign_core::reset::Step;
 use lifesign_core::time::{Duration, Instant};
 use lifesign_node::Wake;
 use lifesign_node::effect::{Effect, Exit, Lease, LeaseStep};
@@ -72,11 +70,7 @@ impl Daemon {
             Effect::Report => self.tell_all(),
             Effect::Note(note) => self.send_note(note),
             Effect::Reset(link, step, _) => {
-                let request = match step {
-                    Step::Arm(arm) => Request::Arm(arm),
-                    Step::Fire(fire) => Request::Fire(fire),
-                };
-                self.reachability.dongles.ask((link, &request), links, clock);
+                self.reachability.dongles.reset((link, step), links, node, clock);
             }
             Effect::Probe(group, window) => self.groups.probe(group, window, node, clock),
             Effect::Silence(group) => _ = self.groups.release(group, node),
@@ -150,9 +144,10 @@ impl Daemon {
                 continue;
             }
             let (core, connections) = (&mut self.node.core, &mut self.companions.connections);
-            let texts = &mut self.texts;
+            let (texts, dongles) = (&mut self.texts, &self.reachability.dongles);
             link.receive(buffer, now, &mut |frame, _| {
                 if !note::is_note(frame) {
+                    dongles.copy(id, frame);
                     // The engine counts the frames that it rejects.
                     return link::Verdict::of(&core.handle_frame(id, frame, clock::now()));
                 }
@@ -198,6 +193,11 @@ impl Daemon {
                 Signal::SIGCHLD => self.reap(),
                 _ => {}
             }
+        }
+        if ready.has(Source::Tunnels)
+            && self.reachability.dongles.read_tunnels(&mut self.reachability.links, now)
+        {
+            self.reload_tested_lines();
         }
         if ready.has(Source::Pings) {
             self.reachability.ip_side.pinger.handle_readable(now);

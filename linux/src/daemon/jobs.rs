@@ -32,6 +32,8 @@ pub(super) enum Job {
     Client(usize),
     /// Read the keys, and which reset lines work.
     LoadKeys,
+    /// Read only the latter.
+    LoadTestedLines,
     /// Read and judge the file of settings.
     LoadSettings,
     /// Read, judge or install another file of settings.

@@ -13,16 +13,31 @@ use crate::settings::key;
 impl Daemon {
     /// Has the files read, in place of a reading that is under way.
     pub(super) fn reload_keys(&mut self) {
-        self.jobs.abandon(|job| *job == Job::LoadKeys);
+        if let Err(why) = self.order_key_files(Job::LoadKeys) {
+            self.end_key_reload(Err(why));
+        }
+    }
+
+    /// Does the same after the test of a reset line, and leaves the keys as they are.
+    pub(super) fn reload_tested_lines(&mut self) {
+        if let Err(why) = self.order_key_files(Job::LoadTestedLines) {
+            self.use_tested_lines(Err(why));
+        }
+    }
+
+    fn order_key_files(&mut self, job: Job) -> Result<(), String> {
+        self.jobs.abandon(|other| *other == job);
         let order = Order::Keys(KeyOrder {
             key_file: self.node.settings.key_file.clone(),
             state_dir: self.node.settings.state_dir.clone(),
             node: self.node.name(),
         });
-        let order = order.to_bytes();
-        if let Err(error) = self.jobs.submit_work(Job::LoadKeys, Work::Order(order)) {
-            self.end_key_reload(Err(format!("{error}; reload again")));
-        }
+        let submitted = self.jobs.submit_work(job, Work::Order(order.to_bytes()));
+        submitted.map(drop).map_err(|error| format!("{error}; reload again"))
+    }
+
+    pub(super) fn handle_tested_lines_loaded(&mut self, said: &[u8]) {
+        self.use_tested_lines(read_reply(said).and_then(|files: KeyFiles| files.tested_lines));
     }
 
     /// Takes in what the executor says of the files.
@@ -37,15 +52,20 @@ impl Daemon {
         let settings = &self.node.settings;
         let keyring =
             keys.and_then(|text| key::parse_for(settings, &text).map_err(|it| it.to_string()));
-        let tested =
-            tested_lines.map(|all| all.iter().filter_map(|it| settings.node(it)).collect());
-        let lines = tested.map(|tested| self.node.handle(Input::TestedLines(tested)));
+        self.use_tested_lines(tested_lines);
         let keys = keyring.map(|keyring| self.use_keys(keyring));
         let text = keys.err().map(|why| format!("the old keys stay in use: {why}"));
         self.node.set_alert(Alert::OldKeys, text);
+        self.node.handle(Input::KeysRead);
+    }
+
+    fn use_tested_lines(&mut self, tested_lines: Result<Vec<String>, String>) {
+        let settings = &self.node.settings;
+        let tested =
+            tested_lines.map(|all| all.iter().filter_map(|it| settings.node(it)).collect());
+        let lines = tested.map(|tested| self.node.handle(Input::TestedLines(tested)));
         let text = lines.err().map(|why| format!("tested reset lines stay as they were: {why}"));
         self.node.set_alert(Alert::OldLines, text);
-        self.node.handle(Input::KeysRead);
     }
 
     fn use_keys(&mut self, keyring: Keyring) {

@@ -57,6 +57,9 @@ impl Daemon {
                     self.companions.connections.handle_ended(result, node, now);
                 }
                 (Job::LoadKeys, Reply::Worked { part, .. }) => self.handle_keys_loaded(&part),
+                (Job::LoadTestedLines, Reply::Worked { part, .. }) => {
+                    self.handle_tested_lines_loaded(&part);
+                }
                 (Job::LoadSettings, Reply::Worked { part, .. }) => self.handle_loaded(&part),
                 (Job::LoadText, Reply::Worked { part, .. }) => self.handle_text_loaded(&part),
                 (Job::Node(id, _), Reply::Worked { part, .. }) => {

@@ -8,6 +8,7 @@ pub(super) mod paths;
 pub(super) mod peers;
 mod ping;
 pub(super) mod serial_ports;
+mod tunnel;
 
 use std::collections::BTreeMap;
 use std::io;
@@ -95,7 +96,7 @@ impl Reachability {
             }
         }
         node.journal.end(|alert| matches!(alert, Alert::LinkUnopened(id) if opened.contains(id)));
-        self.dongles.take_up(&node.settings);
+        self.dongles.take_up(&node.settings, now);
         self.ip_side.take_up(now);
         opened
     }

@@ -10,7 +10,8 @@ use super::wake_ups::Source;
 use super::{Daemon, wording};
 use crate::control::explain;
 use crate::control::protocol::{Command, Extended, Picture, Request, Response};
-use crate::settings::{Group, Settings};
+use crate::control::server::ConnectionId;
+use crate::settings::{Group, Link, Settings};
 
 impl Daemon {
     /// Answers what is asked at the control socket.
@@ -19,6 +20,9 @@ impl Daemon {
         let is_due = control.poll_timeout().is_some_and(|due| now.has_reached(due));
         if is_due || self.ready.has(Source::Control) {
             control.handle_ready(now);
+        }
+        while let Some((connection, link)) = self.operators.control.poll_tunnel() {
+            self.open_tunnel(connection, &link, now);
         }
         while let Some((connection, request)) = self.operators.control.poll_request() {
             match self.answer(&request, now) {
@@ -37,6 +41,25 @@ impl Daemon {
                     self.operators.control.watch(connection, &request, now);
                 }
             }
+        }
+    }
+
+    /// Makes `connection` a line to the dongle on the link called `name`.
+    fn open_tunnel(&mut self, connection: ConnectionId, name: &str, now: Instant) {
+        let (control, dongles) = (&mut self.operators.control, &mut self.reachability.dongles);
+        let has_dongle = |link: &Link| link.serial().is_some_and(|it| it.witness.is_some());
+        let link = self.node.settings.links().find(|(_, it)| it.name == name && has_dongle(it));
+        let Some((link, _)) = link else {
+            return control.answer(connection, &Response::refused("that link has no dongle"), now);
+        };
+        if !dongles.has_room_for_tunnel() {
+            let busy = Response::refused("too many commands are using the dongle; try again");
+            return control.answer(connection, &busy, now);
+        }
+        if let Some(stream) = control.hand_over(connection, now)
+            && self.wake_ups.watch(Source::Tunnels, &stream).is_ok()
+        {
+            dongles.add_tunnel(link, stream);
         }
     }
 

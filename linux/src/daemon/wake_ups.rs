@@ -24,6 +24,7 @@ pub(super) enum Source {
     Pings,
     Watchdog,
     Routing,
+    Tunnels,
     Link(u64),
 }
 
@@ -38,6 +39,7 @@ impl Source {
             Self::Pings => 5,
             Self::Watchdog => 6,
             Self::Routing => 7,
+            Self::Tunnels => 8,
             Self::Link(at) => 16 + at,
         }
     }

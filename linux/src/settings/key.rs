@@ -276,37 +276,20 @@ pub fn load(path: &Path, cluster: &str) -> Result<Keyring, KeyError> {
     keyring(path, &read_text(path)?, cluster)
 }
 
-/// Reads the key file at `path` as [`load`] does, for a cluster that has a dongle.
-///
-/// # Errors
-/// The same as those of [`load`]; or the key in use encrypts, which a dongle cannot read.
-pub fn load_for_dongle(path: &Path, cluster: &str) -> Result<Keyring, KeyError> {
-    for_dongle(path, load(path, cluster)?)
-}
-
-fn for_dongle(path: &Path, keyring: Keyring) -> Result<Keyring, KeyError> {
-    let id = keyring.signer();
-    if keyring.encrypts(id) {
-        return Err(KeyError { path: path.to_owned(), kind: KeyErrorKind::Dongle(id) });
-    }
-    Ok(keyring)
-}
+#[doc(hidden)]
+pub use self::load as load_for_dongle;
 
 /// Reads the key file of a server with `settings`.
 ///
 /// # Errors
-/// The same as those of [`load_for_dongle`] where the settings name a dongle, otherwise of
-/// [`load`].
+/// The same as those of [`load`].
 pub fn load_for(settings: &Settings) -> Result<Keyring, KeyError> {
     parse_for(settings, &read_text(&settings.key_file)?)
 }
 
 /// Does what [`load_for`] does with a `text` that has been read.
 pub(crate) fn parse_for(settings: &Settings, text: &str) -> Result<Keyring, KeyError> {
-    let mut lines = settings.links.iter().filter_map(|link| link.serial());
-    let keyring = keyring(&settings.key_file, text, &settings.cluster)?;
-    let has_dongle = lines.any(|line| line.witness.is_some());
-    if has_dongle { for_dongle(&settings.key_file, keyring) } else { Ok(keyring) }
+    keyring(&settings.key_file, text, &settings.cluster)
 }
 
 /// Returns the text of a key file that nobody else may read.
@@ -372,8 +355,6 @@ enum KeyErrorKind {
     Wrong(usize, String),
     /// The keys do not make a keyring.
     Keys(KeyringError),
-    /// The key in use encrypts, and there is a dongle.
-    Dongle(KeyId),
 }
 
 impl fmt::Display for KeyError {
@@ -385,12 +366,6 @@ impl fmt::Display for KeyError {
                 write!(formatter, "key file {path}: line {line}: {why}")
             }
             KeyErrorKind::Keys(error) => write!(formatter, "key file {path}: {error}"),
-            KeyErrorKind::Dongle(id) => write!(
-                formatter,
-                "key file {path}: key {} encrypts, and a dongle cannot read that; use a key that \
-                 signs: `lifesign keygen --sign`",
-                id.0
-            ),
         }
     }
 }
@@ -400,7 +375,7 @@ impl core::error::Error for KeyError {}
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::settings::tests::{EXAMPLE, Folder, SERIAL};
+    use crate::settings::tests::Folder;
     use std::os::unix::fs::{MetadataExt, PermissionsExt};
 
     fn written(name: &str, text: &str, mode: u32) -> (Folder, PathBuf) {
@@ -505,25 +480,6 @@ mod tests {
         let (_folder, path) = written("cluster", &good(), 0o600);
         let [web, mail] = ["web", "mail"].map(|cluster| load(&path, cluster).unwrap());
         assert_ne!(web.tag(b"frame"), mail.tag(b"frame"));
-    }
-
-    #[test]
-    fn where_a_dongle_listens_nobody_encrypts() {
-        let text = KeyFile::with(Kind::Encrypting, [7; KEY_LEN]).text();
-        let (_folder, path) = written("dongle", &text, 0o600);
-        let [with, without] = [SERIAL, EXAMPLE].map(|text| {
-            let settings = Settings::parse("test.toml", text).unwrap();
-            load_for(&Settings { key_file: path.clone(), ..settings })
-        });
-        assert!(without.unwrap().encrypts(KeyId(1)));
-        assert_eq!(
-            with.unwrap_err().to_string(),
-            format!(
-                "key file {}: key 1 encrypts, and a dongle cannot read that; use a key that signs: \
-                 `lifesign keygen --sign`",
-                path.display()
-            )
-        );
     }
 
     #[test]

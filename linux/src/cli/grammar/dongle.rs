@@ -10,6 +10,13 @@ use crate::settings::value;
 
 #[derive(Debug, Subcommand)]
 pub(in crate::cli) enum DongleCommand {
+    /// Copy the firmware to a Raspberry Pi Pico
+    ///
+    /// Hold the BOOTSEL button of the Pico while you plug it in. This command finds its drive,
+    /// mounts that if necessary, copies the firmware, and waits until it runs. A Pico that was a
+    /// dongle before keeps its settings.
+    #[command(after_help = FLASH_EXAMPLES)]
+    Flash(FlashArgs),
     /// Show the state of a dongle: its cluster, whom it hears, its ports and its capacity
     ///
     /// Needs no key and changes nothing. With --settings it also checks whether the dongle belongs
@@ -28,7 +35,7 @@ pub(in crate::cli) enum DongleCommand {
     ///
     /// A new dongle accepts any settings. A dongle that belongs to a cluster accepts only settings
     /// that are signed with a key of that cluster. Without that key, hold the dongle's unlock pin
-    /// while you run this command (on STM32F405 boards: connect PA0 to 3.3 V).
+    /// while you run this command (connect GP22 of a Pico, or PA0 of an STM32F405, to 3.3 V).
     #[command(after_help = PROVISION_EXAMPLES)]
     Provision(ProvisionArgs),
     /// Show the last 64 events of a dongle, including those before its last reset
@@ -67,18 +74,25 @@ pub(in crate::cli) enum DongleCommand {
 
 pub(super) const AFTER_HELP: &str = "\
 First steps:
+  lifesign dongle flash                 make a dongle of a Raspberry Pi Pico
   lifesign dongle test /dev/ttyUSB0     test the serial line
   lifesign dongle info /dev/ttyUSB0     show the state of the dongle
   lifesign dongle try-reset /dev/ttyUSB0 beta     test the reset line of beta
   lifesign dongle emulate               without hardware
 
-Only one program can use a serial port: stop the daemon first, or use another port of the dongle.
+Commands go through the daemon if it uses the port. Only `test` needs a port for itself.
 
 Exit status: 0 success, 1 failure, 2 wrong usage or bad settings, 3 the device cannot be used, 4 no
 dongle answers, 5 the dongle belongs to another cluster or has another protocol version.";
 
+const FLASH_EXAMPLES: &str = "\
+Examples:
+  lifesign dongle flash
+  lifesign dongle flash --drive /media/RPI-RP2 --image lifesign-dongle-rp2040.uf2";
+
 const INFO_EXAMPLES: &str = "\
 Examples:
+  lifesign dongle info
   lifesign dongle info /dev/ttyUSB0
   lifesign dongle info /dev/ttyUSB0 --settings /etc/lifesign.toml
   lifesign dongle info --json /dev/ttyUSB0 | jq .ports";
@@ -116,6 +130,29 @@ Examples:
 pub(in crate::cli) struct DeviceArgs {
     /// Serial device, such as /dev/ttyUSB0, or socket of an emulator
     pub(in crate::cli) device: PathBuf,
+    #[command(flatten)]
+    pub(in crate::cli) line: SpeedArgs,
+}
+
+#[derive(Debug, Args)]
+pub(in crate::cli) struct DaemonArgs {
+    /// Control socket of a daemon that uses the device [default: `control` of the settings]
+    #[arg(long, value_name = "PATH")]
+    pub(in crate::cli) control: Option<PathBuf>,
+}
+
+#[derive(Debug, Args)]
+pub(in crate::cli) struct FlashArgs {
+    /// Drive of the board: where it is mounted, or its partition [default: the only one]
+    #[arg(long, value_name = "PATH")]
+    pub(in crate::cli) drive: Option<PathBuf>,
+    /// Firmware as a UF2 file [default: that of the package]
+    #[arg(long, value_name = "FILE")]
+    pub(in crate::cli) image: Option<PathBuf>,
+}
+
+#[derive(Debug, Args)]
+pub(in crate::cli) struct SpeedArgs {
     /// Speed of the line in baud, 300 to 4000000
     #[arg(long, value_name = "BAUD", default_value_t = SPEED,
           value_parser = clap::value_parser!(u32).range(300..=4_000_000))]
@@ -124,8 +161,18 @@ pub(in crate::cli) struct DeviceArgs {
 
 #[derive(Debug, Args)]
 pub(in crate::cli) struct QueryArgs {
+    /// Serial device, or socket of an emulator [default: the dongle of the running daemon]
+    pub(in crate::cli) device: Option<PathBuf>,
     #[command(flatten)]
-    pub(in crate::cli) at: DeviceArgs,
+    pub(in crate::cli) line: SpeedArgs,
+    #[command(flatten)]
+    pub(in crate::cli) daemon: DaemonArgs,
+    #[command(flatten)]
+    pub(in crate::cli) output: OutputArgs,
+}
+
+#[derive(Debug, Args)]
+pub(in crate::cli) struct OutputArgs {
     /// Settings file of the cluster
     #[arg(long, value_name = "FILE")]
     pub(in crate::cli) settings: Option<PathBuf>,
@@ -138,6 +185,8 @@ pub(in crate::cli) struct QueryArgs {
 pub(in crate::cli) struct ProvisionArgs {
     #[command(flatten)]
     pub(in crate::cli) at: DeviceArgs,
+    #[command(flatten)]
+    pub(in crate::cli) daemon: DaemonArgs,
     /// Settings file of the cluster
     #[arg(long, value_name = "FILE")]
     pub(in crate::cli) settings: PathBuf,
@@ -161,7 +210,9 @@ pub(in crate::cli) struct ProvisionArgs {
 #[derive(Debug, Args)]
 pub(in crate::cli) struct TestArgs {
     #[command(flatten)]
-    pub(in crate::cli) query: QueryArgs,
+    pub(in crate::cli) at: DeviceArgs,
+    #[command(flatten)]
+    pub(in crate::cli) output: OutputArgs,
     /// How long to test, 1 to 3600 s; a longer test measures the clock more exactly
     #[arg(long, value_name = "SECONDS", default_value_t = 10,
           value_parser = clap::value_parser!(u32).range(1..=3600))]
@@ -172,6 +223,8 @@ pub(in crate::cli) struct TestArgs {
 pub(in crate::cli) struct TryResetArgs {
     #[command(flatten)]
     pub(in crate::cli) at: DeviceArgs,
+    #[command(flatten)]
+    pub(in crate::cli) daemon: DaemonArgs,
     /// Server to reset
     #[arg(value_name = "NODE")]
     pub(in crate::cli) target: String,

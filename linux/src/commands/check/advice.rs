@@ -70,7 +70,6 @@ pub(super) fn warnings(settings: &Settings) -> Vec<String> {
     warnings.extend(watchdog::warnings(settings));
     warnings.extend(LineCheck::warnings(settings));
     warnings.extend(idle_pings(settings));
-    warnings.extend(crowded_dongles(settings));
     warnings.extend(networks(settings));
     warnings.extend(shared_adapters(settings));
     warnings
@@ -215,28 +214,6 @@ fn shared_adapters(settings: &Settings) -> Vec<String> {
         }
     }
     said
-}
-
-/// The capacity of the smallest dongle ([`lifesign_firmware::Small`]): nodes, groups, and bytes of
-/// a frame.
-const SMALL_DONGLE: [usize; 3] = [4, 8, 320];
-
-/// Returns a warning if the cluster is too large for some dongles.
-fn crowded_dongles(settings: &Settings) -> Option<String> {
-    let has_dongle =
-        settings.links.iter().filter_map(Link::serial).any(|serial| serial.witness.is_some());
-    let frame = settings.longest_frame().max(settings.longest_witness_frame());
-    let needed = [settings.nodes.len(), settings.groups.len(), frame];
-    let is_crowded = needed.iter().zip(SMALL_DONGLE).any(|(needed, room)| *needed > room);
-    let [nodes, groups, frame] = needed;
-    let [most_nodes, most_groups, most_bytes] = SMALL_DONGLE;
-    (has_dongle && is_crowded).then(|| {
-        format!(
-            "{nodes} nodes, {groups} groups and frames of {frame} bytes: a dongle with a small \
-             chip has room for only {most_nodes}, {most_groups} and {most_bytes}; see `lifesign \
-             dongle info`"
-        )
-    })
 }
 
 /// Returns warnings about nodes that nothing can fence although a group needs that, and about fence

@@ -152,6 +152,15 @@ impl Client {
         request: &Request,
         control: Option<&Keyring>,
     ) -> Result<Option<Result<(), NotProvisioned>>, DongleError> {
+        self.store(request, control)
+    }
+
+    /// Does the same with a request that may have an extension.
+    pub(super) fn store(
+        &mut self,
+        request: &impl serde::Serialize,
+        control: Option<&Keyring>,
+    ) -> Result<Option<Result<(), NotProvisioned>>, DongleError> {
         let mut buffer = [0; MAX_MESSAGE_LEN];
         let len = match control {
             Some(control) => dongle::encode_signed(request, control, &mut buffer),
@@ -316,7 +325,9 @@ fn classify(
         Err(_) if is_own => received.own += 1,
         // A signed message is an answer to a server, about a reset.
         Err(NotAMessage::Key | NotAMessage::Tag) => received.answers += 1,
-        Err(NotAMessage::OtherKind) if message.first() == Some(&frame::VERSION) => {
+        Err(NotAMessage::OtherKind)
+            if matches!(message, [frame::VERSION | frame::VERSION_2, ..]) =>
+        {
             received.frames += 1;
         }
         Err(NotAMessage::OtherKind) => received.garbage += 1,

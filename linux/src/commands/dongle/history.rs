@@ -7,7 +7,7 @@ use lifesign_core::node::{NodeId, NodeSet};
 use lifesign_core::time::Duration;
 use serde::Serialize;
 
-use super::state::cause;
+use super::state::{cause, server_name};
 use crate::settings::Settings;
 use crate::settings::safety::cluster_id;
 use crate::system::log::WallTime;
@@ -66,7 +66,7 @@ impl History {
             info.member.is_some_and(|(cluster, _)| cluster == cluster_id(&settings.cluster))
         });
         let name = |node: NodeId| match own {
-            Some(settings) => settings.name_of(node),
+            Some(settings) => server_name(node, info, settings),
             None => format!("node {}", node.number()),
         };
         let tell = |(at, (number, event)): (usize, &(u32, Event))| {

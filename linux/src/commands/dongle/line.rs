@@ -61,6 +61,14 @@ impl Line {
         Ok(Self { path: path.to_owned(), ends })
     }
 
+    /// Returns the line through a daemon that uses the device at `path`.
+    pub(super) fn tunnelled(path: PathBuf, socket: UnixStream) -> Result<Self, LineError> {
+        match socket.set_nonblocking(true) {
+            Ok(()) => Ok(Self { path, ends: Ends::Socket(socket) }),
+            Err(error) => Err(LineError { path, kind: LineErrorKind::System(error_text(&error)) }),
+        }
+    }
+
     /// Returns the path of the device.
     #[must_use]
     pub fn path(&self) -> &Path {

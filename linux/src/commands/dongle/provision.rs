@@ -7,14 +7,16 @@ use std::path::Path;
 
 use lifesign_core::auth::{Key, KeyId, Keyring};
 use lifesign_core::dongle::{
-    Info, Lock, NotProvisioned, PURPOSE, Provision, Request, Settings as Stored,
+    Extension, Info, Lock, NotProvisioned, PURPOSE, Provision, Request, Settings as Stored,
 };
+use lifesign_core::node::MemberName;
 use lifesign_core::time::Duration;
 
 use self::choice::Named;
 use super::DongleError;
 use super::client::Client;
 use super::state::room_faults;
+use crate::control::report::FLASH_FAILS;
 use crate::settings::safety::cluster_id;
 use crate::settings::{Settings, key};
 use crate::system::text;
@@ -42,6 +44,7 @@ const PULSES_MS: core::ops::RangeInclusive<u64> = 10..=3000;
 #[derive(Clone, PartialEq, Eq)]
 pub struct Provisioning {
     stored: Stored,
+    extension: Extension,
     keyring: Keyring,
     cluster: String,
     witness: String,
@@ -49,8 +52,6 @@ pub struct Provisioning {
     ports: Named,
     /// The speed of the dongle's lines in the settings.
     speed: Option<u32>,
-    /// Notes for the user.
-    notes: Vec<String>,
 }
 
 impl core::fmt::Debug for Provisioning {
@@ -70,7 +71,7 @@ impl Provisioning {
     /// Says which option does not fit the settings, or why the key file cannot be used.
     pub fn new(settings: &Settings, options: &ProvisionOptions) -> Result<Self, DongleError> {
         let unfit = |why: String| Err(DongleError::Unfit(why));
-        let keyring = key::load_for_dongle(&settings.key_file, &settings.cluster)
+        let keyring = key::load(&settings.key_file, &settings.cluster)
             .map_err(|error| DongleError::Unfit(error.to_string()))?;
         let me =
             choice::witness(settings, options.witness.as_deref()).map_err(DongleError::Unfit)?;
@@ -85,8 +86,10 @@ impl Provisioning {
         let timing = &settings.timing;
         let mut links = settings.links.iter().filter_map(|link| link.serial());
         let speed = links.find(|link| link.witness == Some(me)).map(|link| link.speed);
-        let mut notes = Vec::new();
-        let keys = choice::keys(&keyring, &mut notes);
+        let (keys, mut extension) = choice::keys(&keyring);
+        let has_port = |name: &str| named.iter().flatten().any(|(server, _)| server == name);
+        let servers = settings.members().filter(|(_, name)| has_port(name));
+        extension.servers = servers.map(|(id, name)| (id, MemberName::of(id, name))).collect();
         let stored = Stored {
             cluster: cluster_id(&settings.cluster),
             me,
@@ -103,12 +106,12 @@ impl Provisioning {
         };
         Ok(Self {
             stored,
+            extension,
             keyring,
             cluster: settings.cluster.clone(),
             witness: settings.name_of(me),
             ports: named,
             speed,
-            notes,
         })
     }
 
@@ -143,7 +146,7 @@ impl Provisioning {
             };
             row(&format!("port {number}"), &line);
         }
-        let count = stored.keys.len();
+        let count = self.keyring.ids().count();
         let keys = if count == 1 { "1 key".to_owned() } else { format!("{count} keys") };
         row(
             "keys",
@@ -156,9 +159,6 @@ impl Provisioning {
             && id != stored.cluster
         {
             row("before", &format!("the dongle belonged to another cluster (id {:08x})", id.0));
-        }
-        for note in &self.notes {
-            row("note", note);
         }
         if let (Some(speed), Some(wanted)) = (speed, self.speed)
             && speed != wanted
@@ -182,15 +182,25 @@ impl Provisioning {
     pub fn carry_out(&self, client: &mut Client, info: Info) -> Result<String, DongleError> {
         self.check(&info)?;
         let mut info = info;
-        let mut refused = None;
+        let (mut refused, mut extension) = (None, self.extension.clone());
+        getrandom::fill(&mut extension.salt)
+            .map_err(|error| DongleError::Failed(format!("get a random number: {error}")))?;
         // The dongle may not have the key that signs yet. Then it accepts one of the other keys.
         for control in self.controls(&info) {
-            let provision = Provision { challenge: info.challenge, settings: self.stored.clone() };
-            let said = client.provision(&Request::Provision(provision), control.as_ref())?;
+            let request =
+                |settings| Request::Provision(Provision { challenge: info.challenge, settings });
+            let strange = client.received().strange;
+            let mut said =
+                client.store(&(request(self.stored.clone()), &extension), control.as_ref())?;
+            let is_earlier = said.is_none() && client.received().strange > strange;
+            if is_earlier {
+                said =
+                    client.provision(&request(self.for_earlier_firmware()?), control.as_ref())?;
+            }
             let before = info;
             info = client.info()?;
             match said {
-                Some(Ok(())) if self.is_stored(&info) => return Ok(self.report(&info)),
+                Some(Ok(())) if self.is_stored(&info) => return Ok(self.report(&info, is_earlier)),
                 Some(Ok(())) => {
                     return Err(DongleError::Failed(format!(
                         "the dongle says that it has stored the settings, but shows others: {}",
@@ -198,7 +208,7 @@ impl Provisioning {
                     )));
                 }
                 None if self.is_stored(&info) && !self.is_stored(&before) => {
-                    return Ok(self.report(&info));
+                    return Ok(self.report(&info, is_earlier));
                 }
                 None if self.is_stored(&info) => {
                     return Err(DongleError::Failed(
@@ -215,6 +225,16 @@ impl Provisioning {
             }
         }
         Err(self.refusal(refused.unwrap_or(NotProvisioned::Locked), &info))
+    }
+
+    /// Returns the settings for a firmware that takes no extension.
+    fn for_earlier_firmware(&self) -> Result<Stored, DongleError> {
+        if self.keyring.encrypts(self.keyring.signer()) {
+            return Err(DongleError::Failed(format!("nothing was stored. {EARLIER}")));
+        }
+        let mut stored = self.stored.clone();
+        stored.keys.retain(|(id, _)| !self.keyring.encrypts(*id));
+        Ok(stored)
     }
 
     /// Checks for everything that the dongle would refuse.
@@ -261,13 +281,14 @@ impl Provisioning {
             && stored.ports.iter().zip(&info.ports).all(|(wanted, port)| wanted.name == port.name)
     }
 
-    fn report(&self, info: &Info) -> String {
-        format!(
-            "{}\nThe dongle makes its first promise after {} ms, because it may have forgotten \
-             older ones.",
-            self.state(info),
+    fn report(&self, info: &Info, is_earlier: bool) -> String {
+        let wait = format!(
+            "The dongle makes its first promise after {} ms, because it may have forgotten older \
+             ones.",
             info.longest_promise_ms
-        )
+        );
+        let notes = [(!info.promises).then_some(wait.as_str()), is_earlier.then_some(EARLIER)];
+        notes.into_iter().flatten().fold(self.state(info), |text, note| format!("{text}\n{note}"))
     }
 
     /// Returns what the dongle has stored, according to its own report.
@@ -289,6 +310,7 @@ impl Provisioning {
                  last provisioned, or {UNLOCK}"
             ),
             NotProvisioned::Challenge => "; another program is using it too: try again".to_owned(),
+            NotProvisioned::Store => format!("; {FLASH_FAILS}"),
             _ => String::new(),
         };
         let mut text = format!("the dongle has not accepted the settings: {why}{advice}.");
@@ -304,8 +326,12 @@ impl Provisioning {
 }
 
 /// How to unlock a dongle by hand.
-const UNLOCK: &str =
-    "hold its unlock pin (on STM32F405 boards: connect PA0 to 3.3 V) and run the command again";
+const UNLOCK: &str = "hold its unlock pin (connect GP22 of a Pico, or PA0 of an STM32F405, to \
+     3.3 V) and run the command again";
+
+/// What a dongle cannot do that takes no extension.
+const EARLIER: &str = "Its firmware is an earlier one, which has only two keys, cannot encrypt, and \
+     lets no settings change while the cluster runs: flash that of this release.";
 
 fn millis(millis: u64) -> u32 {
     u32::try_from(millis).unwrap_or(u32::MAX)

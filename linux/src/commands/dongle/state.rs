@@ -3,12 +3,13 @@
 use std::fmt::Write;
 use std::path::Path;
 
-use lifesign_core::dongle::{Cause, Info, Lock};
+use lifesign_core::dongle::{Cause, Info, Lock, MAX_NAME_LEN};
 use lifesign_core::frame;
 use lifesign_core::node::{ClusterId, NodeId, NodeSet};
 use serde::Serialize;
 
 use super::history::History;
+use crate::control::report::FLASH_FAILS;
 use crate::settings::safety::cluster_id;
 use crate::settings::witness::place_of_witness;
 use crate::settings::{Link, Settings};
@@ -109,9 +110,11 @@ impl DongleState {
         let own = info.member.and_then(|(id, _)| is_own(id));
         let me = info.member.map(|(_, me)| me);
         let name = |node: NodeId| match own {
-            Some(settings) => settings.name_of(node),
+            Some(settings) => server_name(node, info, settings),
             None => format!("node {}", node.number()),
         };
+        let mut faults = settings.map(|settings| faults(info, settings)).unwrap_or_default();
+        faults.extend((info.starts == 0).then(|| FLASH_FAILS.to_owned()));
         let [major, minor, patch] = info.firmware;
         let (nodes, groups, frame_len) = info.limits;
         Self {
@@ -135,7 +138,7 @@ impl DongleState {
             port: info.port.saturating_add(1),
             ports: ports(info, name),
             resets: Vec::new(),
-            faults: settings.map(|settings| faults(info, settings)).unwrap_or_default(),
+            faults,
             is_foreign: settings.is_some() && info.member.is_some() && own.is_none(),
         }
     }
@@ -245,6 +248,30 @@ impl DongleState {
     }
 }
 
+/// Returns the beginning of `name` that a dongle can store.
+pub(super) fn short(name: &str) -> heapless::String<MAX_NAME_LEN> {
+    let mut short = heapless::String::new();
+    for letter in name.chars() {
+        // The rest of the name does not fit.
+        if short.push(letter).is_err() {
+            break;
+        }
+    }
+    short
+}
+
+/// Returns the name of the server that the dongle has under the number `node`. The order in
+/// `settings` may have changed since the dongle was provisioned.
+pub(super) fn server_name(node: NodeId, info: &Info, settings: &Settings) -> String {
+    let by_place = settings.name_of(node);
+    let port = info.ports.iter().find(|port| port.resets == Some(node));
+    let moved = port.filter(|port| !port.name.is_empty() && port.name != short(&by_place));
+    moved.map_or(by_place, |port| {
+        let known = settings.members().find(|(_, name)| short(name) == port.name);
+        known.map_or(port.name.as_str(), |(_, name)| name).to_owned()
+    })
+}
+
 /// Returns the beginning of a line of the page.
 fn label(name: &str) -> String {
     format!("  {name:<10}")
@@ -308,7 +335,11 @@ fn missing_lines(info: &Info, me: NodeId, settings: &Settings) -> Vec<String> {
     let serial = settings.links.iter().filter_map(Link::serial);
     let wanted = serial.filter(|serial| serial.witness == Some(me)).map(|serial| serial.resets);
     let wanted = wanted.fold(NodeSet::EMPTY, NodeSet::union);
-    let wired = info.ports.iter().filter_map(|port| port.resets).collect();
+    let wired = info
+        .ports
+        .iter()
+        .filter_map(|port| settings.node(&server_name(port.resets?, info, settings)))
+        .collect();
     let missing = wanted.difference(wired);
     let said = missing.iter().map(|node| {
         let node = settings.name_of(node);
@@ -332,7 +363,7 @@ pub(super) fn room_faults(info: &Info, settings: &Settings) -> Vec<String> {
     weigh("nodes", usize::from(nodes), settings.nodes.len());
     weigh("groups", usize::from(groups), settings.groups.len());
     let members = settings.nodes.len() + settings.witnesses.len();
-    let longest = frame::longest(members, settings.groups.len());
+    let longest = frame::longest(members, settings.groups.len()).min(frame::MAX_FRAME_LEN);
     weigh("bytes of a frame", usize::from(frame_len), longest);
     faults
 }

@@ -65,7 +65,8 @@ impl Other {
     /// Starts a dongle that answers requests.
     fn dongle(mut answer: impl FnMut(Request) -> Option<Reply> + Send + 'static) -> Self {
         Self::new(None, move |message| {
-            let (request, _) = dongle::decode::<Request>(message, None).unwrap();
+            let (request, _) =
+                postcard::take_from_bytes(dongle::open(message, None).unwrap().0).unwrap();
             answer(request).iter().map(encoded).collect()
         })
     }

@@ -8,15 +8,16 @@ use std::path::PathBuf;
 
 use lifesign_core::auth::Keyring;
 use lifesign_core::dongle::{self, MAX_MESSAGE_LEN, PURPOSE, Reply, Request, Signed};
-use lifesign_core::frame::{self, Body, Flags};
+use lifesign_core::frame::{self, Flags, Frame};
 use lifesign_core::group::GroupId;
-use lifesign_core::node::{BootId, ClusterId, NodeId};
+use lifesign_core::node::{BootId, ClusterId, MemberName, NodeId};
 use lifesign_core::reset::{Arm, Asker, Outcome, Refusal, RequestId, ResetAnswer, Step, TEST};
 use lifesign_core::stream::{Deframer, MAX_LINE_LEN, enframe, line_len};
 use lifesign_core::time::{Duration, Instant};
 
 use super::DongleError;
 use super::line::Line;
+use super::state::short;
 use crate::settings::safety::cluster_id;
 use crate::settings::{Settings, key};
 use crate::state::tested_lines::TestedLines;
@@ -55,6 +56,8 @@ enum Heard {
     Answer(ResetAnswer),
     /// Whether the dongle hears the target.
     Hears(bool),
+    /// The dongle has an earlier firmware, which knows servers by numbers alone.
+    NotUnderstood,
 }
 
 /// What the target does after the pulse.
@@ -213,7 +216,7 @@ impl ResetTest {
                     watch.handle(boot, leaves, clock::now());
                 }
                 Some(Heard::Hears(is_heard)) => hears = is_heard,
-                Some(Heard::Answer(_)) | None => {}
+                Some(Heard::Answer(_) | Heard::NotUnderstood) | None => {}
             }
         }
         self.tested.set(&self.name, true).map_err(DongleError::Failed)?;
@@ -228,7 +231,7 @@ impl ResetTest {
         let group = GroupId::all().next().ok_or(DongleError::TooLong)?;
         let arm = Arm { id, group, token: TEST, target: self.target, target_boot: Some(boot) };
         let begun = clock::now();
-        let mut asker = Asker::new(arm, EVERY, begun);
+        let (mut asker, mut knows_names) = (Asker::new(arm, EVERY, begun), true);
         loop {
             let now = clock::now();
             match asker.outcome() {
@@ -257,14 +260,23 @@ impl ResetTest {
                 }));
             }
             match asker.poll_transmit(now) {
+                Some(Step::Arm(arm)) if knows_names => {
+                    self.say(&(Request::Arm(arm), self.member_name()), true)?;
+                }
                 Some(Step::Arm(arm)) => self.say(&Request::Arm(arm), true)?,
                 Some(Step::Fire(fire)) => self.say(&Request::Fire(fire), true)?,
                 None => {}
             }
-            if let Some(Heard::Answer(answer)) = self.next(now + EVERY)? {
-                asker.handle_answer(&answer, clock::now());
+            match self.next(now + EVERY)? {
+                Some(Heard::Answer(answer)) => _ = asker.handle_answer(&answer, clock::now()),
+                Some(Heard::NotUnderstood) => knows_names = false,
+                _ => {}
             }
         }
+    }
+
+    fn member_name(&self) -> MemberName {
+        MemberName::of(self.target, &self.name)
     }
 
     fn fails(&self, why: &str) -> DongleError {
@@ -292,20 +304,29 @@ impl ResetTest {
         if dongle::is_dongle_message(message) {
             return match dongle::decode::<Reply>(message, Some(&self.control)).ok()? {
                 (Reply::Reset(answer), Signed::Yes) => Some(Heard::Answer(answer)),
-                (Reply::Info(info), _) => Some(Heard::Hears(info.hears.contains(self.target))),
+                (Reply::Info(info), _) => {
+                    let named = info.ports.iter().filter(|port| port.name == short(&self.name));
+                    let number =
+                        named.filter_map(|port| port.resets).min_by_key(|it| *it != self.target);
+                    Some(Heard::Hears(info.hears.contains(number.unwrap_or(self.target))))
+                }
+                (Reply::NotUnderstood, _) => Some(Heard::NotUnderstood),
                 _ => None,
             };
         }
-        let (header, body): (_, Body) = frame::decode(message, self.cluster, &self.keyring).ok()?;
+        let Frame { header, body, settings, .. }: Frame =
+            frame::read(message, self.cluster, &self.keyring).ok()?;
         let holds = body.wants.iter().filter(|want| want.phase.is_held());
-        (header.sender == self.target).then(|| Heard::Target {
+        let is_target =
+            settings.map_or(header.sender == self.target, |it| it.name == self.member_name());
+        is_target.then(|| Heard::Target {
             boot: header.boot,
             leaves: body.flags.has(Flags::FAREWELL),
             holds: holds.map(|want| want.group).collect(),
         })
     }
 
-    fn say(&mut self, request: &Request, is_signed: bool) -> Result<(), DongleError> {
+    fn say(&mut self, request: &impl serde::Serialize, is_signed: bool) -> Result<(), DongleError> {
         let mut buffer = [0; MAX_MESSAGE_LEN];
         let len = if is_signed {
             dongle::encode_signed(request, &self.control, &mut buffer)

@@ -53,6 +53,10 @@ pub struct LineErrorsReport {
     pub breaks: u64,
 }
 
+/// The fault of a dongle that cannot store.
+pub(crate) const FLASH_FAILS: &str = "its journal in flash is full or worn out: take its power away \
+     for a moment, and replace the board if this stays";
+
 /// What a dongle has reported about itself.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct DongleReport {

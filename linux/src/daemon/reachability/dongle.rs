@@ -1,15 +1,19 @@
 //! What is known of the dongle on each serial link, and what is said to it.
 
+use std::os::unix::net::UnixStream;
+
 use lifesign_core::auth::Keyring;
 use lifesign_core::dongle::{
     self, Info, Lock, MAX_MESSAGE_LEN, Reply, Request, Signed, VERSION, decode, encode,
     encode_signed,
 };
-use lifesign_core::node::{BootId, ClusterId, LinkId, NodeId};
-use lifesign_core::reset::ResetAnswer;
+use lifesign_core::frame::Flags;
+use lifesign_core::node::{BootId, ClusterId, LinkId, MemberName, NodeId};
+use lifesign_core::reset::{ResetAnswer, Step};
 use lifesign_core::time::{Duration, Instant};
 
-use crate::control::report::{DongleReport, millis};
+use super::tunnel::Tunnel;
+use crate::control::report::{DongleReport, FLASH_FAILS, millis};
 use crate::daemon::alert::Alert;
 use crate::daemon::node::Node;
 use crate::net::link::Link;
@@ -24,6 +28,9 @@ pub(in crate::daemon) struct Dongles {
     all: Vec<Dongle>,
     /// Under which they are spoken to.
     keys: Keyring,
+    tunnels: Vec<Tunnel>,
+    /// Until then a reset has the lines for itself.
+    resets_until: Instant,
 }
 
 /// A dongle that is a witness.
@@ -54,6 +61,10 @@ const ASK: Duration = Duration::from_millis(10_000);
 const IMPATIENCE: u64 = 5;
 /// What an answer takes on a line at most, in bytes.
 const ANSWER_LEN: usize = MAX_MESSAGE_LEN + 8;
+/// A request takes the place of one that waits, so others keep away from it for so long.
+const RIGHT_OF_WAY: Duration = Duration::from_millis(200);
+/// How many commands can talk to dongles at once.
+const MOST_TUNNELS: usize = 4;
 /// An answer may come this much later than another.
 const JITTER: Duration = Duration::from_millis(200);
 /// A clock is judged over at least this time.
@@ -89,22 +100,59 @@ fn every(speed: u32) -> Duration {
 impl Dongles {
     /// Returns every dongle of `settings`, with the keys of a cluster.
     pub(in crate::daemon) fn new(settings: &Settings, keyring: &Keyring, now: Instant) -> Self {
-        let dongle = |(link, settings): (LinkId, &crate::settings::Link)| {
-            let serial = settings.serial()?;
-            let (witness, rate) = (serial.witness?, Rate::default());
-            Some(Dongle { link, witness, every: every(serial.speed), next: now, said: None, rate })
-        };
-        Self { all: settings.links().filter_map(dongle).collect(), keys: control_keys(keyring) }
+        let keys = control_keys(keyring);
+        let mut dongles = Self { all: Vec::new(), keys, tunnels: Vec::new(), resets_until: now };
+        dongles.take_up(settings, now);
+        dongles
     }
 
-    /// Asks at the speeds of changed `settings` from now on.
-    pub(super) fn take_up(&mut self, settings: &Settings) {
-        for dongle in &mut self.all {
-            let link = settings.links.get(dongle.link.index());
-            if let Some(serial) = link.and_then(|link| link.serial()) {
-                dongle.every = every(serial.speed);
-            }
-        }
+    /// Goes on with the dongles of changed `settings`.
+    pub(super) fn take_up(&mut self, settings: &Settings, now: Instant) {
+        let mut before = std::mem::take(&mut self.all);
+        self.all.extend(settings.links().filter_map(|(link, settings)| {
+            let serial = settings.serial()?;
+            let (witness, every, rate) = (serial.witness?, every(serial.speed), Rate::default());
+            Some(
+                match before.extract_if(.., |it| (it.link, it.witness) == (link, witness)).next() {
+                    Some(known) => Dongle { every, ..known },
+                    None => Dongle { link, witness, every, next: now, said: None, rate },
+                },
+            )
+        }));
+        self.tunnels.retain(|tunnel| self.all.iter().any(|dongle| dongle.link == tunnel.link));
+    }
+
+    pub(in crate::daemon) fn has_room_for_tunnel(&self) -> bool {
+        self.tunnels.len() < MOST_TUNNELS
+    }
+
+    /// Lets a client talk to the dongle on `link`.
+    pub(in crate::daemon) fn add_tunnel(&mut self, link: LinkId, stream: UnixStream) {
+        self.tunnels.push(Tunnel::new(link, stream));
+    }
+
+    /// Sends what clients ask of dongles. Returns whether one has left that tested a reset line.
+    pub(in crate::daemon) fn read_tunnels(&mut self, links: &mut [Link], now: Instant) -> bool {
+        let testers = |tunnels: &[Tunnel]| tunnels.iter().filter(|it| it.tests_line).count();
+        let before = testers(&self.tunnels);
+        self.tunnels.retain_mut(|tunnel| {
+            let dongle = self.all.iter_mut().find(|dongle| dongle.link == tunnel.link);
+            let Some((dongle, link)) = dongle.zip(links.get_mut(tunnel.link.index())) else {
+                return false;
+            };
+            tunnel.read(|request| {
+                if now.has_reached(self.resets_until) {
+                    dongle.next = dongle.next.max(now + RIGHT_OF_WAY);
+                    link.ask(request, now);
+                }
+            })
+        });
+        testers(&self.tunnels) < before
+    }
+
+    /// Gives clients a copy of what has come over `link`.
+    pub(in crate::daemon) fn copy(&self, link: LinkId, message: &[u8]) {
+        self.tunnels.iter().filter(|it| it.link == link).for_each(|it| it.write(message));
     }
 
     /// Takes other keys of the cluster from now on.
@@ -136,15 +184,28 @@ impl Dongles {
         }
     }
 
-    /// Says to the dongle on `link` what only a member of the cluster may say.
-    pub(in crate::daemon) fn ask(
-        &self,
-        (link, request): (LinkId, &Request),
+    /// Sends a step of a reset to the dongle on `link`.
+    pub(in crate::daemon) fn reset(
+        &mut self,
+        (link, step): (LinkId, Step),
         links: &mut [Link],
+        node: &Node,
         now: Instant,
     ) {
+        let dongle = self.all.iter().find(|dongle| dongle.link == link);
+        let session = dongle.and_then(|it| node.engine().member().peers.session(it.witness));
+        let knows_names = session.is_some_and(|it| it.body.flags.has(Flags::SPEAKS_2));
         let mut buffer = [0; MAX_MESSAGE_LEN];
-        if let Some(len) = encode_signed(request, &self.keys, &mut buffer)
+        let len = match step {
+            Step::Arm(arm) if knows_names => {
+                let name = MemberName::of(arm.target, &node.settings.name_of(arm.target));
+                encode_signed(&(Request::Arm(arm), name), &self.keys, &mut buffer)
+            }
+            Step::Arm(arm) => encode_signed(&Request::Arm(arm), &self.keys, &mut buffer),
+            Step::Fire(fire) => encode_signed(&Request::Fire(fire), &self.keys, &mut buffer),
+        };
+        self.resets_until = now + RIGHT_OF_WAY;
+        if let Some(len) = len
             && let Some(link) = links.get_mut(link.index())
         {
             link.ask(&buffer[..len], now);
@@ -158,11 +219,15 @@ impl Dongles {
         links: &mut [Link],
         now: Instant,
     ) -> Option<ResetAnswer> {
-        for (at, link) in links.iter_mut().enumerate() {
+        for (id, link) in LinkId::all().zip(links) {
             while let Some(answer) = link.poll_reply() {
+                self.copy(id, &answer.bytes);
                 match decode::<Reply>(&answer.bytes, Some(&self.keys)) {
-                    Ok((Reply::Reset(answer), Signed::Yes)) => return Some(answer),
-                    Ok((Reply::Info(info), _)) => self.handle_info(at, info, now),
+                    Ok((Reply::Reset(answer), Signed::Yes)) => {
+                        self.resets_until = now;
+                        return Some(answer);
+                    }
+                    Ok((Reply::Info(info), _)) => self.handle_info(id.index(), info, now),
                     // An answer that was not asked for, or that has no right tag.
                     Ok(_) | Err(_) => {}
                 }
@@ -275,6 +340,9 @@ fn faults(dongle: &Dongle, demands: &Demands) -> Vec<String> {
             place_of_witness(dongle.witness)
         )),
         _ => {}
+    }
+    if info.starts == 0 {
+        faults.push(FLASH_FAILS.to_owned());
     }
     let (nodes, groups, frame) = info.limits;
     let room = [nodes.into(), groups.into(), frame.into()];

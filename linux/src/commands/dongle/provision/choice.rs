@@ -3,9 +3,10 @@
 use heapless::Vec as Fixed;
 use lifesign_core::auth::{KEY_LEN, KeyId, Keyring};
 use lifesign_core::dongle::settings::MAX_DONGLE_KEYS;
-use lifesign_core::dongle::{MAX_NAME_LEN, MAX_PORTS, PortSettings};
+use lifesign_core::dongle::{Extension, MAX_PORTS, PortSettings};
 use lifesign_core::node::{NodeId, NodeSet};
 
+use crate::commands::dongle::state::short;
 use crate::settings::Settings;
 use crate::system::text::unknown;
 
@@ -84,43 +85,17 @@ pub(super) fn ports(
     Ok((ports, named))
 }
 
-/// Returns the beginning of `name` that a dongle can store.
-fn short(name: &str) -> heapless::String<MAX_NAME_LEN> {
-    let mut short = heapless::String::new();
-    for letter in name.chars() {
-        // The rest of the name does not fit.
-        if short.push(letter).is_err() {
-            break;
-        }
-    }
-    short
-}
-
 /// The keys of a dongle.
 pub(super) type Keys = Fixed<(KeyId, [u8; KEY_LEN]), MAX_DONGLE_KEYS>;
 
-/// Returns the key that signs and the latest other ones that do, as many as a dongle can store.
-pub(super) fn keys(keyring: &Keyring, notes: &mut Vec<String>) -> Keys {
-    let signer = keyring.signer();
-    let (encrypting, all): (Vec<_>, Vec<(KeyId, _)>) =
-        keyring.secrets().partition(|(id, _)| keyring.encrypts(*id));
-    for (id, _) in encrypting {
-        notes.push(format!("key {} encrypts, and a dongle cannot use it", id.0));
-    }
-    let signing = all.iter().filter(|(id, _)| *id == signer);
-    let others = all.iter().rev().filter(|(id, _)| *id != signer);
-    let keys: Keys =
-        signing.chain(others).take(MAX_DONGLE_KEYS).map(|(id, secret)| (*id, **secret)).collect();
-    let left: Vec<String> = all
-        .iter()
-        .filter(|(id, _)| keys.iter().all(|(kept, _)| kept != id))
-        .map(|(id, _)| id.0.to_string())
-        .collect();
-    if !left.is_empty() {
-        notes.push(format!(
-            "a dongle stores at most {MAX_DONGLE_KEYS} keys; it will not have key {}",
-            left.join(" and ")
-        ));
-    }
-    keys
+/// Returns the keys for the settings, and the extension with all others. An earlier firmware gets
+/// only the former, so they are the key in use and the latest other one that signs.
+pub(super) fn keys(keyring: &Keyring) -> (Keys, Extension) {
+    let mut all: Vec<_> = keyring.secrets().map(|(id, secret)| (id, *secret)).collect();
+    all.reverse();
+    all.sort_by_key(|(id, _)| (*id != keyring.signer(), keyring.encrypts(*id)));
+    let mut extension = Extension::default();
+    extension.keys = all.iter().skip(MAX_DONGLE_KEYS).copied().collect();
+    extension.encrypting = keyring.ids().filter(|id| keyring.encrypts(*id)).collect();
+    (all.into_iter().take(MAX_DONGLE_KEYS).collect(), extension)
 }

@@ -29,12 +29,16 @@ pub(super) fn provision_options() -> ProvisionOptions {
     }
 }
 
-/// Accepts settings like a dongle with the state `info` and the keys of `stored`.
+/// Accepts settings like a released dongle with the state `info` and the keys of `stored`.
 fn taker(mut info: Info, mut stored: Option<Stored>) -> Other {
     Other::new(None, move |message| {
         let keyring = stored.as_ref().and_then(Stored::keyring);
         let control = keyring.map(|keyring| keyring.derive(dongle::PURPOSE));
-        let Ok((request, sealed)) = dongle::decode::<Request>(message, control.as_ref()) else {
+        let decoded = dongle::decode::<Request>(message, control.as_ref());
+        if decoded == Err(dongle::NotAMessage::Body) {
+            return vec![encoded(&Reply::NotUnderstood)];
+        }
+        let Ok((request, sealed)) = decoded else {
             // Signed with an unknown key.
             return vec![encoded(&Reply::Provisioned(Err(NotProvisioned::Locked)))];
         };
@@ -83,8 +87,7 @@ fn a_fresh_dongle_takes_settings_and_shows_them() {
     let plan = Provisioning::new(&settings, &provision_options()).unwrap();
     let explained = plan.explain(&fresh(), &other.device(), Some(9600));
     assert!(explained.contains("port 2    beta, reset by a pulse of 500 ms"), "{explained}");
-    assert!(explained.contains("2 keys of the cluster, sent over this cable in clear text"));
-    assert!(explained.contains("it will not have key 2"), "{explained}");
+    assert!(explained.contains("3 keys of the cluster, sent over this cable in clear text"));
     assert!(explained.contains("the dongle answers at 9600 baud"), "{explained}");
     let secret = std::fs::read_to_string(folder.path.join("key")).unwrap();
     let secrets = secret.split('"').filter(|text| text.len() == 64);
@@ -95,6 +98,7 @@ fn a_fresh_dongle_takes_settings_and_shows_them() {
             "The dongle is the witness dongle of cluster web. Its promises last up to"
         )
     );
+    assert!(said.contains("earlier"), "{said}");
     let info = other.client().info().unwrap();
     let state = DongleState::of(&info, &other.device(), Some(&settings));
     assert_eq!(state.faults, [""; 0]);
@@ -124,9 +128,7 @@ fn a_dongle_with_another_key_or_of_another_cluster_is_left_alone() {
     let error = provision(&other, &elsewhere, &provision_options()).unwrap_err();
     assert_eq!(error.status(), 5);
     assert!(
-        error
-            .to_string()
-            .contains("hold its unlock pin (on STM32F405 boards: connect PA0 to 3.3 V)"),
+        error.to_string().contains("hold its unlock pin (connect GP22 of a Pico, or PA0 of an"),
         "{error}"
     );
     let info = other.client().info().unwrap();
@@ -203,7 +205,8 @@ fn what_is_stored_is_told_when_the_answer_is_lost() {
         _ => Some(Reply::Info(fresh())),
     });
     let error = provision(&full, &settings, &provision_options()).unwrap_err();
-    assert!(error.to_string().contains("the dongle could not store them. The dongle has no"));
+    assert!(error.to_string().contains("the dongle could not store them; its journal in flash"));
+    assert!(error.to_string().ends_with("The dongle has no settings and forwards nothing."));
 }
 
 #[test]
