@@ -10,12 +10,14 @@
 //! | `answers` | the questions, and what is sensible as an answer |
 //! | [`plan`], `text` | what the answers make, and its settings |
 //! | [`first`] | the first server |
+//! | `dongle` | a dongle: flashed, provisioned, and its reset line tested |
 //! | [`join`] | the others |
 //! | `offer`, `session` | the settings and the key on their way, encrypted under the code |
 //! | `files` | several files, of which all are written or none |
 //! | `steps` | the commands that come next |
 
 mod answers;
+mod dongle;
 pub mod facts;
 mod files;
 pub mod first;

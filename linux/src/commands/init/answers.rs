@@ -44,7 +44,7 @@ pub(super) const WITNESS: Question = Question {
     option: "--witness",
     text: "Who decides when the servers lose each other",
     help: "ADDRESS  a quorum server: a third machine that both reach, for which a small one does\n\
-           dongle   a microcontroller on a serial port of each server, in place of that machine\n\
+           dongle   a Raspberry Pi Pico with a cable to each server, in place of that machine\n\
            nobody   safe, but nobody takes over from a server that has crashed",
 };
 

@@ -15,7 +15,7 @@ use super::plan::{Plan, Role, Witness, node_name};
 use super::surroundings::Surroundings;
 use super::text::PORT;
 use super::{
-    Administrator, Given, InitError, Places, Question, SETTINGS, WITNESS_SETTINGS, checked,
+    Administrator, Given, InitError, Places, Question, SETTINGS, WITNESS_SETTINGS, checked, dongle,
     expect_no_daemon, steps,
 };
 use crate::settings::key::KeyFile;
@@ -74,8 +74,8 @@ pub fn run(
         let start = steps::start(Path::new(WITNESS_SETTINGS), Role::QuorumServer);
         administrator.say(&format!("\nNext, on {name}:\n{start}"));
     }
-    conclude(&plan, &file, &list(&plan.names.each_ref().map(String::as_str)), administrator);
-    Ok(())
+    let servers = list(&plan.names.each_ref().map(String::as_str));
+    conclude(&plan, &file, &servers, around, administrator)
 }
 
 /// Returns what the answers make, from the command line or the administrator.
@@ -112,8 +112,13 @@ fn plan(
     let links = peer.links;
     let judge = |answer: &str| answers::service(answer, own, &links, around);
     let service = ask(given.address.as_deref(), &ADDRESS, administrator, &judge)?;
-    let judge = |answer: &str| answers::witness(answer, own, &links, around);
+    let judge = |answer: &str| match around.root().filter(|_| answer.eq_ignore_ascii_case("dongle"))
+    {
+        Some(root) if dongle::is_pico_meant(root, own) => Ok(Err(root)),
+        _ => answers::witness(answer, own, &links, around).map(Ok),
+    };
     let witness = ask(given.witness.as_deref(), &WITNESS, administrator, &judge)?;
+    let witness = witness.or_else(|root| dongle::find_pico(root, administrator))?;
     let short =
         |name: &str| -> String { name.chars().take_while(|it| *it != '.').take(31).collect() };
     let cluster = format!("{}-{}", short(&name), short(&peer_name));
@@ -165,15 +170,29 @@ fn said(span: Duration) -> String {
     }
 }
 
-/// Says how a dongle gets its settings, which one server gives it, and how lifesign is started
-/// on `servers`.
-fn conclude(plan: &Plan, file: &Path, servers: &str, administrator: &mut dyn Administrator) {
-    if let Witness::Dongle([device, _]) = &plan.witness {
-        let provision = steps::provision(plan, device, file);
-        administrator.say(&format!("\nNext, on this server, once:\n{provision}"));
+/// Gives a dongle its settings, says how lifesign is started on `servers`, and tests a reset line.
+fn conclude(
+    plan: &Plan,
+    file: &Path,
+    servers: &str,
+    around: &dyn Surroundings,
+    administrator: &mut dyn Administrator,
+) -> Result<(), InitError> {
+    let start = format!("\nNext, on {servers}:\n{}", steps::start(file, Role::Server));
+    match &plan.witness {
+        Witness::Dongle(devices) => {
+            let settings = Settings::load(file).map_err(InitError::Settings)?;
+            let setup = dongle::Setup { file, settings, names: &plan.names, devices };
+            let is_ready = setup.provision(around.root().is_some(), administrator);
+            administrator.say(&start);
+            if is_ready {
+                steps::offer_start(file, administrator);
+            }
+            setup.test_reset(is_ready, administrator);
+        }
+        Witness::QuorumServer { .. } | Witness::Nobody => administrator.say(&start),
     }
-    let start = steps::start(file, Role::Server);
-    administrator.say(&format!("\nNext, on {servers}:\n{start}"));
+    Ok(())
 }
 
 /// Offers files that are there already, as they are.
@@ -218,8 +237,7 @@ fn offer(
             list(&waiting)
         )));
     }
-    conclude(&plan, file, "this server", administrator);
-    Ok(())
+    conclude(&plan, file, "this server", around, administrator)
 }
 
 /// Gives settings and key to the others.

@@ -85,6 +85,13 @@ pub fn run(
         false => steps::start(&taken.file, role),
     };
     administrator.say(&format!("\n{}\n\nNext:\n{next}", steps::firewall(false)));
+    let has_dongle = |it: Settings| {
+        it.links.iter().any(|link| link.serial().is_some_and(|it| it.witness.is_some()))
+    };
+    // The first server waits for this one, to test its reset line.
+    if !parcel.is_witness && Settings::load(&taken.file).is_ok_and(has_dongle) {
+        steps::offer_start(&taken.file, administrator);
+    }
     Ok(())
 }
 

@@ -1,12 +1,14 @@
 //! The commands that come next: the firewall, the unit, a look at the cluster.
 
 use std::path::{Path, PathBuf};
+use std::process::Command;
 use std::{env, fs};
 
 use super::files::NewFile;
 use super::plan::{Plan, Role};
 use super::text::PORT;
-use super::{SETTINGS, WITNESS_SETTINGS, is_usual};
+use super::{Administrator, SETTINGS, WITNESS_SETTINGS, is_usual};
+use crate::settings::model::agent::SYSTEMCTL;
 
 /// What filters the traffic of this machine.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -108,13 +110,16 @@ pub(super) fn copies(plan: &Plan, file: &Path) -> String {
     commands.join("\n")
 }
 
-/// Returns the command that gives the dongle its settings.
-pub(super) fn provision(plan: &Plan, device: &str, file: &Path) -> String {
-    let [first, second] = &plan.names;
-    format!(
-        "  lifesign dongle provision {device} --settings {} --port 1={first} --port 2={second}",
-        file.display()
-    )
+/// Starts lifesign with these settings if systemd can, and the administrator agrees.
+pub(super) fn offer_start(file: &Path, administrator: &mut dyn Administrator) {
+    let can_ask = is_usual(file) && has_systemd() && administrator.is_there();
+    if can_ask && administrator.agrees("\nEnable and start lifesign on this server now") {
+        let status = Command::new(SYSTEMCTL).args(["enable", "--now", "lifesign"]).status();
+        administrator.say(match status {
+            Ok(status) if status.success() => "lifesign runs.",
+            _ => "lifesign has not started: see `journalctl -u lifesign`",
+        });
+    }
 }
 
 /// Returns the unit for these settings, if systemd runs here and has none.

@@ -3,6 +3,7 @@
 use core::fmt::Debug;
 use core::net::IpAddr;
 use std::fs;
+use std::path::Path;
 
 use lifesign_core::time::Duration;
 
@@ -22,6 +23,11 @@ pub trait Surroundings: Debug {
     /// # Errors
     /// This process may not ask, or cannot.
     fn holder_of(&self, ip: IpAddr, adapter: &str) -> Result<Option<String>, String>;
+
+    /// Returns where `/dev` and `/sys` are, if devices may be set up.
+    fn root(&self) -> Option<&Path> {
+        None
+    }
 }
 
 /// The network of this machine.
@@ -29,6 +35,10 @@ pub trait Surroundings: Debug {
 pub struct Here;
 
 impl Surroundings for Here {
+    fn root(&self) -> Option<&Path> {
+        Some(Path::new("/"))
+    }
+
     fn lookup(&self, name: &str) -> Vec<IpAddr> {
         Machine.lookup(name)
     }

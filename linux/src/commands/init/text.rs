@@ -131,6 +131,8 @@ impl Plan {
             text.key("kind", &quoted("serial"));
             text.key("device", &self.each(devices.clone()));
             text.key("witness", &quoted(DONGLE));
+            text.remark("A reset line counts once `lifesign dongle try-reset` has seen it work.");
+            text.key("resets", &listed(&self.names));
         }
     }
 
