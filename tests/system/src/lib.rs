@@ -18,6 +18,7 @@ pub mod figures;
 pub mod fuzz;
 pub mod holder;
 pub mod name_server;
+pub mod pico;
 pub mod rig;
 pub mod rounds;
 pub mod sandbox;

@@ -21,7 +21,7 @@ use lifesign::control::protocol::Picture;
 use lifesign::control::summary::Summarised;
 use lifesign::lab::client::Client;
 use lifesign::lab::cluster::Cluster;
-use lifesign::lab::dongle::Dongle;
+use lifesign::lab::dongle::{DONGLE, Dongle};
 use lifesign::lab::emulator::Board;
 use lifesign::lab::laboratory::Lab;
 use lifesign::lab::watchdog::Watchdog;
@@ -456,6 +456,9 @@ impl Drop for Trial {
             let (now_us, last) = (self.lab().now_us(), seen.spans().last());
             let holders = self.lab().holders(group);
             eprintln!("group {group} at {now_us} us: {holders:?} answer; last seen: {last:?}");
+        }
+        if thread::panicking() && self.cluster.daemon(DONGLE).is_ok() {
+            eprintln!("--- {DONGLE}\n{}", self.cluster.journal(DONGLE));
         }
         for (name, _) in self.setup.members() {
             // A frozen daemon would keep its machine from ending.
