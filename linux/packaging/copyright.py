@@ -27,15 +27,15 @@ def ask_cargo(*arguments):
     return run.stdout
 
 
-def linked_crates(target):
-    """Returns the crates whose code is in the program, by name and version."""
-    tree = ask_cargo("tree", "-p", "lifesign", "--target", target, "--prefix", "none",
+def linked_crates(manifest, *choice):
+    """Returns the crates whose code is in a program, by name and version."""
+    tree = ask_cargo("tree", "--manifest-path", manifest, *choice, "--prefix", "none",
                      "--edges", "normal,no-proc-macro", "--format", "{p}")
     linked = {tuple(line.split()[:2]) for line in tree.splitlines() if line}
-    metadata = json.loads(ask_cargo("metadata", "--format-version", "1"))
-    crates = [it for it in metadata["packages"] if it["source"]
-              and (it["name"], "v" + it["version"]) in linked]
-    return sorted(crates, key=lambda it: (it["name"], it["version"]))
+    metadata = json.loads(ask_cargo("metadata", "--manifest-path", manifest, "--all-features",
+                                    "--format-version", "1"))
+    return {(it["name"], it["version"]): it for it in metadata["packages"]
+            if it["source"] and (it["name"], "v" + it["version"]) in linked}
 
 
 def licence_of(crate):
@@ -70,11 +70,14 @@ def group(crates):
 def main():
     if len(sys.argv) != 2:
         sys.exit("copyright.py: name one target, such as x86_64-unknown-linux-gnu")
-    crates = linked_crates(sys.argv[1])
+    linked = linked_crates("Cargo.toml", "-p", "lifesign", "--target", sys.argv[1])
+    linked |= linked_crates("firmware/Cargo.toml", "--features", "board-rp2040",
+                            "--target", "thumbv6m-none-eabi")
+    crates = [linked[name] for name in sorted(linked)]
     print((TOP / "LICENSE").read_text(encoding="utf-8").strip())
     print("\nOn Debian, the Apache License is in /usr/share/common-licenses/Apache-2.0.")
-    print(f"{RULE}\nThe program contains Rust's standard library, under the MIT license, and these "
-          "crates:\n")
+    print(f"{RULE}\nThe programs and the dongle's firmware contain Rust's standard library, under\n"
+          "the MIT license, and these crates:\n")
     for crate in crates:
         print(f"{crate['name']} {crate['version']}: {licence_of(crate)}")
     for body, names, holders in group(crates):
