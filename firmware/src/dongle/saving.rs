@@ -208,9 +208,13 @@ impl<
             let twice = session.body.echoes.iter().filter(|echo| echo.links.len() > 1);
             twice.map(|echo| echo.node).collect::<NodeSet>().with(node).covers(alive)
         });
-        // The claim of a server that is alone waits for the dongle; others may succeed any moment.
+        // A lone server's claim waits for the dongle's promise; others may succeed any moment.
         let mut wants = peers.sessions().flat_map(|(_, session)| &session.body.wants);
-        let is_idle = !wants.any(|want| want.phase.is_held() || alive.len() > 1);
+        let is_idle = !wants.any(|want| {
+            let is_promised =
+                voter.promise(want.group, self.now).is_some_and(|it| it.to.token == want.token);
+            want.phase.is_held() || is_promised || alive.len() > 1
+        });
         let is_known = !self.memory.has_relayed || self.now.has_reached(voter.ready());
         let are_all_heard = alive.iter().count() >= setup.servers().max(2);
         self.lines().is_empty() && ((are_all_heard && has_bypass) || (is_idle && is_known))

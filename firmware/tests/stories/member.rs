@@ -143,6 +143,10 @@ fn flash_is_not_erased_while_a_holder_needs_the_dongle() {
     assert!((0..20).any(|_| provision_again(&mut bench) == Err(NotProvisioned::Store)), "full");
     alpha.live(&mut bench, 400);
     assert_eq!(provision_again(&mut bench), Err(NotProvisioned::Store), "alpha needs its vote");
+    alpha.wants[0].phase = Phase::Claiming;
+    alpha.live(&mut bench, 400);
+    assert_eq!(provision_again(&mut bench), Err(NotProvisioned::Store), "alpha may hold by now");
+    alpha.wants[0].phase = Phase::Holding;
     assert_eq!((bench.store.medium().erases, alpha.promised(0)), (erases, Some(node(0))));
     hear_each_other(&mut bench, &mut alpha, &mut beta, 2);
     alpha.live(&mut bench, 400);
