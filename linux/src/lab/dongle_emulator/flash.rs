@@ -109,3 +109,48 @@ impl Medium for Flash {
         });
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::settings::tests::Folder;
+    use lifesign_core::group::Token;
+    use lifesign_firmware::dongle::{Save, Stored};
+    use lifesign_firmware::store::Store;
+    use std::os::unix::fs::PermissionsExt;
+
+    #[test]
+    fn what_is_saved_is_there_at_the_next_start() {
+        let folder = Folder::new("flash");
+        let path = folder.path.join("flash");
+        let mut flash = Store::open(Flash::open(&path).unwrap());
+        assert_eq!(flash.start(), Stored::nothing());
+        assert!(flash.save(&Save::Tokens(Token(1000))));
+        assert_eq!(fs::metadata(&path).unwrap().permissions().mode() & 0o777, 0o600);
+        let stored = Store::open(Flash::open(&path).unwrap()).start();
+        assert_eq!((stored.starts, stored.tokens), (Some(2), Token(1000)));
+        assert_eq!(fs::read_dir(&folder.path).unwrap().count(), 1, "no drafts are left");
+    }
+
+    #[test]
+    fn what_cannot_be_written_is_not_in_force() {
+        let folder = Folder::new("flash");
+        let path = folder.path.join("below/flash");
+        let mut flash = Store::open(Flash::open(&path).unwrap());
+        assert_eq!(flash.start().starts, None);
+        assert!(!flash.save(&Save::Tokens(Token(1000))));
+        fs::create_dir(folder.path.join("below")).unwrap();
+        assert_eq!(flash.start(), Stored::nothing());
+    }
+
+    #[test]
+    fn what_is_something_else_is_left_alone() {
+        let folder = Folder::new("flash");
+        let path = folder.path.join("letter");
+        fs::write(&path, "Dear Sir").unwrap();
+        let error = Flash::open(&path).unwrap_err().to_string();
+        assert!(error.contains("letter: not what an emulated dongle has stored"), "{error}");
+        let error = Flash::open(&folder.path).unwrap_err().to_string();
+        assert!(error.ends_with("is a directory"), "{error}");
+    }
+}
