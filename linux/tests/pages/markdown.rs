@@ -32,6 +32,7 @@ pub(crate) fn top() -> &'static Path {
 pub(crate) fn all() -> Vec<Page> {
     let docs = fs::read_dir(top().join("linux/docs")).unwrap();
     let mut paths: Vec<PathBuf> = docs.map(|entry| entry.unwrap().path()).collect();
+    paths.retain(|path| path.extension().is_some_and(|it| it == "md"));
     paths.sort();
     paths.push(top().join("README.md"));
     assert!(paths.len() > 10, "only {} pages were found", paths.len());
