@@ -208,6 +208,15 @@ impl<
             let twice = session.body.echoes.iter().filter(|echo| echo.links.len() > 1);
             twice.map(|echo| echo.node).collect::<NodeSet>().with(node).covers(alive)
         });
+        // A server that has just started is heard, and yet the holder needs the dongle's vote.
+        let is_promised_by_all = |group, node| {
+            peers
+                .sessions()
+                .all(|(_, it)| it.body.word(group).is_some_and(|it| it.to == Some(node)))
+        };
+        let all_vote = peers.sessions().all(|(node, session)| {
+            session.body.wants.iter().all(|want| is_promised_by_all(want.group, node))
+        });
         // A lone server's claim waits for the dongle's promise; others may succeed any moment.
         let mut wants = peers.sessions().flat_map(|(_, session)| &session.body.wants);
         let is_idle = !wants.any(|want| {
@@ -217,7 +226,8 @@ impl<
         });
         let is_known = !self.memory.has_relayed || self.now.has_reached(voter.ready());
         let are_all_heard = alive.iter().count() >= setup.servers().max(2);
-        self.lines().is_empty() && ((are_all_heard && has_bypass) || (is_idle && is_known))
+        self.lines().is_empty()
+            && ((are_all_heard && has_bypass && all_vote) || (is_idle && is_known))
     }
 
     /// Goes on by the offered settings, which are saved.

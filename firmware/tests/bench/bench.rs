@@ -7,7 +7,7 @@ use lifesign_core::dongle::{
 };
 use lifesign_core::frame::{
     self, Body, Echo, Frame, Header, LinkClass, MAX_FRAME_LEN, Phase, Progress, SettingsMessage,
-    Want,
+    VoterStatus, Want,
 };
 use lifesign_core::group::{GroupId, Token};
 use lifesign_core::node::{BootId, ClusterId, LinkId, LinkSet, MemberName, NodeId};
@@ -245,6 +245,8 @@ pub(crate) struct Server {
     /// With this, it speaks version 2.
     pub(crate) settings: Option<SettingsMessage>,
     pub(crate) wants: Vec<Want>,
+    /// What it has promised.
+    pub(crate) promise: Option<VoterStatus>,
     /// What the witness said last.
     pub(crate) witness: Option<Body>,
     pub(crate) witness_settings: Option<SettingsMessage>,
@@ -262,6 +264,7 @@ impl Server {
             peer: None,
             settings: None,
             wants: Vec::new(),
+            promise: None,
             witness: None,
             witness_settings: None,
         }
@@ -294,6 +297,7 @@ impl Server {
             longest_promise_ms: 1000,
             echoes: self.peer.into_iter().chain(self.echo).collect(),
             wants: self.wants.iter().copied().collect(),
+            words: self.promise.into_iter().collect(),
             ..Body::default()
         };
         let mut buffer = [0; MAX_FRAME_LEN];

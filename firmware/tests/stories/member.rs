@@ -139,6 +139,8 @@ fn flash_is_not_erased_while_a_holder_needs_the_dongle() {
         (alpha.peer, beta.peer) = (echo(beta), echo(alpha));
         live(bench, &mut [alpha, beta], 400);
     };
+    let promise = alpha.witness.as_ref().unwrap().words.first().copied();
+    (alpha.promise, beta.promise) = (promise, promise);
     hear_each_other(&mut bench, &mut alpha, &mut beta, 1);
     assert!((0..20).any(|_| provision_again(&mut bench) == Err(NotProvisioned::Store)), "full");
     alpha.live(&mut bench, 400);
@@ -148,6 +150,10 @@ fn flash_is_not_erased_while_a_holder_needs_the_dongle() {
     assert_eq!(provision_again(&mut bench), Err(NotProvisioned::Store), "alpha may hold by now");
     alpha.wants[0].phase = Phase::Holding;
     assert_eq!((bench.store.medium().erases, alpha.promised(0)), (erases, Some(node(0))));
+    beta.promise = None;
+    hear_each_other(&mut bench, &mut alpha, &mut beta, 2);
+    assert_eq!(bench.store.medium().erases, erases, "beta has just started, and does not vote");
+    beta.promise = promise;
     hear_each_other(&mut bench, &mut alpha, &mut beta, 2);
     alpha.live(&mut bench, 400);
     assert_eq!(provision_again(&mut bench), Ok(()), "it has made room while it could");

@@ -296,6 +296,11 @@ pub(super) const MUTANTS: &[Mutant] = &[
         }],
     ),
     caught(
+        "erase-while-a-server-starts",
+        "Flash is not erased while a living server has not promised a group to its holder.",
+        &[Change { file: "firmware/src/dongle/saving.rs", find: " && all_vote", replace: "" }],
+    ),
+    caught(
         "nonces-repeated",
         "A start that was not counted encrypts nothing.",
         &[Change { file: "firmware/src/dongle.rs", find: ".filter(|_| may_send)", replace: "" }],
