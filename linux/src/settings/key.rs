@@ -298,7 +298,7 @@ pub(crate) fn read_text(path: &Path) -> Result<String, KeyError> {
     private::read(path, LONGEST).map_err(unread)
 }
 
-fn keyring(path: &Path, text: &str, cluster: &str) -> Result<Keyring, KeyError> {
+pub(crate) fn keyring(path: &Path, text: &str, cluster: &str) -> Result<Keyring, KeyError> {
     let wrong = |error| KeyError { path: path.to_owned(), kind: KeyErrorKind::Keys(error) };
     KeyFile::parse(path, text)?.keyring(cluster).map_err(wrong)
 }
