@@ -5,6 +5,7 @@
 //! | [`clock`] | the only place where a clock is read |
 //! | [`log`] | log lines that never make the daemon wait |
 //! | [`realtime`] | real-time priority and locked memory |
+//! | `account` | giving up root |
 //! | [`service_manager`] | readiness and watchdog messages to systemd |
 //! | `persist`, `private` | files that survive a crash whole, and files that hold secrets |
 //! | `error_text` | an error of the system, as it stands in messages |
@@ -14,6 +15,7 @@
 //! | `worker` | a thread for system calls that may wait |
 //! | `sys` | every call without a safe wrapper; the only unsafe code |
 
+pub(crate) mod account;
 pub mod clock;
 mod error_text;
 pub mod log;

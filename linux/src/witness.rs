@@ -13,6 +13,7 @@ mod listener;
 mod paths;
 mod requests;
 mod served;
+mod storage;
 
 use std::net::SocketAddr;
 use std::os::fd::AsFd;
@@ -29,13 +30,15 @@ use nix::sys::signalfd::{SfdFlags, SignalFd};
 use self::clusters::Clusters;
 use self::listener::Listener;
 use self::served::ServedCluster;
+use self::storage::{KeyText, READ_KEYS};
 use crate::control::server::Control;
 use crate::net::connections::note;
 use crate::process::SET_BACK;
+use crate::process::executor::Executor;
 use crate::process::executor::message::Reply;
-use crate::process::executor::{self, Executor};
 use crate::settings::witness::WitnessSettings;
 use crate::settings::{LoadError, key};
+use crate::system::account::Account;
 use crate::system::clock::{self, Timer};
 use crate::system::error_text;
 use crate::system::log::{Level, Logger};
@@ -85,7 +88,13 @@ pub fn run(options: Options) -> Result<(), WitnessError> {
     let mut settings = WitnessSettings::load(&options.file).map_err(WitnessError::Settings)?;
     settings.state_dir = options.state_dir.unwrap_or(settings.state_dir);
     settings.control = options.control.unwrap_or(settings.control);
+    let account = Account::wanted().map_err(refused)?;
     let mut server = Server::prepare(&settings)?;
+    if let Some(account) = account {
+        // No frame has been read yet. From here on, only the executor can open files.
+        account.enter().map_err(refused)?;
+        server.obtained.handle_lost_rights();
+    }
     server.run()
 }
 
@@ -94,6 +103,8 @@ struct Server {
     clusters: Clusters,
     /// Whether a frame has proved that this machine was set back to an earlier state.
     is_set_back: bool,
+    /// Whether the executor has yet to be asked to read the keys again.
+    wants_keys: bool,
     executor: Executor,
     logger: Logger,
     notifier: Option<Notifier>,
@@ -136,7 +147,7 @@ impl Server {
         let now = clock::now();
         let clusters = Clusters::new(settings, now)?;
         // The executor is started before the sockets are opened, or else it would inherit them.
-        let started = executor::start("witness", None).map_err(refused)?;
+        let (executor, logger) = storage::start(settings).map_err(refused)?;
         let mut sockets = Vec::new();
         for address in &settings.listen {
             sockets.push(listen(*address)?);
@@ -149,8 +160,9 @@ impl Server {
             sockets,
             clusters,
             is_set_back: false,
-            executor: started.daemon,
-            logger: started.logger,
+            wants_keys: false,
+            executor,
+            logger,
             notifier,
             signals,
             timer,
@@ -193,6 +205,7 @@ impl Server {
                 self.control.end("the quorum server stops after a signal", now);
                 return Ok(());
             }
+            self.wants_keys = self.wants_keys && self.executor.submit(&READ_KEYS).is_err();
             let set_back = self.is_set_back.then_some(SET_BACK);
             let no_executor = self.executor.is_gone().then_some(NO_EXECUTOR);
             if let Some(why) = set_back.or(no_executor) {
@@ -278,6 +291,11 @@ impl Server {
 
     fn handle_replies(&mut self, now: Instant) {
         while let Some(reply) = self.executor.poll_reply() {
+            if let Reply::Worked { id, part, .. } = &reply
+                && let Ok(text) = postcard::from_bytes(part)
+            {
+                self.take_keys(*id as usize, text);
+            }
             let Reply::Persisted { id, failure } = reply else { continue };
             if let Some(served) = self.clusters.touch(ServedCluster::place_of_job(id))
                 && let Some(told) = served.handle_saved(id, failure, now)
@@ -293,33 +311,30 @@ impl Server {
         while let Ok(Some(signal)) = self.signals.read_signal() {
             match i32::try_from(signal.ssi_signo).map(Signal::try_from) {
                 Ok(Ok(Signal::SIGTERM | Signal::SIGINT)) => is_asked = true,
-                Ok(Ok(Signal::SIGHUP)) => self.reload_keys(),
+                Ok(Ok(Signal::SIGHUP)) => self.wants_keys = true,
                 _ => {}
             }
         }
         is_asked
     }
 
-    fn reload_keys(&mut self) {
-        for served in &mut self.clusters.all {
-            let name = &served.settings.name;
-            match key::load(&served.settings.key_file, name) {
+    fn take_keys(&mut self, place: usize, text: KeyText) {
+        let Some(served) = self.clusters.all.get_mut(place) else { return };
+        let name = &served.settings.name;
+        let log =
+            |level, what: &str| self.logger.write(level, format_args!("cluster {name}: {what}"));
+        let why = match text {
+            KeyText::Unread { log_line } => log_line,
+            KeyText::Read(text) => match key::keyring(&served.settings.key_file, &text, name) {
+                Err(error) => error.to_string(),
                 Ok(keyring) => {
                     let (verb, signer) = (key::verb(&keyring), keyring.signer().0);
                     served.witness.set_keyring(keyring);
-                    self.logger.write(
-                        Level::Info,
-                        format_args!("cluster {name}: {verb} with key {signer}"),
-                    );
+                    return log(Level::Info, &format!("{verb} with key {signer}"));
                 }
-                Err(error) => {
-                    self.logger.write(
-                        Level::Error,
-                        format_args!("cluster {name}: the old keys stay in use: {error}"),
-                    );
-                }
-            }
-        }
+            },
+        };
+        log(Level::Error, &format!("the old keys stay in use: {why}"));
     }
 
     fn notify_manager(&mut self, now: Instant) {

@@ -8,7 +8,7 @@ use std::num::NonZeroUsize;
 use std::{fmt, fs, io};
 
 use nix::errno::Errno;
-use nix::sys::mman::{MlockAllFlags, mlockall};
+use nix::sys::mman::{MlockAllFlags, mlockall, munlockall};
 use nix::sys::prctl::set_timerslack;
 use nix::sys::resource::{RLIM_INFINITY, Resource, getrlimit, setrlimit};
 
@@ -25,6 +25,16 @@ pub struct Obtained {
     pub timers: Result<(), String>,
     /// Whether it is the last to be ended when memory runs out; why not.
     pub survival: Result<(), String>,
+}
+
+impl Obtained {
+    /// Unlocks the memory if only a capability allowed the lock, which the process has given up.
+    pub(crate) fn handle_lost_rights(&mut self) {
+        self.memory = lock_memory();
+        if self.memory.is_err() {
+            let _unlocked = munlockall();
+        }
+    }
 }
 
 /// When a thread runs.
