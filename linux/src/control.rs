@@ -5,6 +5,7 @@
 //! | [`protocol`] | requests and responses |
 //! | [`server`], [`client`] | both ends of the socket |
 //! | [`follow`] | the present state of a daemon, all the time |
+//! | `relay` | a socket that passes on only what the web page may ask |
 //! | [`report`] | the answer to `status`: the state of a daemon, its peers and its groups |
 //! | [`summary`] | what a person wants to know first, for every display |
 //! | [`verdict`] | what a report means: GOOD, DEGRADED or DOWN, and why |
@@ -18,6 +19,7 @@ mod feed;
 pub mod follow;
 pub mod notice;
 pub mod protocol;
+pub(crate) mod relay;
 pub mod report;
 pub mod server;
 pub mod summary;

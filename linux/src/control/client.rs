@@ -135,8 +135,8 @@ impl Conversation {
                 break;
             }
         }
-        let answer: Versioned<Response> =
-            serde_json::from_slice(&line).map_err(|_| Kind::NotOurs)?;
+        let answer: Versioned<Response> = serde_json::from_slice(&line)
+            .map_err(|_| serde_json::from_slice(&line).map_or(Kind::NotOurs, Kind::Relayed))?;
         let line = String::from_utf8(line).map_err(|_| Kind::NotOurs)?;
         let response = (answer.version == VERSION).then_some(answer.message);
         response.map(|response| ReceivedLine { line, response }).ok_or(Kind::NotOurs)
@@ -172,8 +172,16 @@ enum Kind {
     HungUp,
     /// This program does not understand the answer.
     NotOurs,
+    /// A relay has got no answer.
+    Relayed(Unanswered),
     /// Anything else.
     Io(io::Error),
+}
+
+/// What a relay sends in place of an answer: its own [`AskError`], as people read it.
+#[derive(Debug, serde::Serialize, serde::Deserialize)]
+pub(super) struct Unanswered {
+    pub(super) message: String,
 }
 
 impl From<io::Error> for Kind {
@@ -229,6 +237,7 @@ impl fmt::Display for AskError {
                      upgraded"
                 )
             }
+            Kind::Relayed(Unanswered { message }) => formatter.write_str(message),
             Kind::Io(error) => write!(formatter, "ask the daemon at {path}: {}", error_text(error)),
         }
     }

@@ -3,10 +3,10 @@
 //! Exit status: 1 failure, 2 wrong usage.
 #![expect(clippy::print_stderr, reason = "a command talks to whoever gave it")]
 
-use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, TcpListener};
 use std::path::PathBuf;
 use std::process::ExitCode;
+use std::{io, process, thread};
 
 use clap::Parser;
 use socket2::{Domain, Socket, Type};
@@ -17,6 +17,8 @@ use super::server::Server;
 use super::site::Site;
 use super::token::Token;
 use crate::control::follow::Follower;
+use crate::control::relay::{Access, Relay};
+use crate::system::account::Account;
 use crate::system::error_text;
 
 /// The port of the page.
@@ -57,6 +59,8 @@ Examples:
   lifesign-web --token-file /var/lib/lifesign/web-token
   lifesign-web --listen 10.77.0.1:6941 --read-only-to-all
 
+Started by root, it runs as the user that the environment variable LIFESIGN_USER names.
+
 Exit status: 1 failure, 2 wrong usage.";
 
 /// Runs the program, and returns its exit status.
@@ -80,15 +84,23 @@ pub fn main() -> ExitCode {
 }
 
 fn run(arguments: Arguments) -> Result<(), String> {
+    let account = Account::wanted().map_err(|error| error.to_string())?;
     let token = arguments.token_file.map(|path| {
         let path = std::path::absolute(&path).unwrap_or(path);
         Token::load(&path)
     });
     let token = token.transpose()?;
+    let access = if token.is_some() { Access::Act } else { Access::Read };
+    // Before the ports are opened, which it would inherit.
+    let relay = account.map(|_| Relay::start(&arguments.control, access)).transpose();
+    let relay = relay.map_err(|error| format!("start the relay: {}", error_text(&error)))?;
     let listeners = listen(&arguments.listen)?;
+    account.map(Account::enter).transpose().map_err(|error| error.to_string())?;
+    let control = relay.as_ref().map_or(&arguments.control, |relay| &relay.path);
     let failed = |error| format!("start a thread: {}", error_text(&error));
-    let follower = Follower::start(&arguments.control).map_err(failed)?;
-    let actions = Actions::start(&arguments.control).map_err(failed)?;
+    let follower = Follower::start(control).map_err(failed)?;
+    let actions = Actions::start(control).map_err(failed)?;
+    relay.map(end_with).transpose().map_err(failed)?;
     for listener in &listeners {
         if let Ok(address) = listener.local_addr() {
             eprintln!("listening at http://{address}");
@@ -97,6 +109,16 @@ fn run(arguments: Arguments) -> Result<(), String> {
     let site = Site::new(Names::new(arguments.name), token);
     let server = Server::new(listeners, follower, actions, site);
     server.run().map_err(|errno| format!("wait for browsers: {}", errno.desc()))
+}
+
+/// Ends the program when its relay ends: only root can start another one.
+fn end_with(relay: Relay) -> io::Result<()> {
+    let wait = || {
+        relay.await_end();
+        eprintln!("error: the relay to the daemon has ended; start lifesign-web again");
+        process::exit(1)
+    };
+    thread::Builder::new().name("relay".into()).spawn(wait).map(drop)
 }
 
 /// How many clients may wait in the kernel's queue: a flood of them is no reason to keep a browser

@@ -21,7 +21,12 @@ struct Page {
 
 impl Page {
     fn open(daemon: &Daemon, options: &[&str]) -> Self {
+        Self::open_as("", daemon, options)
+    }
+
+    fn open_as(user: &str, daemon: &Daemon, options: &[&str]) -> Self {
         let mut child = Command::new(PROGRAM)
+            .env("LIFESIGN_USER", user)
             .args(["--listen", "127.0.0.1:0", "--control"])
             .arg(daemon.path("control"))
             .args(options)
@@ -287,4 +292,27 @@ fn wrong_usage_and_a_port_in_use_are_one_line() {
     }
     let wrong = Command::new(PROGRAM).args(["--listen", "nowhere"]).output().unwrap();
     assert_eq!(wrong.status.code(), Some(2));
+}
+
+#[test]
+fn a_page_that_has_given_up_root_shows_and_acts_through_its_relay() {
+    if !nix::unistd::geteuid().is_root() {
+        lifesign_test_runner::needs::skip("other users need root; run the tests as root");
+    }
+    let mut daemon = Daemon::start("relayed", good());
+    let file = daemon.path("token");
+    let page = Page::open_as("6941", &daemon, &["--token-file", file.to_str().unwrap()]);
+    assert!(page.get("/status.json").contains("alpha"));
+    let status = fs::read_to_string(format!("/proc/{}/status", page.child.id())).unwrap();
+    assert!(status.contains("Uid:\t6941\t6941\t6941"), "{status}");
+    let header = format!("Authorization: Bearer {}\r\n", fs::read_to_string(file).unwrap().trim());
+    let act = || page.ask("POST /actions", &header, "action=standby");
+    assert_eq!((act().0, daemon.orders().len()), (202, 1));
+    daemon.end();
+    let (status, answer) = act();
+    assert!(status == 503 && answer.contains(daemon.path("control").to_str().unwrap()), "{answer}");
+
+    let refused = Command::new(PROGRAM).env("LIFESIGN_USER", "no-such").output().unwrap();
+    assert_eq!(refused.status.code(), Some(1));
+    assert!(String::from_utf8_lossy(&refused.stderr).contains("has no user"), "{refused:?}");
 }
