@@ -1,4 +1,5 @@
 # Nothing here restarts the daemon: that would move its groups.
+# Keys and settings are written with `diff: false`, or --diff would print their secrets.
 - name: Install the package
   ansible.builtin.include_tasks: install.yml
   when: lifesign_package | length > 0
@@ -18,6 +19,7 @@
     owner: root
     group: root
     mode: "0600"
+  diff: false
   notify: Read the key again
 
 - name: Set up the quorum server

@@ -6,6 +6,7 @@
     group: root
     mode: "0600"
     validate: lifesign check %s
+  diff: false
 
 - name: Look for present settings
   ansible.builtin.stat:
@@ -30,6 +31,7 @@
     owner: root
     group: root
     mode: "0600"
+  diff: false
   when: not lifesign_present.stat.exists or lifesign_has_new_programs
   notify: Read the settings again
 

@@ -6,6 +6,7 @@
     group: root
     mode: "0600"
     validate: lifesign check %s
+  diff: false
   register: lifesign_witness_written
 
 - name: Look whether the quorum server runs
