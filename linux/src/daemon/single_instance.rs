@@ -16,6 +16,7 @@
 use std::fs::{self, File};
 use std::io;
 use std::os::fd::{AsRawFd, OwnedFd};
+use std::os::unix::fs::{OpenOptionsExt, PermissionsExt};
 use std::path::Path;
 
 use lifesign_core::time::{Duration, Instant};
@@ -47,7 +48,9 @@ pub(super) fn lock(
     };
     fs::create_dir_all(state_dir).map_err(|error| fails(error, state_dir))?;
     let path = state_dir.join(format!("{name}.lock"));
-    let file = File::options().create(true).write(true).truncate(false).open(&path);
+    let file = File::options().create(true).write(true).truncate(false).mode(0o600).open(&path);
+    // Whoever can read it can take the lock, and earlier versions let everybody.
+    let file = file.inspect(|file| _ = file.set_permissions(fs::Permissions::from_mode(0o600)));
     // A disk that cannot be written is no reason not to vote, nor to keep quiet about it.
     let file = file.or_else(|error| match error.kind() {
         io::ErrorKind::ReadOnlyFilesystem | io::ErrorKind::StorageFull => {

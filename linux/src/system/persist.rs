@@ -4,7 +4,7 @@
 use std::ffi::OsString;
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, Write};
-use std::os::unix::fs::{OpenOptionsExt, PermissionsExt};
+use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 
 use super::error_text;
@@ -36,15 +36,14 @@ fn write_beside(path: &Path, contents: &[u8]) -> io::Result<()> {
     put_in_place(&new_path, path).inspect_err(|_| _ = fs::remove_file(&new_path))
 }
 
-/// Writes beside the file at `path` what is to take its place, with the same rights. A full disk
+/// Writes beside the file at `path` what is to take its place, for its owner alone. A full disk
 /// shows here, before anything has changed.
 ///
 /// # Errors
 ///
 /// What failed, with the file's name.
 pub fn prepare(path: &Path, contents: &[u8]) -> Result<(), String> {
-    let mode = fs::metadata(path).map_or(0o600, |known| known.permissions().mode() & 0o777);
-    write_new(&with_ending(path, ".new"), contents, mode)
+    write_new(&with_ending(path, ".new"), contents, 0o600)
         .map_err(|error| format!("write {}: {}", path.display(), error_text(&error)))
 }
 
@@ -55,9 +54,9 @@ pub fn prepare(path: &Path, contents: &[u8]) -> Result<(), String> {
 ///
 /// What failed, with the file's name. The file is as it was.
 pub fn install(path: &Path) -> Result<(), String> {
-    let copied = match fs::copy(path, with_ending(path, ".old")) {
-        Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
-        Ok(_) | Err(_) => Ok(()),
+    let copied = match fs::read(path) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
+        read => read.and_then(|old| write_new(&with_ending(path, ".old"), &old, 0o600)),
     };
     copied
         .and_then(|()| put_in_place(&with_ending(path, ".new"), path))
@@ -92,6 +91,8 @@ pub(crate) fn with_ending(path: &Path, ending: &str) -> PathBuf {
 mod tests {
     use std::os::unix::fs::symlink;
 
+    use std::os::unix::fs::PermissionsExt;
+
     use super::*;
 
     #[test]
@@ -115,7 +116,9 @@ mod tests {
         assert_eq!(fs::read(&path).unwrap(), b"old \xff");
         install(&path).unwrap();
         assert_eq!(fs::read(&path).unwrap(), b"new");
-        assert_eq!(fs::metadata(&path).unwrap().permissions().mode() & 0o777, 0o640);
+        for file in [&path, &with_ending(&path, ".old")] {
+            assert_eq!(fs::metadata(file).unwrap().permissions().mode() & 0o777, 0o600);
+        }
         assert_eq!(fs::read(with_ending(&path, ".old")).unwrap(), b"old \xff");
         assert!(install(&path).is_err(), "there is no other one");
         assert_eq!(fs::read(&path).unwrap(), b"new");

@@ -46,7 +46,7 @@ pub fn run(
         .map_err(|mistakes| InitError::Settings(LoadError::Wrong(mistakes)))?;
     let key = new_key()?;
     let may_replace = places.may_replace;
-    let settings = NewFile { path: file.clone(), text, mode: 0o644, may_replace };
+    let settings = NewFile { path: file.clone(), text, mode: 0o600, may_replace };
     let path = places.key_file.clone();
     let key = NewFile { path, text: key.text(), mode: 0o600, may_replace };
     let files: Vec<NewFile> =
@@ -273,7 +273,7 @@ impl Handover<'_> {
             return Ok(text);
         }
         Settings::parse(&path.to_string(), &new_text).map_err(|wrong| wrong.to_string())?;
-        rewrite(self.file, &new_text, 0o644)?;
+        rewrite(self.file, &new_text, 0o600)?;
         for waiting in self.waiting.iter_mut().filter(|name| **name == self.plan.names[1]) {
             waiting.clone_from(&plan.names[1]);
         }
