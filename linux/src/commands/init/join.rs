@@ -196,7 +196,7 @@ impl Taken {
         let key = NewFile { path, text: key.text(), mode: 0o600, may_replace };
         let (path, text) = (self.file.clone(), self.text.clone());
         let may_replace = may_replace || self.is_further;
-        let settings = NewFile { path, text, mode: 0o644, may_replace };
+        let settings = NewFile { path, text, mode: 0o600, may_replace };
         let unit = steps::missing_unit(&self.file);
         let files: Vec<NewFile> = [key, settings].into_iter().chain(unit).collect();
         Ok(write_all(&files)?)
