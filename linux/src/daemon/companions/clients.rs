@@ -174,7 +174,12 @@ impl Program {
         let name = settings.user.as_ref();
         let found = name.and_then(|name| users.iter().find(|(user, _)| user == name));
         let identity = match found {
-            None => None,
+            None if name.is_none() => None,
+            None => {
+                let why = "it is not started: this server's own file does not run it here";
+                life.give_up(why.to_owned(), now);
+                None
+            }
             Some((_, Ok(identity))) => identity.clone(),
             Some((_, Err(error))) => {
                 life.give_up(format!("it is not started: {error}"), now);
@@ -396,5 +401,18 @@ mod tests {
         assert!(life.alert().is_some());
         life.look(due + QUICK);
         assert_eq!((life.alert(), life.poll_timeout()), (None, None));
+    }
+
+    #[test]
+    fn a_user_that_was_not_looked_up_is_not_root() {
+        let client = Client {
+            name: "mon".to_owned(),
+            command: vec!["/mon".to_owned()],
+            user: Some("nobody".to_owned()),
+            nodes: Vec::new(),
+            stop_limit: QUICK,
+        };
+        let program = Program::new(1, &client, &Users::new(), Instant::ZERO);
+        assert_eq!(program.life.state, State::GivenUp);
     }
 }
