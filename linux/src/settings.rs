@@ -28,6 +28,8 @@
 //! | `notify` | who is informed of events |
 //! | `client` | programs that run beside the daemon |
 //! | [`ready`] | what has to work on a server for a group |
+//! | `invocation` | `user` and `secrets` of a command |
+//! | `redact` | what may be a password, and is not shown |
 //! | [`change`] | what of a changed file may be in force at once |
 //! | `joint` | what a server runs with while the settings of the cluster change |
 //! | `programs` | what a server runs only if its own file names it |
@@ -45,6 +47,7 @@ pub mod change;
 pub(crate) mod client;
 mod document;
 pub(crate) mod fence;
+pub(crate) mod invocation;
 mod joint;
 pub mod key;
 pub mod line;
@@ -62,6 +65,7 @@ mod place;
 pub mod profile;
 mod programs;
 pub mod ready;
+pub(crate) mod redact;
 mod replica;
 mod resources;
 pub mod routing;

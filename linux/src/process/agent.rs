@@ -50,6 +50,7 @@ use lifesign_core::time::Duration;
 use self::convention::{Convention, Judgement};
 use crate::process::executor::message::{Command, Outcome};
 use crate::process::executor::{GRACE, OUTPUT_LEN_MAX};
+use crate::settings::invocation::Invocation;
 use crate::settings::model::agent::OCF_ROOTS;
 use crate::settings::{Group, Service, Settings};
 use crate::system::error_text;
@@ -124,7 +125,7 @@ impl Places {
 impl Service {
     /// Returns how it is started. Where that differs, another program may be meant.
     pub(crate) fn program(&self) -> (&[String], &[(String, String)], Convention) {
-        (&self.start, &self.environment, self.convention)
+        (Invocation::split(&self.start).1, &self.environment, self.convention)
     }
 }
 
@@ -181,7 +182,9 @@ pub fn command(service: &Service, action: Action, call: &Call<'_>) -> Option<Com
 
 /// Judges what came of `action` of `service`.
 pub(crate) fn judge(service: &Service, action: Action, how: (&Outcome, &str)) -> Judgement {
-    let judgement = convention::judge(service.convention, action, how.0, how.1);
+    let mut judgement = convention::judge(service.convention, action, how.0, how.1);
+    // What is not installed cannot run. What has only lost the file of a secret can.
+    judgement.is_missing &= Invocation::split(&service.stop).0.secrets.is_empty();
     if service.replica.is_some() { promotable::judge(judgement, action, how.0) } else { judgement }
 }
 
@@ -342,5 +345,15 @@ mod tests {
             let left = limit(&service, action, Duration::from_millis(elapsed_ms));
             assert_eq!(left, Duration::from_millis(expected_ms), "{action:?} after {elapsed_ms}");
         }
+    }
+
+    #[test]
+    fn a_lost_secret_does_not_show_that_a_service_is_down() {
+        let is_missing = |more: &str| {
+            let service = service(&format!("start = [\"/up\"]\nstop = [\"/down\"]\n{more}"));
+            judge(&service, Action::Stop, (&Outcome::NotStarted(String::new()), "")).is_missing
+        };
+        assert!(is_missing(""));
+        assert!(!is_missing("secrets = { WORD = \"/word\" }"));
     }
 }

@@ -9,6 +9,14 @@ use std::time::Duration;
 
 pub use crate::settings::webhook::Address;
 
+/// Where `lifesign post` finds path and query: every user can read a command line.
+pub(crate) const PATH_VARIABLE: &str = "LIFESIGN_WEBHOOK_PATH";
+
+/// Returns `address` with the path that the environment has, if it has one.
+pub(crate) fn completed(address: Address) -> Address {
+    Address { path: std::env::var(PATH_VARIABLE).unwrap_or(address.path), ..address }
+}
+
 /// Posts `body`, which is JSON, and waits for the answer.
 ///
 /// # Errors

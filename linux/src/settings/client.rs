@@ -5,6 +5,7 @@ use lifesign_core::time::Duration;
 use serde::{Deserialize, Serialize};
 use toml::Spanned;
 
+use super::invocation::Invocation;
 use super::members::{Members, Names};
 use super::mistake::Mistakes;
 use super::resources::read_command;
@@ -44,6 +45,8 @@ pub(super) fn read(top: &mut Table<'_>, members: &Members, mistakes: &mut Mistak
             table.missing("command", "[\"/usr/local/bin/..\"]", mistakes);
         }
         let command = read_command(&mut table, "command", mistakes);
+        let invocation = Invocation::read_secrets(&mut table, mistakes);
+        let command = command.map(|words| invocation.join(&words));
         let user = table.parsed("user", mistakes, user_of).map(Spanned::into_inner);
         let nodes = read_nodes(&mut table, members, mistakes);
         let limit = table.parsed("stop_limit", mistakes, value::span);
@@ -65,7 +68,7 @@ fn read_nodes(table: &mut Table<'_>, members: &Members, mistakes: &mut Mistakes)
 }
 
 /// Returns the user that is called `text`, which need not be known on this machine.
-fn user_of(text: &str) -> Result<String, Misfit> {
+pub(super) fn user_of(text: &str) -> Result<String, Misfit> {
     if is_user(text) {
         Ok(text.to_owned())
     } else {

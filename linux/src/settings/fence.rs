@@ -10,6 +10,7 @@ use toml::Spanned;
 
 use super::agent::{check_length, is_file_name};
 use super::document::unknown_word;
+use super::invocation::check_secret_file;
 use super::mistake::Mistakes;
 use super::model::agent::Parameter;
 use super::model::fence::{Fence, Kind, LINE_LIMIT};
@@ -105,7 +106,6 @@ fn read_told(
         mistakes,
         |name, text, mistakes| {
             if is_secret(name) {
-                mistakes.hide(text.span());
                 mistakes
                 .add(text.span(), format!("`{}` does not belong into the settings", printable(name)))
                 .label("whoever reads them would know it")
@@ -116,14 +116,7 @@ fn read_told(
         },
     );
     let secrets = read_pairs(table, ("secrets", is_plug_in), mistakes, |_, text, mistakes| {
-        if let Err(misfit) = value::path(text.get_ref()) {
-            // It may be the secret itself.
-            mistakes.hide(text.span());
-            mistakes
-                .add(text.span(), "a secret is the path of a file")
-                .label(misfit.why)
-                .hint("write the secret into a file of mode 600, and its absolute path here");
-        }
+        check_secret_file(text, mistakes);
     });
     for secret in &secrets {
         if let Some(twice) = parameters.iter().find(|other| other.name == secret.name) {

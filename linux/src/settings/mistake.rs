@@ -5,6 +5,8 @@ use core::ops::Range;
 
 use annotate_snippets::{AnnotationKind, Group, Level, Renderer, Snippet};
 
+use super::redact::source::redacted;
+
 /// One mistake: what is wrong, where, and how to cure it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Mistake {
@@ -85,13 +87,6 @@ impl Mistakes {
         Self { path: path.to_owned(), source: source.to_owned(), list: Vec::new() }
     }
 
-    /// Shows stars for what stands at `span`, in bytes, wherever its line is shown.
-    pub(crate) fn hide(&mut self, span: Range<usize>) {
-        let span = within(&self.source, &span);
-        let stars = "*".repeat(span.len());
-        self.source.replace_range(span, &stars);
-    }
-
     /// Adds a mistake at `span`, in bytes, and returns it for what else there is to say.
     pub(crate) fn add(&mut self, span: Range<usize>, title: impl Into<String>) -> &mut Mistake {
         self.list.push(Mistake {
@@ -110,6 +105,7 @@ impl Mistakes {
             Some(value) if self.list.is_empty() => Ok(value),
             _ => {
                 self.list.sort_by_key(|mistake| mistake.span.start);
+                self.source = redacted(&self.source);
                 Err(self)
             }
         }

@@ -25,8 +25,8 @@ use serde::{Deserialize, Serialize};
 use self::agent::{Agent, Convention};
 use self::fence::Fence;
 use super::profile::Profile;
-use super::ready::Check;
-use super::{Callers, Client, Link, Network, Target, Watchdog, safety};
+use super::ready::{Check, Probe};
+use super::{Callers, Client, Link, Network, Target, Watchdog, Way, safety};
 use crate::net::address::ServiceAddress;
 use crate::net::address::lease::EnforcerChoice;
 use crate::net::address::mac::{GroupMac, MacPlan};
@@ -178,6 +178,18 @@ pub struct Replica {
     pub score: Option<Vec<String>>,
 }
 
+impl Service {
+    /// Returns all of its commands.
+    pub(super) fn commands_mut(&mut self) -> Vec<&mut Vec<String>> {
+        let mut all = vec![&mut self.start, &mut self.stop];
+        all.extend(&mut self.monitor);
+        if let Some(Replica { start, stop, follow, score }) = &mut self.replica {
+            all.extend([start, stop].into_iter().chain(follow).chain(score));
+        }
+        all
+    }
+}
+
 impl Group {
     /// Returns its promotable service, which is the first, if it has one.
     #[must_use]
@@ -285,5 +297,27 @@ impl Settings {
     /// Returns every group with its id.
     pub fn groups(&self) -> impl Iterator<Item = (GroupId, &Group)> {
         GroupId::all().zip(&self.groups).filter(|(_, group)| !group.name.is_empty())
+    }
+
+    /// Returns the commands of services, checks, hooks and clients: all, or those of one `node`.
+    pub(crate) fn commands_mut(&mut self, node: Option<NodeId>) -> Vec<&mut Vec<String>> {
+        let mut all = Vec::new();
+        let groups = self.groups.iter_mut();
+        for group in groups.filter(|it| node.is_none_or(|node| it.prefer.contains(&node))) {
+            all.extend(group.services.iter_mut().flat_map(Service::commands_mut));
+            for check in &mut group.ready {
+                if let Probe::Command(words) = &mut check.probe {
+                    all.push(words);
+                }
+            }
+        }
+        for target in &mut self.notify {
+            if let Way::Command(words) = &mut target.way {
+                all.push(words);
+            }
+        }
+        let clients = self.clients.iter_mut().filter(|it| node.is_none_or(|node| it.runs_on(node)));
+        all.extend(clients.map(|client| &mut client.command));
+        all
     }
 }

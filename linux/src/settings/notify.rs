@@ -4,8 +4,8 @@ use lifesign_core::time::Duration;
 use serde::{Deserialize, Serialize};
 use toml::Spanned;
 
+use super::invocation;
 use super::mistake::Mistakes;
-use super::resources::read_command;
 use super::table::{Misfit, Table};
 use super::value;
 use super::webhook::Address;
@@ -66,7 +66,7 @@ pub enum Way {
 pub(super) fn read(top: &mut Table<'_>, mistakes: &mut Mistakes) -> Vec<Target> {
     let mut targets = Vec::new();
     for mut table in top.tables("notify", MOST_TARGETS, mistakes) {
-        let command = read_command(&mut table, "command", mistakes).map(Way::Command);
+        let command = invocation::read(&mut table, mistakes).map(Way::Command);
         let mail = table.parsed("mail", mistakes, mail_address);
         let webhook = table.parsed("webhook", mistakes, webhook_address);
         let events = read_events(&mut table, mistakes);

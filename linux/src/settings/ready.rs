@@ -12,10 +12,9 @@ use toml::Spanned;
 
 use super::members::Members;
 use super::mistake::Mistakes;
-use super::resources::read_command;
 use super::table::{Misfit, Table};
 use super::webhook::Address;
-use super::{link, value};
+use super::{invocation, link, value};
 
 /// A check that is tried on every server which may have the group, all the time.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -54,15 +53,16 @@ pub enum Probe {
 }
 
 impl Probe {
-    /// Returns what is looked at on node `me`, for people.
+    /// Returns what is looked at on node `me`, for people: without arguments or the path of a URL,
+    /// which may be secret.
     #[must_use]
     pub fn name(&self, me: NodeId) -> String {
         match self {
-            Self::Command(words) => format!("command {}", words.join(" ")),
+            Self::Command(words) => format!("command {}", invocation::program(words)),
             Self::Process(name) => format!("process {name}"),
             Self::Unit(unit) => format!("unit {unit}"),
             Self::Tcp(address) => format!("tcp {address}"),
-            Self::Http(address) => address.to_string(),
+            Self::Http(address) => address.server(),
             Self::File(path) => format!("file {}", path.display()),
             Self::Adapter(names) => {
                 format!("adapter {}", names.get(me.index()).map_or("", String::as_str))
@@ -156,7 +156,7 @@ fn read_probe(table: &mut Table<'_>, members: &Members, mistakes: &mut Mistakes)
         let keys = SUBJECTS.join("`, `");
         mistakes.add(table.span(), title).hint(format!("write one of `{keys}`"));
     }
-    let command = read_command(table, "command", mistakes).map(Probe::Command);
+    let command = invocation::read(table, mistakes).map(Probe::Command);
     let mut parsed = |key, parse: fn(&str) -> Result<Probe, Misfit>| {
         table.parsed(key, mistakes, parse).map(Spanned::into_inner)
     };
@@ -241,13 +241,13 @@ mod tests {
     #[test]
     fn each_check_looks_at_one_thing() {
         for (keys, name, fall) in [
-            ("command = [\"/bin/look\", \"-q\"]", "command /bin/look -q", 2),
+            ("command = [\"/bin/look\", \"-q\"]", "command /bin/look", 2),
             ("process = \"haproxy\"", "process haproxy", 1),
             ("unit = \"nginx\"", "unit nginx.service", 1),
             ("unit = \"php8.4-fpm\"", "unit php8.4-fpm.service", 1),
             ("tcp = \"53\"", "tcp 127.0.0.1:53", 2),
             ("tcp = \"[::1]:53\"", "tcp [::1]:53", 2),
-            ("http = \"http://localhost:81/up\"", "http://localhost:81/up", 2),
+            ("http = \"http://localhost:81/up\"", "http://localhost:81", 2),
             ("file = \"/run/ready\"", "file /run/ready", 1),
             ("adapter = \"eth1\"", "adapter eth1", 1),
             ("adapter = { alpha = \"eth2\", beta = \"eth3\" }", "adapter eth2", 1),

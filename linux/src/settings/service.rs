@@ -3,6 +3,7 @@
 use lifesign_core::time::Duration;
 use toml::Spanned;
 
+use super::invocation::Invocation;
 use super::members::{Members, Names};
 use super::mistake::Mistakes;
 use super::model::LeftOut;
@@ -60,6 +61,7 @@ pub(super) fn read(
             replica: None,
         };
         replica::read(&mut table, agent.as_ref(), &mut service, mistakes);
+        read_secrets(&mut table, &mut service, mistakes);
         if let Some(agent) = agent {
             let instance = instance(group, &service.name);
             agent::check_instance(&agent, instance, instances, mistakes);
@@ -92,4 +94,16 @@ fn read_commands(table: &mut Table<'_>, mistakes: &mut Mistakes) -> [Option<Vec<
         table.missing(key, "[\"/usr/sbin/service\", \"..\"]", mistakes);
     }
     ["start", "stop", "monitor"].map(|key| read_command(table, key, mistakes))
+}
+
+/// Gives the `secrets` of a service to each of its commands.
+fn read_secrets(table: &mut Table<'_>, service: &mut Service, mistakes: &mut Mistakes) {
+    if table.has("agent") {
+        let hint = "use `parameters`, which an `ocf` agent gets in its environment";
+        return table.refuse("secrets", "a service with an `agent`", hint, mistakes);
+    }
+    let invocation = Invocation::read_secrets(table, mistakes);
+    for words in service.commands_mut() {
+        *words = invocation.join(words);
+    }
 }

@@ -6,6 +6,7 @@ use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 
 use super::mistake::{Mistakes, did_you_mean};
+use super::redact;
 
 /// What is wrong with a text, and how it should be.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -298,8 +299,9 @@ pub(super) fn parsed_of<T>(
     match parse(text.get_ref()) {
         Ok(value) => Some(Spanned::new(text.span(), value)),
         Err(misfit) => {
+            let shown = shortened(&redact::value(key, text.get_ref()));
             mistakes
-                .add(text.span(), format!("`{key}` cannot be {:?}", shortened(text.get_ref())))
+                .add(text.span(), format!("`{key}` cannot be {shown:?}"))
                 .label(misfit.why)
                 .maybe_hint(misfit.hint);
             None

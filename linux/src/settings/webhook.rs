@@ -15,6 +15,13 @@ pub struct Address {
     pub(crate) path: String,
 }
 
+impl Address {
+    /// Returns the part that may be shown. Path and query often have a token.
+    pub(crate) fn server(&self) -> String {
+        format!("http://{}", self.authority)
+    }
+}
+
 impl FromStr for Address {
     type Err = &'static str;
 

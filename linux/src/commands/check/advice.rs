@@ -14,6 +14,7 @@ use crate::net::address::mac::MacOn;
 use crate::net::address::{ServiceAddress, same_subnet};
 use crate::net::link::udp::Delivery;
 use crate::process::agent::fence::means_against;
+use crate::settings::invocation::{self, Invocation};
 use crate::settings::ready::Probe;
 use crate::settings::{Group, Link, Settings};
 use crate::system::text::list;
@@ -255,8 +256,9 @@ fn unfenced(settings: &Settings) -> Vec<String> {
 /// Returns a warning for each companion program that this machine does not have.
 fn absent_clients(settings: &Settings) -> impl Iterator<Item = String> {
     settings.clients.iter().filter_map(|client| {
-        let program = client.command.first()?;
+        let program = Invocation::split(&client.command).1.first()?;
         let is_there = Path::new(program).exists();
+        let program = invocation::program(&client.command);
         (!is_there).then(|| format!("client {}: {program} is not on this machine", client.name))
     })
 }

@@ -1,8 +1,6 @@
 //! Notifications: the targets of the settings are told of notices by the executor, and again until
 //! each has arrived.
 
-use std::path::{Path, PathBuf};
-
 use lifesign_core::time::Instant;
 
 use super::outbox::Outbox;
@@ -12,7 +10,9 @@ use crate::daemon::jobs::{Job, Jobs};
 use crate::daemon::node::Node;
 use crate::process::executor::GRACE;
 use crate::process::executor::message::{Command, Outcome, Request, last_words};
-use crate::settings::{Settings, Target, Way};
+use crate::process::webhook::PATH_VARIABLE;
+use crate::settings::model::agent::OURSELVES;
+use crate::settings::{Settings, Target, Way, invocation};
 
 /// What waits for the targets.
 #[derive(Debug)]
@@ -21,8 +21,6 @@ pub(in crate::daemon) struct Notifications {
     recipients: Vec<Recipient>,
     /// The number of the next recipient.
     next: usize,
-    /// This program, which posts to webhooks when it is told to.
-    program: PathBuf,
 }
 
 /// A target, and what waits for it.
@@ -37,11 +35,7 @@ struct Recipient {
 impl Notifications {
     /// Begins with nothing that waits for the targets of `settings`.
     pub(in crate::daemon) fn new(settings: &Settings) -> Self {
-        let mut notifications = Self {
-            recipients: Vec::new(),
-            next: 0,
-            program: std::env::current_exe().unwrap_or_else(|_| "/proc/self/exe".into()),
-        };
+        let mut notifications = Self { recipients: Vec::new(), next: 0 };
         notifications.take_up(&settings.notify);
         notifications
     }
@@ -85,11 +79,10 @@ impl Notifications {
         jobs: &mut Jobs,
         now: Instant,
     ) {
-        let Self { recipients, program, .. } = self;
         let mut has_failed = false;
-        for Recipient { number, target, outbox } in recipients {
+        for Recipient { number, target, outbox } in &mut self.recipients {
             let Some(notice) = outbox.poll(now) else { continue };
-            let command = command(target, &notice, program);
+            let command = command(target, &notice);
             let job = Job::Notify { target: *number };
             if let Err(error) = jobs.submit(job, |id| Request::Run { id, command }) {
                 outbox.handle_failed(error.to_string(), now);
@@ -127,9 +120,9 @@ impl Notifications {
         let failing = self.recipients.iter().filter_map(|Recipient { number, target, outbox }| {
             let why = outbox.failure()?;
             let name = match &target.way {
-                Way::Command(words) => words.first().cloned().unwrap_or_default(),
+                Way::Command(words) => invocation::program(words).to_owned(),
                 Way::Mail(address) => format!("mail to {address}"),
-                Way::Webhook(address) => address.to_string(),
+                Way::Webhook(address) => address.server(),
             };
             let text = format!("notify: {name}: {why}; tried again until it arrives");
             Some((Alert::Undelivered(*number), text))
@@ -149,9 +142,9 @@ impl Notifications {
     }
 }
 
-/// Returns the command that tells a target; `program` is this one.
-fn command(target: &Target, notice: &Notice, program: &Path) -> Command {
-    let program = program.to_string_lossy().into_owned();
+/// Returns the command that tells a target.
+fn command(target: &Target, notice: &Notice) -> Command {
+    let mut environment = notice.environment();
     let (arguments, input) = match &target.way {
         Way::Command(words) => (words.clone(), String::new()),
         Way::Mail(address) => {
@@ -159,12 +152,13 @@ fn command(target: &Target, notice: &Notice, program: &Path) -> Command {
             (words.to_vec(), notice.mail(address))
         }
         Way::Webhook(address) => {
-            (vec![program, "post".to_owned(), address.to_string()], notice.json())
+            environment.push((PATH_VARIABLE.to_owned(), address.path.clone()));
+            (vec![OURSELVES.to_owned(), "post".to_owned(), address.server()], notice.json())
         }
     };
     Command {
         arguments,
-        environment: notice.environment(),
+        environment,
         limit_us: target.limit.as_micros(),
         grace_us: GRACE.as_micros(),
         output_len_max: OUTPUT_LEN,
@@ -175,3 +169,17 @@ fn command(target: &Target, notice: &Notice, program: &Path) -> Command {
 
 /// How much of a command's output is kept for people, in bytes.
 const OUTPUT_LEN: u32 = 512;
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_path_of_a_webhook_is_on_no_command_line() {
+        let way = Way::Webhook("http://chat:81/hush?hush".parse().unwrap());
+        let command =
+            command(&Target { way, events: Vec::new(), limit: GRACE }, &Notice::default());
+        assert_eq!(command.arguments, [OURSELVES, "post", "http://chat:81"]);
+        assert!(command.environment.contains(&(PATH_VARIABLE.into(), "/hush?hush".into())));
+    }
+}

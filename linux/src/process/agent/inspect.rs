@@ -4,6 +4,7 @@
 //! Only what runs on this node is checked. No service is started: an OCF agent is asked for its
 //! meta-data, and systemd for the state of a unit. Fence agents are in `fences`, units in `units`.
 
+mod commands;
 mod fences;
 mod units;
 
@@ -62,6 +63,7 @@ pub fn inspect(
         }
     }
     inspector.look_at_fences(settings, me);
+    inspector.look_at_commands(settings, me, source);
     let Inspector { mistakes, advice, .. } = inspector;
     mistakes.or(Some(advice))
 }

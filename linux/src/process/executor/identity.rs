@@ -1,10 +1,14 @@
 //! The user and groups as which a command runs.
 
 use std::ffi::CString;
-use std::fmt;
+use std::os::unix::process::CommandExt;
+use std::process::Command;
+use std::{fmt, io};
 
 use nix::unistd::{Gid, Uid, User, geteuid, getgrouplist};
 use serde::{Deserialize, Serialize};
+
+use crate::system::sys;
 
 /// A user with all of its groups.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -48,6 +52,18 @@ impl Identity {
     }
 }
 
+/// Replaces this process by a program that runs as `user`. Returns only why it does not run.
+pub(crate) fn run_as(user: &str, words: &[String]) -> io::Error {
+    let [program, arguments @ ..] = words else { return io::ErrorKind::InvalidInput.into() };
+    let mut command = Command::new(program);
+    match Identity::find(user) {
+        Ok(Some(identity)) => sys::start_as(&mut command, identity.ids(), identity.all_groups()),
+        Ok(None) => {}
+        Err(unknown) => return io::Error::other(unknown),
+    }
+    command.args(arguments).exec()
+}
+
 /// The machine knows no user of this name.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NoUser(pub String);
@@ -76,5 +92,11 @@ mod tests {
         let found = Identity::find(other).unwrap().unwrap();
         assert_ne!(found.user, geteuid().as_raw());
         assert!(found.groups.contains(&found.group), "{found:?}");
+    }
+
+    #[test]
+    fn nothing_is_tried_for_an_unknown_user() {
+        let error = run_as("no-such-user", &["/no/such/program".to_owned()]);
+        assert_eq!(error.to_string(), "this machine has no user \"no-such-user\"");
     }
 }

@@ -72,11 +72,11 @@ impl Running {
     ///
     /// Why it was not started.
     pub(super) fn start(command: &Command, now: Instant) -> io::Result<Self> {
-        let (program, arguments) = command
-            .arguments
+        let told = secret::read(command)?;
+        let (program, arguments) = told
+            .words
             .split_first()
             .ok_or_else(|| io::Error::new(io::ErrorKind::InvalidInput, "no program named"))?;
-        let told = secret::read(command)?;
         let (output, writer) = io::pipe()?;
         fcntl(&output, FcntlArg::F_SETFL(OFlag::O_NONBLOCK))?;
         let mut process = bare(program, arguments, &command.environment);

@@ -1,13 +1,18 @@
 //! Secrets for commands: read from files of root, passed on, and removed from the output.
 
+use std::cmp::Reverse;
 use std::io;
 use std::path::Path;
 
-use super::message::{Command, Place};
+use super::message::{Command, Place, Secret};
+use crate::settings::invocation::Invocation;
+use crate::settings::redact::likely_secrets;
 use crate::system::private;
 
 /// A command's input and environment with its secrets in them.
 pub(super) struct Told {
+    /// The program and its arguments.
+    pub(super) words: Vec<String>,
     /// What it finds on its standard input.
     pub(super) input: Vec<u8>,
     /// What it finds in its environment besides.
@@ -21,23 +26,51 @@ pub(super) struct Told {
 /// # Errors
 /// Says which file is not there, or open to others, and shows nothing of it.
 pub(super) fn read(command: &Command) -> io::Result<Told> {
+    let (Invocation { user, secrets }, own) = Invocation::split(&command.arguments);
     let mut told = Told {
+        words: Invocation { user, secrets: Vec::new() }.join(own),
         input: command.input.clone(),
         environment: Vec::new(),
-        veil: Veil { values: Vec::new() },
+        veil: Veil { values: guessed(command) },
     };
-    for secret in &command.secrets {
+    let variables = secrets.into_iter().map(|(name, path)| Secret {
+        name: name.to_owned(),
+        path: path.to_owned(),
+        place: Place::Environment,
+    });
+    for secret in command.secrets.iter().cloned().chain(variables) {
         let value = first_line(Path::new(&secret.path)).map_err(io::Error::other)?;
         match secret.place {
             Place::Input => {
                 told.input.extend_from_slice(format!("{}={value}\n", secret.name).as_bytes());
             }
-            Place::Environment => told.environment.push((secret.name.clone(), value.clone())),
+            Place::Environment => told.environment.push((secret.name, value.clone())),
         }
         told.veil.values.push(value);
     }
+    // One may be a part of another.
+    told.veil.values.sort_by_key(|value| Reverse(value.len()));
     Ok(told)
 }
+
+/// Returns the secrets that seem to stand in the settings of `command` themselves.
+fn guessed(command: &Command) -> Vec<String> {
+    let variables = command.environment.iter().filter(|(name, _)| !name.starts_with("LIFESIGN_"));
+    let variables =
+        variables.map(|(name, value)| (name.trim_start_matches("OCF_RESKEY_"), &**value));
+    let input = str::from_utf8(&command.input).unwrap_or_default();
+    let parameters = variables.chain(input.lines().filter_map(|line| line.split_once('=')));
+    // Decisions rest on these in the output: a score, and the state that a script reports.
+    let is_answer = |value: &str| {
+        value.bytes().all(|byte| byte.is_ascii_digit())
+            || "not running".contains(&value.to_ascii_lowercase())
+    };
+    let likely = likely_secrets(&command.arguments, parameters).into_iter();
+    likely.filter(|value| value.len() >= SHORTEST && !is_answer(value)).map(str::to_owned).collect()
+}
+
+/// Anything shorter would be found in ordinary words.
+const SHORTEST: usize = 4;
 
 /// Returns the first line of a file that only root and this process's user may read.
 ///
@@ -85,7 +118,6 @@ const VEILED: &str = "***";
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::process::executor::message::Secret;
     use crate::settings::tests::Folder;
     use std::fs;
     use std::os::unix::fs::PermissionsExt;
@@ -131,5 +163,29 @@ mod tests {
         assert_eq!(veil.margin(), 4);
         assert_eq!(veil.over("-P hush: mum's the word".to_owned(), 100), "-P ***: ***'s the word");
         assert_eq!(veil.over("hush hush and more".to_owned(), 9), " and more");
+    }
+
+    #[test]
+    fn a_secret_of_the_settings_is_in_the_environment_alone() {
+        let (_folder, Command { secrets, .. }) = written("hush", 0o600);
+        let (own, user) = (["/ask".to_owned()], Some("nobody"));
+        let arguments = Invocation { user, secrets: vec![("WORD", &secrets[0].path)] }.join(&own);
+        let told = read(&Command { arguments, ..Command::default() }).unwrap();
+        assert_eq!(told.words.join(" "), "/proc/self/exe run-as --user nobody -- /ask");
+        assert_eq!(told.environment, [("WORD".to_owned(), "hush".to_owned())]);
+        assert_eq!(told.veil.over("no hush".to_owned(), 100), "no ***");
+    }
+
+    #[test]
+    fn a_repeated_password_is_hidden_and_an_answer_is_not() {
+        let words = "/ask --password=hush -p 5432 --key running";
+        let variables = [("OCF_RESKEY_passwd", "hushed"), ("OCF_RESKEY_db", "shop")];
+        let command = Command {
+            arguments: words.split(' ').map(str::to_owned).collect(),
+            environment: variables.map(|(name, it)| (name.to_owned(), it.to_owned())).into(),
+            ..Command::default()
+        };
+        let said = "hush hushed shop running 154321".to_owned();
+        assert_eq!(read(&command).unwrap().veil.over(said, 100), "*** *** shop running 154321");
     }
 }

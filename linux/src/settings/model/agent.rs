@@ -114,7 +114,7 @@ impl Kind {
 /// What is looked up in the search path of commands.
 pub(crate) const SYSTEMCTL: &str = "systemctl";
 /// This program, to whoever runs it.
-const OURSELVES: &str = "/proc/self/exe";
+pub(crate) const OURSELVES: &str = "/proc/self/exe";
 /// Where init scripts are.
 const INIT_SCRIPTS: &str = "/etc/init.d";
 /// Where the resource scripts of Linux-HA are.

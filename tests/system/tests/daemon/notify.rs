@@ -170,7 +170,7 @@ fn a_web_server_is_posted_what_happens_until_it_takes_it() {
     tried(target, |trial| {
         trial.begin();
         trial.await_that("it is told that nobody is there", |trial| {
-            trial.has_alert("alpha", "10.77.0.9:8099/hook?of=www: exit status 1")
+            trial.has_alert("alpha", "notify: http://10.77.0.9:8099: exit status 1")
         });
         let listener = trial
             .cluster_mut()

@@ -98,7 +98,7 @@ impl Inspector {
         }
     }
 
-    fn lacks_secret(&mut self, secret: &Parameter, why: &str) {
+    pub(super) fn lacks_secret(&mut self, secret: &Parameter, why: &str) {
         match self.lack {
             super::Lack::Noted => self.advice.push(why.to_owned()),
             super::Lack::Refused => {

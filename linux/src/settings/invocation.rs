@@ -1,0 +1,175 @@
+//! `user` and `secrets` of a command.
+//!
+//! They are kept in front of its words, as a call of this program:
+//!
+//! ```text
+//! /proc/self/exe run-as --user NAME --secret VARIABLE FILE -- PROGRAM ARGUMENT..
+//! ```
+//!
+//! So whatever copies, stores or compares a command cannot part it from them. The executor takes
+//! the secrets out and reads their files. `run-as` looks the user up, which may take long.
+
+use toml::Spanned;
+
+use super::client::user_of;
+use super::mistake::Mistakes;
+use super::model::agent::OURSELVES;
+use super::resources::read_command;
+use super::table::{Table, printable};
+use super::value;
+
+const HEAD: [&str; 2] = [OURSELVES, "run-as"];
+const USER: &str = "--user";
+const SECRET: &str = "--secret";
+const END: &str = "--";
+/// The most bytes in the names and paths of one command's secrets.
+const MOST_BYTES: usize = 2048;
+
+/// How a command is run.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Invocation<'w> {
+    pub(crate) user: Option<&'w str>,
+    /// Variables of its environment, each with the file that has the value.
+    pub(crate) secrets: Vec<(&'w str, &'w str)>,
+}
+
+impl<'w> Invocation<'w> {
+    /// Returns how a command of the settings is run, and its own words.
+    pub(crate) fn split(words: &'w [String]) -> (Self, &'w [String]) {
+        let mut found = Self::default();
+        let call = words.split_first_chunk::<2>().filter(|(head, _)| **head == HEAD);
+        let mut rest = call.map(|(_, rest)| rest).unwrap_or_default();
+        loop {
+            rest = match rest {
+                [flag, user, rest @ ..] if flag == USER => {
+                    found.user = Some(user);
+                    rest
+                }
+                [flag, name, file, rest @ ..] if flag == SECRET => {
+                    found.secrets.push((name, file));
+                    rest
+                }
+                [flag, own @ ..] if flag == END => return (found, own),
+                _ => return (Self::default(), words),
+            };
+        }
+    }
+
+    /// Returns the command that runs `own` in this way.
+    pub(crate) fn join(&self, own: &[String]) -> Vec<String> {
+        if *self == Self::default() {
+            return own.to_vec();
+        }
+        let user = self.user.into_iter().flat_map(|user| [USER, user]);
+        let secrets = self.secrets.iter().flat_map(|(name, file)| [SECRET, name, file]);
+        let head = HEAD.into_iter().chain(user).chain(secrets).chain([END]);
+        head.map(str::to_owned).chain(own.iter().cloned()).collect()
+    }
+
+    /// Reads `secrets`.
+    pub(super) fn read_secrets(table: &mut Table<'w>, mistakes: &mut Mistakes) -> Self {
+        let Some(table) = table.table("secrets", mistakes) else { return Self::default() };
+        let mut secrets = Vec::new();
+        for (name, file) in table.named_texts(mistakes) {
+            if !is_variable(name.get_ref()) {
+                mistakes
+                    .add(
+                        name.span(),
+                        format!("no secret is called `{}`", printable(name.get_ref())),
+                    )
+                    .hint("name a variable, as in PGPASSWORD; LIFESIGN_.. are lifesign's own");
+            }
+            check_secret_file(&file, mistakes);
+            secrets.push((name.into_inner(), file.into_inner()));
+        }
+        if secrets.iter().map(|(name, file)| name.len() + file.len()).sum::<usize>() > MOST_BYTES {
+            mistakes
+                .add(table.span(), "`secrets` is too long")
+                .label(format!("names and paths can have {MOST_BYTES} bytes"));
+        }
+        secrets.sort_unstable();
+        Self { user: None, secrets }
+    }
+}
+
+/// Returns the program of a command: all of it that may be shown.
+pub(crate) fn program(words: &[String]) -> &str {
+    let first = Invocation::split(words).1.first();
+    // A whole command line may have been written as one word.
+    first.and_then(|first| first.split(' ').next()).unwrap_or_default()
+}
+
+/// Reads the `command` of a check or a hook with its `user` and `secrets`.
+pub(super) fn read(table: &mut Table<'_>, mistakes: &mut Mistakes) -> Option<Vec<String>> {
+    let words = read_command(table, "command", mistakes);
+    let user = table.parsed("user", mistakes, user_of).map(Spanned::into_inner);
+    let Invocation { secrets, .. } = Invocation::read_secrets(table, mistakes);
+    if !table.has("command") {
+        for key in ["user", "secrets"] {
+            let hint = "leave it out, or write a `command` that does the same";
+            table.refuse(key, "a table without `command`", hint, mistakes);
+        }
+    }
+    Some(Invocation { user: user.as_deref(), secrets }.join(&words?))
+}
+
+/// Notes if what stands for a secret is no path.
+pub(super) fn check_secret_file(text: &Spanned<&str>, mistakes: &mut Mistakes) {
+    if let Err(misfit) = value::path(text.get_ref()) {
+        mistakes
+            .add(text.span(), "a secret is the path of a file")
+            .label(misfit.why)
+            .hint("write the secret into a file of mode 600, and its absolute path here");
+    }
+}
+
+fn is_variable(name: &str) -> bool {
+    name.starts_with(|letter: char| !letter.is_ascii_digit())
+        && name.chars().all(|letter| letter.is_ascii_alphanumeric() || letter == '_')
+        && !name.starts_with("LIFESIGN_")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::settings::Settings;
+    use crate::settings::tests::EXAMPLE;
+
+    #[test]
+    fn each_command_keeps_its_user_and_secrets() {
+        let secrets = "secrets = { WORD = \"/word\" }\n";
+        let own = format!("command = [\"/bin/own\", \"--user\", \"root\"]\n{secrets}");
+        let text = format!(
+            "{EXAMPLE}{secrets}[[group.ready]]\n{own}user = \"one\"\n\
+             [[notify]]\n{own}user = \"two\"\n[[client]]\nname = \"mon\"\n{own}"
+        );
+        let mut settings = Settings::parse("test.toml", &text).unwrap();
+        let mut users = Vec::new();
+        for words in settings.commands_mut(None) {
+            let (invocation, own) = Invocation::split(words);
+            assert_eq!(invocation.secrets, [("WORD", "/word")]);
+            assert_eq!(Invocation::split(own), (Invocation::default(), own));
+            users.extend(invocation.user);
+        }
+        assert_eq!(users, ["one", "two"]);
+    }
+
+    #[test]
+    fn what_would_have_no_effect_is_refused() {
+        let hook = |line: &str| format!("[[notify]]\ncommand = [\"/hook\"]\n{line}");
+        let agent = "[[group.service]]\nname = \"a\"\nagent = \"systemd:a\"\nsecrets = {}";
+        for (text, part) in [
+            ("[[group.ready]]\ntcp = \"80\"\nuser = \"a\"", "`user` does not belong here"),
+            ("[[notify]]\nmail = \"a@b\"\nuser = \"a\"", "`user` does not belong here"),
+            (agent, "`secrets` does not belong here"),
+            (&hook("user = \"\""), "no user is called so"),
+            (&hook("secrets = { A = \"word\" }"), "the path of a file"),
+            (&hook("secrets = { \"A=\" = \"/a\" }"), "no secret is called"),
+            (&hook("secrets = { LIFESIGN_TOKEN = \"/a\" }"), "no secret is called"),
+            (&hook(&format!("secrets = {{ {} = \"/a\" }}", "A".repeat(3000))), "too long"),
+        ] {
+            let said = Settings::parse("", &format!("{EXAMPLE}{text}")).unwrap_err().summary();
+            assert!(said.contains(part), "{text}: {said}");
+        }
+    }
+}
