@@ -89,7 +89,8 @@ pub fn main() -> ExitCode {
         Command::Demo(args) => run_demo(args),
         Command::Dongle(command) => dongle::main(command),
         Command::Fence(command) => fence::main(&command),
-        Command::Post { address } => post(&address),
+        Command::Post { address } => post(&webhook::completed(address)),
+        Command::RunAs(args) => agent::run_as(&args),
         Command::Agent(args) => agent::main(&args),
         Command::StopUnit(args) => agent::stop_unit(&args),
         Command::Completions { shell } => {
@@ -146,7 +147,7 @@ fn post(address: &Address) -> ExitCode {
     match io::stdin().take(INPUT_LEN_MAX as u64).read_to_string(&mut body) {
         Ok(_) => match webhook::post(address, &body) {
             Ok(()) => ExitCode::SUCCESS,
-            Err(why) => fail(&format!("post to {address}: {why}")),
+            Err(why) => fail(&format!("post to {}: {why}", address.server())),
         },
         Err(error) => fail(&format!("read standard input: {}", error_text(&error))),
     }

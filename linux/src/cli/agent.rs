@@ -1,13 +1,15 @@
-//! `lifesign agent` and `lifesign stop-unit`: what the daemon's executor runs for services.
+//! `lifesign agent`, `stop-unit` and `run-as`: what the daemon's executor runs.
 
 use std::env;
 use std::process::ExitCode;
 
 use lifesign_core::group::Token;
 
-use super::grammar::agent::{AgentArgs, UnitArgs};
+use super::grammar::agent::{AgentArgs, RunAsArgs, UnitArgs};
 use super::{fail, print_text};
 use crate::process::agent::{own, unit};
+use crate::process::executor::identity;
+use crate::system::error_text;
 
 /// Runs the agent for the node and the token that the environment names.
 pub(super) fn main(args: &AgentArgs) -> ExitCode {
@@ -30,4 +32,9 @@ pub(super) fn main(args: &AgentArgs) -> ExitCode {
 /// Stops a unit; returns only if that is not even tried.
 pub(super) fn stop_unit(args: &UnitArgs) -> ExitCode {
     fail(&unit::stop(&args.unit))
+}
+
+/// Runs a program as a user; returns only if it does not run.
+pub(super) fn run_as(RunAsArgs { user, command }: &RunAsArgs) -> ExitCode {
+    fail(&format!("run as {user}: {}", error_text(&identity::run_as(user, command))))
 }

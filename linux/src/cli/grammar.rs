@@ -289,6 +289,9 @@ pub(super) enum Command {
     /// Stop a unit of systemd, as the daemon does for `agent = "systemd:..."`
     #[command(hide = true, after_help = STOP_UNIT_EXAMPLE)]
     StopUnit(UnitArgs),
+    /// Run a program as another user, as the daemon does for checks and hooks with `user`
+    #[command(hide = true, after_help = agent::RUN_AS_EXAMPLE)]
+    RunAs(agent::RunAsArgs),
     /// Print a completion script for a shell
     #[command(after_help = COMPLETIONS_EXAMPLE)]
     Completions {

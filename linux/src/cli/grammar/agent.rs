@@ -33,3 +33,17 @@ pub(in crate::cli) struct AgentArgs {
     #[arg(value_name = "NAME=VALUE")]
     pub(in crate::cli) parameters: Vec<String>,
 }
+
+pub(in crate::cli) const RUN_AS_EXAMPLE: &str = "\
+Example:
+  lifesign run-as --user nobody -- /usr/local/bin/check -q";
+
+#[derive(Debug, Args)]
+pub(in crate::cli) struct RunAsArgs {
+    /// The user
+    #[arg(long, value_name = "NAME")]
+    pub(in crate::cli) user: String,
+    /// The program and its arguments
+    #[arg(required = true, last = true)]
+    pub(in crate::cli) command: Vec<String>,
+}
