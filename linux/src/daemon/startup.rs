@@ -57,8 +57,7 @@ pub fn run(options: &Options) -> Result<(), StartError> {
     let name = settings.name_of(me);
     let (_lock, instance, warnings) = preflight::await_others_end(&settings, me, notifier.as_mut())
         .map_err(StartError::Refused)?;
-    let (recorder, writer) =
-        recording::open(&settings, &name, &options.file, source.clone()).map_err(refused)?;
+    let (recorder, writer) = recording::open(&settings, &name, &options.file).map_err(refused)?;
     let reservation = Reservation::new(&settings.state_dir, &name);
     let reserved = reservation.load().map_err(refused)?;
     let agreed = AgreedFile::new(&settings.state_dir, &name);

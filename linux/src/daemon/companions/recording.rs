@@ -18,13 +18,13 @@ pub(in crate::daemon) fn open(
     settings: &Settings,
     name: &str,
     file: &Path,
-    source: String,
 ) -> Result<(Recorder, Writer), String> {
     let origin = Origin {
         program: env!("CARGO_PKG_VERSION").to_owned(),
         node: name.to_owned(),
         path: file.to_string_lossy().into_owned(),
-        settings: source,
+        // The text may have passwords. Each segment gets the settings without them.
+        settings: String::new(),
     };
     let plan = Plan {
         directory: crate::state::recording::directory(&settings.state_dir, name),

@@ -204,7 +204,7 @@ impl Recorded {
     /// Records from now on that the node runs with these settings.
     pub fn set_settings(&mut self, settings: &Settings) {
         for recorder in [&mut self.recorder, &mut self.resting].into_iter().flatten() {
-            recorder.settings = Some(Box::new(settings.clone()));
+            recorder.settings = Some(Box::new(settings.redacted()));
             recorder.break_off();
         }
     }
