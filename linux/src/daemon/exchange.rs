@@ -133,8 +133,18 @@ impl Daemon {
         }
     }
 
+    /// Settings in force are not installed, so this server reads them with its own folders.
+    fn options_for(&self, received: &Received, source: String) -> Options {
+        let mut options = Options { text: Some(source), ..self.reload.options.clone() };
+        if matches!(received, Received::Settings(_)) {
+            options.state_dir = Some(self.node.settings.state_dir.clone());
+            options.control = Some(self.node.settings.control.clone());
+        }
+        options
+    }
+
     fn parse_text(&mut self, received: Received, source: String) {
-        let options = Options { text: Some(source), ..self.reload.options.clone() };
+        let options = self.options_for(&received, source);
         let order = Order::Parse(Box::new(options)).to_bytes();
         self.submit_order(Purpose::Parse(received), order);
     }
@@ -148,7 +158,7 @@ impl Daemon {
         }
         let file = &self.reload.options.file;
         let beside = matches!(received, Received::Offer(_)).then(|| file.clone());
-        let options = Options { text: Some(parsed.source), ..self.reload.options.clone() };
+        let options = self.options_for(&received, parsed.source);
         let order = self.load_order(options, beside);
         self.submit_order(Purpose::Load(received), order);
     }
@@ -238,10 +248,12 @@ impl Daemon {
         self.offer(known, None)
     }
 
-    /// Returns a program that settings run and that no file of this server names.
+    /// Returns a program or a path of settings that no file of this server names.
     fn unknown_program(&self, settings: &Settings) -> Option<String> {
         let own = [Some(&self.node.settings), Some(&self.reload.file.settings)];
         let read = self.agreement.read.as_ref().map(|read| &read.numbered.settings);
-        settings.unknown_program(own.into_iter().chain([read]).flatten())
+        let known = || own.into_iter().chain([read]).flatten();
+        let path = settings.unknown_path(&self.node.name(), known());
+        path.map(|path| path.to_string()).or_else(|| settings.unknown_program(known()))
     }
 }
