@@ -79,19 +79,19 @@ fn the_alerts_of_a_group_go_with_it() {
 }
 
 /// Returns the path of a server's own file, or of another one of the trial.
-fn path(trial: &Trial, name: &str) -> PathBuf {
+pub(super) fn path(trial: &Trial, name: &str) -> PathBuf {
     trial.cluster().directory().join(format!("{name}.toml"))
 }
 
 /// Gives a new file to a server for all, with these options, and returns what is said.
-fn apply(trial: &Trial, server: &str, text: &str, options: &[&str]) -> String {
+pub(super) fn apply(trial: &Trial, server: &str, text: &str, options: &[&str]) -> String {
     trial.write("new.toml", text);
     let new = path(trial, "new");
     trial.ask(server, &[&["apply"], options, &[new.to_str().unwrap()]].concat())
 }
 
 /// Starts both servers with a file of their own, as on two machines.
-fn start_apart(trial: &mut Trial, text: &str) {
+pub(super) fn start_apart(trial: &mut Trial, text: &str) {
     trial.start("quorum");
     for name in ["alpha", "beta"] {
         trial.write(&format!("{name}.toml"), text);
@@ -105,7 +105,7 @@ fn start_apart(trial: &mut Trial, text: &str) {
 }
 
 /// Returns the text of a server's own file.
-fn file_of(trial: &Trial, name: &str) -> String {
+pub(super) fn file_of(trial: &Trial, name: &str) -> String {
     fs::read_to_string(path(trial, name)).unwrap()
 }
 
