@@ -44,6 +44,7 @@ mod stopping;
 mod stranger;
 mod strays;
 mod switches;
+mod trust;
 mod watch;
 mod watchdog;
 mod wire;
