@@ -14,6 +14,7 @@ mod own;
 mod place;
 mod replica;
 mod service;
+mod trust;
 mod voter;
 mod watchdog;
 mod word;
@@ -23,13 +24,13 @@ use super::Mutant;
 /// Returns all mutants, in the order in which the rules are met: from the bytes of a frame to the
 /// end of authority, to the operator's word, and from there to the dongle, to services, to the
 /// watchdog, to clients, to what leads them, to the kernel lease, to hardware addresses, to
-/// networks, to changes of the settings, to replicas, and to the node.
+/// networks, to changes of the settings, to replicas, to the node, and to trust.
 pub fn all() -> impl Iterator<Item = &'static Mutant> {
     KINDS.into_iter().flatten()
 }
 
 /// The mutants of each kind of rule.
-pub(super) const KINDS: [&[Mutant]; 17] = [
+pub(super) const KINDS: [&[Mutant]; 18] = [
     frame::MUTANTS,
     voter::MUTANTS,
     authority::MUTANTS,
@@ -47,4 +48,5 @@ pub(super) const KINDS: [&[Mutant]; 17] = [
     change::MUTANTS,
     replica::MUTANTS,
     node::MUTANTS,
+    trust::MUTANTS,
 ];
