@@ -36,6 +36,8 @@ const SHELL_TESTS: &[&str] = &[
     "settings::",
     "process::supervisor::",
     "process::watchdog::",
+    "control::relay::",
+    "witness::storage::",
 ];
 
 /// One rule and how to take it out.

@@ -10,6 +10,11 @@ use super::{Mutant, list};
 /// Those of the daemon come first: after a change of the core it would be built again.
 pub const SET: &[Kill] = &[
     kill(
+        "page-applies-settings",
+        Layer::Shell,
+        "control::relay::tests::only_what_the_page_needs_is_passed_on",
+    ),
+    kill(
         "watchdog-fed-after-the-end",
         Layer::Shell,
         "process::watchdog::feeder::tests::\
