@@ -180,6 +180,12 @@ impl Keyring {
         derived
     }
 
+    /// Returns the same keys with `signer` in use, if that is one of them.
+    #[must_use]
+    pub fn with_signer(&self, signer: KeyId) -> Option<Self> {
+        self.key(signer).map(|_| Self { keys: self.keys.clone(), signer })
+    }
+
     /// Returns the secret bytes of the keys, to be stored on a dongle.
     pub fn secrets(&self) -> impl Iterator<Item = (KeyId, &[u8; KEY_LEN])> {
         self.keys.iter().map(|(id, key)| (*id, &key.secret))

@@ -39,6 +39,12 @@ impl<const MEMBERS: usize> Support<MEMBERS> {
         self.voters = voters;
     }
 
+    /// Forgets the support of `voters`.
+    pub(crate) fn forget(&mut self, voters: NodeSet) {
+        let slots = self.voters.iter().zip(&mut self.sent);
+        slots.filter(|(voter, _)| voters.contains(*voter)).for_each(|(_, sent)| *sent = None);
+    }
+
     /// Records that `voter` supports the claim as of a frame that was sent at `sent`. An older echo
     /// changes nothing.
     pub fn record(&mut self, voter: NodeId, sent: Instant) {

@@ -49,6 +49,16 @@ pub struct Version {
     pub digest: Digest,
 }
 
+/// Digests of what the [`Digest`] of earlier releases leaves out. Servers that meet compare them.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Bindings {
+    /// Which machine each witness is.
+    pub witnesses: Digest,
+    /// Which group each guarded service belongs to.
+    pub services: Digest,
+}
+
 /// Settings that are to come into force.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Next {
@@ -158,6 +168,55 @@ impl Change {
         } else if informed {
             self.memory = Memory::Whole;
         }
+    }
+
+    /// Takes no part until it is taught, if this start has found an empty disk.
+    pub(crate) fn distrust_empty_disk(&mut self) {
+        if let Memory::Empty(from) = self.memory {
+            self.forget(from);
+        }
+    }
+
+    /// Takes no part until it is taught, which may be from this moment on.
+    pub(crate) fn forget(&mut self, from: Instant) {
+        *self = Self::of_new_member(from);
+    }
+
+    /// Moves the moment from which a member without memory may be taught.
+    pub(crate) const fn teach_from(&mut self, moment: Instant) {
+        if let Memory::Empty(from) | Memory::New(from) = &mut self.memory {
+            *from = moment;
+        }
+    }
+
+    /// Notes that this start has promised the change lock, so the change that follows is not one
+    /// that it has forgotten.
+    pub(crate) const fn handle_lock_promised(&mut self) {
+        if matches!(self.memory, Memory::Empty(_)) {
+            self.memory = Memory::Whole;
+        }
+    }
+
+    /// Has `version` in force without a change, and saves that.
+    pub(crate) fn found(&mut self, version: Version) {
+        self.memory = Memory::Whole;
+        self.put_in_force(version);
+    }
+
+    /// Returns whether it has forgotten nothing, or was taught since.
+    pub(crate) const fn remembers(&self) -> bool {
+        matches!(self.memory, Memory::Whole | Memory::Taught)
+    }
+
+    /// Returns whether there is a record of which the caller has yet to be told.
+    pub(crate) const fn has_news(&self) -> bool {
+        self.is_news
+    }
+
+    /// Returns what is saved, or is about to be.
+    #[must_use]
+    pub const fn record(&self) -> Record {
+        self.record
     }
 
     /// Returns whether this member is known to have forgotten nothing.

@@ -25,6 +25,8 @@ mod change_lock;
 mod colocation;
 mod consent;
 mod event;
+mod feasibility;
+mod founding;
 mod frames;
 mod group;
 mod holder;
@@ -32,17 +34,22 @@ mod lapse;
 mod local_admin;
 mod obstacle;
 mod readiness;
+mod recovery;
 mod settings;
 mod snapshot;
+mod terms;
 mod turns;
 
 pub use admin::CommandRefusal;
 pub use event::{Condition, Event};
+pub use feasibility::ChangeObstacle;
 pub use frames::Transmit;
 pub use group::Group;
 pub use obstacle::Obstacle;
+pub use recovery::RecoveryRefusal;
 pub use settings::{Candidate, NoRoom};
-pub use snapshot::{Contradiction, Supplement};
+pub use snapshot::{Agreement, Contradiction, Supplement};
+pub use terms::{Terms, Wish};
 
 #[doc(hidden)]
 pub use crate::released::engine::*;
@@ -101,6 +108,8 @@ pub struct Engine<
     /// What it knows of other settings than those that it runs with.
     #[serde(skip)]
     settings: settings::Settings<MEMBERS, GROUPS, LINKS>,
+    #[serde(skip)]
+    terms: terms::TermsState,
 }
 
 /// A server that was fenced.
@@ -150,6 +159,7 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
             pending: PendingFrame::default(),
             is_impaired: false,
             settings: settings::Settings::default(),
+            terms: terms::TermsState::default(),
             order: config.decision_order(),
             config,
         };

@@ -23,9 +23,11 @@
 //!
 //! Members speak it while everybody whom they hear understands it, which frames of version 1 say by
 //! [`Flags::SPEAKS_2`]. After the body come a [`SettingsMessage`] and an [`AdminMessage`], which is
-//! optional in postcard's way. Readers ignore what stands between that and the tag, so there is
-//! room for more. The sender is known by its name, and others by their starts: the numbers in the
-//! frame are those that the sender uses, and receivers may have others.
+//! optional in postcard's way. A server may add its heartbeat interval and dead time, in
+//! microseconds, and its [`Bindings`](crate::change::Bindings). Readers ignore what stands between
+//! that and the tag, so there is room for more. The sender is known by its name, and others by
+//! their starts: the numbers in the frame are those that the sender uses, and receivers may have
+//! others.
 //!
 //! # Lengths
 //!
@@ -38,12 +40,14 @@
 //! and changes nothing.
 
 mod body;
+mod extension;
 mod header;
 mod settings;
 
 #[doc(hidden)]
 pub use crate::released::frame::*;
 pub use body::{Body, Echo, Flags, Phase, VoterStatus, Want};
+pub(crate) use extension::Extension;
 pub use header::{Header, LinkClass};
 pub use settings::{MAX_SETTINGS_LEN, Progress, SettingsMessage};
 
@@ -78,7 +82,11 @@ const MAX_VARINT_FAVOURS: usize = MAX_MEMBERS.div_ceil(7);
 const MAX_WANT_LEN: usize = 1 + 1 + MAX_VARINT_U32 + 3;
 const _: () = assert!(
     frame_len_max(MAX_ECHOES, MAX_GROUPS) + MAX_ADMIN_LEN <= MAX_FRAME_LEN
-        && len_max(MAX_ECHOES, MAX_GROUPS, MAX_VARINT_U16) + MAX_TAIL_LEN <= MAX_FRAME_LEN,
+        && len_max(MAX_ECHOES, MAX_GROUPS, MAX_VARINT_U16)
+            + MAX_TAIL_LEN
+            + extension::MAX_EXTENSION_LEN
+            + TAG_LEN
+            <= MAX_FRAME_LEN,
     "the largest body and all messages must fit a frame"
 );
 
@@ -120,7 +128,7 @@ pub fn encode<const ECHOES: usize, const GROUPS: usize, const LEN: usize>(
     buffer: &mut [u8; LEN],
 ) -> usize {
     const { assert!(frame_len_max(ECHOES, GROUPS) <= LEN, "the largest body must fit the buffer") };
-    write(header, body, (None, None), keyring, buffer)
+    write(header, body, (None, None, None), keyring, buffer)
 }
 
 /// Writes a frame as [`encode`] does, with an admin message if there is one. The buffer must have
@@ -133,7 +141,7 @@ pub fn encode_with_admin<const ECHOES: usize, const GROUPS: usize, const LEN: us
     buffer: &mut [u8; LEN],
 ) -> usize {
     const { assert!(frame_len_max(ECHOES, GROUPS) + MAX_ADMIN_LEN <= LEN, "a message fits, too") };
-    write(header, body, (None, admin), keyring, buffer)
+    write(header, body, (None, admin, None), keyring, buffer)
 }
 
 /// Writes a frame of version 2 and returns its length, or `None` if the buffer could be too small
@@ -143,25 +151,51 @@ pub fn encode_with_admin<const ECHOES: usize, const GROUPS: usize, const LEN: us
 /// who sent them.
 pub fn encode_2<const SERVER: bool, const ECHOES: usize, const GROUPS: usize, const LEN: usize>(
     header: &Header,
-    mut body: Body<ECHOES, GROUPS>,
+    body: Body<ECHOES, GROUPS>,
     (settings, admin): (&SettingsMessage, Option<&AdminMessage>),
     keyring: &Keyring,
     buffer: &mut [u8; LEN],
 ) -> Option<usize> {
+    encode_extended::<SERVER, ECHOES, GROUPS, LEN>(
+        header,
+        body,
+        (settings, admin, None),
+        keyring,
+        buffer,
+    )
+}
+
+/// Does what [`encode_2`] does, with an extension if the buffer has room for one.
+pub(crate) fn encode_extended<
+    const SERVER: bool,
+    const ECHOES: usize,
+    const GROUPS: usize,
+    const LEN: usize,
+>(
+    header: &Header,
+    mut body: Body<ECHOES, GROUPS>,
+    (settings, admin, extension): (&SettingsMessage, Option<&AdminMessage>, Option<Extension>),
+    keyring: &Keyring,
+    buffer: &mut [u8; LEN],
+) -> Option<usize> {
     let unused = const { if SERVER { 0 } else { GROUPS * MAX_WANT_LEN + MAX_ADMIN_LEN } };
-    if const { len_max(ECHOES, GROUPS, MAX_VARINT_U16) + MAX_TAIL_LEN } - unused > LEN {
-        return None;
-    }
+    let room =
+        LEN.checked_sub(const { len_max(ECHOES, GROUPS, MAX_VARINT_U16) + MAX_TAIL_LEN } - unused)?;
+    let extension = extension.filter(|_| room >= extension::MAX_EXTENSION_LEN);
     for echo in &mut body.echoes {
         echo.sequence &= u64::from(u16::MAX);
     }
-    Some(write(header, &body, (Some(settings), admin), keyring, buffer))
+    Some(write(header, &body, (Some(settings), admin, extension), keyring, buffer))
 }
 
 fn write<const ECHOES: usize, const GROUPS: usize, const LEN: usize>(
     header: &Header,
     body: &Body<ECHOES, GROUPS>,
-    (settings, admin): (Option<&SettingsMessage>, Option<&AdminMessage>),
+    (settings, admin, extension): (
+        Option<&SettingsMessage>,
+        Option<&AdminMessage>,
+        Option<Extension>,
+    ),
     keyring: &Keyring,
     buffer: &mut [u8; LEN],
 ) -> usize {
@@ -173,7 +207,8 @@ fn write<const ECHOES: usize, const GROUPS: usize, const LEN: usize>(
         match (settings, admin) {
             (Some(settings), admin) => {
                 let len = append(settings, rest, len);
-                append(&admin, rest, len)
+                let len = append(&admin, rest, len);
+                extension.map_or(len, |extension| append(&extension, rest, len))
             }
             (None, Some(admin)) => append(admin, rest, len),
             (None, None) => len,
@@ -245,6 +280,16 @@ pub fn read<const ECHOES: usize, const GROUPS: usize>(
     cluster: ClusterId,
     keyring: &Keyring,
 ) -> Result<Frame<ECHOES, GROUPS>, FrameError> {
+    read_extended(bytes, cluster, keyring, &mut None)
+}
+
+/// Does what [`read`] does, and sets `extension` if the frame has one.
+pub(crate) fn read_extended<const ECHOES: usize, const GROUPS: usize>(
+    bytes: &[u8],
+    cluster: ClusterId,
+    keyring: &Keyring,
+    extension: &mut Option<Extension>,
+) -> Result<Frame<ECHOES, GROUPS>, FrameError> {
     if bytes.len() > MAX_FRAME_LEN {
         return Err(FrameError::Length);
     }
@@ -259,7 +304,7 @@ pub fn read<const ECHOES: usize, const GROUPS: usize>(
     if body.repeats() {
         return Err(FrameError::Body);
     }
-    let (settings, admin) = messages(version, rest)?;
+    let (settings, admin) = messages(version, rest, extension)?;
     Ok(Frame { header, body, settings, admin })
 }
 
@@ -280,10 +325,12 @@ pub fn peek(bytes: &[u8]) -> Result<Header, FrameError> {
 fn messages(
     version: u8,
     bytes: &[u8],
+    extension: &mut Option<Extension>,
 ) -> Result<(Option<SettingsMessage>, Option<AdminMessage>), FrameError> {
     let (settings, admin, rest) = if version == VERSION_2 {
         let (settings, rest) = take(bytes)?;
-        let (admin, _later) = take::<Option<AdminMessage>>(rest)?;
+        let (admin, later) = take::<Option<AdminMessage>>(rest)?;
+        *extension = take(later).ok().map(|(extension, _)| extension);
         (Some(settings), admin, &[][..])
     } else if bytes.is_empty() {
         (None, None, bytes)

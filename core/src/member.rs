@@ -1,12 +1,14 @@
 //! What servers and witnesses have in common: sessions with peers, promises, counters, and the
 //! numbers of their own frames.
 
+mod founding;
 mod judge;
 mod names;
 mod rejected;
 mod settings;
 mod steady;
 
+pub(crate) use founding::Founding;
 pub use names::Names;
 pub use rejected::{Counters, Rejected};
 
@@ -19,8 +21,8 @@ use crate::admin::AdminMessage;
 use crate::auth::Keyring;
 use crate::change::{Change, LOCK};
 use crate::frame::{
-    self, Body, Flags, Frame, FrameError, Header, LinkClass, MAX_ECHOES, SettingsMessage,
-    VoterStatus, Want,
+    self, Body, Extension, Flags, Frame, FrameError, Header, LinkClass, MAX_ECHOES,
+    SettingsMessage, VoterStatus, Want,
 };
 use crate::group::{GroupId, MAX_GROUPS, Token};
 use crate::node::{BootId, ClusterId, LinkId, MAX_LINKS, MAX_MEMBERS, NodeId, NodeSet};
@@ -77,6 +79,8 @@ pub struct Member<
     pub(crate) remembers: bool,
     #[serde(skip)]
     pub(crate) steadiness: Steadiness,
+    #[serde(skip)]
+    pub(crate) founding: Founding,
 }
 
 /// The identity of a member, and when it started.
@@ -132,6 +136,7 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
             change: Change::default(),
             remembers: true,
             steadiness: Steadiness::default(),
+            founding: Founding::default(),
         }
     }
 
@@ -174,7 +179,19 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
         admits: impl Fn(&Body<ECHOES, GROUPS>, NodeId, &Want) -> bool,
         now: Instant,
     ) -> Result<AcceptedFrame, Rejected> {
-        let result = self.receive(link, class, bytes, admits, now);
+        self.handle_extended((link, class), bytes, admits, &mut None, now)
+    }
+
+    /// Does what [`handle_frame`](Self::handle_frame) does, and sets the frame's `extension`.
+    pub(crate) fn handle_extended(
+        &mut self,
+        (link, class): (LinkId, LinkClass),
+        bytes: &[u8],
+        admits: impl Fn(&Body<ECHOES, GROUPS>, NodeId, &Want) -> bool,
+        extension: &mut Option<Extension>,
+        now: Instant,
+    ) -> Result<AcceptedFrame, Rejected> {
+        let result = self.receive((link, class), bytes, admits, extension, now);
         if let Some(counters) = self.counters.get_mut(link.index()) {
             match &result {
                 Ok(_) => counters.accepted = counters.accepted.saturating_add(1),
@@ -193,15 +210,16 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
 
     fn receive(
         &mut self,
-        link: LinkId,
-        class: LinkClass,
+        (link, class): (LinkId, LinkClass),
         bytes: &[u8],
         admits: impl Fn(&Body<ECHOES, GROUPS>, NodeId, &Want) -> bool,
+        extension: &mut Option<Extension>,
         now: Instant,
     ) -> Result<AcceptedFrame, Rejected> {
         // A body has room for a kilobyte, so it stays where it was read.
-        let mut read = frame::read(bytes, self.cluster, &self.keyring);
+        let mut read = frame::read_extended(bytes, self.cluster, &self.keyring, extension);
         let frame = read.as_mut().map_err(|error| Rejected::Frame(*error))?;
+        let extension = extension.map(|extension| (extension, self.witness_view(&frame.body)));
         self.identify(frame, now)?;
         let Frame { header, ref body, settings, admin } = *frame;
         if header.class != class
@@ -213,6 +231,7 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
         if echo.is_some_and(|echo| self.sequence.is_to_come(&echo)) {
             return Err(Rejected::SetBack);
         }
+        let echo = echo.filter(|echo| !self.founding.is_outdated(header.sender, echo));
         let fresh = echo.is_some_and(|echo| self.sequence.sent(&echo).is_some());
         if self.names.own().is_some() {
             let speaks_2 = settings.is_some() || body.flags.has(Flags::SPEAKS_2);
@@ -226,6 +245,9 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
         }
         if matches!(accepted, Accepted::Newest | Accepted::Opened) {
             self.peers.record_settings(header.sender, settings);
+            if self.founding.is_on {
+                self.record_founding((header.sender, accepted == Accepted::Opened), extension);
+            }
             self.learn_settings(header.sender, now);
         }
         let promised = self.judge(header.sender, accepted, admits, now);
@@ -285,7 +307,7 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
         )
     }
 
-    fn header(&self, link: LinkId, class: LinkClass, sequence: u64) -> Header {
+    pub(crate) fn header(&self, link: LinkId, class: LinkClass, sequence: u64) -> Header {
         let (cluster, boot, key) = (self.cluster, self.sequence.boot(), self.keyring.signer());
         Header { class, link, sender: self.me, key, cluster, boot, sequence }
     }

@@ -138,6 +138,11 @@ impl<const GROUPS: usize> Voter<GROUPS> {
         self.ready = self.ready.max(now + longest);
     }
 
+    /// Makes no promise before `ready`, and none until their length is raised.
+    pub(crate) const fn begin_without_length(&mut self, ready: Instant) {
+        (self.ready, self.longest) = (ready, Duration::ZERO);
+    }
+
     /// Makes promises as long as `longest` from now on, if its own are shorter.
     pub(crate) fn raise_longest(&mut self, longest: Duration) {
         self.longest = self.longest.max(longest);

@@ -7,6 +7,7 @@
 //! [`poll_timeout`](Witness::poll_timeout).
 
 mod steady;
+mod timing;
 
 use crate::auth::Keyring;
 use crate::change::{Change, Record};
@@ -70,6 +71,7 @@ pub struct Witness<
     sequence: u64,
     /// When the first copy of that frame was written. All say what was true then.
     written: Instant,
+    learned: Option<timing::Learned>,
 }
 
 /// A frame to send: the first `len` bytes of the buffer, to one node.
@@ -118,6 +120,7 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
             sequence: 0,
             written: now,
             class: config.class,
+            learned: None,
         }
     }
 
@@ -142,7 +145,12 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
         self.advance(now);
         let favoured = self.partition.favoured();
         let admits = |_: &Body<ECHOES, GROUPS>, node, _: &Want| favoured.contains(node);
-        let result = self.member.handle_frame(link, self.class, bytes, admits, self.now);
+        let (way, mut extension) = ((link, self.class), None);
+        let result = self.member.handle_extended(way, bytes, admits, &mut extension, self.now);
+        if let Some(heard) = result.ok().filter(|heard| heard.accepted != Accepted::Copy) {
+            self.note_promise(heard.promised);
+            self.learn_timing(heard.from, extension);
+        }
         let favoured_anew = self.choose();
         let news = result.is_ok_and(|heard| heard.promised || heard.accepted == Accepted::Opened);
         if favoured_anew || news {
@@ -156,12 +164,16 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
     pub fn handle_timeout(&mut self, now: Instant) {
         self.advance(now);
         let lost = self.member.peers.lapse(self.now);
+        if self.learned.is_some() {
+            self.member.peers.forget_newcomers(self.now);
+        }
         let expired = self.member.voter.expire(self.now);
         if self.choose() || (expired && self.reconsider()) {
             self.schedule.record_news();
         }
         // It holds nothing, so it need not wait before it counts the votes of other settings.
-        let follows = self.member.follow_change(Some(Duration::ZERO), self.now);
+        let follows =
+            self.promises_enough() && self.member.follow_change(Some(Duration::ZERO), self.now);
         if !lost.is_empty() || follows {
             self.schedule.record_news();
         }
@@ -190,6 +202,8 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
         self.owed.remove(to);
         let mut body = self.member.body_for(self.groups_to_tell(), self.written);
         body.favours = self.partition.favoured();
+        body.longest_promise_ms =
+            u32::try_from(self.offered_length().as_millis()).unwrap_or(u32::MAX);
         if self.member.is_steady() {
             body.flags = body.flags.with(Flags::STEADY);
         }
@@ -358,6 +372,7 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
     pub fn handle_saved_record(&mut self, record: Record, now: Instant) {
         self.advance(now);
         self.member.change.handle_saved(record);
+        self.member.founding.is_established = self.learned.is_some() && record != Record::default();
         self.schedule.record_news();
     }
 
@@ -416,6 +431,7 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
         for group in GroupId::all() {
             changed |= self.member.reconsider(group, |_, node, _| rank(node), now);
         }
+        self.note_promise(changed);
         changed
     }
 }

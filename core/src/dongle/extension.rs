@@ -1,7 +1,7 @@
 //! The part of a dongle's settings for which [`Settings`] has no room.
 
 use heapless::Vec;
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Deserializer, Serialize};
 
 use super::settings::MAX_DONGLE_KEYS;
 use super::{MAX_PORTS, Settings};
@@ -20,6 +20,14 @@ pub struct Extension {
     pub servers: Vec<(NodeId, MemberName), MAX_PORTS>,
     /// Random bytes, so that a dongle whose flash was erased repeats no boot id.
     pub salt: [u8; 8],
+    /// Whether the keys are derived for this witness. Each frame of a server is then followed by a
+    /// tag that only servers can make or check.
+    #[serde(deserialize_with = "false_if_missing")]
+    pub is_derived: bool,
+}
+
+fn false_if_missing<'de, D: Deserializer<'de>>(deserializer: D) -> Result<bool, D::Error> {
+    bool::deserialize(deserializer).or(Ok(false))
 }
 
 impl Extension {
@@ -54,6 +62,7 @@ mod tests {
             encrypting: [1, 2, 254, 255].map(KeyId).into(),
             servers: NodeId::all().take(MAX_PORTS).map(|it| (it, MemberName([255; 4]))).collect(),
             salt: [255; 8],
+            is_derived: true,
         };
         let keys = extension.keyring(&settings()).unwrap();
         assert_eq!(keys.ids().filter(|id| keys.encrypts(*id)).count(), MAX_KEYS);

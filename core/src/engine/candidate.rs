@@ -203,11 +203,21 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
             let retry = self.now + limit;
             self.withdraw(group, Reason::Unanswered);
             self.with(group, |state| state.retry = retry);
-        } else if self.outbid(self.member.peers.alive(), group, claim.token, waited >= limit) {
+        } else if self.outbid(self.member.peers.alive(), group, claim.token, waited >= limit)
+            || self.outbid(self.answerers(claim), group, claim.token, true)
+        {
             // A voter has promised the group under a larger token since, so this claim can never
             // win its support.
             self.withdraw(group, Reason::Unanswered);
         }
+    }
+
+    /// Returns the voters whose newest frames answer `claim`, and so need no more time.
+    fn answerers(&self, claim: &Claim) -> NodeSet {
+        let sessions = self.member.peers.sessions().filter(|_| self.member.founding.is_on);
+        let echoes =
+            sessions.filter_map(|(node, it)| Some((node, it.body.echo_of(self.config.me)?)));
+        echoes.filter(|(_, echo)| echo.sequence >= claim.first).map(|(node, _)| node).collect()
     }
 
     /// Returns whether one of these voters knows a larger token for the group than `token`, and

@@ -1,10 +1,10 @@
 //! Whether the servers are ready for other settings, and what this one says of that.
 
-use super::Engine;
+use super::{ChangeObstacle, Engine, Wish};
 use crate::change::{Digest, Next};
 use crate::config::Config;
 use crate::frame::{Progress, SettingsMessage};
-use crate::group::{GroupId, Token};
+use crate::group::Token;
 use crate::node::{NodeId, NodeSet};
 
 impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS: usize>
@@ -40,58 +40,44 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
     pub(super) fn is_change_over(&self) -> bool {
         let accepted = self.member.accepted();
         let next = self.member.change.next().and_then(|next| self.known(next.digest));
-        next.is_some_and(|(next, _)| {
-            next.quorum.is_met_by(accepted) && self.unfenced_leavers(next).is_empty()
+        let by_next = accepted.difference(self.terms.read.replaced);
+        next.is_some_and(|next| {
+            next.0.quorum.is_met_by(by_next) && self.unfenced_by(next).is_empty()
         }) && self.has_settings()
             && self.config.quorum.is_met_by(accepted)
     }
 
-    /// Returns the servers that `next` leaves out and that could still hold a group with the guard
-    /// `fence`: nobody would have them fenced afterwards.
-    fn unfenced_leavers(&self, next: &Config<GROUPS, LINKS>) -> NodeSet {
-        let groups = GroupId::all().take(self.groups.len());
-        let unfenced: NodeSet =
-            groups.flat_map(|group| self.unfenced(group)).map(|(node, _)| node).collect();
-        unfenced.difference(next.quorum.nodes())
-    }
-
     /// Returns the settings that all who are concerned have read, and which are not in force.
     pub(super) fn wish(&self) -> Option<Digest> {
-        let new = self.new_settings().filter(|new| self.has_settings() && self.is_agreed(new))?;
-        Some(new.digest.to_le_bytes())
+        let new = self.new_settings().filter(|_| self.terms.wish != Wish::Consent)?;
+        // A frame of version 1 does not say what its sender has read.
+        let is_told =
+            self.member.peers.alive().iter().all(|it| self.member.peers.settings(it).is_some());
+        (is_told && self.change_obstacle().is_none()).then(|| new.digest.to_le_bytes())
     }
 
-    /// Returns whether all living servers of the settings in force have read `next`, also those
-    /// that leave, and the living are a quorum by both settings and make promises of that length.
-    /// What a new server has read does not matter: it has nothing, and gets what comes into force.
-    fn is_agreed(&self, next: &Config<GROUPS, LINKS>) -> bool {
-        let digest = next.digest.to_le_bytes();
-        let longest = next.groups.iter().map(|group| group.promise.as_millis()).max().unwrap_or(0);
-        let mut alive = NodeSet::EMPTY.with(self.config.me);
-        for (node, session) in self.member.peers.sessions() {
-            let Some((_, told)) = self.member.peers.settings(node) else { return false };
-            if self.is_behind(node, digest) || u64::from(session.body.longest_promise_ms) < longest
-            {
-                return false;
+    /// Returns why the settings that this server has read do not come into force, if it wants any.
+    /// Servers that leave have to read them too. What a new server has read does not matter: it has
+    /// nothing, and gets what comes into force.
+    #[must_use]
+    pub fn change_obstacle(&self) -> Option<ChangeObstacle> {
+        let (next, _) = self.new_settings().and(self.settings.read.as_ref())?;
+        let (digest, terms) = (next.config.digest.to_le_bytes(), &self.terms.read);
+        let (alive, quorum) = (self.member.peers.alive(), &next.config.quorum);
+        let silent = self.silent_members().intersection(self.config.quorum.nodes());
+        let (absent, voters) = match self.terms.wish {
+            Wish::Without(excused) => {
+                (silent.difference(excused), quorum.members().difference(terms.replaced))
             }
-            if !told.progress.has(Progress::NEW) {
-                alive.insert(node);
-            }
-        }
-        next.quorum.is_met_by(alive)
-            && self.config.quorum.is_met_by(alive)
-            && self.unfenced_leavers(next).difference(alive).is_empty()
-    }
-
-    /// Returns whether no later settings can be in force: the members that have none of this
-    /// server's, or are silent, are no quorum.
-    fn is_informed(&self) -> bool {
-        let counted = self.member.change.counted();
-        let same = |node: &NodeId| self.member.counted_by(*node) == Some(counted);
-        let known: NodeSet = self.member.peers.alive().iter().filter(same).collect();
-        let quorum = &self.config.quorum;
-        let others = quorum.members().difference(known.with(self.config.me));
-        self.has_settings() && !quorum.is_met_by(others)
+            Wish::Consent | Wish::Living => (NodeSet::EMPTY, alive),
+        };
+        let unread = alive.iter().find(|node| self.is_behind(*node, digest));
+        (!self.has_settings())
+            .then_some(ChangeObstacle::Outdated)
+            .or_else(|| unread.map(ChangeObstacle::Unread))
+            .or_else(|| self.short_promise(&next.config, voters))
+            .or_else(|| self.lack(next, terms, NodeSet::EMPTY))
+            .or_else(|| absent.iter().next().map(ChangeObstacle::Absent))
     }
 
     /// Returns what this server says of the settings, if it speaks version 2 now.

@@ -105,6 +105,7 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
             }
         }
         if let Some(record) = self.member.change.poll_record() {
+            self.member.founding.has_record = self.member.founding.is_on;
             return Some(Event::Save(record));
         }
         self.poll_reserve().or_else(|| self.poll_fence())

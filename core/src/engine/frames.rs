@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::Engine;
-use crate::frame::{Body, Flags, LinkClass, Phase, Want};
+use crate::frame::{self, Body, Flags, LinkClass, Phase, Want};
 use crate::group::{Claim, GroupId, Role};
 use crate::member::AcceptedFrame;
 use crate::node::{LinkId, LinkSet, NodeId};
@@ -66,11 +66,14 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
         let message = self.admin.state().map(|state| state.to_message(self.now));
         let message = message.as_ref();
         let written = self.settings_message().and_then(|settings| {
-            let way = (link, class, number);
-            self.member.write_2::<true, _>(way, self.body(), (&settings, message), buffer)
+            let (header, keys) = (self.member.header(link, class, number), self.member.keyring());
+            let messages = (&settings, message, self.extension(number));
+            frame::encode_extended::<true, _, _, _>(&header, self.body(), messages, keys, buffer)
         });
         let len = written.unwrap_or_else(|| {
-            self.member.write_with_admin(link, class, number, (&self.body(), message), buffer)
+            let mut body = self.body();
+            self.member.hide_from_newcomers(&mut body, self.now);
+            self.member.write_with_admin(link, class, number, (&body, message), buffer)
         });
         Some(Transmit { link, len })
     }

@@ -59,6 +59,8 @@ pub enum Obstacle {
     /// What clients look for behind the group does not work on this machine, and another node has
     /// the group or is about to.
     Unready,
+    /// This server has other witnesses or services under the same digest.
+    OtherBindings(NodeId),
 }
 
 impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS: usize>
@@ -123,6 +125,8 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
         let settled = (self.started + self.config.timing.settle).max(self.member.voter.ready());
         if !self.has_settings() {
             Some(Obstacle::Outdated)
+        } else if let Some(server) = self.with_other_bindings().iter().next() {
+            Some(Obstacle::OtherBindings(server))
         } else if !self.may_have(group) {
             Some(Obstacle::NotInOrder)
         } else if self.leaving {
@@ -249,7 +253,15 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
         let mine = settings.rank(self.config.me);
         let holder = self.holder(group).map(|(holder, _)| holder);
         let better = |node: &NodeId| settings.rank(*node) < mine && holder != Some(*node);
-        self.takers(group).filter(better).fold(0, |count, _| count + 1)
+        // A server that has yet to learn that a change is over will have the same groups at once.
+        let digest =
+            Some(self.member.change.version().digest).filter(|_| self.member.founding.is_on);
+        let is_coming = |node: &NodeId| {
+            let next = self.member.counted_by(*node).and_then(|counted| counted.next);
+            next.is_some() && next == digest && settings.rank(*node).is_some()
+        };
+        let coming = self.member.peers.alive().iter().filter(is_coming);
+        self.takers(group).chain(coming).filter(better).fold(0, |count, _| count + 1)
     }
 
     /// Returns the living servers that withhold their consent: those that have not promised `group`
@@ -298,6 +310,8 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
                     holds.then_some((node, Some(session.boot)))
                 }
                 (None, Some(Ending::Left(_))) => None,
+                // A person has said that it is off, and it has not been heard since.
+                (None, None) if member.founding.gone.contains(node) => None,
                 (None, ending) => {
                     let boot = ending.map(Ending::boot);
                     let place = member.others().place(node)?;

@@ -42,7 +42,7 @@ pub(super) struct Settings<const MEMBERS: usize, const GROUPS: usize, const LINK
     /// The numbers of groups that the settings in force do not have.
     absent: GroupSet,
     /// When they came into force here, and how long authority lasted before.
-    taken: Option<(Instant, Vec<Duration, GROUPS>)>,
+    pub(super) taken: Option<(Instant, Vec<Duration, GROUPS>)>,
     /// The settings of which the caller was told.
     reported: (Version, bool),
     pub(super) lock: Lock<MEMBERS>,
@@ -86,6 +86,12 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
             self.member.change.handle_no_place();
         }
         self.settings.reported = self.settings_in_force();
+    }
+
+    /// Handles that the settings with which this server starts have no groups with these numbers.
+    /// Call this right after the start.
+    pub const fn handle_absent_groups(&mut self, absent: GroupSet) {
+        self.settings.absent = absent;
     }
 
     /// Returns this server as one that was never told of a change.
@@ -188,7 +194,7 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
         let coming = change.latest().and_then(|next| self.known(next.digest));
         self.has_settings()
             && allow((&self.config, self.settings.absent))
-            && coming.is_none_or(allow)
+            && (coming.is_none_or(allow) || self.must_fence_for_change(group))
     }
 
     /// Returns whether this server runs with the settings in force.
@@ -197,9 +203,11 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
         !change.is_new() && change.version().digest == self.config.digest.to_le_bytes()
     }
 
-    /// Returns the settings with this digest, and which numbers of groups they do not have.
+    /// Returns the settings with this digest, and which groups are down on the way to them.
     pub(super) fn known(&self, digest: Digest) -> Option<(&Config<GROUPS, LINKS>, GroupSet)> {
-        let read = self.settings.read.as_ref().map(|(read, _)| (&read.config, read.absent));
+        let restarted = self.terms.read.restarted;
+        let read =
+            self.settings.read.as_ref().map(|(it, _)| (&it.config, it.absent.union(restarted)));
         let mut all = read.into_iter().chain([(&self.config, self.settings.absent)]);
         all.find(|(config, _)| config.digest.to_le_bytes() == digest)
     }
@@ -216,7 +224,20 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
         }
         let present = support.since_with(&self.config.quorum, own);
         let Some(next) = self.member.change.next() else { return present };
-        present.min(support.since_with(&self.known(next.digest)?.0.quorum, own))
+        present.min(self.next_quorum_since(self.known(next.digest)?.0, support, own))
+    }
+
+    /// Returns the same by the `next` settings alone.
+    #[cold]
+    fn next_quorum_since(
+        &self,
+        next: &Config<GROUPS, LINKS>,
+        support: &Support<MEMBERS>,
+        own: Option<(NodeId, Instant)>,
+    ) -> Option<Instant> {
+        let mut support = support.clone();
+        support.forget(self.terms.read.replaced);
+        support.since_with(&next.quorum, own)
     }
 
     /// Returns how long the authority over `group` lasts that began at `since`. If promises have
@@ -230,7 +251,9 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
 
     /// Does what is due for a change of the settings.
     pub(super) fn consider_settings(&mut self) {
+        self.consider_founding();
         self.take_up();
+        self.review_terms();
         let coming = self.member.change.coming();
         let patience = coming.and_then(|next| self.patience(next.digest));
         if self.member.follow_change(patience, self.now) {
@@ -283,6 +306,8 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
             let largest = self.member.voter.largest_token(group);
             let _room = self.groups.push(Group::new(members, largest, self.now));
         }
+        let terms = core::mem::take(&mut self.terms.read);
+        self.adopt_terms(terms);
         self.schedule.set_heartbeat(self.config.timing.heartbeat);
         self.member.peers.set_spans(self.config.timing.heartbeat, self.config.timing.dead);
     }
@@ -331,7 +356,7 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
         for (id, state) in up {
             let settings = next.groups.get(id.index()).filter(|_| !absent.contains(id));
             settings?.rank(self.config.me)?;
-            let since = state.support.since_with(&next.quorum, self.own_support(id));
+            let since = self.next_quorum_since(next, &state.support, self.own_support(id));
             let end = since.and_then(|since| Some(since + self.authority_span(id, since)?));
             if end.is_none_or(|end| self.now.has_reached(end)) {
                 patience = self.config.timing.longest_promise;

@@ -7,12 +7,12 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{Engine, settings::Settings};
+use super::{Engine, settings::Settings, terms::TermsState};
 use crate::auth::Keyring;
 use crate::change::Change;
 use crate::config::Config;
 use crate::group::MAX_GROUPS;
-use crate::member::Names;
+use crate::member::{Founding, Names};
 use crate::node::{MAX_LINKS, MAX_MEMBERS};
 use crate::peer;
 use crate::promise;
@@ -31,6 +31,11 @@ pub struct Supplement<
     peers: peer::Supplement<MEMBERS>,
     voter: promise::Supplement<GROUPS>,
 }
+
+/// What an engine knows of the first meeting and of [`Terms`](super::Terms). The snapshot and the
+/// [`Supplement`] have none of it.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Agreement(Founding, TermsState);
 
 impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS: usize>
     Engine<MEMBERS, ECHOES, GROUPS, LINKS>
@@ -59,6 +64,19 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
         self.order = self.config.decision_order();
         self.member.set_keyring(keyring);
         Ok(self.with_unchanged_settings())
+    }
+
+    /// Returns the rest of what the snapshot of this engine leaves out.
+    #[must_use]
+    pub const fn agreement(&self) -> Agreement {
+        Agreement(self.member.founding, self.terms)
+    }
+
+    /// Returns an engine that was restored from a snapshot with its `agreement`.
+    #[must_use]
+    pub fn with_agreement(mut self, agreement: Agreement) -> Self {
+        Agreement(self.member.founding, self.terms) = agreement;
+        self
     }
 
     /// Returns whether peers are told that something is wrong here.

@@ -21,6 +21,13 @@ impl Progress {
     /// The sender can hold nothing, and has no vote: the settings in force do not name it, or it
     /// does not know them yet.
     pub const OUTSIDE: Self = Self(8);
+    /// The sender agrees on settings from the first meeting, and says the next two when they are
+    /// so. Earlier releases ignore all three.
+    pub(crate) const FOUNDS: Self = Self(16);
+    /// The sender has not lost its disk, or was taught since.
+    pub(crate) const REMEMBERS: Self = Self(32);
+    /// Every quorum has a member that remembers the sender's settings.
+    pub(crate) const ESTABLISHED: Self = Self(64);
 
     /// Returns this and `other`, if `is_so`.
     #[must_use]

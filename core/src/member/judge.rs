@@ -93,6 +93,6 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
         };
         let before = self.voter.promise(LOCK, now).map(|promise| promise.to);
         let to = Supported { node: from.node, boot: from.boot, token: want.token };
-        self.voter.consider_counted(&want, from, counted, now).is_ok() && before != Some(to)
+        self.promise_lock(&want, from, counted, now) && before != Some(to)
     }
 }

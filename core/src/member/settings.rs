@@ -104,10 +104,13 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
     pub(super) fn learn_settings(&mut self, node: NodeId, now: Instant) {
         let Some((digest, told)) = self.peers.settings(node) else { return };
         let version = Version { epoch: told.epoch, digest };
-        if told.progress.has(Progress::NEW) {
+        if told.progress.has(Progress::NEW) || self.would_undo_recovery(node, version) {
             return;
         }
-        let informed = told.progress.has(Progress::INFORMED);
+        let informed = told.progress.has(Progress::INFORMED) && self.means_the_same(node, digest);
+        if self.founding.is_on && told.progress.has(Progress::ESTABLISHED) {
+            self.hear_established(version, informed, now);
+        }
         self.change.hear_with_empty_disk(version, told.next, informed);
         if !self.change.is_new() {
             self.change.hear(version, told.next, now);
@@ -142,7 +145,8 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
     /// Returns whether this voter may support `want` of somebody who counts these votes.
     pub(super) fn admits(&self, want: &Want, counted: &Counted) -> bool {
         let holds = want.phase.is_held();
-        let is_admitted = || self.change.is_unchanged() || self.change.admits(holds, counted);
+        let is_unagreed = self.change.is_unchanged() && !self.founding.is_established;
+        let is_admitted = || is_unagreed || self.change.admits(holds, counted);
         !self.change.is_new() && is_admitted()
     }
 
@@ -187,8 +191,23 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
         let (counted, node, boot) = (self.change.counted(), self.me, self.sequence.boot());
         if self.change.admits_lock(&counted) {
             let from = Claimant { node, boot, sequence: 0 };
-            let _refused = self.voter.consider_counted(want, from, counted, now);
+            self.promise_lock(want, from, counted, now);
         }
+    }
+
+    /// Promises the change lock if it can, and returns whether it has.
+    pub(super) fn promise_lock(
+        &mut self,
+        want: &Want,
+        from: Claimant,
+        counted: Counted,
+        now: Instant,
+    ) -> bool {
+        let is_promised = self.voter.consider_counted(want, from, counted, now).is_ok();
+        if is_promised && self.founding.is_on {
+            self.change.handle_lock_promised();
+        }
+        is_promised
     }
 
     /// Begins to count the votes of a change once it has waited for `patience`, if there is one,
@@ -210,6 +229,9 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
     pub fn speaks_2(&self, now: Instant) -> bool {
         let has_changed = self.change.version().epoch > 0;
         let [new, old] = self.peers.understood(now);
+        // A witness that has other settings in force answers only who says its name.
+        let is_turn = self.sequence.newest() % FOR_SILENT_WITNESSES == FOR_SILENT_WITNESSES / 2;
+        let new = new || self.founding.is_established || (self.founding.is_on && is_turn);
         let all_understand = !old && (has_changed || (new && !self.speaks_to_silent_witness()));
         let must = self.change.next().is_some() || !self.change.has_numbers();
         self.names.own().is_some() && (must || all_understand)
@@ -242,7 +264,8 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
         let is_told = is_wanted || is_older || status.to.is_some();
         Some(SettingsMessage {
             name,
-            progress: Progress::default()
+            progress: self
+                .with_founding(Progress::default(), now)
                 .with_if(Progress::ACCEPTED, self.change.has_accepted())
                 .with_if(Progress::NEW, self.change.is_new()),
             epoch: self.change.version().epoch,

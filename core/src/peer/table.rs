@@ -9,6 +9,9 @@ use crate::group::MAX_GROUPS;
 use crate::node::{BootId, LinkId, MAX_LINKS, MAX_MEMBERS, NodeId, NodeSet, rearranged};
 use crate::time::{Duration, Instant};
 
+/// How long a silent newcomer is echoed at least: its heartbeat may be slower than the known one.
+const NEWCOMER_PATIENCE: Duration = Duration::from_millis(10_000);
+
 /// All peers of a member, servers and witnesses. There is room for the first `MEMBERS` of them;
 /// frames of others are refused.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -125,6 +128,18 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
         let dead = self.dead;
         let table = self.others.iter().zip(self.used_mut());
         table.filter_map(|(node, peer)| peer.lapse(dead, now).then_some(node)).collect()
+    }
+
+    /// Echoes no longer the starts that have fallen silent before they proved to be alive.
+    pub(crate) fn forget_newcomers(&mut self, now: Instant) {
+        let dead = self.dead;
+        for unproven in self.used_mut().iter_mut().map(|peer| &mut peer.unproven) {
+            if unproven.echo.is_some()
+                && unproven.recent(dead.max(NEWCOMER_PATIENCE), now).is_none()
+            {
+                unproven.echo = None;
+            }
+        }
     }
 
     /// Takes `span` off the silence of every peer: nobody could be heard meanwhile.
