@@ -97,6 +97,7 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
         let heartbeat = self.config.timing.heartbeat;
         let is_stuck = match self.member.change.since() {
             Some(since) => self.has_settings() && self.now.since(since) > heartbeat.times(PATIENCE),
+            None if self.member.founding.is_on && self.member.change.coming().is_some() => false,
             None => self.wish().is_some(),
         };
         let is_free = self.member.voter.promise(LOCK, self.now).is_none();
@@ -138,13 +139,21 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
             voters.insert(me);
         }
         if self.has_settings() && self.config.quorum.is_met_by(voters) {
-            let told = voters.iter().filter_map(|node| self.member.peers.settings(node)?.1.next);
+            // The claim may have outlived a change, of which a late voter still tells.
+            let (epoch, is_on) = (self.member.change.version().epoch, self.member.founding.is_on);
+            let told = voters.iter().filter_map(|node| self.member.peers.settings(node));
+            let told = told.filter_map(|(_, it)| it.next.filter(|_| it.epoch == epoch || !is_on));
             let begun = told.chain(self.member.change.next()).filter(|next| next.ballot > Token(0));
             let latest = begun.max_by_key(|next| next.ballot).map(|next| next.digest);
             let digest = latest.or_else(|| self.wish());
             let begins = |digest: &Digest| self.patience(*digest) == Some(Duration::ZERO);
             if let Some(digest) = digest.filter(begins) {
                 self.member.change.begin(Next { ballot: token, digest }, self.now);
+            } else if self.member.founding.is_on {
+                // It gives up what the change takes from it, and tells of the change then.
+                let (change, next) =
+                    (&mut self.member.change, digest.map(|digest| Next { ballot: token, digest }));
+                change.hear(change.version(), next, self.now);
             }
             self.give_up_lock(heartbeat.times(PATIENCE));
         } else if self.now.since(claim.since) > promise.times(2) {
