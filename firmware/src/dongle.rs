@@ -109,6 +109,8 @@ struct Arrivals {
 ///
 /// [`Small`](crate::Small) and [`Large`](crate::Large) are two of them.
 #[derive(Debug)]
+// Numbers stand between the large fields. Neighbours would be made on the stack as one piece.
+#[repr(C)]
 pub struct Dongle<
     'r,
     const PORTS: usize,
@@ -122,6 +124,7 @@ pub struct Dongle<
     deframers: [Deframer<HELD>; PORTS],
     arrivals: [Arrivals; PORTS],
     relay: Relay<PORTS, SLOTS, LINE, ECHOES>,
+    now: Instant,
     /// A dongle has these two once it is provisioned.
     witness: Option<Witness<MEMBERS, ECHOES, GROUPS, PORTS>>,
     setup: Option<Setup>,
@@ -136,7 +139,6 @@ pub struct Dongle<
     pins: Pins,
     boot: BootId,
     challenge: u64,
-    now: Instant,
     /// The alarm is on until then.
     alarm: Instant,
 }
@@ -305,7 +307,8 @@ impl<
         let Some((witness, link)) = self.witness.as_mut().zip(LinkId::new(port.number())) else {
             return;
         };
-        match witness.handle_frame(link, message, self.now) {
+        let frame = self.setup.as_ref().map_or(message, |setup| setup.frame_of(message));
+        match witness.handle_frame(link, frame, self.now) {
             Err(Rejected::Loop) => self.alarm(port, What::Loop(port.number())),
             Err(Rejected::Frame(FrameError::Tag)) => self.alarm(port, What::Forged(port.number())),
             Err(Rejected::Frame(FrameError::Body)) => {

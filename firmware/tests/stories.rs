@@ -218,23 +218,20 @@ fn settings_that_cannot_be_stored_change_nothing() {
 }
 
 #[test]
-fn shorter_promises_begin_when_longer_ones_have_ended() {
+fn the_wait_after_a_start_follows_the_promises_of_the_servers() {
     let mut bench = Bench::provisioned();
-    let present = keyring(1).derive(PURPOSE);
-    let mut short = settings(1);
-    short.longest_promise_ms = 300;
-    assert_eq!(bench.provision(&short, Some(&present)), Ok(()));
-    bench.pass(990);
-    assert!(!bench.info().promises);
-    // The wait outlives a reset as well, until it has once been waited out.
-    let mut bench = bench.reset(Cause::Power);
-    bench.pass(990);
-    assert!(!bench.info().promises);
-    bench.pass(20);
-    assert!(bench.info().promises);
-    let mut bench = bench.reset(Cause::Power);
-    bench.pass(310);
-    assert!(bench.info().promises);
+    // A wait outlives a reset until it has once been waited out.
+    for (asked, heard, waits) in [(2000, 300, 2000), (300, 1900, 2000), (300, 2100, 300)] {
+        let mut server = Server::new(0);
+        server.longest_promise_ms = asked;
+        bench = bench.reset(Cause::Power);
+        server.live(&mut bench, heard);
+        bench = bench.reset(Cause::Power);
+        bench.pass(waits - 10);
+        assert!(!bench.info().promises, "{asked} ms, heard for {heard}");
+        bench.pass(20);
+        assert!(bench.info().promises, "{asked} ms, heard for {heard}");
+    }
 }
 
 fn arm(asker: &Server, target: u8, number: u32) -> Arm {

@@ -158,7 +158,7 @@ impl<
             lock: self.lock(),
             challenge: self.challenge,
             member: self.setup.as_ref().map(Setup::member),
-            longest_promise_ms: self.settings().map_or(0, |it| it.longest_promise_ms),
+            longest_promise_ms: self.longest_promise_ms(),
             promises: self.promises(),
             uptime: self.now,
             cause: self.board.cause,
@@ -168,6 +168,13 @@ impl<
             hears: self.heard,
             ports: ports.take(dongle::MAX_PORTS).collect(),
         }
+    }
+
+    /// Returns how long its promises last: as it was provisioned, or longer if servers ask.
+    fn longest_promise_ms(&self) -> u32 {
+        let learned = self.witness().map(|it| it.member().voter.longest().as_millis());
+        let learned = learned.and_then(|millis| u32::try_from(millis).ok()).unwrap_or(0);
+        learned.max(self.settings().map_or(0, |it| it.longest_promise_ms))
     }
 
     /// Nodes, groups, and bytes in a frame.

@@ -134,7 +134,10 @@ impl<
             return self.note(What::StoreFailed);
         }
         match write {
-            Write::Offer(_) => self.accept_offer(),
+            Write::Offer(wait) => {
+                memory.wait = wait;
+                self.accept_offer();
+            }
             Write::Tokens(tokens) => {
                 (memory.tokens, memory.owed_tokens) = (tokens, None);
                 self.witness.iter_mut().for_each(|it| it.handle_reserved(tokens, now));
@@ -143,7 +146,13 @@ impl<
                 (memory.record, memory.owed_record) = (Some(record), None);
                 self.witness.iter_mut().for_each(|it| it.handle_saved_record(record, now));
             }
-            Write::Wait(wait) => memory.wait = wait,
+            Write::Wait(wait) => {
+                memory.wait = wait;
+                self.witness
+                    .iter_mut()
+                    .filter(|_| memory.has_journal)
+                    .for_each(|it| it.handle_saved_longest(wait, now));
+            }
         }
         self.speak();
     }
@@ -182,6 +191,7 @@ impl<
         let witness = self.witness.as_mut().filter(|_| memory.starts.is_some())?;
         memory.owed_tokens = witness.poll_reserve().or(memory.owed_tokens);
         memory.owed_record = witness.poll_record().or(memory.owed_record);
+        let learned = witness.poll_longest();
         let (change, voter) = (&witness.member().change, &witness.member().voter);
         // That nothing was ever agreed is worth a record too: without one, a start knows nothing.
         if memory.has_journal && memory.record.is_none() && change.has_memory() {
@@ -191,7 +201,8 @@ impl<
         let writes = [
             memory.owed_tokens.map(Write::Tokens),
             memory.owed_record.map(Write::Record),
-            is_waited_out.then_some(Write::Wait(voter.longest())),
+            learned.map(Write::Wait),
+            (is_waited_out && !memory.has_journal).then_some(Write::Wait(voter.longest())),
         ];
         let is_time = memory.retry.is_none_or(|retry| self.now.has_reached(retry));
         writes.into_iter().flatten().next().filter(|_| is_time)
@@ -233,7 +244,10 @@ impl<
     /// Goes on by the offered settings, which are saved.
     fn accept_offer(&mut self) {
         let Some(Offer { setup, port, is_same_member }) = self.memory.offer.take() else { return };
-        let is_rotation = self.setup.as_ref().is_some_and(|old| old.is_same_but_for_keys(&setup));
+        let is_rotation = self
+            .setup
+            .as_ref()
+            .is_some_and(|old| old.is_same_but_for_keys(&setup, self.memory.has_journal));
         let setup = self.setup.insert(setup);
         match &mut self.witness {
             Some(witness) if is_same_member && is_rotation => {
@@ -258,7 +272,9 @@ impl<
         let (Some(setup), memory, now) = (&self.setup, &mut self.memory, self.now) else { return };
         let config = setup.config();
         let tokens = memory.starts.map(|_| memory.tokens).unwrap_or_default();
-        memory.wait = memory.wait.max(config.longest_promise);
+        if !memory.has_journal {
+            memory.wait = memory.wait.max(config.longest_promise);
+        }
         (memory.owed_tokens, memory.owed_record) = (None, None);
         (self.heard, self.favoured) = (NodeSet::EMPTY, NodeSet::EMPTY);
         self.reset_lines = setup.reset_lines(now);
@@ -271,6 +287,7 @@ impl<
                 None => witness.handle_empty_disk(),
             }
             witness.set_name(MemberName::of(config.me, ""));
+            witness.learn_from_cluster(None, memory.wait);
         }
     }
 }

@@ -1,9 +1,9 @@
 //! Settings that were checked, and what follows from them.
 
 use heapless::Vec;
-use lifesign_core::auth::Keyring;
+use lifesign_core::auth::{Keyring, TAG_LEN};
 use lifesign_core::dongle::{Extension, MAX_PORTS, NotProvisioned, PURPOSE, Settings};
-use lifesign_core::frame::LinkClass;
+use lifesign_core::frame::{self, LinkClass};
 use lifesign_core::node::{ClusterId, MemberName, NodeId};
 use lifesign_core::time::{Duration, Instant};
 use lifesign_core::witness::WitnessConfig;
@@ -68,9 +68,27 @@ impl Setup {
         ResetLines::new(span(self.settings.pulse_ms), span(self.settings.distance_ms), now)
     }
 
-    pub(super) fn is_same_but_for_keys(&self, other: &Self) -> bool {
+    /// Returns the frame in a `message`, without the tag that is for other servers.
+    pub(super) fn frame_of<'m>(&self, message: &'m [u8]) -> &'m [u8] {
+        let is_of_server = || frame::peek(message).is_ok_and(|header| !header.sender.is_witness());
+        let parts = message.split_last_chunk::<TAG_LEN>();
+        parts.filter(|_| self.extension.is_derived && is_of_server()).map_or(message, |it| it.0)
+    }
+
+    /// Returns whether only the keys differ, and the timing if the dongle `learns` that.
+    pub(super) fn is_same_but_for_keys(&self, other: &Self, learns: bool) -> bool {
         let (keys, signer) = (self.settings.keys.clone(), self.settings.signer);
-        self.settings == Settings { keys, signer, ..other.settings.clone() }
+        let Settings { heartbeat_ms, dead_ms, longest_promise_ms, .. } =
+            if learns { self } else { other }.settings;
+        self.settings
+            == Settings {
+                heartbeat_ms,
+                dead_ms,
+                longest_promise_ms,
+                keys,
+                signer,
+                ..other.settings.clone()
+            }
     }
 
     /// Returns the number that the server called `name` has in these settings.

@@ -245,6 +245,7 @@ pub(crate) struct Server {
     /// With this, it speaks version 2.
     pub(crate) settings: Option<SettingsMessage>,
     pub(crate) wants: Vec<Want>,
+    pub(crate) longest_promise_ms: u32,
     /// What it has promised.
     pub(crate) promise: Option<VoterStatus>,
     /// What the witness said last.
@@ -264,6 +265,7 @@ impl Server {
             peer: None,
             settings: None,
             wants: Vec::new(),
+            longest_promise_ms: 1000,
             promise: None,
             witness: None,
             witness_settings: None,
@@ -294,7 +296,7 @@ impl Server {
             sequence: self.sequence,
         };
         let body: Body = Body {
-            longest_promise_ms: 1000,
+            longest_promise_ms: self.longest_promise_ms,
             echoes: self.peer.into_iter().chain(self.echo).collect(),
             wants: self.wants.iter().copied().collect(),
             words: self.promise.into_iter().collect(),
