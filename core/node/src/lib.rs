@@ -31,6 +31,7 @@
 //! | [`fencing`], [`reset_line`] | by what a server is fenced, and whether that has worked |
 //! | [`watchdog`] | until when the machine is fed |
 //! | [`reload`], [`apply`] | the steps by which a changed configuration becomes active |
+//! | [`witness_keys`] | what counts under the derived key of a witness |
 //! | [`alert`], [`outlook`], [`verdict`] | what is wrong, and what the next failure would do |
 
 #![no_std]
@@ -62,5 +63,6 @@ pub mod standing;
 pub mod sweep;
 pub mod verdict;
 pub mod watchdog;
+pub mod witness_keys;
 
 pub use self::node::{Group, Node, Refusal, Start, Wake};
