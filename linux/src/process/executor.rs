@@ -30,7 +30,8 @@ use std::{fmt, io, thread};
 use lifesign_core::time::Duration;
 use nix::errno::Errno;
 use nix::sys::signal::{SigSet, Signal};
-use nix::sys::socket::{MsgFlags, recv, send};
+use nix::sys::socket::sockopt::{SndBuf, SndBufForce};
+use nix::sys::socket::{MsgFlags, recv, send, setsockopt};
 use nix::unistd::Pid;
 
 pub use crate::system::socket_pair::pair;
@@ -152,8 +153,26 @@ impl Executor {
     pub fn submit(&mut self, request: &Request) -> Result<(), SubmitError> {
         let bytes =
             postcard::to_slice(request, &mut self.buffer).map_err(|_| SubmitError::TooLong)?;
-        let flags = MsgFlags::MSG_DONTWAIT | MsgFlags::MSG_NOSIGNAL;
-        match send(self.socket.as_raw_fd(), bytes, flags) {
+        let sent = send(self.socket.as_raw_fd(), bytes, AT_ONCE);
+        self.submitted(sent)
+    }
+
+    /// Does what [`submit`](Self::submit) does, also for a request that has whole files in it.
+    pub(crate) fn submit_long(&mut self, request: &Request) -> Result<(), SubmitError> {
+        let result = self.submit(request);
+        let has_files = matches!(request, Request::Persist { .. } | Request::Work { .. });
+        if !(has_files && matches!(result, Err(SubmitError::TooLong))) {
+            return result;
+        }
+        let bytes = postcard::to_extend(request, Vec::new()).map_err(|_| SubmitError::TooLong)?;
+        // Past the machine's limit where that is allowed. Where neither works, the send says so.
+        let _grown = setsockopt(&self.socket, SndBufForce, &LONG_BUFFER)
+            .or_else(|_| setsockopt(&self.socket, SndBuf, &LONG_BUFFER));
+        self.submitted(send(self.socket.as_raw_fd(), &bytes, AT_ONCE))
+    }
+
+    fn submitted(&mut self, sent: Result<usize, Errno>) -> Result<(), SubmitError> {
+        match sent {
             Ok(_) => Ok(()),
             Err(Errno::EAGAIN | Errno::ENOBUFS | Errno::ENOMEM | Errno::EINTR) => {
                 Err(SubmitError::Full)
@@ -228,6 +247,11 @@ impl std::error::Error for SubmitError {}
 
 /// The longest request or reply.
 pub const MESSAGE_LEN_MAX: usize = 32 * 1024;
+
+/// Room in the socket for the longest settings, several times.
+const LONG_BUFFER: usize = 4 << 20;
+
+const AT_ONCE: MsgFlags = MsgFlags::MSG_DONTWAIT.union(MsgFlags::MSG_NOSIGNAL);
 /// The most that is kept of a command's output.
 pub const OUTPUT_LEN_MAX: usize = 8 * 1024;
 /// The most that a command finds on its standard input: what every pipe takes at once.

@@ -148,7 +148,12 @@ impl Server {
         for index in 0..self.clients.len() {
             while self.clients[index].is_heard() {
                 let Some(socket) = &self.clients[index].socket else { break };
-                match recv(socket.as_raw_fd(), &mut buffer, MsgFlags::MSG_DONTWAIT) {
+                let peek = MsgFlags::MSG_DONTWAIT | MsgFlags::MSG_PEEK | MsgFlags::MSG_TRUNC;
+                let received = recv(socket.as_raw_fd(), &mut [], peek).and_then(|len| {
+                    buffer.resize(len.max(MESSAGE_LEN_MAX), 0);
+                    recv(socket.as_raw_fd(), &mut buffer, MsgFlags::MSG_DONTWAIT)
+                });
+                match received {
                     Err(Errno::EAGAIN) => break,
                     Err(Errno::EINTR) => {}
                     Ok(0) | Err(_) => self.clients[index].close(),
