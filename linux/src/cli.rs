@@ -19,6 +19,7 @@ mod fence;
 mod grammar;
 mod heartbeat;
 mod init;
+mod restart;
 mod screen;
 mod settings;
 mod top;
@@ -81,6 +82,7 @@ pub fn main() -> ExitCode {
         Command::Drill(args) => drill::main(&args),
         Command::Apply(args) => settings::apply(&args),
         Command::Settings(args) => settings::show(&args),
+        Command::Recover(args) => settings::recover(&args),
         Command::Keygen(args) => keygen(&args),
         Command::Import(args) => heartbeat::import(args),
         Command::ClStatus(args) => heartbeat::cl_status(&args),
@@ -130,7 +132,17 @@ fn run(args: RunArgs) -> ExitCode {
     } else if choices.is_some() {
         return fail_usage("--address, --witness, --accept-split-brain and --key-file need --ha-d");
     }
-    ended(daemon::run(&daemon::Options { file, text, node, state_dir, control, record }))
+    let (options, restarter) = (
+        daemon::Options { file, text, node, state_dir, control, record },
+        restart::Restarter::new(),
+    );
+    match (daemon::run_once(&options), restarter) {
+        (Ok(Some(why)), Some(restarter)) => {
+            fail(&format!("{why}: {}", error_text(&restarter.run())))
+        }
+        (Ok(Some(why)), None) => fail(why),
+        (outcome, _) => ended(outcome.map(drop)),
+    }
 }
 
 fn ended(outcome: Result<(), StartError>) -> ExitCode {
@@ -241,7 +253,14 @@ fn keygen(args: &KeygenArgs) -> ExitCode {
         _ if args.encrypt => Task::CreateEncrypting { may_replace: args.force },
         _ => Task::Create { may_replace: args.force },
     };
-    match keygen::run(Path::new(&args.path), task) {
+    let done = match args.for_witness.and_then(|number| NodeId::witness(number - 1)) {
+        Some(_) if args.output.is_none() && io::stdout().is_terminal() => {
+            return fail_usage("a key is not printed on a terminal: use --output FILE, or a pipe");
+        }
+        Some(witness) => keygen::for_witness(&args.path, witness, args.output.as_deref()),
+        None => keygen::run(Path::new(&args.path), task),
+    };
+    match done {
         Ok(done) => {
             print_text(&done);
             ExitCode::SUCCESS

@@ -28,6 +28,7 @@ pub mod keygen;
 pub mod layers;
 pub mod linux_ha;
 pub mod operate;
+pub(crate) mod recover;
 pub mod replay;
 pub mod status;
 pub mod top;

@@ -38,7 +38,9 @@ mod groups;
 mod jobs;
 mod journal;
 mod keys;
+mod known;
 mod leaving;
+mod link_trial;
 mod loading;
 mod news;
 mod node;
@@ -46,11 +48,13 @@ mod node_config;
 mod notes;
 mod operators;
 mod options;
+mod outset;
 mod overview;
 mod preflight;
 mod processes;
 mod programs;
 mod reachability;
+mod recovery;
 mod reload;
 mod report;
 mod requests;
@@ -60,8 +64,10 @@ mod startup;
 mod stop_time;
 mod texts;
 mod wake_ups;
+mod witnesses;
 mod wording;
 
+use lifesign_core::node::NodeSet;
 use lifesign_core::time::Instant;
 
 use self::agreement::Agreement;
@@ -81,6 +87,7 @@ use self::wake_ups::{Ready, WakeUps};
 pub(crate) use self::clean::clean;
 pub use self::options::{Options, StartError};
 pub use self::startup::run;
+pub(crate) use self::startup::run_once;
 
 /// Everything the decision thread works with.
 #[derive(Debug)]
@@ -104,4 +111,6 @@ struct Daemon {
     instance: SingleInstance,
     /// When the parts last looked whether people should know of something.
     last_look: Instant,
+    /// The witnesses to which supervisor and dongles speak under derived keys.
+    derived_key_users: NodeSet,
 }

@@ -34,6 +34,8 @@
 //! | `joint` | what a server runs with while the settings of the cluster change |
 //! | `programs` | what a server runs only if its own file names it |
 //! | [`numbers`] | the numbers of servers, links and groups when the settings change |
+//! | `mark` | the witnesses and services on which the servers agree |
+//! | `witness_names` | witnesses with DNS names |
 //! | [`mod@line`] | the load of serial lines |
 //! | [`safety`] | the inequality, the cluster's id and the digest of the settings |
 //! | [`authkeys`] | Linux-HA's key file |
@@ -54,6 +56,7 @@ pub mod line;
 mod link;
 mod link_local;
 mod mac;
+pub(crate) mod mark;
 mod members;
 pub mod mistake;
 pub mod model;
@@ -76,6 +79,7 @@ pub mod value;
 pub(crate) mod watchdog;
 pub mod webhook;
 pub mod witness;
+pub(crate) mod witness_names;
 
 use core::fmt;
 use std::io::{self, Read};

@@ -325,7 +325,7 @@ impl Server {
             |level, what: &str| self.logger.write(level, format_args!("cluster {name}: {what}"));
         let why = match text {
             KeyText::Unread { log_line } => log_line,
-            KeyText::Read(text) => match key::keyring(&served.settings.key_file, &text, name) {
+            KeyText::Read(text) => match key::of_witness(&served.settings, &text) {
                 Err(error) => error.to_string(),
                 Ok(keyring) => {
                     let (verb, signer) = (key::verb(&keyring), keyring.signer().0);

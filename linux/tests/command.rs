@@ -153,7 +153,7 @@ fn the_file_of_a_quorum_server_is_known_by_its_content() {
     assert_eq!(place.keygen(&[]).code, Some(0));
     let said = place.check(&[]);
     assert_eq!((said.code, said.err.as_str()), (Some(0), ""));
-    assert!(said.out.ends_with("cluster web: witness 1, heartbeat 100 ms, dead 700 ms\n"));
+    assert!(said.out.contains("cluster web: witness 1, with the cluster's timing\nwarning: "));
     place.write(&witness.replace("10s", "10"));
     let said = place.check(&[]);
     assert_eq!(said.code, Some(2));
@@ -238,6 +238,8 @@ fn a_quorum_server_with_shorter_promises_waits_for_its_longer_ones() {
     let place = Place::new("shorter");
     assert_eq!(place.keygen(&[]).code, Some(0));
     assert!(waits_ms(&place, "300ms") <= 300);
+    // With an empty disk, its limit is all that it knows of earlier promises.
+    let _unwritten = fs::remove_file(place.path("witness-web.tokens"));
     assert!(waits_ms(&place, "1000s") > 500_000);
     for _ in 0..2 {
         assert!(waits_ms(&place, "300ms") > 500_000, "killed before the longer ones had expired");

@@ -73,4 +73,11 @@ pub enum Alert {
     FileWrong,
     /// The servers have agreed on a configuration that this one does not have.
     SettingsUnknown,
+    /// A server has other witnesses or services, although the rest of its configuration is the
+    /// same.
+    OtherBindings(NodeId),
+    /// A server hears another machine as a witness.
+    OtherWitness(NodeId),
+    /// A living member does not vote, because it has lost its disk or was declared gone.
+    NoVote(NodeId),
 }

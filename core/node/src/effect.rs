@@ -13,7 +13,7 @@ use lifesign_core::node::{BootId, LinkId, NodeId, NodeSet};
 use lifesign_core::reset::{Arm, Step};
 use lifesign_core::time::{Duration, Instant};
 
-use crate::apply::{FileId, Refusal};
+use crate::apply::{self, FileId, Refusal};
 use crate::fencing::Attempt;
 use crate::reload::Restart;
 use crate::replica::{Task, Verdict};
@@ -97,12 +97,13 @@ pub enum Effect {
     /// [Another change](crate::Node::next_settings) is under way, or none: give up what it takes
     /// away. Answer: `Narrowed`.
     Narrow,
-    /// Get a file from the server that offers it, judge it, and write it beside the own one.
-    /// Answer, later or never: `Judged`.
+    /// Get a file from the server that offers it, and judge it. Answer, later or never: `Judged`.
     Fetch(FileId),
-    /// Put the file that was written beside the own one into its place. Answer, later: `Installed`
-    /// or `Busy`.
-    Install,
+    /// Put a file that was found good into the place of the own one. Answer, later: `Written`.
+    Install(FileId),
+    /// Put back what was there before, if this file is still in its place. Answer, later:
+    /// `Written`.
+    Restore(FileId),
 
     /// Tell people.
     Tell(News),
@@ -128,19 +129,19 @@ pub enum Exit {
 pub enum Note {
     /// How well the sender could serve its groups, by the configuration with this digest.
     Standings(u32, Vec<Standing>),
-    /// All servers are to judge a file, or to install it.
+    /// All servers are to do something with a file.
     Offer {
         /// Which.
         file: FileId,
-        /// Whether all have found it good.
-        install: bool,
+        /// What.
+        step: apply::Step,
     },
     /// What the sender says of such a file.
     Answer {
         /// Which.
         file: FileId,
-        /// Whether it was to be installed.
-        install: bool,
+        /// What it was to do.
+        step: apply::Step,
         /// Why not, if it is refused.
         refusal: Option<Refusal>,
     },

@@ -3,8 +3,10 @@
 use core::ops::Deref;
 
 use lifesign_core::admin::{AdminCommand, Stamp};
-use lifesign_core::change::Record;
-use lifesign_core::engine::{Candidate, CommandRefusal, Engine, Event, NoRoom, Transmit};
+use lifesign_core::change::{Digest, Record};
+use lifesign_core::engine::{
+    Candidate, CommandRefusal, Engine, Event, NoRoom, Terms, Transmit, Wish,
+};
 use lifesign_core::frame::MAX_FRAME_LEN;
 use lifesign_core::group::{GroupId, GroupSet, MAX_GROUPS, Token};
 use lifesign_core::member::{AcceptedFrame, Names, Rejected};
@@ -45,6 +47,10 @@ pub enum Call {
     Leave,
     /// [`Engine::set_impaired`].
     Impaired(bool),
+    /// [`Engine::handle_wish`].
+    Wish(Wish),
+    /// [`Engine::handle_recovery`].
+    Recover(Digest),
 }
 
 /// An engine that a node drives. For reading it is the engine itself.
@@ -73,14 +79,15 @@ pub trait Driven: Deref<Target = Engine> {
         now: Instant,
     ) -> Result<Stamp, CommandRefusal>;
 
-    /// See [`Engine::set_names`] and [`Engine::handle_settings`].
+    /// See [`Engine::set_names`] and [`Engine::handle_proposal`].
     ///
     /// # Errors
     /// There is no room for both configurations.
-    fn handle_settings(
+    fn handle_proposal(
         &mut self,
         names: Names,
         read: Candidate<MAX_GROUPS, MAX_LINKS>,
+        terms: (Terms, Wish),
         before: Option<u32>,
         now: Instant,
     ) -> Result<(), NoRoom>;
@@ -137,6 +144,8 @@ impl Driven for Unrecorded {
             Call::Takeover(group) => engine.handle_takeover(group, now),
             Call::Leave => engine.handle_leave(now),
             Call::Impaired(is_impaired) => engine.set_impaired(is_impaired),
+            Call::Wish(wish) => engine.handle_wish(wish, now),
+            Call::Recover(digest) => engine.handle_recovery(digest, now),
         }
     }
 
@@ -157,15 +166,16 @@ impl Driven for Unrecorded {
         self.0.handle_command(command, now)
     }
 
-    fn handle_settings(
+    fn handle_proposal(
         &mut self,
         names: Names,
         read: Candidate<MAX_GROUPS, MAX_LINKS>,
+        terms: (Terms, Wish),
         before: Option<u32>,
         now: Instant,
     ) -> Result<(), NoRoom> {
         self.0.set_names(names);
-        self.0.handle_settings(read, before, now)
+        self.0.handle_proposal(read, terms, before, now)
     }
 
     fn poll_event(&mut self) -> Option<Event> {

@@ -2,6 +2,7 @@
 
 mod agreement;
 mod alerts;
+mod applying;
 mod fitness;
 mod group;
 mod leases;
@@ -15,6 +16,7 @@ mod turn;
 
 use alloc::vec::Vec;
 
+use lifesign_core::engine::Wish;
 use lifesign_core::frame;
 use lifesign_core::group::GroupId;
 use lifesign_core::member::{AcceptedFrame, Rejected};
@@ -22,12 +24,13 @@ use lifesign_core::node::{LinkId, NodeId, NodeSet};
 use lifesign_core::peer::Accepted;
 use lifesign_core::time::Instant;
 
+use self::applying::Applying;
 pub use self::group::Group;
 pub use self::orders::Refusal;
 use self::saving::Saving;
 use self::turn::Turn;
 pub use self::turn::Wake;
-use crate::apply::{Application, Apply};
+use crate::apply::Application;
 use crate::config::Config;
 use crate::effect::{Effects, Job, JobId, Note};
 use crate::engine::{Call, Driven};
@@ -35,7 +38,7 @@ use crate::fencing::Fencing;
 use crate::first_sweep::Swept;
 use crate::input::{Input, Outcome, Said};
 use crate::interface::Interfaces;
-use crate::reload::{File, Reload};
+use crate::reload::Reload;
 use crate::standing::Standings;
 use crate::watchdog::{Device, Limit};
 
@@ -50,21 +53,13 @@ pub struct Start {
     pub watchdog: Device,
     /// The plain digest of the file that was read last, and the epoch in which it was read first.
     pub last_read: (u32, u32),
-    /// The configuration that the engine has beside the one in force.
-    pub offered: Option<File>,
 }
 
 impl Start {
     /// Begins after the first sweep, with no reset line and no watchdog.
     #[must_use]
     pub const fn new(swept: Swept) -> Self {
-        Self {
-            swept,
-            tested_lines: NodeSet::EMPTY,
-            watchdog: Device::Unusable,
-            last_read: (0, 0),
-            offered: None,
-        }
+        Self { swept, tested_lines: NodeSet::EMPTY, watchdog: Device::Unusable, last_read: (0, 0) }
     }
 }
 
@@ -87,7 +82,9 @@ pub struct Node<E> {
     fencing: Fencing,
     saving: Saving,
     reload: Reload,
-    apply: Apply,
+    apply: Applying,
+    /// Since when some server hears another start of a witness.
+    other_witness: Option<Instant>,
     watchdog: Device,
     /// What the watchdog was told last: its limit, and whether it is needed.
     fed: (Option<Limit>, bool),
@@ -119,10 +116,11 @@ impl<E: Driven> Node<E> {
             reload: Reload {
                 running,
                 last_read: start.last_read,
-                offered: start.offered,
+                wish: Some(Wish::Without(NodeSet::EMPTY)),
                 ..Reload::default()
             },
-            apply: Apply::default(),
+            apply: Applying::default(),
+            other_witness: None,
             watchdog: start.watchdog,
             fed: (None, false),
             killed: NodeSet::EMPTY,
@@ -198,11 +196,7 @@ impl<E: Driven> Node<E> {
             Input::Config(config) => self.configure(config),
             Input::WaitsForGroup(waits) => self.reload.waits_for_group = waits,
             Input::Narrowed(is_gone) => self.turn.has_kept_address |= !is_gone,
-            Input::Apply(input) => {
-                if self.apply.handle(input, &self.engine, &mut self.out, self.now) {
-                    self.begin_reload();
-                }
-            }
+            Input::Apply(input) => self.handle_apply(input),
         }
     }
 
@@ -294,13 +288,8 @@ impl<E: Driven> Node<E> {
             Note::Standings(digest, groups) => {
                 self.standings.handle_heard(from, digest, groups, &self.engine, self.now);
             }
-            Note::Offer { file, install } => {
-                let out = &mut self.out;
-                self.apply.handle_offer(from, (file, install), &self.config, out, self.now);
-            }
-            Note::Answer { file, install, refusal } => {
-                self.apply.handle_answer(from, (file, install), refusal);
-            }
+            Note::Offer { file, step } => self.handle_offer(from, file, step),
+            Note::Answer { file, step, refusal } => self.handle_answer(from, (file, step), refusal),
         }
     }
 

@@ -4,10 +4,16 @@
 //! The rest is proposed to the engine, which has the servers agree on it. While a change is under
 //! way, groups lose what it takes from them before a frame says that this server counts its votes.
 //! What they gain comes when it is in force.
+//!
+//! A server that is absent has not consented. Only a person goes on without it, by `apply` or by
+//! the reload of a changed file while it is absent.
 
 use alloc::string::String;
 
 use lifesign_core::change::Digest;
+use lifesign_core::engine::{Terms, Wish};
+
+use crate::apply::FileId;
 
 /// How a configuration differs from the one in force.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
@@ -21,6 +27,12 @@ pub struct File {
     pub needs_stop: bool,
     /// Whether it gives the cluster another name.
     pub is_renamed: bool,
+    /// Whether servers of earlier releases would give it another digest.
+    pub is_marked: bool,
+    /// Its text.
+    pub id: FileId,
+    /// What the engine has to know besides.
+    pub terms: Terms,
 }
 
 /// What becomes of a file that was read.
@@ -38,16 +50,6 @@ pub enum Proposal {
         /// Whether it differs from what is in force.
         is_other: bool,
     },
-}
-
-/// Why the servers cannot take a file while they run.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
-pub enum Obstacle {
-    /// A member cannot take part in a change.
-    Member,
-    /// It changes something that no running process can.
-    NeedsStop,
 }
 
 /// Why a process leaves to be started again.
@@ -88,4 +90,18 @@ pub(crate) struct Reload {
     pub(crate) next: Option<Digest>,
     pub(crate) waits_for_group: bool,
     pub(crate) restart: Option<Restart>,
+    /// The file of this server.
+    pub(crate) own: File,
+    /// Whether `apply` has written the file that is being read.
+    pub(crate) is_applied: bool,
+    /// The wish that goes to the engine with that file.
+    pub(crate) wish: Option<Wish>,
+    /// Whether the disk may lack the text of the configuration in force.
+    pub(crate) lacks_text: bool,
+}
+
+impl Reload {
+    pub(crate) fn is_reading(&self) -> bool {
+        self.awaits_keys || self.reading != Reading::Nothing
+    }
 }

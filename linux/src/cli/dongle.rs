@@ -118,9 +118,11 @@ fn info(args: &QueryArgs) -> Result<ExitCode, DongleError> {
 }
 
 fn provision(args: ProvisionArgs) -> Result<ExitCode, DongleError> {
-    let ProvisionArgs { at, daemon, settings, ports, witness, resets, pulse, yes } = args;
+    let ProvisionArgs { at, daemon, settings, ports, witness, resets, pulse, cluster_key, yes } =
+        args;
     let settings = Settings::load(&settings).map_err(DongleError::Settings)?;
     let plan = Provisioning::new(&settings, &ProvisionOptions { ports, witness, resets, pulse })?;
+    let plan = if cluster_key { plan.with_cluster_keys() } else { plan };
     let mut client = Client::new(open(&at, &daemon, &settings)?);
     let info = client.info()?;
     let faults = Provisioning::faults(&info, &settings);

@@ -39,7 +39,9 @@ use self::init::{INIT_EXAMPLES, InitArgs};
 use self::keygen::{KEYGEN_EXAMPLES, KeygenArgs};
 use self::replay::{REPLAY_EXAMPLES, ReplayArgs};
 use self::run::{RUN_EXAMPLES, RunArgs};
-use self::settings::{APPLY_EXAMPLES, ApplyArgs, SETTINGS_EXAMPLES, SettingsArgs};
+use self::settings::{
+    APPLY_EXAMPLES, ApplyArgs, RECOVER_EXAMPLES, RecoverArgs, SETTINGS_EXAMPLES, SettingsArgs,
+};
 use self::top::{TOP_EXAMPLES, TopArgs};
 use self::watch::{WATCH_EXAMPLES, WatchArgs};
 use crate::process::webhook::Address;
@@ -215,7 +217,8 @@ pub(super) enum Command {
     /// Programs are run only if a server's own file names them: copy a file with new programs to
     /// every server, and reload lifesign there.
     ///
-    /// Waits for the result. Exit status 1 means that the file is not in force.
+    /// Waits for the result, and says it for each server. Exit status 1 means that the file is not
+    /// in force. A file that has been waiting on this server for three seconds is called off first.
     #[command(after_help = APPLY_EXAMPLES)]
     Apply(ApplyArgs),
     /// Show the settings in force
@@ -224,6 +227,17 @@ pub(super) enum Command {
     /// the others agreed on a new file.
     #[command(after_help = SETTINGS_EXAMPLES)]
     Settings(SettingsArgs),
+    /// Declare members gone for good, so that the survivors serve without a quorum
+    ///
+    /// Run this on one survivor after a disaster. The members that you name lose their votes. If
+    /// they still run and cannot hear this server, there are two holders: switch them off first.
+    ///
+    /// Without names, this server's settings count although the other members have lost their
+    /// disks, or know of settings that nobody has any more.
+    ///
+    /// It is refused while a named member is heard, or the cluster has a quorum.
+    #[command(after_help = RECOVER_EXAMPLES)]
+    Recover(RecoverArgs),
     /// Create a key file, or rotate its keys
     ///
     /// Without an option, writes a new file with one random key. Only the owner can read the file,

@@ -1,19 +1,23 @@
-//! `apply` and `settings`: prints what has become of a file, and what is in force.
+//! `apply`, `settings` and `recover`: prints what has become of a file, and what is in force.
 
 use std::process::ExitCode;
 
-use super::grammar::settings::{ApplyArgs, SettingsArgs};
-use super::{fail, fail_to_load, print_text};
-use crate::commands::agreed;
+use super::grammar::settings::{ApplyArgs, RecoverArgs, SettingsArgs};
+use super::{fail, fail_to_load, is_confirmed, print_text};
+use crate::commands::{agreed, recover};
 use crate::settings::Settings;
 
 pub(super) fn apply(args: &ApplyArgs) -> ExitCode {
     // Mistakes are shown where they stand, before anybody is asked.
-    if let Err(error) = Settings::load(&args.file) {
+    if let Some(Err(error)) = args.file.as_deref().map(Settings::load) {
         return fail_to_load(&error);
     }
     let mut tell = |text: &str| eprintln!("{text}");
-    match agreed::apply(&args.at.control, &args.file, args.dry_run, &mut tell) {
+    let applied = match &args.file {
+        Some(file) => agreed::apply(&args.at.control, file, args.dry_run, &mut tell),
+        None => agreed::call_off(&args.at.control, &mut tell),
+    };
+    match applied {
         Ok(applied) => {
             print_text(&applied.text);
             if applied.is_good { ExitCode::SUCCESS } else { ExitCode::FAILURE }
@@ -40,4 +44,15 @@ pub(super) fn show(args: &SettingsArgs) -> ExitCode {
         }
         Err(error) => fail(&error),
     }
+}
+
+pub(super) fn recover(args: &RecoverArgs) -> ExitCode {
+    let done = recover::risk(&args.at.control, &args.gone).and_then(|risk| {
+        print_text(&risk);
+        if !args.yes && !is_confirmed("Are all others switched off for good")? {
+            return Err("not confirmed; nothing has changed".to_owned());
+        }
+        recover::declare(&args.at.control, &args.gone)
+    });
+    done.inspect(|text| print_text(text)).map_or_else(|why| fail(&why), |_| ExitCode::SUCCESS)
 }

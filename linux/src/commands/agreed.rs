@@ -8,8 +8,9 @@ use std::process::{Command as Program, Stdio};
 
 use lifesign_core::time::Duration;
 
-use super::operate::{answer, report};
-use crate::control::protocol::{Command, Request, Response};
+use super::operate::{accepted, answer, order, report_with_overview};
+use crate::control::protocol::{Command, Order, Request, Response};
+use crate::control::report::overview::{ApplyOverview, Outcome, ServerOutcome};
 use crate::control::report::{ApplyReport, ApplyStage, Report};
 use crate::system::clock;
 use crate::system::error_text;
@@ -18,6 +19,13 @@ use crate::system::text::{list, span};
 
 /// How often the daemon is asked how far a file has come.
 const EACH: std::time::Duration = std::time::Duration::from_millis(50);
+
+/// A file that has been under way for so long is stuck, and the next one replaces it. Before that,
+/// two people are at work.
+const REPLACEABLE_MS: u64 = 3000;
+
+/// What to do where the end is not known.
+const LOOK: &str = "`lifesign settings --diff` shows on each server what is in force";
 
 /// What has become of a file.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -44,19 +52,41 @@ pub fn apply(
     let Some(file) = whole.to_str() else {
         return Err(format!("{} is no path in UTF-8", whole.display()));
     };
+    let (_, before) = report_with_overview(control)?;
+    if !is_trial && before.apply.is_some_and(|it| !it.is_over && it.age_ms >= REPLACEABLE_MS) {
+        let ended = call_off(control, tell)?;
+        tell(&ended.text);
+    }
     let command = if is_trial { Command::Judge } else { Command::Apply };
-    let (request, start) = (Request::new(command, None).with_file(file.to_owned()), clock::now());
-    let wait = answer(control, &request, |response| match response {
-        Response::Accepted { wait_ms } => Some(Duration::from_millis(wait_ms)),
-        _ => None,
-    })?;
-    let mut told = String::new();
+    let request = Request::new(command, None).with_file(file.to_owned());
+    let wait = answer(control, &request, accepted)?;
+    follow(control, wait, is_trial, tell).map(|(applied, _)| applied)
+}
+
+/// Calls off the file that the daemon at `control` is applying. It is good if that has worked.
+pub(crate) fn call_off(control: &Path, tell: &mut dyn FnMut(&str)) -> Result<Applied, String> {
+    let (applied, stage) = follow(control, order(control, Order::CancelApply)?, false, tell)?;
+    Ok(Applied { is_good: stage == ApplyStage::Refused, ..applied })
+}
+
+/// Waits for the end of the file that is being applied, and returns it.
+fn follow(
+    control: &Path,
+    wait: Duration,
+    is_trial: bool,
+    tell: &mut dyn FnMut(&str),
+) -> Result<(Applied, ApplyStage), String> {
+    let (start, mut told, mut first) = (clock::now(), String::new(), None);
     loop {
-        let report = report(control)?;
-        let applied = report.apply.as_ref().ok_or("the daemon has started anew: try again")?;
-        if applied.stage.is_over() || clock::now().since(start) >= wait {
+        let (report, overview) = report_with_overview(control).map_err(|why| why + "; " + LOOK)?;
+        let applied =
+            report.apply.as_ref().ok_or_else(|| format!("the daemon has started anew; {LOOK}"))?;
+        let more = overview.apply.unwrap_or_default();
+        if *first.get_or_insert(more.begun_us) != more.begun_us {
+            return Err(format!("another file has been given since; {LOOK}"));
+        } else if applied.stage.is_over() || more.is_over || clock::now().since(start) >= wait {
             let took = span(clock::now().since(start).as_millis());
-            return Ok(outcome(&report, applied, is_trial, &took));
+            return Ok((outcome(&report, (applied, &more), is_trial, &took), applied.stage));
         }
         let stage = progress(applied);
         if stage != told {
@@ -73,24 +103,41 @@ fn progress(applied: &ApplyReport) -> String {
     let whom = if names.is_empty() { String::new() } else { format!(": {}", list(&names)) };
     match applied.stage {
         ApplyStage::Reading | ApplyStage::Judging => format!("the servers read the file{whom}"),
+        ApplyStage::Installing if !applied.refusals.is_empty() => {
+            format!("the servers put their old files back{whom}")
+        }
         ApplyStage::Installing => format!("the servers install the file{whom}"),
         _ => format!("the servers agree on the file{whom}"),
     }
 }
 
-fn outcome(report: &Report, applied: &ApplyReport, is_trial: bool, took: &str) -> Applied {
+fn outcome(
+    report: &Report,
+    (applied, more): (&ApplyReport, &ApplyOverview),
+    is_trial: bool,
+    took: &str,
+) -> Applied {
     let mut lines: Vec<String> = Vec::new();
     for refusal in &applied.refusals {
         lines.push(format!("{}: {}", refusal.node, refusal.why));
     }
     let is_good = applied.stage == ApplyStage::Done;
+    let is_untouched =
+        |it: &ServerOutcome| matches!(it.outcome, Outcome::Absent | Outcome::Unchanged);
+    let is_unchanged = more.servers.iter().all(is_untouched);
+    let told = more.servers.iter().filter(|it| !is_unchanged || it.outcome == Outcome::Absent);
+    lines.extend(told.map(|it| format!("{}: {}", it.node, it.outcome.sentence())));
     if applied.refusals.is_empty() {
         let nothing = ["nothing changes for clients".to_owned()];
         let effects = if applied.effects.is_empty() { &nothing[..] } else { &applied.effects };
         lines.extend(effects.iter().cloned());
     }
     lines.push(match (applied.stage, is_trial) {
-        (ApplyStage::Refused, _) => "refused: nothing has changed".to_owned(),
+        (ApplyStage::Refused, _) if is_unchanged => "refused: nothing has changed".to_owned(),
+        (ApplyStage::Refused, _) => format!("not in force; {LOOK}"),
+        (ApplyStage::Agreeing, _) if more.is_over => {
+            format!("not in force after {took}, and a vote has begun: see `lifesign status`")
+        }
         (ApplyStage::Done, true) => "all living servers find the file good".to_owned(),
         (ApplyStage::Done, false) => {
             format!("in force as settings #{}, after {took}", report.settings.epoch)

@@ -10,6 +10,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use lifesign_core::auth::{KEY_LEN, KeyringError};
+use lifesign_core::node::NodeId;
 
 use crate::settings::key::{self, KeyError, KeyFile};
 use crate::system::error_text;
@@ -45,9 +46,8 @@ pub enum Task {
 pub fn run(path: &Path, task: Task) -> Result<String, KeygenError> {
     let failed = |kind| KeygenError { path: path.to_owned(), kind };
     let shown = path.display();
-    let load = || KeyFile::load(path).map_err(|error| failed(Kind::Load(error)));
     let change = |change: &dyn Fn(&mut KeyFile) -> Result<u8, KeyringError>| {
-        let mut file = load()?;
+        let mut file = load(path)?;
         let id = change(&mut file).map_err(|error| failed(Kind::Keys(error)))?;
         file.write(path, true).map_err(|error| failed(Kind::Write(error)))?;
         let verb = match file.kind(file.sign) {
@@ -63,7 +63,7 @@ pub fn run(path: &Path, task: Task) -> Result<String, KeygenError> {
             file.write(path, may_replace).map_err(|error| failed(Kind::Write(error)))?;
             Ok(format!(
                 "{shown}: created with one random key, number 1.\n{}\
-                 Copy the file to every node and witness over a secure channel, with mode 0600.",
+                 Copy the file to every node over a secure channel, with mode 0600.\n{WITNESSES}",
                 warning(kind)
             ))
         }
@@ -72,8 +72,8 @@ pub fn run(path: &Path, task: Task) -> Result<String, KeygenError> {
             let (id, sign, verb) = change(&|file| file.add_with(kind, secret))?;
             Ok(format!(
                 "{shown}: key {id} was added and is accepted; key {sign} still {verb}.\n{}\
-                 1. Copy the file to every node and witness, and reload lifesign on each \
-                 (SIGHUP).\n\
+                 1. Copy the file to every node, and reload lifesign on each (SIGHUP).\n\
+                 {WITNESSES}\n\
                  2. Run `lifesign keygen --sign {id} {shown}`, then copy and reload again.\n\
                  3. Run `lifesign keygen --remove {sign} {shown}`, then copy and reload again.",
                 warning(kind)
@@ -83,8 +83,8 @@ pub fn run(path: &Path, task: Task) -> Result<String, KeygenError> {
             let (_, _, verb) = change(&|file| file.sign_with(id).map(|()| id))?;
             Ok(format!(
                 "{shown}: key {id} {verb} now.\n\
-                 Every node and witness must already have key {id}. Copy the file to all of them, \
-                 and reload lifesign on each (SIGHUP).\n\
+                 Every node and witness must already have key {id}. Copy the file to every node, \
+                 and reload lifesign on each (SIGHUP).\n{WITNESSES}\n\
                  Then remove the old key with `lifesign keygen --remove`."
             ))
         }
@@ -92,10 +92,37 @@ pub fn run(path: &Path, task: Task) -> Result<String, KeygenError> {
             change(&|file| file.remove(id).map(|()| id))?;
             Ok(format!(
                 "{shown}: key {id} was removed, and frames under it are refused.\n\
-                 Copy the file to every node and witness, and reload lifesign on each (SIGHUP)."
+                 Copy the file to every node, and reload lifesign on each (SIGHUP).\n{WITNESSES}"
             ))
         }
     }
+}
+
+const WITNESSES: &str = "A quorum server gets what `lifesign keygen --for-witness 1` makes of it.";
+
+/// Derives the key file of `witness` from the cluster's at `path`. Writes it to `output` and
+/// returns what to do next, or else returns the file's text.
+pub(crate) fn for_witness(
+    path: &Path,
+    witness: NodeId,
+    output: Option<&Path>,
+) -> Result<String, KeygenError> {
+    let file = load(path)?.for_witness(witness);
+    let Some(output) = output else { return Ok(file.text().trim_end().to_owned()) };
+    // A slip must not cost the cluster's key.
+    let may_replace = KeyFile::load(output).is_ok_and(|old| old.witness().is_some());
+    let failed = |kind| KeygenError { path: output.to_owned(), kind };
+    if !may_replace && output.exists() {
+        return Err(failed(Kind::NotOfWitness));
+    }
+    file.write(output, may_replace).map_err(|error| failed(Kind::Write(error)))?;
+    Ok(format!("{}: written. Copy it to the quorum server, and reload that.", output.display()))
+}
+
+/// Reads a cluster's key file.
+fn load(path: &Path) -> Result<KeyFile, KeygenError> {
+    let file = KeyFile::load(path).and_then(|file| file.usable_by(None, path));
+    file.map_err(|error| KeygenError { path: path.to_owned(), kind: Kind::Load(error) })
 }
 
 const fn kind_of(task: Task) -> key::Kind {
@@ -135,6 +162,7 @@ enum Kind {
     Load(KeyError),
     Keys(KeyringError),
     Write(io::Error),
+    NotOfWitness,
 }
 
 impl fmt::Display for KeygenError {
@@ -143,6 +171,9 @@ impl fmt::Display for KeygenError {
         match &self.kind {
             Kind::Random(error) => write!(formatter, "get a random key: {error}"),
             Kind::Load(error) => error.fmt(formatter),
+            Kind::NotOfWitness => {
+                write!(formatter, "{path} is no key of a witness: name another file")
+            }
             Kind::Keys(KeyringError::NoSigner) => {
                 write!(
                     formatter,

@@ -8,9 +8,8 @@ use std::path::Path;
 
 use lifesign_core::time::{Duration, Instant};
 
-use crate::control::client::ask;
-use crate::control::client::ask_status;
-use crate::control::protocol::{Command, Picture, Request, Response};
+use crate::control::client::{ask, ask_status, give_order};
+use crate::control::protocol::{Command, Order, Picture, Request, Response};
 use crate::control::report::overview::Overview;
 use crate::control::report::{GroupReport, GroupRole, Report};
 use crate::system::clock;
@@ -71,6 +70,14 @@ pub(super) fn answer<T>(
     }
 }
 
+/// Gives the daemon at `control` an order, and returns how long that can take.
+pub(super) fn order(control: &Path, order: Order) -> Result<Duration, String> {
+    match give_order(control, order, LIMIT).map_err(|error| error.to_string())? {
+        Response::Refused { reason } => Err(reason),
+        response => accepted(response).ok_or_else(|| MISMATCH.to_owned()),
+    }
+}
+
 /// The error for an unexpected answer.
 pub(crate) const MISMATCH: &str =
     "unexpected answer from the daemon; it may be another version of lifesign";
@@ -116,7 +123,7 @@ pub fn relocate(control: &Path, group: Option<&str>, to: Move) -> Result<Outcome
 }
 
 /// Returns how long an accepted move can take.
-fn accepted(response: Response) -> Option<Duration> {
+pub(super) fn accepted(response: Response) -> Option<Duration> {
     match response {
         Response::Accepted { wait_ms } => Some(Duration::from_millis(wait_ms)),
         _ => None,

@@ -10,7 +10,8 @@ use lifesign_core::time::{Duration, Instant};
 use socket2::{Domain, SockAddr, Socket, Type};
 
 use super::protocol::{
-    Command, LONGEST_RESPONSE, Request, Response, TunnelRequest, VERSION, Versioned,
+    Command, LONGEST_RESPONSE, Order, OrderRequest, Request, Response, TunnelRequest, VERSION,
+    Versioned,
 };
 use crate::control::report::overview::Overview;
 use crate::system::{clock, error_text};
@@ -46,9 +47,18 @@ pub(crate) fn ask_tunnel(
     Ok((received.response, conversation.stream.into_inner()))
 }
 
-fn exchange(path: &Path, request: &Request, limit: Duration) -> Result<ReceivedLine, AskError> {
+/// Gives an order, and returns the answer.
+pub(crate) fn give_order(path: &Path, order: Order, limit: Duration) -> Result<Response, AskError> {
+    exchange(path, &OrderRequest { version: VERSION, order }, limit).map(|it| it.response)
+}
+
+fn exchange(
+    path: &Path,
+    request: &impl serde::Serialize,
+    limit: Duration,
+) -> Result<ReceivedLine, AskError> {
     let until = clock::now() + limit;
-    Conversation::begin(path, request, limit)?.receive(Some(until))
+    Conversation::send(path, request, limit)?.receive(Some(until))
 }
 
 /// A connection on which one request was sent, and its answers arrive.

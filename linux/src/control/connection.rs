@@ -8,7 +8,9 @@ use nix::sys::epoll::EpollFlags;
 use serde::Serialize;
 
 use super::feed::{Feed, Reader};
-use super::protocol::{LONGEST_REQUEST, Request, Response, TunnelRequest, VERSION, line};
+use super::protocol::{
+    LONGEST_REQUEST, Order, OrderRequest, Request, Response, TunnelRequest, VERSION, line,
+};
 use super::server::{BATCH, PATIENCE, WATCHER_PATIENCE};
 
 /// One client.
@@ -26,6 +28,8 @@ pub(super) struct Connection {
     pub(super) request: Option<Request>,
     /// The link for whose dongle the client has asked instead.
     pub(super) dongle: Option<String>,
+    /// The order that it has given instead.
+    pub(super) order: Option<Order>,
     /// Whether the daemon has fetched a request and not answered it yet.
     is_asking: bool,
     /// The client's position in the feed of events, if it watches.
@@ -48,6 +52,7 @@ impl Connection {
             input: Vec::new(),
             request: None,
             dongle: None,
+            order: None,
             is_asking: false,
             reader: None,
             output: Vec::new(),
@@ -188,8 +193,11 @@ impl Connection {
                 self.deadline = None;
             }
             Ok(_) => self.refuse("this daemon supports only version 1 of requests", now),
-            Err(_) => match serde_json::from_slice(&line) {
-                Ok(TunnelRequest { version: VERSION, dongle }) => {
+            Err(_) => match (serde_json::from_slice(&line), serde_json::from_slice(&line)) {
+                (_, Ok(OrderRequest { version: VERSION, order })) => {
+                    (self.order, self.is_asking) = (Some(order), true);
+                }
+                (Ok(TunnelRequest { version: VERSION, dongle }), _) => {
                     (self.dongle, self.is_asking) = (Some(dongle), true);
                 }
                 _ => self.refuse("the request is not valid", now),

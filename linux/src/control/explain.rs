@@ -47,9 +47,7 @@ pub fn reason(reason: Reason, names: Names<'_>) -> String {
         Reason::Start => "nothing has changed since this node started".to_owned(),
         Reason::Unheld => UNHELD.to_owned(),
         Reason::Free => "no node has taken the group since this node released it".to_owned(),
-        Reason::HolderLost(node) => {
-            format!("the holder {} fell silent on every link", name(node))
-        }
+        Reason::HolderLost(node) => format!("the holder {} fell silent on every link", name(node)),
         Reason::Released(node) => format!("{} released the group", name(node)),
         Reason::Asked => "the operator asked this node to take the group".to_owned(),
         Reason::Granted => "a quorum supports the claim, and every living node agrees".to_owned(),
@@ -88,14 +86,13 @@ pub fn reason(reason: Reason, names: Names<'_>) -> String {
             "the group runs apart from {}, which is or will be on this node and has precedence",
             group(first)
         ),
-        Reason::Occupied(other) => {
-            format!(
-                "{} should have made room for the group, but could not be stopped",
-                group(other)
-            )
-        }
+        Reason::Occupied(other) => format!(
+            "{} should have made room for the group, but could not be stopped",
+            group(other)
+        ),
         Reason::Disabled => "the operator has disabled the group".to_owned(),
         Reason::Unready => UNREADY.to_owned(),
+        Reason::Settings => "the next settings move or restart the group".to_owned(),
         Reason::Ready => "this node is ready again".to_owned(),
         Reason::Maintenance => "the group is in maintenance, so it is not moved".to_owned(),
         other => format!("{other:?}"),
@@ -154,9 +151,26 @@ pub fn obstacle(obstacle: &Obstacle, names: Names<'_>, now: Instant) -> Explanat
         Obstacle::With(_) | Obstacle::Apart(_) | Obstacle::Occupied(_) => {
             misplaced(obstacle, group)
         }
+        Obstacle::Outdated | Obstacle::OtherBindings(_) => unagreed(obstacle, name),
         other => forbidden(other, now),
     };
     Explanation { what, would_change }
+}
+
+fn unagreed(obstacle: &Obstacle, name: &dyn Fn(NodeId) -> String) -> (String, Vec<String>) {
+    match obstacle {
+        Obstacle::OtherBindings(node) => (
+            format!("{} has another witness, or other services in a guarded group", name(*node)),
+            vec!["the operator gives both the same file, by `lifesign apply`".to_owned()],
+        ),
+        _ => (
+            "this node does not have the settings in force".to_owned(),
+            vec![
+                "a server that has them is heard, with enough other members".to_owned(),
+                "the operator copies the file in force here, and restarts lifesign".to_owned(),
+            ],
+        ),
+    }
 }
 
 fn claimed_by(node: &str) -> (String, Vec<String>) {

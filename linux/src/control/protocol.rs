@@ -18,6 +18,9 @@
 //! `{"version":1,"dongle":"LINK"}` asks for the dongle on a serial link. Once it is accepted, the
 //! connection is like a line to that dongle: it takes requests, and carries replies and frames.
 //!
+//! `{"version":1,"order":"cancel_apply"}` and
+//! `{"version":1,"order":{"recover":{"gone":["beta"],"dry_run":false}}}` are accepted or refused.
+//!
 //! The [`server`](super::server) is made for an event loop that never waits. The
 //! [`client`](super::client) waits, with a limit. All clients that watch share one `feed` of the
 //! last events, and each has its own position in it.
@@ -124,6 +127,24 @@ impl Request {
 pub(super) struct TunnelRequest {
     pub(super) version: u32,
     pub(super) dongle: String,
+}
+
+/// A request for which [`Command`], being released, has no variant.
+#[derive(Debug, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct OrderRequest {
+    pub(super) version: u32,
+    pub(super) order: Order,
+}
+
+/// What such a request asks for.
+#[derive(Debug, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case", deny_unknown_fields)]
+pub(crate) enum Order {
+    /// Call off the file that is being applied.
+    CancelApply,
+    /// Declare members gone for good, or only say whether that would be refused.
+    Recover { gone: Vec<String>, dry_run: bool },
 }
 
 /// What a daemon can be asked to do.

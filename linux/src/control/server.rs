@@ -36,7 +36,7 @@ use socket2::{Domain, SockAddr, Socket, Type};
 
 use super::connection::Connection;
 use super::feed::Feed;
-use super::protocol::{Request, Response};
+use super::protocol::{Order, Request, Response};
 use crate::system::error_text;
 
 pub use self::watchers::{MOST_WATCHERS, WATCHER_PATIENCE};
@@ -167,6 +167,13 @@ impl Control {
     pub(crate) fn poll_tunnel(&mut self) -> Option<(ConnectionId, String)> {
         let mut connections = self.connections.iter_mut();
         connections.find_map(|(key, it)| Some((ConnectionId(*key), it.dongle.take()?)))
+    }
+
+    /// Returns the next order that is no [`Request`]. It has to be answered.
+    pub(crate) fn poll_order(&mut self) -> Option<(ConnectionId, Order)> {
+        self.connections
+            .iter_mut()
+            .find_map(|(key, it)| Some((ConnectionId(*key), it.order.take()?)))
     }
 
     /// Accepts what `connection` has asked for, and leaves its socket to the caller.

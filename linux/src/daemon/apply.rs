@@ -1,17 +1,16 @@
-//! The files of [`lifesign apply`](lifesign_node::apply): read and installed.
+//! The files of [`lifesign apply`](lifesign_node::apply): read, judged and installed.
 
 use std::path::Path;
 
-use lifesign_node::apply::{self, TIMEOUT};
+use lifesign_node::apply::{self, FileId, Refusal, TIMEOUT};
 use lifesign_node::input::Input;
-use lifesign_node::reload::Obstacle;
 
-use super::Daemon;
-use super::agreement::Known;
 use super::files::Given;
-use super::loading::{Loaded, Order, Outcome};
+use super::jobs::{Job, Work};
+use super::known::Known;
+use super::loading::{Intent, Loaded, Order, read_outcome, read_reply};
 use super::options::Options;
-use super::texts::Purpose;
+use super::{Daemon, wording};
 use crate::control::protocol::Response;
 use crate::net::link::Link;
 use crate::net::texts::id_of;
@@ -25,11 +24,9 @@ impl Daemon {
                 "this daemon runs with the files of heartbeat, not with its own",
             );
         }
-        if self.node.core.application().is_some_and(|own| !own.is_over()) {
-            return Response::refused("another file is just being applied");
-        }
-        let has_network = self.reachability.links.iter().any(Link::is_network);
-        if !has_network && self.node.engine().config().quorum.nodes().len() > 1 {
+        let (engine, links) = (self.node.engine(), &self.reachability.links);
+        let others = engine.config().quorum.nodes().intersection(engine.member().peers.alive());
+        if !links.iter().any(Link::is_network) && !others.is_empty() {
             return Response::refused(
                 "serial links carry no files: copy the file to every server, and reload lifesign",
             );
@@ -37,52 +34,90 @@ impl Daemon {
         if !Path::new(path).is_absolute() {
             return Response::refused("say the whole path of the file");
         }
+        if let Err(server) = self.node.core.begin_apply(is_trial, self.node.now) {
+            return Response::refused(format!(
+                "another file is just being applied on {}: wait for it, or run `lifesign apply \
+                 --cancel` there",
+                self.node.settings.name_of(server)
+            ));
+        }
+        self.given = Given::new(path.into(), &self.node.settings);
         let options = Options { file: path.into(), text: None, ..self.reload.options.clone() };
-        let order = self.load_order(options, Some(self.reload.options.file.clone()));
-        if !self.submit_order(Purpose::Apply, order) {
-            return Response::refused("another file is just being read; try again");
+        let order = self.load_order(options, Intent::Judge(self.reload.options.file.clone()));
+        self.jobs.abandon(|job| *job == Job::LoadGiven);
+        if let Err(error) = self.jobs.submit_work(Job::LoadGiven, Work::Order(order)) {
+            self.tell_apply(apply::Input::Read(Err(Refusal::Said(error.to_string()))));
         }
-        self.given = Given { path: path.into(), ..Given::default() };
-        self.node.handle(Input::Apply(apply::Input::Begun { is_trial }));
-        Response::Accepted { wait_ms: TIMEOUT.times(3).as_millis() }
+        Response::Accepted { wait_ms: TIMEOUT.times(5).as_millis() }
     }
 
-    /// Goes on with a file that was given to this server and is good for it, or not.
-    pub(super) fn handle_apply_loaded(&mut self, outcome: Outcome) {
-        let loaded = outcome.and_then(|loaded| loaded.ok_or_else(|| "nothing was read".to_owned()));
-        let read = loaded.and_then(|loaded| self.takeable(&loaded)).map(|known| {
-            let in_force = &self.agreement.in_force;
-            self.given.effects = effects(&in_force.numbered.settings, &known.numbered.settings);
+    /// Calls off the file that was given to this server.
+    pub(super) fn call_off_apply(&mut self) -> Response {
+        if self.node.core.application().is_none_or(apply::Application::is_over) {
+            Response::refused("no file is being applied on this server")
+        } else if self.node.core.call_off_apply(self.node.now) {
+            Response::Accepted { wait_ms: TIMEOUT.times(2).as_millis() }
+        } else {
+            Response::refused("the servers have begun to vote: wait, then apply the old file")
+        }
+    }
+
+    /// Goes on with what the executor says of the file that was given to this server.
+    pub(super) fn handle_given_loaded(&mut self, said: &[u8]) {
+        let read = read_outcome(said).and_then(|loaded| self.takeable(&loaded)).map(|known| {
+            let (in_force, next) = (&self.agreement.in_force, &known.agreed);
+            self.given.effects = effects(&in_force.agreed, next);
             self.given.effects.extend(in_force.routing.effects(&known.routing));
-            self.given.source = known.source;
-            (id_of(&self.given.source), known.numbered.digest)
+            self.given.effects.extend(wording::change::moves(next, &self.node));
+            self.given.members = Some(in_force.agreed.with_members_of(next));
+            self.given.source = known.file.source;
+            id_of(&self.given.source)
         });
-        self.node.handle(Input::Apply(apply::Input::Read(read)));
+        self.tell_apply(apply::Input::Read(read.map_err(Refusal::Said)));
     }
 
-    /// Returns a file with its numbers, or why the servers cannot take it while they run.
+    /// Returns a file with its numbers, or why the cluster, as it is now, cannot take it.
     pub(super) fn takeable(&self, file: &Loaded) -> Result<Known, String> {
-        let known = self.agreement.numbered(file, (self.node.id, &self.node.name()))?;
-        let in_force = &self.agreement.in_force.numbered.settings;
-        match self.node.core.obstacle_to(self.agreement.in_force.compare(&known)) {
+        let known = self.numbered(file).map_err(|unfit| unfit.to_string())?;
+        let in_force = &self.agreement.in_force;
+        let stop = needs_stop(&in_force.numbered.settings, &known.agreed);
+        if let Some(what) = stop.filter(|_| known.digest() != in_force.digest()) {
+            return Err(format!("{what} can change only while lifesign is stopped on all servers"));
+        }
+        let candidate = known.candidate(self.node.id, self.overshoot())?;
+        let names = in_force.agreed.with_members_of(&known.agreed);
+        match self.node.core.obstacle_to(in_force.compare(&known), &candidate) {
             None => Ok(known),
-            Some(Obstacle::NeedsStop) => Err(format!(
-                "{} can change only while lifesign is stopped on all servers",
-                needs_stop(in_force, &known.numbered.settings).unwrap_or_default()
-            )),
-            Some(_) => {
-                Err("a member runs an earlier lifesign or firmware that cannot take part: upgrade \
-                 it first, or stop the cluster to change the settings"
-                    .to_owned())
-            }
+            Some(obstacle) => Err(wording::change::obstacle(obstacle, &names)),
         }
     }
 
-    /// Has the file put into its place that was written beside that of this server.
-    pub(super) fn install(&mut self) {
-        let order = Order::Install(self.reload.options.file.clone()).to_bytes();
-        if !self.submit_order(Purpose::Install, order) {
-            self.node.handle(Input::Apply(apply::Input::Busy));
+    /// Has a file that was found good put into the place of that of this server.
+    pub(super) fn install(&mut self, file: FileId) {
+        let text =
+            [&self.given.source, &self.given.offered].into_iter().find(|it| id_of(it) == file);
+        match text.cloned() {
+            Some(text) => self.write_file(&Order::Install(self.reload.options.file.clone(), text)),
+            None => self.tell_apply(apply::Input::Written(Err("another file has come".to_owned()))),
+        }
+    }
+
+    /// Has the old file put back in the place of this one.
+    pub(super) fn restore(&mut self, file: FileId) {
+        self.write_file(&Order::Restore(self.reload.options.file.clone(), file));
+    }
+
+    pub(super) fn handle_file_written(&mut self, said: &[u8]) {
+        self.tell_apply(apply::Input::Written(read_reply(said).and_then(|result| result)));
+    }
+
+    pub(super) fn tell_apply(&mut self, input: apply::Input) {
+        self.node.handle(Input::Apply(input));
+    }
+
+    fn write_file(&mut self, order: &Order) {
+        if let Err(error) = self.jobs.submit_work(Job::WriteFile, Work::Order(order.to_bytes())) {
+            self.tell_apply(apply::Input::Written(Err(error.to_string())));
         }
     }
 }

@@ -31,12 +31,12 @@ const LOOK: Duration = Duration::from_millis(1000);
 const NOT_LOST: &str = "an address that other settings take from this server cannot be taken down";
 
 impl Daemon {
-    /// Runs until the node has left gracefully.
+    /// Runs until the node has left gracefully, and returns why it is to start anew, if it is.
     ///
     /// # Errors
     /// This machine was set back to an earlier state, or cannot give up an address, and the
-    /// supervisor cleans up. Or the daemon has to start anew with other numbers.
-    pub(super) fn run(&mut self) -> Result<(), &'static str> {
+    /// supervisor cleans up.
+    pub(super) fn run(&mut self) -> Result<Option<&'static str>, &'static str> {
         let (mut buffer, mut received) = ([0; MAX_FRAME_LEN], [0; MAX_FRAME_LEN + 1]);
         self.wake(Ready::ANYTHING);
         loop {
@@ -47,8 +47,8 @@ impl Daemon {
                 Effect::Lease(lease) => self.lease(lease, now),
                 Effect::Send { link, len, is_for_witnesses } => {
                     let to = if is_for_witnesses { Audience::Everybody } else { Audience::Servers };
-                    if let Some(link) = self.reachability.links.get_mut(link.index()) {
-                        link.send_to(to, &buffer[..len], now);
+                    if let Some(open) = self.reachability.links.get_mut(link.index()) {
+                        self.node.send((link, open), to, &buffer[..len], now);
                     }
                 }
                 Effect::Sleep(until) => self.sleep(until),
@@ -93,7 +93,8 @@ impl Daemon {
                 self.node.handle(Input::Narrowed(is_gone));
             }
             Effect::Fetch(file) => self.texts.fetch_offer(file, clock),
-            Effect::Install => self.install(),
+            Effect::Install(file) => self.install(file),
+            Effect::Restore(file) => self.restore(file),
             Effect::Tell(news) => self.tell(news),
             Effect::ReadLinks
             | Effect::Lease(_)
@@ -106,18 +107,18 @@ impl Daemon {
 
     #[cold]
     #[inline(never)]
-    fn exit(&mut self, exit: Exit) -> Result<(), &'static str> {
+    fn exit(&mut self, exit: Exit) -> Result<Option<&'static str>, &'static str> {
         let why = match exit {
             Exit::Left(restart) => {
                 self.leave();
-                return restart.map_or(Ok(()), |restart| Err(wording::restart(restart)));
+                return Ok(restart.map(wording::restart));
             }
             Exit::SetBack => SET_BACK,
             Exit::AddressKept => NOT_LOST,
             _ => "the daemon leaves what it cannot stop to its supervisor",
         };
         self.leave_to_supervisor(why);
-        if exit == Exit::Stuck { Ok(()) } else { Err(why) }
+        if exit == Exit::Stuck { Ok(None) } else { Err(why) }
     }
 
     /// Sleeps until a moment, or until there is something to read, and begins the next turn.
@@ -143,22 +144,24 @@ impl Daemon {
             if !self.ready.has(Source::Link(id.number().into())) {
                 continue;
             }
-            let (core, connections) = (&mut self.node.core, &mut self.companions.connections);
+            let (node, connections) = (&mut self.node, &mut self.companions.connections);
             let (texts, dongles) = (&mut self.texts, &self.reachability.dongles);
             link.receive(buffer, now, &mut |frame, _| {
                 if !note::is_note(frame) {
                     dongles.copy(id, frame);
-                    // The engine counts the frames that it rejects.
-                    return link::Verdict::of(&core.handle_frame(id, frame, clock::now()));
+                    return node.receive(id, frame);
                 }
-                core.handle(Input::Other, now);
+                node.handle(Input::Other);
                 match is_text(frame) {
-                    true => texts.handle_note(frame, core.engine()),
-                    false => connections.handle_note(frame, core.engine(), now),
+                    true => texts.handle_note(frame, node.engine()),
+                    false => connections.handle_note(frame, node.engine(), now),
                 }
             });
         }
         self.node.now = now.max(self.node.engine().now());
+        if self.node.witness_keys.users() != self.derived_key_users {
+            self.share_witness_keys();
+        }
         let (links, dongles) = (&mut self.reachability.links, &mut self.reachability.dongles);
         while let Some(answer) = dongles.poll_answer(links, now) {
             self.node.handle(Input::Reset(answer));
@@ -310,6 +313,7 @@ impl Daemon {
     /// Has every part look whether people should know of something.
     fn look(&mut self, now: Instant) {
         self.reachability.look(&mut self.node, now);
+        self.look_up_witnesses(now);
         self.note_surroundings();
         self.companions.recording.look(&mut self.node);
         self.companions.watchdog.repeat_order();

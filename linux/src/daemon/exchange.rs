@@ -1,23 +1,23 @@
 //! What the daemon does with the notes of other servers, and with the texts that come in them.
 
-use lifesign_core::change::Digest;
+use lifesign_core::node::{BootId, NodeId};
 use lifesign_core::time::{Duration, Instant};
-use lifesign_node::apply::{self, Refusal};
+use lifesign_node::apply::{self, Refusal, Step};
 use lifesign_node::effect::Note;
 use lifesign_node::input::Input;
 
 use super::Daemon;
-use super::agreement::Known;
 use super::alert::Alert;
 use super::jobs::{Job, Work};
-use super::loading::{Loaded, Order, Outcome, read_outcome};
+use super::known::Known;
+use super::loading::{Intent, Loaded, Order, Outcome, read_outcome};
 use super::notes::Said;
 use super::options::Options;
 use super::texts::{PATIENCE, Purpose, Received};
-use super::wording::refusal_text;
+use super::wording::change;
+use crate::net::link::Audience;
 use crate::net::texts::{Message, PIECE_LEN, PIECES, What, id_of};
 use crate::settings::Settings;
-use crate::settings::numbers::Numbered;
 use crate::state::agreed::Text;
 
 /// How long a text rests that could not be used.
@@ -27,38 +27,9 @@ impl Daemon {
     /// Goes on with what other servers have said of texts, and with what this one needs of them.
     pub(super) fn handle_texts(&mut self, now: Instant) {
         for (from, boot, said) in std::mem::take(&mut self.texts.inbox) {
-            let message = match said {
-                Said::Message(message) => message,
-                Said::Reason(group, reason) => {
-                    if let Ok(id) = self.node.settings.known_group(&group) {
-                        self.groups.handle_reason(id, reason);
-                    }
-                    continue;
-                }
-                Said::Group(group) => {
-                    self.elsewhere.handle_heard((from, boot), group, now);
-                    continue;
-                }
-            };
-            match message {
-                Message::Want { what, from } => self.send_text(what, from, now),
-                Message::Piece { what, len, from, bytes } => {
-                    if let Some(text) = self.texts.handle_piece(what, (len, from), &bytes, now) {
-                        self.handle_text(what, text);
-                    }
-                }
-                Message::Standings { digest, groups } => {
-                    self.node.handle(Input::Note(from, Note::Standings(digest, groups)));
-                }
-                Message::Offer { file, install } => {
-                    self.node.handle(Input::Note(from, Note::Offer { file, install }));
-                }
-                Message::Answer { file, install, refusal } => {
-                    let refusal = refusal.map(Refusal::Said);
-                    self.node.handle(Input::Note(from, Note::Answer { file, install, refusal }));
-                }
-            }
+            self.handle_said((from, boot), said, now);
         }
+        self.mark_like_others();
         let missing = self.node.engine().missing_settings();
         if missing.is_none() {
             self.node.set_alert(Alert::SettingsUnusable, None);
@@ -67,31 +38,93 @@ impl Daemon {
             && now.has_reached(self.texts.rests_until)
             && self.texts.is_idle()
         {
-            self.texts.ask_for(What::Settings(digest), now);
+            match self.agreement.text(digest) {
+                // This server has read it itself, or accepted it before.
+                Some(text) => {
+                    self.load_text(text.source.clone(), Received::Settings(Box::new(text)));
+                }
+                None => self.texts.ask_for(What::Settings(digest), now),
+            }
         }
         if let Some(question) = self.texts.poll_question(now) {
             self.tell_servers(&Said::Message(question), now);
         }
     }
 
+    fn handle_said(&mut self, (from, boot): (NodeId, BootId), said: Said, now: Instant) {
+        let opening = |install| if install { Step::Install } else { Step::Judge };
+        let closing = |stays| if stays { Step::Confirm } else { Step::Withdraw };
+        let answer = |file, step, why: Option<String>| Note::Answer {
+            file,
+            step,
+            refusal: why.map(Refusal::Said),
+        };
+        let note = match said {
+            Said::Reason(group, reason) => {
+                let Ok(id) = self.node.settings.known_group(&group) else { return };
+                return self.groups.handle_reason(id, reason);
+            }
+            Said::Group(group) => return self.elsewhere.handle_heard((from, boot), group, now),
+            Said::Message(Message::Want { what, from }) => return self.send_text(what, from, now),
+            Said::Message(Message::Piece { what, len, from, bytes }) => {
+                let Some(text) = self.texts.handle_piece(what, (len, from), &bytes, now) else {
+                    return;
+                };
+                return self.handle_text(what, text);
+            }
+            Said::Message(Message::Standings { digest, groups }) => Note::Standings(digest, groups),
+            Said::Message(Message::Offer { file, install }) => {
+                Note::Offer { file, step: opening(install) }
+            }
+            Said::Message(Message::Answer { file, install, refusal }) => {
+                answer(file, opening(install), refusal)
+            }
+            Said::Close { file, stays } => Note::Offer { file, step: closing(stays) },
+            Said::Closed { file, stays, refusal } => answer(file, closing(stays), refusal),
+        };
+        self.node.handle(Input::Note(from, note));
+    }
+
     /// Sends a note of the node to all servers.
     pub(super) fn send_note(&mut self, note: Note) {
-        let message = match note {
-            Note::Standings(digest, groups) => Message::Standings { digest, groups },
-            Note::Offer { file, install } => Message::Offer { file, install },
-            Note::Answer { file, install, refusal } => {
-                Message::answer(file, install, refusal.as_ref().map(refusal_text))
+        let said = match note {
+            Note::Standings(digest, groups) => Said::Message(Message::Standings { digest, groups }),
+            Note::Offer { file, step: step @ (Step::Judge | Step::Install) } => {
+                Said::Message(Message::Offer { file, install: step == Step::Install })
+            }
+            Note::Offer { file, step } => Said::Close { file, stays: step == Step::Confirm },
+            Note::Answer { file, step, refusal } => {
+                let refusal = refusal.map(|why| change::refusal(&why, &self.node.settings));
+                match step {
+                    Step::Judge | Step::Install => Said::Message(Message::answer(
+                        file,
+                        step == Step::Install,
+                        refusal.as_deref(),
+                    )),
+                    _ => Said::Closed { file, stays: step == Step::Confirm, refusal },
+                }
             }
             _ => return,
         };
-        self.tell_servers(&Said::Message(message), self.node.now);
+        self.tell_servers(&said, self.node.now);
     }
 
-    /// Says something to all servers that can be reached by a network.
+    /// Says something to all servers that can be reached by a network. What may quote settings goes
+    /// to each by itself, since a witness may hear multicast and broadcast.
     pub(super) fn tell_servers(&mut self, said: &Said, now: Instant) {
         let bytes = self.texts.encode(said, self.node.engine());
-        for link in self.reachability.links.iter_mut().filter(|link| link.is_network()) {
-            link.send(&bytes, now);
+        let is_private = matches!(
+            said,
+            Said::Message(Message::Piece { .. } | Message::Answer { .. }) | Said::Closed { .. }
+        );
+        for (link, settings) in self.reachability.links.iter_mut().zip(&self.node.settings.links) {
+            match settings.udp().filter(|_| is_private) {
+                Some(udp) => {
+                    udp.peers(self.node.id).for_each(|(_, ip)| link.send_to_member(ip, &bytes));
+                }
+                None if link.is_network() => link.send_to(Audience::Servers, &bytes, now),
+                None => {}
+            }
         }
     }
 
@@ -152,14 +185,19 @@ impl Daemon {
     /// Has a parsed text loaded if this server accepts it. No other way leads from the network to
     /// an agent.
     fn handle_parsed(&mut self, received: Received, outcome: Outcome) {
-        let Ok(Some(parsed)) = outcome else { return self.handle_received(received, outcome) };
+        let Ok(parsed) = outcome else { return self.handle_received(received, outcome) };
         if let Some(why) = self.refusal(&received, &parsed) {
             return self.handle_received(received, Err(why));
         }
-        let file = &self.reload.options.file;
-        let beside = matches!(received, Received::Offer(_)).then(|| file.clone());
-        let options = self.options_for(&received, parsed.source);
-        let order = self.load_order(options, beside);
+        self.load_text(parsed.source, received);
+    }
+
+    fn load_text(&mut self, source: String, received: Received) {
+        let intent = match received {
+            Received::Offer(_) => Intent::Judge(self.reload.options.file.clone()),
+            Received::Settings(_) => Intent::Follow,
+        };
+        let order = self.load_order(self.options_for(&received, source), intent);
         self.submit_order(Purpose::Load(received), order);
     }
 
@@ -174,13 +212,16 @@ impl Daemon {
                 "{program} is not in this server's own file, and programs come from there alone: \
                  copy the file from another server, and reload lifesign"
             )),
-            (Received::Offer(_), None) => self.takeable(parsed).err(),
+            // The names of witnesses are looked up when it is loaded.
+            (Received::Offer(_), None) => {
+                self.takeable(parsed).err().filter(|_| parsed.names.is_empty())
+            }
             (Received::Settings(text), None) => self.known(text, parsed).err(),
         }
     }
 
     /// Has the executor do something with a file. If it is busy, others ask again.
-    pub(super) fn submit_order(&mut self, purpose: Purpose, order: Vec<u8>) -> bool {
+    fn submit_order(&mut self, purpose: Purpose, order: Vec<u8>) {
         let is_taken = self.texts.is_idle()
             && self.jobs.submit_work(Job::LoadText, Work::Order(order)).is_ok();
         if is_taken {
@@ -188,7 +229,6 @@ impl Daemon {
         } else {
             self.texts.rests_until = self.node.now + PATIENCE;
         }
-        is_taken
     }
 
     /// Takes in what the executor says of a text.
@@ -197,17 +237,12 @@ impl Daemon {
         match self.texts.loading.take() {
             Some(Purpose::Parse(received)) => self.handle_parsed(received, outcome),
             Some(Purpose::Load(received)) => self.handle_received(received, outcome),
-            Some(Purpose::Apply) => self.handle_apply_loaded(outcome),
-            Some(Purpose::Install) => {
-                self.node.handle(Input::Apply(apply::Input::Installed(outcome.map(drop))));
-            }
             None => {}
         }
     }
 
     /// Goes on with a text from another server that was loaded or refused.
-    fn handle_received(&mut self, received: Received, outcome: Outcome) {
-        let loaded = outcome.and_then(|loaded| loaded.ok_or_else(|| "nothing was read".to_owned()));
+    fn handle_received(&mut self, received: Received, loaded: Outcome) {
         match received {
             Received::Settings(text) => {
                 let known = loaded.and_then(|loaded| self.known(&text, &loaded));
@@ -221,8 +256,9 @@ impl Daemon {
             }
             Received::Offer(file) => {
                 // The cluster may have changed while the agents were asked.
-                let result = loaded.and_then(|loaded| self.takeable(&loaded)).map(drop);
-                self.node.handle(Input::Apply(apply::Input::Judged(file, result)));
+                let result = loaded.and_then(|loaded| self.takeable(&loaded));
+                let result = result.map(|known| self.given.offered = known.file.source);
+                self.tell_apply(apply::Input::Judged(file, result.map_err(Refusal::Said)));
             }
         }
     }
@@ -230,9 +266,8 @@ impl Daemon {
     /// Returns the settings of a text with its numbers, if they have the digest that it claims.
     fn known(&self, text: &Text, loaded: &Loaded) -> Result<Known, String> {
         let name = self.node.name();
-        let numbered = Numbered::new(&loaded.settings, text.numbers.clone(), (self.node.id, &name));
-        let known = Known::new(numbered, loaded.routing.clone(), text.source.clone());
-        if Digest::from(known.numbered.digest.to_le_bytes()) != text.digest {
+        let known = Known::new(loaded, text.numbers.clone(), (self.node.id, &name));
+        if known.digest() != text.digest {
             return Err("its text is another one".to_owned());
         }
         Ok(known)
@@ -245,7 +280,7 @@ impl Daemon {
             self.node.core.renumber(self.node.now);
             return Ok(());
         }
-        self.offer(known, None)
+        self.offer(known, None).map(drop)
     }
 
     /// Returns a program or a path of settings that no file of this server names.

@@ -12,6 +12,7 @@ use lifesign_core::frame::MAX_FRAME_LEN;
 use lifesign_core::group::{GroupId, GroupSet};
 use lifesign_core::node::LinkId;
 use lifesign_node::effect::Supervision;
+use lifesign_node::witness_keys::Room;
 
 use self::history::History;
 use self::moves::Moves;
@@ -109,12 +110,21 @@ impl Groups {
 
     /// Leaves with the supervisor what it says when this process is dead.
     pub(super) fn leave_farewells(&mut self, node: &mut Node) {
-        let mut buffer = [0; MAX_FRAME_LEN];
+        let (mut buffer, mut room, mut copies) = ([0; MAX_FRAME_LEN], Room::new(), Vec::new());
         for link in LinkId::all().take(node.engine().config().links.len()) {
             let len = node.engine().farewell(link, &mut buffer);
             let is_told = self.supervisor.leave_farewell(link.number(), &buffer[..len]);
             self.note_told(is_told, node);
+            let (keys, settings) = (&node.witness_keys, node.settings.links.get(link.index()));
+            for witness in
+                keys.users().iter().filter(|it| settings.is_some_and(|link| link.reaches(*it)))
+            {
+                let copy = keys.seal(&buffer[..len], witness, node.engine(), &mut room);
+                copies.extend(copy.map(|copy| (link.number(), copy.to_vec())));
+            }
         }
+        let is_told = self.supervisor.leave_witness_farewells(copies);
+        self.note_told(is_told, node);
     }
 
     /// Has the supervisor told what it had no room for before.

@@ -36,8 +36,14 @@ pub(super) enum Job {
     LoadTestedLines,
     /// Read and judge the file of settings.
     LoadSettings,
-    /// Read, judge or install another file of settings.
+    /// Read or judge the text of another server.
     LoadText,
+    /// Read and judge the file that `apply` has given.
+    LoadGiven,
+    /// Install a file of settings, or put the old one back.
+    WriteFile,
+    /// Look up the names of witnesses.
+    LookUp,
 }
 
 /// What the executor does for a job.
@@ -82,7 +88,7 @@ impl Jobs {
         request: impl FnOnce(u32) -> Request,
     ) -> Result<(), SubmitError> {
         self.last = self.last.wrapping_add(1);
-        self.executor.submit(&request(self.last))?;
+        self.executor.submit_long(&request(self.last))?;
         self.under_way.push((self.last, job));
         Ok(())
     }

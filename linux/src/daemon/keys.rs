@@ -1,14 +1,13 @@
 //! Reading the keys again, and which reset lines have been tested. The executor reads the files,
 //! since a disk may take longer than a lease lasts.
 
-use lifesign_core::auth::Keyring;
 use lifesign_node::input::Input;
 
 use super::Daemon;
 use super::alert::Alert;
 use super::jobs::{Job, Work};
 use super::loading::{KeyFiles, KeyOrder, Order, read_reply};
-use crate::settings::key;
+use crate::settings::key::{self, ServerKeys};
 
 impl Daemon {
     /// Has the files read, in place of a reading that is under way.
@@ -51,7 +50,7 @@ impl Daemon {
             files.unwrap_or_else(|why| KeyFiles { keys: Err(why.clone()), tested_lines: Err(why) });
         let settings = &self.node.settings;
         let keyring =
-            keys.and_then(|text| key::parse_for(settings, &text).map_err(|it| it.to_string()));
+            keys.and_then(|text| ServerKeys::parse(settings, &text).map_err(|it| it.to_string()));
         self.use_tested_lines(tested_lines);
         let keys = keyring.map(|keyring| self.use_keys(keyring));
         let text = keys.err().map(|why| format!("the old keys stay in use: {why}"));
@@ -68,14 +67,15 @@ impl Daemon {
         self.node.set_alert(Alert::OldLines, text);
     }
 
-    fn use_keys(&mut self, keyring: Keyring) {
+    fn use_keys(&mut self, ServerKeys { cluster: keyring, witnesses }: ServerKeys) {
         let ids: Vec<String> = keyring.ids().map(|id| id.0.to_string()).collect();
         let (verb, signer) = (key::verb(&keyring), keyring.signer().0);
         self.reachability.dongles.set_keyring(&keyring);
         self.companions.connections.set_keyring(&keyring);
         self.texts.set_keyring(&keyring);
         self.node.core.engine_mut().set_keyring(keyring);
-        self.groups.leave_farewells(&mut self.node);
+        self.node.witness_keys.set_keys(witnesses);
+        self.share_witness_keys();
         self.node.decided(format!("accepts the keys {} and {verb} with {signer}", ids.join(", ")));
     }
 }

@@ -5,25 +5,33 @@
 //! Loading a file runs its agents. So a text from another server is only parsed at first, and is
 //! loaded once this server has accepted what it says.
 
-use std::path::PathBuf;
+use std::fs;
+use std::path::{Path, PathBuf};
 
 use lifesign_core::group::Token;
 use lifesign_core::node::NodeId;
 use lifesign_core::time::Duration;
+use nix::unistd::{AccessFlags, access};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use super::companions::clients::{Users, find_users};
-use super::options::{self, Options, StartError};
+use super::link_trial::LinkTrial;
+use super::options::{self, Options, StartError, refused};
 use super::preflight;
 use super::stop_time::longest_end;
+use crate::net::link::LinkSpec;
+use crate::net::texts::{FileId, id_of};
+use crate::process::agent::inspect::Lack;
 use crate::process::agent::{Places, unit};
 use crate::process::probe::Try;
+use crate::settings::key::ServerKeys;
 use crate::settings::routing::Routing;
+use crate::settings::witness_names::WitnessName;
 use crate::settings::{LoadError, Settings, key};
 use crate::state::promises::LongestPromise;
 use crate::state::tested_lines::TestedLines;
-use crate::system::persist;
+use crate::system::{error_text, persist};
 
 /// What is to be done.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -36,15 +44,31 @@ pub(super) enum Order {
         options: Box<Options>,
         /// By how much the kernel lease may overshoot.
         overshoot: Duration,
-        /// The file beside which a good one is written, ready to take its place.
-        beside: Option<PathBuf>,
+        intent: Intent,
+        /// The links that this server runs with.
+        running: Vec<LinkSpec>,
     },
-    /// Put the file that was written beside this one into its place.
-    Install(PathBuf),
+    /// Put a text into the place of a file, which stays beside it.
+    Install(PathBuf, String),
+    /// Undo that, if the file still has this text.
+    Restore(PathBuf, FileId),
+    /// Look these names up again.
+    LookUp(Vec<WitnessName>),
     /// Read the keys, and which reset lines work.
     Keys(KeyOrder),
     /// Try a check, which has nothing to do with a file; [`read_answer`] reads what comes of it.
     Try(Try),
+}
+
+/// Why a file is loaded.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) enum Intent {
+    /// It is this server's own.
+    Reload,
+    /// The others have agreed on it.
+    Follow,
+    /// It may take the place of this file. Nothing is written.
+    Judge(PathBuf),
 }
 
 impl Order {
@@ -91,20 +115,36 @@ pub(super) struct Loaded {
     pub(super) users: Users,
     /// What is not wise.
     pub(super) advice: Vec<String>,
+    /// Its witnesses that have DNS names.
+    pub(super) names: Vec<WitnessName>,
 }
 
-/// What comes of an order: of a file that was only installed, nothing. Or in one line, what is
-/// wrong.
-pub(super) type Outcome = Result<Option<Loaded>, String>;
+impl Loaded {
+    /// Returns the settings of a text, of which nothing has been looked up.
+    pub(super) fn new(settings: Settings, routing: Routing, source: String) -> Self {
+        let names = WitnessName::all(&settings, &source);
+        Self { settings, routing, source, users: Users::default(), advice: Vec::new(), names }
+    }
+}
+
+/// What comes of reading a file, or in one line what is wrong.
+pub(super) type Outcome = Result<Loaded, String>;
 
 /// Does what is ordered, as the executor's work.
 pub(super) fn work(order: &[u8]) -> Vec<u8> {
     let outcome = match postcard::from_bytes(order) {
         Ok(Order::Try(attempt)) => return written(&attempt.run()),
         Ok(Order::Keys(order)) => return written(&order.read()),
-        Ok(Order::Parse(options)) => parse(&options).map(Some).map_err(|error| line(&error)),
-        Ok(Order::Load { options, overshoot, beside }) => load_beside(&options, overshoot, beside),
-        Ok(Order::Install(path)) => persist::install(&path).map(|()| None),
+        Ok(Order::Install(path, text)) => return written(&install(&path, text.as_bytes())),
+        Ok(Order::Restore(path, file)) => return written(&restore(&path, file)),
+        Ok(Order::LookUp(mut names)) => {
+            names.iter_mut().for_each(WitnessName::look_up);
+            return written(&names);
+        }
+        Ok(Order::Parse(options)) => parse(&options).map_err(|error| line(&error)),
+        Ok(Order::Load { options, overshoot, intent, running }) => {
+            load(&options, overshoot, &intent, &running).map_err(|error| line(&error))
+        }
         Err(error) => Err(error.to_string()),
     };
     written(&outcome)
@@ -114,22 +154,19 @@ fn written(outcome: &impl Serialize) -> Vec<u8> {
     postcard::to_extend(outcome, Vec::new()).unwrap_or_default()
 }
 
-/// Reads a file, and writes a good one `beside` another if it is to take its place.
-fn load_beside(options: &Options, overshoot: Duration, beside: Option<PathBuf>) -> Outcome {
-    let mut loaded = load(options, overshoot).map_err(|error| line(&error))?;
-    if let Some(path) = beside {
-        let Loaded { settings, routing, .. } = &loaded;
-        let faults = own_node(options, settings).map(|me| routing.forecast(settings, me));
-        if let Some(fault) = faults.unwrap_or_default().first() {
-            return Err(fault.to_string());
-        }
-        // It may never be installed. If it is, the reload that follows claims its units.
-        persist::prepare(&path, loaded.source.as_bytes())?;
-    } else if let Some(me) = own_node(options, &loaded.settings) {
-        let settings = &loaded.settings;
-        loaded.advice.extend(unit::claim(settings, me, longest_end(settings)).err());
+fn install(path: &Path, text: &[u8]) -> Result<(), String> {
+    let path = std::path::absolute(path).map_err(|error| error_text(&error))?;
+    persist::prepare(&path, text).and_then(|()| persist::install(&path))
+}
+
+fn restore(path: &Path, file: FileId) -> Result<(), String> {
+    if fs::read_to_string(path).is_ok_and(|text| id_of(&text) != file) {
+        return Err(format!("somebody else has changed {} meanwhile", path.display()));
     }
-    Ok(Some(loaded))
+    let old = persist::with_ending(path, ".old");
+    let text = fs::read(&old)
+        .map_err(|error| format!("read {}: {}", old.display(), error_text(&error)))?;
+    install(path, &text)
 }
 
 /// Returns what has come of an order from all that the executor has said.
@@ -153,41 +190,74 @@ pub(super) fn read_answer(said: &[u8]) -> (bool, String) {
 
 /// Returns what a text says, with the paths that its agents have on this machine.
 fn parse(options: &Options) -> Result<Loaded, StartError> {
-    let (mut settings, source) = options::load(options)?;
-    Places::here().settle(&mut settings);
+    let mut parsed = parse_only(options)?;
+    Places::here().settle(&mut parsed.settings);
+    Ok(parsed)
+}
+
+fn parse_only(options: &Options) -> Result<Loaded, StartError> {
+    let (settings, source) = options::load(options)?;
     let routing =
         Routing::parse(&options.file.to_string_lossy(), &source).map_err(options::wrong)?;
-    Ok(Loaded { settings, routing, source, users: Users::default(), advice: Vec::new() })
+    Ok(Loaded::new(settings, routing, source))
 }
 
 fn own_node(options: &Options, settings: &Settings) -> Option<NodeId> {
     settings.node(options.node.as_deref()?)
 }
 
-fn load(options: &Options, overshoot: Duration) -> Result<Loaded, StartError> {
-    let (mut settings, source) = options::load(options)?;
-    key::load_for(&settings).map_err(options::refused)?;
-    let path = options.file.to_string_lossy();
-    let Some(me) = own_node(options, &settings) else {
-        // This server leaves the cluster with the file, and runs nothing of it.
-        let routing = Routing::parse(&path, &source).map_err(options::wrong)?;
-        return Ok(Loaded {
-            settings,
-            routing,
-            source,
-            users: Users::default(),
-            advice: Vec::new(),
-        });
-    };
-    let routing = Routing::parse_here(&path, &source).map_err(options::wrong)?;
-    let advice = preflight::prepare_agents(&mut settings, me, (&path, &source), None)?;
-    settings.engine_config(me, overshoot).map_err(options::refused)?;
-    let users = find_users(&settings, me);
+fn load(
+    options: &Options,
+    overshoot: Duration,
+    intent: &Intent,
+    running: &[LinkSpec],
+) -> Result<Loaded, StartError> {
+    let (mut loaded, path) = (parse_only(options)?, options.file.to_string_lossy());
+    let keys = ServerKeys::load(&loaded.settings).map_err(refused)?;
+    if *intent != Intent::Follow {
+        loaded.names.iter_mut().for_each(WitnessName::look_up);
+    }
+    // A server that leaves the cluster with the file runs nothing of it.
+    let Some(me) = own_node(options, &loaded.settings) else { return Ok(loaded) };
+    let Loaded { settings, routing, source, users, advice, .. } = &mut loaded;
+    *routing = Routing::parse_here(&path, source).map_err(options::wrong)?;
+    if *intent != Intent::Follow {
+        LinkTrial { settings, me, running }.own_addresses().map_err(refused)?;
+    }
+    *advice = preflight::inspect_agents(settings, me, (&path, source), Lack::Refused)?;
+    settings.engine_config(me, overshoot).map_err(refused)?;
+    *users = find_users(settings, me);
+    if let Intent::Judge(place) = intent {
+        return judge(&loaded, (me, running), &keys, place).map(|()| loaded);
+    }
+    Places::here().prepare(settings, me).map_err(StartError::Refused)?;
     // Before the daemon may make longer promises, the next start has to know of them.
     let longest = settings.timing.longest_promise;
     LongestPromise::open(&settings.state_dir, &settings.name_of(me), Token(1), longest)
         .map_err(StartError::Refused)?;
-    Ok(Loaded { settings, routing, source, users, advice })
+    advice.extend(unit::claim(settings, me, longest_end(settings)).err());
+    Ok(loaded)
+}
+
+/// Finds out whether a file would work on this machine as it is, in the `place` of another.
+fn judge(
+    file: &Loaded,
+    (me, running): (NodeId, &[LinkSpec]),
+    keys: &ServerKeys,
+    place: &Path,
+) -> Result<(), StartError> {
+    let folder = place.with_file_name(".");
+    access(&folder, AccessFlags::W_OK)
+        .map_err(|error| refused(format!("write {}: {}", place.display(), error.desc())))?;
+    if let Some(fault) = file.routing.forecast(&file.settings, me).first() {
+        return Err(refused(fault));
+    }
+    let trial = LinkTrial { settings: &file.settings, me, running };
+    let settings = &file.settings.with_witness_addresses(|link, witness| {
+        let name = file.names.iter().find(|it| it.link == link && it.witness == witness)?;
+        name.address(|ip| trial.in_use().any(|used| used.witnesses.contains(&ip)))
+    });
+    LinkTrial { settings, ..trial }.all_else(keys).map_err(refused)
 }
 
 /// Returns what is wrong in one line.
@@ -210,7 +280,7 @@ mod tests {
         let node = Some("alpha".to_owned());
         let options = Options { text: Some(text), node, ..Options::default() };
         let said = work(&written(&Order::Parse(Box::new(options))));
-        read_outcome(&said).unwrap().unwrap().settings
+        read_outcome(&said).unwrap().settings
     }
 
     #[test]

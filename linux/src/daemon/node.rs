@@ -5,6 +5,7 @@ use lifesign_core::node::{LinkId, NodeId};
 use lifesign_core::time::Instant;
 use lifesign_node::input::Input;
 use lifesign_node::lifecycle::Lifecycle;
+use lifesign_node::witness_keys::WitnessKeys;
 
 use super::alert::Alert;
 use super::journal::Journal;
@@ -20,6 +21,7 @@ pub(super) struct Node {
     pub(super) id: NodeId,
     // Not on the stack, where each copy would stay locked in memory.
     pub(super) core: Box<lifesign_node::Node<Recorded>>,
+    pub(super) witness_keys: WitnessKeys,
     pub(super) journal: Journal,
     /// When the daemon has started.
     pub(super) started: Instant,

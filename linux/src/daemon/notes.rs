@@ -2,10 +2,11 @@
 
 use lifesign_core::auth::Keyring;
 use lifesign_core::node::ClusterId;
+use serde::de::DeserializeOwned;
 
 use crate::control::report::overview::GroupElsewhere;
 use crate::net::connections::note::{self, NoteError, Origin};
-use crate::net::texts::{Message, VERSION, cut, decode, encode, seal};
+use crate::net::texts::{FileId, Message, VERSION, cut, decode, encode, seal};
 
 /// The state of a service or a check is not cut to fewer bytes than this.
 const SHORTEST_STATE: usize = 16;
@@ -13,6 +14,10 @@ const SHORTEST_STATE: usize = 16;
 const GROUP: u8 = 64;
 /// The kind of a note on the reason for a move.
 const REASON: u8 = 65;
+/// The kinds of notes on the end of an `apply`.
+const CLOSE: u8 = 66;
+const CLOSED: u8 = 67;
+
 /// The longest reason, in bytes.
 const REASON_LEN: usize = 500;
 
@@ -26,6 +31,17 @@ pub(super) enum Said {
     /// Why the sender has the group of this name move, or that it does not any more. Behind
     /// [`REASON`].
     Reason(String, Option<String>),
+    /// All servers are to confirm a file if it stays, and else to withdraw it. Behind [`CLOSE`].
+    Close {
+        file: FileId,
+        stays: bool,
+    },
+    /// The sender has done so, or why not. Behind [`CLOSED`].
+    Closed {
+        file: FileId,
+        stays: bool,
+        refusal: Option<String>,
+    },
 }
 
 impl Said {
@@ -36,6 +52,13 @@ impl Said {
             Self::Reason(group, reason) => {
                 let reason = reason.as_deref().map(|it| cut(it, REASON_LEN));
                 return seal(origin, cluster, &(REASON, group, reason), keys);
+            }
+            Self::Close { file, stays } => {
+                return seal(origin, cluster, &(CLOSE, file, stays), keys);
+            }
+            Self::Closed { file, stays, refusal } => {
+                let refusal = refusal.as_deref().map(|it| cut(it, REASON_LEN));
+                return seal(origin, cluster, &(CLOSED, file, stays, refusal), keys);
             }
             Self::Group(group) => group.clone(),
         };
@@ -64,16 +87,33 @@ impl Said {
         keys: &Keyring,
     ) -> Result<(Origin, Self), NoteError> {
         match decode(bytes, cluster, keys) {
-            Err(NoteError::Form) => match note::open(VERSION, bytes, cluster, keys) {
-                Ok((origin, (GROUP, group))) => Ok((origin, Self::Group(group))),
-                _ => match note::open(VERSION, bytes, cluster, keys)? {
-                    (origin, (REASON, group, reason)) => Ok((origin, Self::Reason(group, reason))),
-                    _ => Err(NoteError::Form),
-                },
-            },
+            Err(NoteError::Form) => {
+                let note = (bytes, cluster, keys);
+                open(GROUP, note, Self::Group)
+                    .or_else(|| open(REASON, note, |(group, reason)| Self::Reason(group, reason)))
+                    .or_else(|| open(CLOSE, note, |(file, stays)| Self::Close { file, stays }))
+                    .or_else(|| {
+                        open(CLOSED, note, |(file, stays, refusal)| Self::Closed {
+                            file,
+                            stays,
+                            refusal,
+                        })
+                    })
+                    .ok_or(NoteError::Form)
+            }
             read => read.map(|(origin, message)| (origin, Self::Message(message))),
         }
     }
+}
+
+/// Returns what `make` makes of a note of this kind.
+fn open<T: DeserializeOwned>(
+    kind: u8,
+    (bytes, cluster, keys): (&[u8], ClusterId, &Keyring),
+    make: impl FnOnce(T) -> Said,
+) -> Option<(Origin, Said)> {
+    let (origin, (found, said)): (_, (u8, T)) = note::open(VERSION, bytes, cluster, keys).ok()?;
+    (found == kind).then(|| (origin, make(said)))
 }
 
 #[cfg(test)]

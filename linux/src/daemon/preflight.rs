@@ -30,12 +30,21 @@ pub(super) fn prepare_agents(
     if let Some(manager) = manager {
         manager.extend(longest_inspection(settings));
     }
-    let places = Places::here();
-    places.settle(settings);
-    let advice = inspect(settings, me, file, Lack::Refused)
-        .map_err(|mistakes| StartError::Settings(LoadError::Wrong(mistakes)))?;
-    places.prepare(settings, me).map_err(StartError::Refused)?;
+    let advice = inspect_agents(settings, me, file, Lack::Refused)?;
+    Places::here().prepare(settings, me).map_err(StartError::Refused)?;
     Ok(advice)
+}
+
+/// Does the part of that which writes nothing.
+pub(super) fn inspect_agents(
+    settings: &mut Settings,
+    me: NodeId,
+    file: (&str, &str),
+    lack: Lack,
+) -> Result<Vec<String>, StartError> {
+    Places::here().settle(settings);
+    inspect(settings, me, file, lack)
+        .map_err(|mistakes| StartError::Settings(LoadError::Wrong(mistakes)))
 }
 
 /// Refuses to start beside Linux-HA heartbeat, which could have the same addresses. `run` is where

@@ -6,27 +6,25 @@
 //! touches only what differs. What has to wait is shown by the status. What waits for a group to
 //! start is taken up once the group is down.
 
-use std::path::PathBuf;
-
 use lifesign_core::change::Version;
 use lifesign_core::time::Duration;
 use lifesign_node::input::Input;
 use lifesign_node::reload::Proposal;
 
-use super::agreement::Known;
 use super::jobs::{Job, Work};
-use super::loading::{Order, read_outcome};
+use super::known::{Known, Unfit};
+use super::loading::{Intent, Loaded, Order, read_outcome};
 use super::options::Options;
 use super::{Daemon, agreement, node_config};
 use crate::process::supervisor;
 use crate::settings::Settings;
-use crate::settings::change::{Change, Circumstances, Needs, Waiting};
+use crate::settings::change::{Change, Circumstances, Needs, Waiting, moves};
 use crate::system::log::Level;
 
 impl Daemon {
     /// Has the file of settings read again.
     pub(super) fn read_file(&mut self) {
-        let order = self.load_order(self.reload.options.clone(), None);
+        let order = self.load_order(self.reload.options.clone(), Intent::Reload);
         if let Err(error) = self.jobs.submit_work(Job::LoadSettings, Work::Order(order)) {
             self.node.handle(Input::FileRead(Err(format!("{error}; reload again"))));
         }
@@ -34,17 +32,38 @@ impl Daemon {
 
     /// Takes in what the executor says of the file.
     pub(super) fn handle_loaded(&mut self, said: &[u8]) {
-        let result = read_outcome(said).map(|loaded| self.reload.newer = loaded.map(Box::new));
+        let result = read_outcome(said).and_then(|loaded| match self.numbered(&loaded) {
+            Ok(_) | Err(Unfit::NoRoom(_)) => Ok(loaded),
+            Err(unfit) => Err(unfit.to_string()),
+        });
+        let result = result.map(|loaded| self.reload.newer = Some(Box::new(loaded)));
         self.node.handle(Input::FileRead(result));
     }
 
-    /// Returns the order to read a file as this server would at its start, and to write it `beside`
-    /// another one if it is good.
-    pub(super) fn load_order(&self, options: Options, beside: Option<PathBuf>) -> Vec<u8> {
+    /// Returns the order to read a file as this server would at its start.
+    pub(super) fn load_order(&self, options: Options, intent: Intent) -> Vec<u8> {
         let options = Options { node: Some(self.node.name()), ..options };
         let (options, overshoot) = (Box::new(options), self.overshoot());
-        let order = Order::Load { options, overshoot, beside };
-        order.to_bytes()
+        let settings = &self.agreement.in_force.numbered.settings;
+        let running = settings.links.iter().filter_map(|link| settings.spec_of(link, self.node.id));
+        Order::Load { options, overshoot, intent, running: running.collect() }.to_bytes()
+    }
+
+    /// Returns a file with numbers that follow those in force.
+    pub(super) fn numbered(&self, file: &Loaded) -> Result<Known, Unfit> {
+        self.agreement.in_force.followed_by(file, (self.node.id, &self.node.name()))
+    }
+
+    /// Proposes this server's file with a mark once another server does, or has it in force so.
+    pub(super) fn mark_like_others(&mut self) {
+        let (engine, Some((digest, false))) = (self.node.engine(), self.agreement.marked) else {
+            return;
+        };
+        let wishes = engine.member().peers.all_settings().filter_map(|(_, told)| told.next);
+        if wishes.map(|next| next.digest).chain(engine.missing_settings()).any(|it| it == digest) {
+            self.agreement.marked = Some((digest, true));
+            self.take_up(false);
+        }
     }
 
     /// Brings into force what can be of the file, which `is_new` if it was just read.
@@ -54,21 +73,12 @@ impl Daemon {
                 self.node.journal.log(Level::Warning, format_args!("{text}"));
             }
             self.reload.file = newer;
+            self.jobs.abandon(|job| *job == Job::LookUp);
         }
-        let waiting =
-            match self.agreement.numbered(&self.reload.file, (self.node.id, &self.node.name())) {
-                Ok(known) => {
-                    let Change { settings, mut waiting } =
-                        self.change(&known.numbered.settings, Change::new);
-                    self.agreement.in_force.numbered.settings = settings;
-                    for group in self.agreement.in_force.routing.take_own_part(&known.routing) {
-                        let what = format!("group {group}: routes or rules");
-                        waiting.push(Waiting { what, needs: Needs::RestartOfEach });
-                    }
-                    self.propose(known, waiting)
-                }
-                Err(what) => vec![Waiting { what, needs: Needs::ClusterStop }],
-            };
+        let waiting = match self.numbered(&self.reload.file) {
+            Ok(known) => self.take_up_own(known),
+            Err(unfit) => vec![Waiting { what: unfit.to_string(), needs: Needs::ClusterStop }],
+        };
         self.node
             .handle(Input::WaitsForGroup(waiting.iter().any(|it| it.needs == Needs::GroupStart)));
         self.reload.waiting = waiting;
@@ -76,6 +86,28 @@ impl Daemon {
         if is_new {
             self.tell_taken_up();
         }
+    }
+
+    /// Takes this server's own part of its file, proposes the rest, and returns what waits.
+    fn take_up_own(&mut self, mut file: Known) -> Vec<Waiting> {
+        let marked = file.marked(&[], (self.node.id, &self.node.name()));
+        if self.agreement.marked == Some((marked.digest(), true)) {
+            file = marked;
+        } else {
+            self.agreement.marked =
+                (marked.digest() != file.digest()).then(|| (marked.digest(), false));
+        }
+        let (own, moved) = moves::without_moves(&file.agreed, &self.agreement.in_force.agreed);
+        let Change { settings, mut waiting } = self.change(&own, Change::new);
+        let in_force = &mut self.agreement.in_force;
+        in_force.numbered.settings = settings;
+        let routed = in_force.routing.take_own_part(&file.routing).into_iter();
+        let rest = routed.map(|group| format!("group {group}: routes or rules")).chain(moved);
+        waiting.extend(rest.map(|what| Waiting { what, needs: Needs::RestartOfEach }));
+        if file.digest() == in_force.digest() {
+            (in_force.agreed, in_force.file) = (file.agreed.clone(), file.file.clone());
+        }
+        self.propose(file, waiting)
     }
 
     /// Compares settings with those in force on this server, by `compare`.
@@ -110,23 +142,24 @@ impl Daemon {
     }
 
     /// Gives the node settings that this server has read first in an `epoch`, or got from another.
-    pub(super) fn offer(&mut self, known: Known, epoch: Option<u32>) -> Result<(), String> {
+    /// Returns whether it has taken them.
+    pub(super) fn offer(&mut self, known: Known, epoch: Option<u32>) -> Result<bool, String> {
         let candidate = known.candidate(self.node.id, self.overshoot())?;
         self.disk.promises.raise(known.numbered.settings.timing.longest_promise)?;
         let file = self.agreement.in_force.compare(&known);
         let before = self.agreement.read.replace(known);
         let names = agreement::names(&self.agreement.running(None), self.node.id);
-        match self.node.core.offer(file, (names, candidate), epoch, self.node.now) {
-            Ok(true) => {}
+        let result = self.node.core.offer(file, (names, candidate), epoch, self.node.now);
+        match result {
+            Ok(true) => before.iter().for_each(|before| self.agreement.keep(before)),
             Ok(false) => self.agreement.read = before,
-            Err(_) => {
-                self.agreement.read = None;
-                return Err("the old and the new settings together have more members or groups \
-                            than a cluster can have"
-                    .to_owned());
-            }
+            Err(_) => self.agreement.read = None,
         }
-        Ok(())
+        result.map_err(|_| {
+            "the old and the new settings together have more members or groups than a cluster can \
+             have"
+                .to_owned()
+        })
     }
 
     /// Returns whether settings give members other numbers than this process does.
@@ -193,14 +226,14 @@ impl Daemon {
 
     /// Says what has become of the file.
     fn tell_taken_up(&mut self) {
-        let text = match self.reload.report() {
+        let text = match self.reload.report(&self.node) {
             Some(pending) => pending.sentence(),
             None => format!("{} is in force", self.reload.options.file.display()),
         };
         self.node.decided(text);
     }
 
-    fn overshoot(&self) -> Duration {
+    pub(super) fn overshoot(&self) -> Duration {
         Duration::from_micros(self.groups.addresses.enforcer().overshoot_us())
     }
 }

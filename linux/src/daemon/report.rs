@@ -36,6 +36,14 @@ impl Daemon {
             elsewhere: self.elsewhere.report(node),
             moves: self.groups.move_reports(node),
             killed: killed.map(|(member, _)| node.settings.name_of(member)).collect(),
+            apply: self.given.overview(node),
+            settings_saved: node.engine().has_agreed() && node.core.has_saved_settings(),
+            derived_keys: node
+                .settings
+                .members()
+                .filter(|(it, _)| self.derived_key_users.contains(*it))
+                .map(|(_, name)| name.to_owned())
+                .collect(),
         }
     }
 
@@ -68,7 +76,7 @@ impl Daemon {
             recording: recording::report(node),
             settings: view.agreement_report(),
             apply: self.given.report(node),
-            pending: self.reload.report(),
+            pending: self.reload.report(node),
             clients: self.companions.clients.reports(now),
             watchdog: self.companions.watchdog.report(node, now),
             connections: self.companions.connections.report(&node.settings),

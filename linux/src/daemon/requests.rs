@@ -9,7 +9,7 @@ use super::report::stamp_name;
 use super::wake_ups::Source;
 use super::{Daemon, wording};
 use crate::control::explain;
-use crate::control::protocol::{Command, Extended, Picture, Request, Response};
+use crate::control::protocol::{Command, Extended, Order, Picture, Request, Response};
 use crate::control::server::ConnectionId;
 use crate::settings::{Group, Link, Settings};
 
@@ -23,6 +23,13 @@ impl Daemon {
         }
         while let Some((connection, link)) = self.operators.control.poll_tunnel() {
             self.open_tunnel(connection, &link, now);
+        }
+        while let Some((connection, order)) = self.operators.control.poll_order() {
+            let response = match order {
+                Order::CancelApply => self.call_off_apply(),
+                Order::Recover { gone, dry_run } => self.recover(&gone, dry_run),
+            };
+            self.operators.control.answer(connection, &response, now);
         }
         while let Some((connection, request)) = self.operators.control.poll_request() {
             match self.answer(&request, now) {
@@ -95,10 +102,13 @@ impl Daemon {
                 Some(file) => self.begin_apply(file, request.command == Command::Judge),
                 None => Response::refused("say which file"),
             },
+            Command::Settings if !self.node.engine().settings_in_force().1 => {
+                Response::refused("this server does not have the settings in force: ask another")
+            }
             Command::Settings => Response::Settings {
                 epoch: self.node.engine().settings_in_force().0.epoch,
                 file: self.reload.options.file.display().to_string(),
-                text: self.agreement.in_force.source.clone(),
+                text: self.agreement.in_force.file.source.clone(),
             },
             Command::Maintain
             | Command::Resume

@@ -1,15 +1,15 @@
 //! From a file of settings to a running daemon: everything that can fail does so here, in one line,
 //! before anything is touched.
 
-use lifesign_core::auth::Keyring;
 use lifesign_core::config::Config;
 use lifesign_core::engine::Engine;
-use lifesign_core::node::{BootId, NodeId};
+use lifesign_core::node::{BootId, NodeSet};
 use lifesign_core::time::{Duration, Instant};
 use lifesign_node::Start;
+use lifesign_node::witness_keys::WitnessKeys;
 use nix::errno::Errno;
 
-use super::agreement::{Agreement, Memory, Outset};
+use super::agreement::Agreement;
 use super::companions::Companions;
 use super::companions::clients::find_users;
 use super::companions::recording;
@@ -22,6 +22,7 @@ use super::loading::Loaded;
 use super::node::Node;
 use super::operators::Operators;
 use super::options::{Options, StartError, choose_node, failed, failed_call, load, refused, wrong};
+use super::outset::{Outset, recall};
 use super::overview::Elsewhere;
 use super::processes::{Processes, Sockets, clean_up, start_supervisor};
 use super::reachability::Reachability;
@@ -30,8 +31,12 @@ use super::texts::Texts;
 use super::wake_ups::{Ready, Source, WakeUps};
 use super::{Daemon, first_sweep, node_config, preflight};
 use crate::net::address::lease::{Enforcer, EnforcerChoice};
+use crate::process::agent::Places;
+use crate::process::agent::inspect::Lack;
+use crate::settings::Settings;
+use crate::settings::key::ServerKeys;
 use crate::settings::routing::Routing;
-use crate::settings::{Settings, key};
+use crate::settings::witness_names::WitnessName;
 use crate::state::agreed::AgreedFile;
 use crate::state::recording::{Recorded, Recorder, writer::Writer};
 use crate::state::tokens::Reservation;
@@ -44,9 +49,14 @@ use crate::system::{clock, realtime};
 /// # Errors
 /// Why it does not start; nothing was touched then.
 pub fn run(options: &Options) -> Result<(), StartError> {
+    run_once(options)?.map_or(Ok(()), |why| Err(refused(why)))
+}
+
+/// Does the same, and returns why the daemon is to be started again at once, if it is.
+pub(crate) fn run_once(options: &Options) -> Result<Option<&'static str>, StartError> {
     let (mut settings, source) = load(options)?;
     let me = choose_node(&settings, options.node.as_deref())?;
-    let keyring = key::load_for(&settings).map_err(refused)?;
+    ServerKeys::load(&settings).map_err(refused)?;
     preflight::check_rights().map_err(StartError::Refused)?;
     let notifier = Notifier::from_environment();
     let mut notifier = notifier.map_err(failed("reach the service manager"))?;
@@ -61,17 +71,19 @@ pub fn run(options: &Options) -> Result<(), StartError> {
     let reservation = Reservation::new(&settings.state_dir, &name);
     let reserved = reservation.load().map_err(refused)?;
     let agreed = AgreedFile::new(&settings.state_dir, &name);
-    let (memory, forgotten) = Memory::load(&agreed, reserved);
-    let users = find_users(&settings, me);
-    let own = (settings.clone(), routing.clone(), source.clone());
-    let file = Loaded { settings, routing, source, users, advice: Vec::new() };
-    let outset = Outset::new(own, (me, &name), memory, |text| remembered(text, me))?;
+    let (memory, forgotten) = recall(&agreed, reserved);
+    let mut file =
+        Loaded { users: find_users(&settings, me), ..Loaded::new(settings, routing, source) };
+    file.names.iter_mut().for_each(WitnessName::look_up);
+    let outset = Outset::new(&file, (me, &name), memory, |text| remembered(text, &name))?;
     let running = outset.running();
+    // The keys depend on the name that the cluster has in force.
+    let keys = ServerKeys::load(&running).map_err(refused)?;
     let disk = Disk::load((&running, &name), (reservation, reserved), outset.longest_promise());
     let disk = disk.map_err(StartError::Refused)?;
     configure(&outset, obtainable(running.enforcer)?)?;
     let boot = draw_boot()?;
-    let means = Means { boot, file, notifier, instance, keyring, disk, agreed };
+    let means = Means { boot, file, notifier, instance, keys, disk, agreed };
     let mut daemon = prepare((outset, running), means, (recorder, writer), options)?;
     let unknown = daemon.disk.warnings();
     for text in advice.into_iter().chain(warnings).chain(forgotten).chain(unknown) {
@@ -80,12 +92,16 @@ pub fn run(options: &Options) -> Result<(), StartError> {
     daemon.run().map_err(refused)
 }
 
-/// Reads the settings on which the servers had agreed before this start.
-fn remembered(text: &str, me: NodeId) -> Result<(Settings, Routing), StartError> {
+/// Reads the settings on which the servers had agreed before this start of the server `name`. An
+/// agent of theirs may be gone, and the file that does without it must get its chance.
+fn remembered(text: &str, name: &str) -> Result<Loaded, StartError> {
     let place = "the settings in force";
     let mut settings = Settings::parse(place, text).map_err(wrong)?;
-    let _advice = preflight::prepare_agents(&mut settings, me, (place, text), None)?;
-    Ok((settings, Routing::parse_here(place, text).map_err(wrong)?))
+    if let Some(me) = settings.node(name) {
+        let _mistakes = preflight::inspect_agents(&mut settings, me, (place, text), Lack::Noted);
+        Places::here().prepare(&settings, me).map_err(StartError::Refused)?;
+    }
+    Ok(Loaded::new(settings, Routing::parse_here(place, text).map_err(wrong)?, text.to_owned()))
 }
 
 /// What a daemon has before it starts a process.
@@ -93,7 +109,7 @@ struct Means {
     boot: BootId,
     notifier: Option<Notifier>,
     instance: SingleInstance,
-    keyring: Keyring,
+    keys: ServerKeys,
     disk: Disk,
     agreed: AgreedFile,
     /// The file, which need not be what is in force.
@@ -103,11 +119,11 @@ struct Means {
 /// Starts the daemon's processes, touches the kernel, and makes each part of the daemon.
 fn prepare(
     (outset, settings): (Outset, Settings),
-    Means { boot, mut notifier, instance, keyring, disk, agreed, file }: Means,
+    Means { boot, mut notifier, instance, keys, disk, agreed, file }: Means,
     (recorder, writer): (Recorder, Writer),
     options: &Options,
 ) -> Result<Daemon, StartError> {
-    let me = outset.me;
+    let (me, keyring) = (outset.me, keys.cluster);
     let processes = Processes::start(&settings, me, writer)?;
     let sockets = Sockets::open(&settings, me)?;
     let config = configure(&outset, sockets.addresses.enforcer())?;
@@ -124,17 +140,16 @@ fn prepare(
     let mut start = Start::new(swept.map_err(refused)?);
     (start.tested_lines, start.watchdog) = (disk.tested_lines, watchdog.open());
     start.last_read = (outset.last_read.digest, outset.last_read.epoch);
-    start.offered = outset.read.as_ref().map(|(read, _)| outset.in_force.compare(read));
     let now = clock::now();
     let reachability = Reachability::new(links, (&settings, me), &keyring, now)
         .map_err(failed("prepare to ping"))?;
     let texts = Texts::new(&settings, &keyring);
     let companions = Companions::new((&settings, me), &keyring, (watchdog, notifier), now);
-    let overshoot = Duration::from_micros(addresses.enforcer().overshoot_us());
+    let witness_keys = WitnessKeys::new(keys.witnesses);
     let core = make_node(recorder, &settings, (own, start), || {
         let mut engine = Engine::new(config, keyring, boot, disk.reserved, now);
         disk.remind(&mut engine, now);
-        outset.begin(&mut engine, overshoot, now);
+        outset.begin(&mut engine, now);
         engine
     });
     let scheduling = enter_real_time(core.engine(), &executor.logger);
@@ -143,7 +158,7 @@ fn prepare(
     let mut daemon = Daemon {
         jobs,
         disk,
-        agreement: Agreement::new(outset, agreed),
+        agreement: Agreement::new(outset.in_force, outset.texts, agreed),
         texts,
         elsewhere: Elsewhere::default(),
         given: Given::default(),
@@ -151,11 +166,12 @@ fn prepare(
         reachability,
         operators: Operators::new(control, &settings),
         companions,
-        node: Node { journal, settings, id: me, core, started: now, now, scheduling },
+        node: Node { journal, settings, id: me, core, witness_keys, started: now, now, scheduling },
         wake_ups,
         reload: Reload::new(options.clone(), file),
         instance,
         last_look: Instant::ZERO,
+        derived_key_users: NodeSet::EMPTY,
         ready: Ready::NOTHING,
     };
     daemon.begin().map_err(failed_call("wait for events"))?;

@@ -16,6 +16,9 @@ use crate::state::recording::Recorded;
 
 /// How long a question waits for its answer.
 pub(super) const PATIENCE: Duration = Duration::from_millis(200);
+/// A text that nobody has offered or missed for so long is not asked for any more.
+const FORGET: Duration = Duration::from_millis(1000);
+
 /// The most messages that wait for one turn.
 const MOST_WAITING: usize = 512;
 /// The longest text: a file with its numbers.
@@ -44,6 +47,8 @@ struct Fetch {
     bytes: Vec<u8>,
     /// When it is asked for again.
     due: Instant,
+    /// When it was needed last.
+    needed: Instant,
 }
 
 /// Why a text has come from another server.
@@ -62,10 +67,6 @@ pub(super) enum Purpose {
     Parse(Received),
     /// This server has accepted what it says, so its agents may be asked.
     Load(Received),
-    /// An administrator wants all servers to have it.
-    Apply,
-    /// A file is put into its place.
-    Install,
 }
 
 impl Texts {
@@ -98,7 +99,7 @@ impl Texts {
         let sender = peers.by_start(origin.boot);
         let is_alive =
             |node: &NodeId| peers.session(*node).is_some_and(|session| session.boot == origin.boot);
-        if let Some(sender) = sender.filter(is_alive)
+        if let Some(sender) = sender.filter(|sender| is_alive(sender) && !sender.is_witness())
             && self.heard.counts(&origin)
             && self.inbox.len() < MOST_WAITING
         {
@@ -114,10 +115,12 @@ impl Texts {
         }
     }
 
-    /// Asks for a text, unless another one is on its way.
+    /// Asks for a text, unless another one is on its way and still needed.
     pub(super) fn ask_for(&mut self, what: What, now: Instant) {
-        if self.fetch.is_none() {
-            self.fetch = Some(Fetch { what, bytes: Vec::new(), due: now });
+        let new = || Fetch { what, bytes: Vec::new(), due: now, needed: now };
+        let fetch = self.fetch.get_or_insert_with(new);
+        if fetch.what == what {
+            fetch.needed = now;
         }
     }
 
@@ -145,6 +148,7 @@ impl Texts {
 
     /// Returns the question for the rest of a text, if it is due.
     pub(super) fn poll_question(&mut self, now: Instant) -> Option<Message> {
+        self.fetch.take_if(|fetch| now.since(fetch.needed) > FORGET);
         let fetch = self.fetch.as_mut().filter(|fetch| now.has_reached(fetch.due))?;
         fetch.due = now + PATIENCE;
         let from = u32::try_from(fetch.bytes.len()).unwrap_or(u32::MAX);

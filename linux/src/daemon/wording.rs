@@ -1,5 +1,6 @@
 //! What the node has decided and found, in words and with the names of the settings.
 
+pub(super) mod change;
 pub(super) mod checks;
 pub(super) mod failures;
 pub(super) mod fencing;
@@ -7,7 +8,6 @@ pub(super) mod replicas;
 
 use lifesign_core::group::GroupId;
 use lifesign_node::alert::Alert as Kind;
-use lifesign_node::apply::Refusal;
 use lifesign_node::effect::{Job, News};
 use lifesign_node::reload::Restart;
 use lifesign_node::service::{Action, State};
@@ -74,11 +74,10 @@ fn alert(alert: Kind, said: &str, node: &Node) -> Option<String> {
             "the operator's word cannot be saved, and a restart here would forget it: {said}"
         ),
         Kind::FileWrong => format!("the old settings stay in force: {said}"),
-        Kind::SettingsUnknown => format!(
-            "the servers have agreed on other settings ({:08x}), which this one does not have yet: \
-             it votes, and holds nothing",
-            u32::from_le_bytes(node.engine().settings_in_force().0.digest)
-        ),
+        Kind::SettingsUnknown
+        | Kind::OtherBindings(_)
+        | Kind::OtherWitness(_)
+        | Kind::NoVote(_) => change::alert(alert, node)?,
         _ => return None,
     })
 }
@@ -128,16 +127,6 @@ pub(super) const fn restart(restart: Restart) -> &'static str {
             "the settings in force have other networks, MAC addresses or watchdogs: this server \
              starts anew"
         }
-    }
-}
-
-/// Returns why a server does not take a file.
-pub(super) fn refusal_text(refusal: &Refusal) -> &str {
-    match refusal {
-        Refusal::Said(why) => why,
-        Refusal::Rival => "it is just bringing another file to all servers",
-        Refusal::NoFile => "it runs with the files of heartbeat",
-        _ => "it does not answer",
     }
 }
 

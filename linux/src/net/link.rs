@@ -25,7 +25,7 @@ pub mod serial;
 mod state;
 pub mod udp;
 
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::os::fd::BorrowedFd;
 use std::thread::Builder;
 
@@ -224,6 +224,13 @@ impl Link {
             Transport::Udp(link) => link.send(audience, frame, now),
             Transport::Ether(link) => link.send(audience, frame, now),
             Transport::Serial(link) => link.send(frame, now),
+        }
+    }
+
+    /// Sends a datagram to the member of a UDP link that has this address. What fails is counted.
+    pub(crate) fn send_to_member(&mut self, address: IpAddr, bytes: &[u8]) {
+        if let Transport::Udp(link) = &mut self.transport {
+            link.send_by(address, |open, spec| open.send_to(address, spec, bytes));
         }
     }
 

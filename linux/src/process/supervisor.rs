@@ -44,6 +44,8 @@ use crate::system::{clock, realtime, sys};
 enum Word {
     /// The farewell to send over the link with this number.
     Farewell { link: u8, frame: Vec<u8> },
+    /// The copies of all farewells for witnesses with derived keys, each with its link.
+    WitnessFarewells(Vec<(u8, Vec<u8>)>),
     /// Whether the group with this number may be up, and under which token.
     Up { group: u8, token: Option<u32> },
     /// The settings have changed.
@@ -153,6 +155,11 @@ impl Supervisor {
         self.say(&Word::Farewell { link, frame: frame.to_vec() })
     }
 
+    /// Leaves all copies of the farewells that are under derived keys.
+    pub(crate) fn leave_witness_farewells(&self, farewells: Vec<(u8, Vec<u8>)>) -> bool {
+        self.say(&Word::WitnessFarewells(farewells))
+    }
+
     /// Says whether `group` may be up, and under which token; says nothing if it is known.
     pub fn set_up(&mut self, group: GroupId, token: Option<Token>) -> bool {
         let token = token.map(|token| token.0);
@@ -209,6 +216,7 @@ const UPDATE_LEN_MAX: usize = 4 * MESSAGE_LEN_MAX;
 #[derive(Debug, Default)]
 struct Heard {
     farewells: Vec<(u8, Vec<u8>)>,
+    witness_farewells: Vec<(u8, Vec<u8>)>,
     up: Held,
     missing: Missing,
     is_good_order: bool,
@@ -239,7 +247,7 @@ fn watch(post: &Post, tools: &mut Tools, log: &Logger) {
     let running = stop_services(stopping, &tools.groups, &heard);
     let is_stopped = running.is_empty();
     if taken.is_ok() && is_stopped {
-        farewell::bid(&tools.links, &heard.farewells);
+        farewell::bid(&tools.links, &[&heard.witness_farewells[..], &heard.farewells].concat());
     }
     let took = clock::now().since(began);
     let is_taken = taken.is_ok();
@@ -306,6 +314,7 @@ fn listen(
                         *known = token;
                     }
                 }
+                Ok(Word::WitnessFarewells(all)) => heard.witness_farewells = all,
                 Ok(Word::Update(update)) => update.apply(groups, links, overdue),
                 Ok(Word::Missing { group, services }) => {
                     if let Some(known) = heard.missing.get_mut(usize::from(group)) {

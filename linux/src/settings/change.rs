@@ -7,6 +7,7 @@
 
 mod agreed;
 mod effects;
+pub(crate) mod moves;
 mod needs;
 
 use lifesign_core::group::{GroupId, GroupSet, Guard};

@@ -12,7 +12,7 @@ use toml::de::DeTable;
 
 use super::members::Members;
 use super::mistake::{Mistakes, did_you_mean};
-use super::profile::Profile;
+use super::profile::{Preset, Profile};
 use super::table::{Misfit, Table};
 use super::{Group, Settings, client, members, network, notify, resources, value, watchdog};
 use crate::net::address::lease::{Enforcer, EnforcerChoice};
@@ -55,9 +55,9 @@ fn read_top(mut top: Table<'_>, mistakes: &mut Mistakes) -> Option<Settings> {
     let chain = Chain::read(&mut top, mistakes);
     let members = members::read(&mut top, mistakes);
     let quorum = chain.count(&members, mistakes);
-    let base = profile.map_or(Profile::Standard, Spanned::into_inner);
+    let preset @ Preset { base, .. } = profile.map_or(Preset::STANDARD, Spanned::into_inner);
     let table = top.table("timing", mistakes);
-    let timing = RawTiming::read(table, base, mistakes);
+    let timing = RawTiming::read(table, preset, mistakes);
     let watchdog = watchdog::read(&mut top, &members, mistakes);
     let basis = resources::Basis {
         cluster: cluster.as_ref().map_or("", |cluster| cluster.get_ref()),
@@ -161,9 +161,9 @@ pub(super) fn read_version(top: &mut Table<'_>, mistakes: &mut Mistakes) {
 }
 
 /// Returns the profile called `text`.
-pub(super) fn profile_of(text: &str) -> Result<Profile, Misfit> {
-    let words = Profile::ALL.map(Profile::word);
-    let found = Profile::ALL.into_iter().find(|profile| profile.word() == text);
+pub(super) fn profile_of(text: &str) -> Result<Preset, Misfit> {
+    let words = Preset::ALL.map(|preset| preset.word);
+    let found = Preset::ALL.into_iter().find(|preset| preset.word == text);
     found.ok_or_else(|| unknown_word("profile", text, &words))
 }
 
@@ -272,7 +272,7 @@ pub(super) struct RawTiming {
 }
 
 impl RawTiming {
-    fn read(table: Option<Table<'_>>, profile: Profile, mistakes: &mut Mistakes) -> Self {
+    fn read(table: Option<Table<'_>>, profile: Preset, mistakes: &mut Mistakes) -> Self {
         let empty = DeTable::new();
         let mut table = table.unwrap_or_else(|| Table::new(&empty, 0..0, "`timing`"));
         let mut span = |key| table.parsed(key, mistakes, value::span);
@@ -289,14 +289,14 @@ impl RawTiming {
         let or = |value: &Option<Spanned<Duration>>, default| {
             value.as_ref().map_or(default, |value| *value.get_ref())
         };
-        let beat = or(&heartbeat, profile.heartbeat());
+        let beat = or(&heartbeat, profile.heartbeat);
         let raw = Self {
             heartbeat: beat,
-            promise: or(&promise, profile.promise()),
+            promise: or(&promise, profile.promise),
             clock_error: clock_error.map_or(Profile::CLOCK_ERROR, Spanned::into_inner),
-            dead: or(&dead, profile.dead()),
+            dead: or(&dead, profile.dead),
             // Long enough to meet everybody, also where only the heartbeat was made longer.
-            settle: or(&settle, profile.settle().max(beat.times(6))),
+            settle: or(&settle, profile.base.settle().max(beat.times(6))),
             dispute: dispute.map(Spanned::into_inner),
             offer: offer.map(Spanned::into_inner),
             longest_promise,

@@ -19,7 +19,9 @@ impl Settings {
             match (&mut own.kind, &new.kind) {
                 (LinkKind::Udp(own), LinkKind::Udp(new)) => {
                     fill_all(&mut own.adapters, &new.adapters, String::is_empty);
-                    for member in &new.members {
+                    // A witness that moves has one number, so only its old machine is heard.
+                    let witnesses = self.quorum.witness_ids();
+                    for member in new.members.iter().filter(|it| !witnesses.contains(it.0)) {
                         if !own.members.iter().any(|(known, _)| *known == member.0) {
                             own.members.push(*member);
                         }

@@ -14,6 +14,8 @@
 //!
 //! A file that is called `authkeys` is one of Linux-HA, whose words are made into keys.
 
+mod derived;
+
 use core::{fmt, mem};
 use std::fs::File;
 use std::io::{self, Write};
@@ -21,10 +23,13 @@ use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 
 use lifesign_core::auth::{KEY_LEN, Key, KeyId, Keyring, KeyringError, MAX_KEYS};
+use lifesign_core::node::NodeId;
 use toml::de::{DeTable, DeValue};
 
+pub(crate) use self::derived::{ServerKeys, of_witness};
 use crate::settings::Settings;
 use crate::settings::authkeys::Authkeys;
+use crate::settings::witness::place_of_witness;
 use crate::system::private::{self, PrivateError};
 
 /// What a key does with the messages of members.
@@ -140,11 +145,13 @@ impl KeyFile {
     /// Returns the file's text, with the secrets.
     #[must_use]
     pub fn text(&self) -> String {
-        let mut text = format!(
-            "# The secret of a lifesign cluster, the same on every node and witness.\n\
-             version = 1\nsign = {}\n",
-            self.sign
-        );
+        let what = match self.witness().map(place_of_witness) {
+            Some(number) => {
+                format!("The key of witness {number} of a lifesign cluster. It can only vote")
+            }
+            None => "The secret of a lifesign cluster, the same on every node".to_owned(),
+        };
+        let mut text = format!("# {what}.\nversion = 1\nsign = {}\n", self.sign);
         for (table, kind) in Kind::TABLES {
             let mut head = format!("\n[{table}]\n");
             for (id, secret, _) in self.keys.iter().filter(|(.., of)| *of == kind) {
@@ -284,12 +291,7 @@ pub use self::load as load_for_dongle;
 /// # Errors
 /// The same as those of [`load`].
 pub fn load_for(settings: &Settings) -> Result<Keyring, KeyError> {
-    parse_for(settings, &read_text(&settings.key_file)?)
-}
-
-/// Does what [`load_for`] does with a `text` that has been read.
-pub(crate) fn parse_for(settings: &Settings, text: &str) -> Result<Keyring, KeyError> {
-    keyring(&settings.key_file, text, &settings.cluster)
+    ServerKeys::load(settings).map(|keys| keys.cluster)
 }
 
 /// Returns the text of a key file that nobody else may read.
@@ -298,7 +300,7 @@ pub(crate) fn read_text(path: &Path) -> Result<String, KeyError> {
     private::read(path, LONGEST).map_err(unread)
 }
 
-pub(crate) fn keyring(path: &Path, text: &str, cluster: &str) -> Result<Keyring, KeyError> {
+fn keyring(path: &Path, text: &str, cluster: &str) -> Result<Keyring, KeyError> {
     let wrong = |error| KeyError { path: path.to_owned(), kind: KeyErrorKind::Keys(error) };
     KeyFile::parse(path, text)?.keyring(cluster).map_err(wrong)
 }
@@ -355,6 +357,8 @@ enum KeyErrorKind {
     Wrong(usize, String),
     /// The keys do not make a keyring.
     Keys(KeyringError),
+    /// They are derived for this witness, and somebody else is to use them.
+    OfWitness(NodeId),
 }
 
 impl fmt::Display for KeyError {
@@ -365,6 +369,13 @@ impl fmt::Display for KeyError {
             KeyErrorKind::Wrong(line, why) => {
                 write!(formatter, "key file {path}: line {line}: {why}")
             }
+            KeyErrorKind::OfWitness(witness) => write!(
+                formatter,
+                "key file {path}: this is the key of witness {}, and nobody else can use it; a \
+                 server needs the cluster's key file, from which `lifesign keygen --for-witness` \
+                 derives those of witnesses",
+                place_of_witness(*witness)
+            ),
             KeyErrorKind::Keys(error) => write!(formatter, "key file {path}: {error}"),
         }
     }

@@ -14,6 +14,7 @@ use lifesign_core::quorum::Quorum;
 use lifesign_core::time::Duration;
 use serde::{Deserialize, Serialize};
 
+use super::mark::Mark;
 use super::safety::{UnsafeError, first_word};
 use super::{Callers, Group, Link, LinkKind, Node, Settings, UdpLinkSettings};
 use crate::net::link::udp::Delivery;
@@ -25,6 +26,7 @@ pub const MOST_GROUPS: usize = lifesign_core::change::LOCK.index();
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Numbers {
     nodes: Vec<String>,
+    /// Behind the last number that a link can have stands the mark, if there is one.
     links: Vec<String>,
     groups: Vec<String>,
 }
@@ -77,7 +79,7 @@ impl Numbers {
             })
         };
         fit(&self.nodes, &others.nodes)
-            && fit(&self.links, &others.links)
+            && fit(self.links.get(..MAX_LINKS).unwrap_or(&self.links), &others.links)
             && fit(&self.groups, &others.groups)
     }
 
@@ -85,6 +87,16 @@ impl Numbers {
     #[must_use]
     pub fn node(&self, name: &str) -> Option<NodeId> {
         self.nodes.iter().position(|known| known == name).and_then(NodeId::at)
+    }
+
+    pub(crate) fn mark(&self) -> Option<Mark> {
+        serde_json::from_str(self.links.get(MAX_LINKS)?).ok()
+    }
+
+    pub(crate) fn with_mark(mut self, mark: &Mark) -> Self {
+        self.links.resize(MAX_LINKS, String::new());
+        self.links.push(mark.text());
+        self
     }
 
     fn text(&self) -> String {

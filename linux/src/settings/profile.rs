@@ -86,3 +86,42 @@ impl Profile {
     /// The rate error that a clock is credited with, in millionths.
     pub const CLOCK_ERROR: u32 = 10_000;
 }
+
+/// What a file means by `profile`. [`Profile`] is released and can have no further variant, so
+/// `fastest` is `fast` with other spans: for quiet hardware and a kernel lease without overshoot.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Preset {
+    pub(super) word: &'static str,
+    pub(super) base: Profile,
+    pub(super) heartbeat: Duration,
+    pub(super) dead: Duration,
+    pub(super) promise: Duration,
+}
+
+impl Preset {
+    pub(super) const STANDARD: Self = Self::of(Profile::Standard);
+
+    /// All of them, the fastest first.
+    pub(super) const ALL: [Self; 4] = [
+        Self {
+            word: "fastest",
+            base: Profile::Fast,
+            heartbeat: Duration::from_millis(1),
+            dead: Duration::from_millis(4),
+            promise: Duration::from_millis(5),
+        },
+        Self::of(Profile::Fast),
+        Self::STANDARD,
+        Self::of(Profile::Slow),
+    ];
+
+    const fn of(base: Profile) -> Self {
+        Self {
+            word: base.word(),
+            base,
+            heartbeat: base.heartbeat(),
+            dead: base.dead(),
+            promise: base.promise(),
+        }
+    }
+}

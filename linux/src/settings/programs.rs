@@ -1,7 +1,7 @@
 //! The programs that settings have a server run, and the paths to which they have it write.
 //!
-//! Whoever has the cluster's key can offer a file over the network, and so can a quorum server that
-//! was broken into. Therefore a server runs only what its own files name.
+//! Whoever has the cluster's key can offer a file over the network, also a quorum server that
+//! has no derived key. Therefore a server runs only what its own files name.
 
 use core::fmt;
 use std::collections::BTreeMap;

@@ -3,18 +3,17 @@
 //! ```toml
 //! version = 1
 //! listen = ["0.0.0.0:6940"]
-//! longest_promise = "10s"
 //! [[cluster]]
 //! name = "web"
 //! key_file = "/etc/lifesign/web.key"
 //! witness = 1              # which of that cluster's witnesses this is, from 1
-//! profile = "standard"     # that cluster's profile, for heartbeat and dead
 //! ```
 
 use std::collections::HashMap;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
+use lifesign_core::config::MAX_PROMISE_MILLIS;
 use lifesign_core::node::NodeId;
 use lifesign_core::time::Duration;
 use toml::Spanned;
@@ -23,7 +22,7 @@ use toml::de::{DeTable, DeValue};
 use super::document::{check_promise, parse_with, profile_of, read_version};
 use super::members::Names;
 use super::mistake::Mistakes;
-use super::profile::Profile;
+use super::profile::Preset;
 use super::safety::cluster_id;
 use super::table::{Misfit, Table, parsed_of};
 use super::{LoadError, read, value};
@@ -33,7 +32,7 @@ use super::{LoadError, read, value};
 pub struct WitnessSettings {
     /// The addresses to listen on: at least one.
     pub listen: Vec<SocketAddr>,
-    /// The longest promise it makes, and how long it is silent after its start.
+    /// The longest promise that it makes to any cluster: by default, all that a frame can ask for.
     pub longest_promise: Duration,
     /// The control socket.
     pub control: PathBuf,
@@ -52,9 +51,9 @@ pub struct WitnessedCluster {
     pub key_file: PathBuf,
     /// Which of its witnesses this is.
     pub witness: NodeId,
-    /// How often this witness speaks to each node that it hears.
+    /// How often this witness speaks to each node that it hears, until the cluster says.
     pub heartbeat: Duration,
-    /// After how much silence a node is lost. At least two heartbeats.
+    /// After how much silence a node is lost, likewise. At least two heartbeats.
     pub dead: Duration,
 }
 
@@ -91,7 +90,7 @@ impl WitnessSettings {
     fn read_top(mut top: Table<'_>, mistakes: &mut Mistakes) -> Option<Self> {
         read_version(&mut top, mistakes);
         let listen = read_listen(&mut top, mistakes);
-        let longest = top.required("longest_promise", "\"10s\"", mistakes, value::span);
+        let longest = top.parsed("longest_promise", mistakes, value::span);
         if let Some(longest) = &longest {
             check_promise(longest, mistakes);
         }
@@ -101,13 +100,16 @@ impl WitnessSettings {
         top.finish(mistakes);
         Some(Self {
             listen,
-            longest_promise: longest?.into_inner(),
+            longest_promise: longest.map_or(NO_LIMIT, Spanned::into_inner),
             control: control.map_or_else(|| PathBuf::from(CONTROL), Spanned::into_inner),
             state_dir: state_dir.map_or_else(|| PathBuf::from(STATE_DIR), Spanned::into_inner),
             clusters,
         })
     }
 }
+
+/// The `longest_promise` of a file that has none.
+pub(crate) const NO_LIMIT: Duration = Duration::from_millis(MAX_PROMISE_MILLIS);
 
 const CONTROL: &str = "/run/lifesign/witness";
 const STATE_DIR: &str = "/var/lib/lifesign";
@@ -183,13 +185,13 @@ fn read_clusters(top: &mut Table<'_>, mistakes: &mut Mistakes) -> Vec<WitnessedC
         let key_file = table.required("key_file", "\"/etc/lifesign/key\"", mistakes, value::path);
         let number = table.integer("witness", 1..=3, mistakes).map_or(1, Spanned::into_inner);
         let profile = table.parsed("profile", mistakes, profile_of);
-        let profile = profile.map_or(Profile::Standard, Spanned::into_inner);
+        let profile = profile.map_or(Preset::STANDARD, Spanned::into_inner);
         let heartbeat = table.parsed("heartbeat", mistakes, value::span);
         let dead = table.parsed("dead", mistakes, value::span);
         let place =
             dead.as_ref().or(heartbeat.as_ref()).map_or_else(|| table.span(), Spanned::span);
-        let heartbeat = heartbeat.map_or_else(|| profile.heartbeat(), Spanned::into_inner);
-        let dead = dead.map_or_else(|| profile.dead(), Spanned::into_inner);
+        let heartbeat = heartbeat.map_or(profile.heartbeat, Spanned::into_inner);
+        let dead = dead.map_or(profile.dead, Spanned::into_inner);
         if dead < heartbeat.times(2) {
             mistakes
                 .add(place, "the dead time must be at least two heartbeats")
@@ -280,7 +282,7 @@ dead = \"30ms\"
     #[test]
     fn an_empty_file_lacks_everything() {
         let mistakes = WitnessSettings::parse("witness.toml", "").unwrap_err();
-        assert_eq!(mistakes.list().len(), 4);
-        assert!(mistakes.to_string().contains("longest_promise"));
+        assert_eq!(mistakes.list().len(), 3);
+        assert!(mistakes.to_string().contains("listen"));
     }
 }

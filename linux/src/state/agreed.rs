@@ -1,13 +1,19 @@
 //! The settings on which the servers of a cluster have agreed, on disk.
 //!
-//! The file comes with the first change of a running cluster. From then on it says what is in force
-//! when a member starts, whatever stands in the file of settings. It has the texts of the settings
-//! in force and of those that this member has accepted, each with the numbers of its names. A
-//! witness keeps the first part alone.
+//! The file comes when servers first meet. From then on it says what is in force when a member
+//! starts, whatever stands in the file of settings. It has the texts of the settings in force and
+//! of those that a change may be about, each with the numbers of its names. A witness keeps the
+//! first part alone.
+//!
+//! Until then, an empty file `NAME.new` says that a member has begun with an empty disk. Without
+//! it, tokens are those of an earlier release, which has forgotten nothing.
 
+use std::fs;
+use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 
 use lifesign_core::change::{Digest, Record};
+use lifesign_core::group::Token;
 use serde::{Deserialize, Serialize};
 
 use super::tokens::{StateError, checked, read};
@@ -52,6 +58,16 @@ pub struct Text {
     pub source: String,
 }
 
+/// What a member remembers of the settings at its start.
+#[derive(Clone, Debug)]
+pub(crate) enum Memory {
+    /// It has run with an earlier release, and there was no agreement.
+    Unagreed,
+    /// It has never met the others, or its disk was lost.
+    Empty,
+    Agreed(Box<Agreed>),
+}
+
 const HEAD: &str = "lifesign settings, version 1\n";
 const ADVICE: &str = "the other members say what is in force, and it is written anew";
 
@@ -62,7 +78,7 @@ impl AgreedFile {
         Self { path: state.join(format!("{name}.settings")) }
     }
 
-    /// Reads the file, or returns `None` if the settings were never changed by agreement.
+    /// Reads the file, or returns `None` if there is none.
     ///
     /// # Errors
     /// The file cannot be read, or is damaged. Nothing is changed.
@@ -72,6 +88,23 @@ impl AgreedFile {
         let body = text.strip_prefix(HEAD).and_then(|rest| rest.lines().next());
         let agreed = body.and_then(|body| serde_json::from_str(body).ok());
         agreed.filter(|agreed| contents(agreed) == text).map(Some).ok_or_else(damaged)
+    }
+
+    /// Returns what a member remembers that has used tokens up to `reserved`.
+    pub(crate) fn recall(&self, reserved: Token) -> Result<Memory, StateError> {
+        let sign = self.path.with_extension("new");
+        if let Some(agreed) = self.load()? {
+            let _absent = fs::remove_file(sign);
+            return Ok(Memory::Agreed(Box::new(agreed)));
+        }
+        if reserved == Token(0) {
+            // Saving tokens synchronises the folder, and fails where this does.
+            let _unwritable =
+                fs::OpenOptions::new().write(true).create_new(true).mode(0o600).open(sign);
+        } else if !sign.exists() {
+            return Ok(Memory::Unagreed);
+        }
+        Ok(Memory::Empty)
     }
 
     /// Returns the file's path and contents for `agreed`.

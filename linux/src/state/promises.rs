@@ -74,6 +74,12 @@ impl LongestPromise {
         Ok(())
     }
 
+    /// Returns the file that says `longest`, by path and contents, for a voter that knows itself
+    /// when to write it.
+    pub(crate) fn file(&self, longest: Duration) -> (String, Vec<u8>) {
+        (self.path.to_string_lossy().into_owned(), contents(longest))
+    }
+
     /// Returns how long promises of earlier starts can last.
     #[must_use]
     pub const fn earlier(&self) -> Duration {
@@ -89,7 +95,7 @@ impl LongestPromise {
             return None;
         }
         self.is_saving = true;
-        Some((self.path.to_string_lossy().into_owned(), contents(self.longest)))
+        Some(self.file(self.longest))
     }
 
     /// Handles that the file is written, or could not be. Returns what to tell people of a failure.

@@ -268,8 +268,9 @@ impl Recorder {
         let start = Start { at: now, wall_us: clock::wall_us(), lost, keys, notes, engine };
         let settings = self.settings.clone();
         let addition = Addition { supplement: engine.supplement(), settings };
-        if let Some(len) =
-            self.sender.put(Kind::Start, &(start, addition, engine.member().steadiness()))
+        if let Some(len) = self
+            .sender
+            .put(Kind::Start, &(start, addition, engine.member().steadiness(), engine.agreement()))
         {
             self.state = State::Open;
             self.written = len.into();

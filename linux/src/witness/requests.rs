@@ -13,9 +13,14 @@ use crate::control::report::witness::{ClusterReport, LivePromise, WitnessReport,
 use crate::control::report::{RELEASE, VERSION, millis};
 use crate::settings::witness::place_of_witness;
 
+const NO_SERVER: &str = "this is a quorum server, which holds no groups";
+
 impl Server {
     /// Answers the requests on the control socket.
     pub(super) fn handle_requests(&mut self, now: Instant) {
+        while let Some((connection, _)) = self.control.poll_order() {
+            self.control.answer(connection, &Response::refused(NO_SERVER), now);
+        }
         while let Some((connection, request)) = self.control.poll_request() {
             match self.answer(&request, now) {
                 Some(response) => self.control.answer(connection, &response, now),
@@ -40,9 +45,7 @@ impl Server {
             | Command::Move
             | Command::Apply
             | Command::Judge
-            | Command::Settings => {
-                Response::refused("this is a quorum server, which holds no groups")
-            }
+            | Command::Settings => Response::refused(NO_SERVER),
         })
     }
 
@@ -98,7 +101,9 @@ impl ServedCluster {
             (Some(_), _) => "alive",
             (None, Some(Ending::Lost(_))) => "lost",
             (None, Some(Ending::Left(_))) => "left",
-            (None, None) => "unproven",
+            (None, None) => {
+                peer.echo(node, self.witness.member().peers.dead(), now).map(|_| "unproven")?
+            }
         })
     }
 

@@ -8,7 +8,7 @@ use lifesign_core::group::Token;
 use lifesign_core::member::Rejected;
 use lifesign_core::node::{BootId, NodeId};
 use lifesign_core::peer::{Accepted, Stale};
-use lifesign_core::time::Instant;
+use lifesign_core::time::{Duration, Instant};
 use lifesign_core::witness::{Witness, WitnessConfig};
 
 use super::events::Announced;
@@ -19,8 +19,8 @@ use crate::process::executor::message::Request;
 use crate::settings::key;
 use crate::settings::numbers::member_name;
 use crate::settings::safety::cluster_id;
-use crate::settings::witness::{WitnessSettings, WitnessedCluster};
-use crate::state::agreed::{Agreed, AgreedFile};
+use crate::settings::witness::{NO_LIMIT, WitnessSettings, WitnessedCluster};
+use crate::state::agreed::{Agreed, AgreedFile, Memory};
 use crate::state::promises::LongestPromise;
 use crate::state::tokens::Reservation;
 
@@ -29,7 +29,6 @@ const TOKENS: u32 = 0;
 const PROMISES: u32 = 1;
 const AGREEMENT: u32 = 2;
 const KINDS: u32 = 3;
-const BUSY: &str = "the executor is busy";
 
 /// One cluster of a quorum server.
 pub(super) struct ServedCluster {
@@ -44,6 +43,8 @@ pub(super) struct ServedCluster {
     reserving: Option<(Token, Option<Instant>)>,
     /// The same of what was agreed on the settings.
     agreeing: Option<(Record, Option<Instant>)>,
+    /// The same of the length of promises.
+    lengthening: Option<(Duration, Option<Instant>)>,
     pub(super) announced: Announced,
     /// The addresses of each node.
     pub(super) paths: BTreeMap<NodeId, Paths>,
@@ -55,11 +56,14 @@ impl ServedCluster {
         (cluster, place): (&WitnessedCluster, u32),
         now: Instant,
     ) -> Result<Self, WitnessError> {
-        let keyring = key::load(&cluster.key_file, &cluster.name).map_err(refused)?;
+        let keys = key::read_text(&cluster.key_file).map_err(refused)?;
+        let keyring = key::of_witness(cluster, &keys).map_err(refused)?;
         let name = format!("witness-{}", cluster.name);
         let reservation = Reservation::new(&settings.state_dir, &name);
         let reserved = reservation.load().map_err(refused)?;
-        let longest = settings.longest_promise;
+        let limit = Some(settings.longest_promise).filter(|limit| *limit != NO_LIMIT);
+        // With an empty disk, a limit is all that is known of earlier promises.
+        let longest = limit.filter(|_| reserved == Token(0)).unwrap_or_default();
         let promises = LongestPromise::open(&settings.state_dir, &name, reserved, longest);
         let promises = promises.map_err(refused)?;
         let bits =
@@ -73,14 +77,14 @@ impl ServedCluster {
             dead: cluster.dead,
         };
         let mut witness = Witness::new(&config, keyring, BootId::new(bits), reserved, now);
-        witness.handle_earlier_promises(promises.earlier(), now);
         witness.allow_steady();
         let agreed = AgreedFile::new(&settings.state_dir, &name);
-        match agreed.load().map_err(refused)? {
-            Some(Agreed { record, .. }) => witness.handle_saved_settings(record, now),
-            None if reserved == Token(0) => witness.handle_empty_disk(),
-            None => {}
+        match agreed.recall(reserved).map_err(refused)? {
+            Memory::Agreed(agreed) => witness.handle_saved_settings(agreed.record, now),
+            Memory::Empty => witness.handle_empty_disk(),
+            Memory::Unagreed => {}
         }
+        witness.learn_from_cluster(limit, promises.earlier());
         witness.set_name(member_name(cluster.witness, ""));
         Ok(Self {
             settings: cluster.clone(),
@@ -91,6 +95,7 @@ impl ServedCluster {
             place,
             reserving: None,
             agreeing: None,
+            lengthening: None,
             paths: BTreeMap::new(),
             announced: Announced::default(),
         })
@@ -100,7 +105,7 @@ impl ServedCluster {
     pub(super) fn handle_frame(&mut self, bytes: &[u8], endpoint: Endpoint, now: Instant) -> bool {
         let known = self.sender(bytes).and_then(|sender| self.paths.get(&sender)).cloned();
         let mut paths = known.unwrap_or_default();
-        let (link, may_open) = paths.link(endpoint, self.settings.dead, now);
+        let (link, may_open) = paths.link(endpoint, self.witness.member().peers.dead(), now);
         let heard = self.witness.handle_frame(link, bytes, now);
         let sender = self.sender(bytes);
         let is_taken = match (heard, sender) {
@@ -131,20 +136,20 @@ impl ServedCluster {
     /// Returns the addresses to which answers to `node` are sent.
     pub(super) fn endpoints(&self, node: NodeId, now: Instant) -> impl Iterator<Item = Endpoint> {
         let paths = self.paths.get(&node).into_iter();
-        paths.flat_map(move |paths| paths.live(self.settings.dead, now))
+        paths.flat_map(move |paths| paths.live(self.witness.member().peers.dead(), now))
     }
 
     /// Has saved what a later start must know.
     pub(super) fn save(&mut self, executor: &mut Executor, now: Instant) {
         self.reserve(executor, now);
         self.save_agreement(executor, now);
-        let ready = self.witness.member().voter.ready();
-        if let Some((path, contents)) = self.promises.poll_save(ready, now) {
-            let id = self.job(PROMISES);
-            if executor.submit(&Request::Persist { id, path, contents }).is_err() {
-                // It is tried again after a while, and until then a restart only waits longer.
-                let _told = self.promises.handle_saved(Some(BUSY.to_owned()), now);
-            }
+        self.lengthening.take_if(|(_, due)| due.is_some_and(|due| now.has_reached(due)));
+        if self.lengthening.is_none()
+            && let Some(longest) = self.witness.poll_longest()
+        {
+            let ((path, contents), id) = (self.promises.file(longest), self.job(PROMISES));
+            let is_taken = executor.submit(&Request::Persist { id, path, contents }).is_ok();
+            self.lengthening = Some((longest, (!is_taken).then_some(now + RETRY)));
         }
     }
 
@@ -157,7 +162,13 @@ impl ServedCluster {
         now: Instant,
     ) -> Option<String> {
         if id == self.job(PROMISES) {
-            return self.promises.handle_saved(failure, now);
+            let (longest, _) = self.lengthening.take()?;
+            let Some(reason) = failure else {
+                self.witness.handle_saved_longest(longest, now);
+                return None;
+            };
+            self.lengthening = Some((longest, Some(now + RETRY.times(10))));
+            return Some(format!("cannot save that promises last {longest}: {reason}"));
         }
         if id == self.job(AGREEMENT) {
             let (record, _) = self.agreeing.take()?;

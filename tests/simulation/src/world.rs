@@ -19,7 +19,7 @@ mod apply;
 mod attack;
 mod cable;
 mod clock;
-mod dongle;
+pub(crate) mod dongle;
 mod executor;
 mod host;
 mod kernel;

@@ -1,61 +1,110 @@
 //! Settings that change while the cluster runs.
 
-use lifesign_tests::change::{World, play};
+mod apply;
+mod disaster;
+mod keys;
+mod mistakes;
+mod witness;
+
+use lifesign_core::group::Guard;
+use lifesign_tests::change::{Tally, World, play};
 
 /// The files by their places in the list.
 const TWO_AND_WITNESS: usize = 0;
 const THREE: usize = 1;
+const FOUR_AND_WITNESS: usize = 4;
 const FIRST_LEFT: usize = 5;
 const SECOND_REPLACED: usize = 7;
 const ONE: usize = 9;
 const ADDRESS_MOVES: usize = 10;
 const GROUP_LEFT: usize = 12;
 const LONGER_PROMISES: usize = 13;
+const WITNESS_MOVED: usize = 15;
+const TWO_AND_DONGLE: usize = 17;
+const SERVICES_MOVE: usize = 18;
+const SLOW: usize = 20;
+const SLOW_AND_DONGLE: usize = 21;
+
+/// So long that a host does not come back by itself.
+const FOR_EVER: u64 = 1 << 40;
+
+/// Plays seeds until so many changes have come into force, and returns what has happened.
+fn play_until(changes: u64, first: u64) -> Tally {
+    let number = |name: &str| std::env::var(name).ok().and_then(|text| text.parse::<u64>().ok());
+    let changes = number("LIFESIGN_CHANGES").unwrap_or(changes);
+    let (mut tally, first) = (Tally::default(), number("LIFESIGN_SEED").unwrap_or(first));
+    for seed in first..first + changes.div_ceil(3) {
+        play(seed, &mut tally).unwrap_or_else(|wrong| panic!("seed {seed}: {wrong}"));
+        if tally.changes >= changes {
+            return tally;
+        }
+    }
+    panic!("too few changes: {tally:?}");
+}
 
 #[test]
 fn no_address_is_answered_twice_while_settings_change() {
-    let number = |name: &str| std::env::var(name).ok().and_then(|text| text.parse::<u64>().ok());
-    let (from, count) =
-        (number("LIFESIGN_SEED").unwrap_or(0), number("LIFESIGN_SEEDS").unwrap_or(100));
-    let mut epochs = 0;
-    for seed in from..from + count {
-        let (epoch, _) = play(seed).unwrap_or_else(|wrong| panic!("seed {seed}: {wrong}"));
-        epochs += u64::from(epoch);
-    }
-    assert!(epochs > 5 * count, "only {epochs} changes");
+    play_until(600, 0);
+}
+
+#[test]
+fn ten_thousand_changes_of_an_operator_who_makes_mistakes() {
+    let tally = play_until(10_000, 1000);
+    let Tally { moved_witnesses, strays, lost_disks, restored_disks, .. } = tally;
+    let rarest = moved_witnesses.min(strays).min(lost_disks).min(restored_disks);
+    assert!(rarest * 100 >= tally.changes, "{tally:?}");
+    assert!(tally.recoveries * 500 <= tally.changes, "{tally:?}");
+}
+
+/// Returns a calm cluster that has met and serves.
+fn running(file: usize, guard: Guard) -> World {
+    let mut world = World::new(7, file, guard);
+    live(&mut world, 200, "a calm start");
+    assert!(world.is_at_rest(), "{}", world.told());
+    world
 }
 
 /// Returns a calm cluster in which all servers have just read another file.
 fn changing(before: usize, after: usize) -> World {
-    let mut world = World::new(7, before, true);
-    for _ in 0..200 {
-        world.pass().unwrap();
-    }
-    (0..4).for_each(|server| world.push(server, after));
+    let mut world = running(before, Guard::Address);
+    reload_all(&mut world, after);
     world
 }
 
+fn reload_all(world: &mut World, file: usize) {
+    (0..4).for_each(|server| world.hosts[server].reload(file));
+}
+
 /// Lets a cluster live on, in which nobody may answer beside another.
-fn live(world: &mut World, millis: u32, what: &str) {
-    for _ in 0..millis {
-        world.pass().unwrap_or_else(|wrong| panic!("{what}: {wrong}"));
-    }
+fn live(world: &mut World, millis: u64, what: &str) {
+    world.pass(millis).unwrap_or_else(|wrong| panic!("{what}: {wrong}"));
+}
+
+/// Lets a cluster live on, after which it must serve by the settings of this epoch.
+#[track_caller]
+fn serves(world: &mut World, millis: u64, epoch: u32) {
+    live(world, millis, "on the way");
+    assert!(world.is_served() && world.latest.epoch == epoch, "{}", world.told());
 }
 
 #[test]
 fn a_change_takes_a_few_heartbeats_and_costs_nobody_an_answer() {
     for (before, after) in [(TWO_AND_WITNESS, THREE), (THREE, TWO_AND_WITNESS), (ONE, THREE)] {
-        let mut world = changing(before, after);
+        let mut world = running(before, Guard::Address);
+        // The third server leaves in one of the changes, so it must hold nothing.
+        world.restart(2, 50);
+        live(&mut world, 200, "before");
+        reload_all(&mut world, after);
         let holders = |world: &World| [world.answering(0), world.answering(1)];
         let held = holders(&world);
         assert!(held.iter().all(|holders| holders.len() == 1), "{before}: {held:?}");
         while world.latest.epoch == 0 {
             live(&mut world, 1, "a calm change");
             assert_eq!(holders(&world), held, "{before} to {after} at {} ms", world.now);
-            assert!(world.now < 300, "{before} to {after}: {:#?}", world.late());
+            assert!(world.now < 500, "{before} to {after}: {}", world.told());
         }
         live(&mut world, 100, "after it");
-        assert!(world.late().is_empty(), "{:#?}", world.late());
+        assert!(world.is_at_rest(), "{}", world.told());
     }
 }
 
@@ -76,7 +125,7 @@ fn a_cut_at_any_moment_of_a_change_gives_nobody_two_holders() {
             for moment in (0..30).step_by(step) {
                 for slow in [0, 4] {
                     let mut world = changing(before, after);
-                    world.disks[slow] = 500;
+                    world.hosts[slow].latency = 500;
                     let what = format!("{before} to {after}, cut {side:05b} after {moment} ms");
                     live(&mut world, moment, &what);
                     world.part(side);
@@ -89,22 +138,22 @@ fn a_cut_at_any_moment_of_a_change_gives_nobody_two_holders() {
 
 #[test]
 fn what_the_next_settings_take_away_is_stopped_before_they_count() {
-    let mut world = World::new(7, TWO_AND_WITNESS, true);
+    let mut world = World::new(7, TWO_AND_WITNESS, Guard::Address);
     live(&mut world, 200, "a calm start");
-    (0..2).for_each(|server| world.slow_stops(server, 60));
-    (0..4).for_each(|server| world.push(server, GROUP_LEFT));
+    (0..2).for_each(|server| world.hosts[server].stop = 60);
+    reload_all(&mut world, GROUP_LEFT);
     live(&mut world, 60, "while services stop");
-    assert_eq!(world.latest.epoch, 0, "{:#?}", world.late());
+    assert_eq!(world.latest.epoch, 0, "{}", world.told());
     live(&mut world, 60, "after that");
-    assert_eq!(world.latest.epoch, 1, "{:#?}", world.late());
+    assert_eq!(world.latest.epoch, 1, "{}", world.told());
 }
 
 /// Servers that are new take no part by themselves, however many they are.
 #[test]
 fn new_servers_do_not_outvote_a_running_one() {
-    let mut world = World::new(7, ONE, true);
+    let mut world = World::new(7, ONE, Guard::Address);
     world.part(0b00001);
-    (1..3).for_each(|server| world.push(server, THREE));
+    (1..3).for_each(|server| world.hosts[server].reload(THREE));
     for server in 1..3 {
         world.restart(server, 1);
     }
@@ -117,42 +166,17 @@ fn new_servers_do_not_outvote_a_running_one() {
 fn of_two_changes_at_once_one_comes_first_everywhere() {
     for moment in 0..40 {
         for dies in 0..5 {
-            let mut world = World::new(u64::from(moment), TWO_AND_WITNESS, true);
+            let mut world = World::new(moment, TWO_AND_WITNESS, Guard::Address);
             live(&mut world, 200, "a calm start");
-            world.disks[dies] = 5;
+            world.hosts[dies].latency = 5;
             for (server, file) in [(0, THREE), (1, THREE), (2, THREE), (3, THREE)] {
-                world.push(server, file);
+                world.hosts[server].reload(file);
             }
             live(&mut world, moment, "the first file");
-            (0..4).for_each(|server| world.push(server, SECOND_REPLACED));
+            reload_all(&mut world, SECOND_REPLACED);
             world.restart(dies, 30);
             live(&mut world, 400, &format!("{dies} dies after {moment} ms"));
-            assert!(world.late().is_empty(), "{dies} after {moment} ms: {:#?}", world.late());
+            assert!(world.is_at_rest(), "{dies} after {moment} ms: {}", world.told());
         }
     }
-}
-
-/// Returns a calm cluster of three servers, of which the first is given a file for all.
-fn applying(prepare: impl FnOnce(&mut World)) -> World {
-    let mut world = World::new(7, THREE, true);
-    live(&mut world, 200, "before");
-    prepare(&mut world);
-    world.apply(0, TWO_AND_WITNESS);
-    live(&mut world, 8000, "apply");
-    world
-}
-
-#[test]
-fn an_applied_file_reaches_every_server_also_over_a_network_that_loses() {
-    for percent in [0, 5] {
-        let world = applying(|world| world.lose(percent));
-        assert_eq!([0, 1, 2].map(|server| world.file(server)), [TWO_AND_WITNESS; 3]);
-        assert_eq!(world.latest.epoch, 1, "{percent} %: {:#?}", world.late());
-    }
-}
-
-#[test]
-fn a_file_that_one_server_refuses_is_installed_nowhere() {
-    let world = applying(|world| world.make_refuse(2));
-    assert_eq!(([0, 1, 2].map(|server| world.file(server)), world.latest.epoch), ([THREE; 3], 0));
 }

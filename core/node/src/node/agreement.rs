@@ -2,17 +2,17 @@
 
 use alloc::string::String;
 
-use lifesign_core::change::{Digest, Record, Version};
-use lifesign_core::engine::{Candidate, NoRoom};
+use lifesign_core::change::{Digest, Version};
+use lifesign_core::engine::{Candidate, ChangeObstacle, NoRoom, Wish};
 use lifesign_core::group::MAX_GROUPS;
 use lifesign_core::member::Names;
-use lifesign_core::node::MAX_LINKS;
+use lifesign_core::node::{MAX_LINKS, NodeSet};
 use lifesign_core::time::Instant;
 
 use super::Node;
 use crate::effect::{Effect, Save};
-use crate::engine::Driven;
-use crate::reload::{File, Obstacle, Proposal, Reading, Restart};
+use crate::engine::{Call, Driven};
+use crate::reload::{File, Proposal, Reading, Restart};
 
 impl<E: Driven> Node<E> {
     /// Returns what becomes of the file of this server.
@@ -24,11 +24,19 @@ impl<E: Driven> Node<E> {
         let is_possible = !file.is_renamed
             && self.engine.member().can_change(self.now)
             && !(is_running && file.needs_stop);
+        self.reload.own = file;
+        let is_applied = !self.reload.is_reading() && core::mem::take(&mut self.reload.is_applied);
         if is_other && !is_possible {
+            // The file before it is not wanted any more.
+            if self.reload.offered.is_some() {
+                self.call(Call::Wish(Wish::Consent));
+            }
             return Proposal::None;
         }
-        if self.reload.last_read.0 != file.plain {
+        if is_applied || self.reload.last_read.0 != file.plain {
             self.reload.last_read = (file.plain, epoch);
+            self.reload.wish =
+                Some(if is_applied { Wish::Consent } else { Wish::Without(self.known_absent()) });
         }
         if !is_other && self.reload.offered.is_none() {
             return Proposal::None;
@@ -41,8 +49,8 @@ impl<E: Driven> Node<E> {
     /// first in an `epoch`, or one that it has got from another server.
     ///
     /// Returns whether it was taken. It is not while the one that was given before has come into
-    /// force and [`Effect::Agreed`] is still to come, for that would be forgotten. A file is taken
-    /// up again after that effect, and a missing configuration is asked for again.
+    /// force and [`Effect::Agreed`] is still to come, or is under way, for that would be forgotten.
+    /// A file is taken up again after that effect, and a missing configuration is asked for again.
     ///
     /// # Errors
     /// Both together have more members or groups than a cluster can have.
@@ -54,25 +62,55 @@ impl<E: Driven> Node<E> {
         now: Instant,
     ) -> Result<bool, NoRoom> {
         self.begin_input(now);
-        if self.reload.running != self.engine.config().digest {
+        let latest =
+            self.engine.member().change.latest().map(|next| u32::from_le_bytes(next.digest));
+        let before = self.reload.offered.map(|offered| offered.digest);
+        let is_needed =
+            epoch.is_some() && latest.is_some() && latest == before && before != Some(file.digest);
+        if is_needed || self.reload.running != self.engine.config().digest {
             return Ok(false);
         }
         self.turn.has_events = true;
-        let result = self.engine.handle_settings(names, candidate, epoch, self.now);
+        let wish = self.reload.wish.take().unwrap_or_else(|| self.engine.present_wish());
+        let result =
+            self.engine.handle_proposal(names, candidate, (file.terms, wish), epoch, self.now);
         self.reload.offered = result.is_ok().then_some(file);
+        if before != Some(file.digest) {
+            self.save_texts();
+        }
         result.map(|()| true)
     }
 
-    /// Returns why the servers could not take a file while they run, if they could not.
+    /// Returns what would keep a file from coming into force if all living servers had read it.
     #[must_use]
-    pub fn obstacle_to(&self, file: File) -> Option<Obstacle> {
-        if file.digest == self.engine.config().digest {
-            None
-        } else if !self.engine.member().can_change(self.now) {
-            Some(Obstacle::Member)
+    pub fn obstacle_to(
+        &self,
+        file: File,
+        candidate: &Candidate<MAX_GROUPS, MAX_LINKS>,
+    ) -> Option<ChangeObstacle> {
+        let (member, config) = (self.engine.member(), self.engine.config());
+        if file.digest == config.digest && self.engine.settings_in_force().1 {
+            member.change.latest().map(|_| ChangeObstacle::UnderWay)
+        } else if file.is_marked && config.quorum.nodes().iter().any(|it| member.is_earlier(it)) {
+            Some(ChangeObstacle::Earlier)
         } else {
-            file.needs_stop.then_some(Obstacle::NeedsStop)
+            self.engine.obstacle_to(candidate, &file.terms)
         }
+    }
+
+    /// Puts the configuration that was just [offered](Self::offer) into force on a person's word.
+    /// Ask the engine first whether it [refuses](lifesign_core::engine::Engine::recovery_refusal).
+    pub fn recover(&mut self, now: Instant) {
+        self.begin_input(now);
+        if let Some(file) = self.reload.offered {
+            self.call(Call::Recover(file.digest.to_le_bytes()));
+        }
+    }
+
+    /// Returns whether the disk knows which configuration is in force.
+    #[must_use]
+    pub fn has_saved_settings(&self) -> bool {
+        !self.saving.has_record()
     }
 
     /// Saves which configuration is in force and leaves, to be started again with it: it gives the
@@ -80,8 +118,7 @@ impl<E: Driven> Node<E> {
     pub fn renumber(&mut self, now: Instant) {
         self.begin_input(now);
         if self.reload.restart.is_none() {
-            let version = self.engine.settings_in_force().0;
-            self.save(Save::Record(Record { version, accepted: None }));
+            self.save(Save::Record(self.engine.member().change.record()));
             self.reload.restart = Some(Restart::Numbers);
             self.leave();
         }
@@ -129,6 +166,7 @@ impl<E: Driven> Node<E> {
         self.reload.error = result.err();
         if self.reload.error.is_none() {
             self.out.push(Effect::TakeUp { is_new: true });
+            self.save_texts();
         }
         self.out.push(Effect::Reloaded);
     }
@@ -137,6 +175,7 @@ impl<E: Driven> Node<E> {
     pub(super) fn handle_agreed(&mut self, version: Version) {
         self.reload.running = self.engine.config().digest;
         let is_known = self.engine.settings_in_force().1;
+        self.reload.lacks_text |= !is_known;
         let is_it = |file: &mut File| is_known && file.digest.to_le_bytes() == version.digest;
         let Some(file) = self.reload.offered.take_if(is_it) else { return };
         if file.needs_stop {
@@ -148,6 +187,31 @@ impl<E: Driven> Node<E> {
         self.out.push(Effect::Agreed(version));
         // The rest of the file, or another one, may wait for less now.
         self.out.push(Effect::TakeUp { is_new: false });
+        if self.reload.lacks_text {
+            self.save_texts();
+        }
+    }
+
+    /// Has the record written again, because other texts go with it.
+    fn save_texts(&mut self) {
+        if self.engine.has_agreed() {
+            self.save(Save::Record(self.engine.member().change.record()));
+        }
+    }
+
+    /// Returns the members that a person can know to be absent: the others are a quorum.
+    fn known_absent(&self) -> NodeSet {
+        let alive = self.engine.member().peers.alive().with(self.me());
+        let is_known = self.engine.config().quorum.is_met_by(alive) && !self.is_booting();
+        if is_known { self.engine.silent_members() } else { NodeSet::EMPTY }
+    }
+
+    /// Notes what alerts on the agreement rest on.
+    pub(super) fn review_agreement(&mut self) {
+        let is_other = !self.engine.with_other_witness().is_empty();
+        self.other_witness = self.other_witness.or(Some(self.now)).filter(|_| is_other);
+        self.reload.lacks_text = !self.engine.settings_in_force().1
+            || (self.reload.lacks_text && self.saving.has_record());
     }
 
     /// Notes which change is under way by now, and returns whether that is another one.

@@ -2,6 +2,7 @@
 
 use alloc::vec::Vec;
 
+use lifesign_core::frame::Progress;
 use lifesign_core::group::{GroupId, Guard, Role};
 use lifesign_core::node::NodeSet;
 use lifesign_core::time::Duration;
@@ -37,7 +38,24 @@ impl<E: Driven> Node<E> {
         let unfed = unfed.filter(|_| self.watchdog == crate::watchdog::Device::Armed);
         all.extend(unfed.map(|limit| (Alert::Unfed(limit.group), "")));
         all.extend(self.reload.error.as_deref().map(|why| (Alert::FileWrong, why)));
-        let is_unknown = !self.engine.settings_in_force().1;
+        all.extend(
+            self.engine.with_other_bindings().iter().map(|it| (Alert::OtherBindings(it), "")),
+        );
+        // After the restart of a witness, servers hear its new start within the dead time.
+        let restart = self.engine.config().timing.dead.times(2) + super::turn::REVIEW;
+        if self.other_witness.is_some_and(|since| self.now.since(since) > restart) {
+            all.extend(
+                self.engine.with_other_witness().iter().map(|it| (Alert::OtherWitness(it), "")),
+            );
+        }
+        let (peers, quorum) = (&self.engine.member().peers, &self.engine.config().quorum);
+        let new = peers.all_settings().filter(|(_, told)| told.progress.has(Progress::NEW));
+        let voteless = self.engine.gone().intersection(peers.alive().with(self.me()));
+        let voteless = voteless.intersection(quorum.nodes()).union(new.map(|it| it.0).collect());
+        all.extend(
+            voteless.intersection(quorum.members()).iter().map(|it| (Alert::NoVote(it), "")),
+        );
+        let is_unknown = !self.engine.settings_in_force().1 || self.reload.lacks_text;
         all.extend(is_unknown.then_some((Alert::SettingsUnknown, "")));
         all
     }

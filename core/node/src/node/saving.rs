@@ -24,6 +24,8 @@ pub(super) struct Saving {
 #[derive(Clone, Debug, Hash)]
 struct Pending {
     save: Save,
+    /// How many equal ones are being written before it. The texts that go with a record may differ.
+    earlier: u32,
     retry: Option<Instant>,
     /// Why the last attempt of this kind has failed.
     error: Option<String>,
@@ -32,6 +34,10 @@ struct Pending {
 impl Saving {
     pub(super) fn tokens_error(&self) -> Option<&str> {
         self.pending.iter().find(|it| matches!(it.save, Save::Tokens(_)))?.error.as_deref()
+    }
+
+    pub(super) fn has_record(&self) -> bool {
+        self.pending.iter().any(|it| matches!(it.save, Save::Record(_)))
     }
 
     pub(super) fn alerts(&self) -> impl Iterator<Item = (Alert, &str)> {
@@ -64,8 +70,14 @@ impl<E: Driven> Node<E> {
 
     pub(super) fn save(&mut self, save: Save) {
         match self.saving.of_kind(save) {
-            Some(pending) => (pending.save, pending.retry) = (save, None),
-            None => self.saving.pending.push(Pending { save, retry: None, error: None }),
+            Some(pending) => {
+                let is_again = pending.save == save && pending.retry.is_none();
+                pending.earlier = if is_again { pending.earlier.saturating_add(1) } else { 0 };
+                (pending.save, pending.retry) = (save, None);
+            }
+            None => {
+                self.saving.pending.push(Pending { save, earlier: 0, retry: None, error: None });
+            }
         }
         self.out.push(Effect::Save(save));
     }
@@ -78,6 +90,7 @@ impl<E: Driven> Node<E> {
         }
         if let Some(pending) = self.saving.of_kind(save).filter(|it| it.save == save) {
             match result {
+                _ if pending.earlier > 0 => pending.earlier = pending.earlier.saturating_sub(1),
                 Ok(()) => self.saving.pending.retain(|pending| pending.save != save),
                 Err(error) => {
                     (pending.retry, pending.error) =

@@ -11,6 +11,7 @@ use lifesign_core::group::GroupSet;
 use lifesign_core::time::{Duration, Instant};
 
 use super::Node;
+use crate::apply::Application;
 use crate::effect::{Effect, Exit, News, Save};
 use crate::engine::{self, Call, Driven};
 use crate::interface::State;
@@ -19,7 +20,7 @@ use crate::interface::State;
 /// has no timer of its own. Otherwise they do so until the next review.
 const REST: Duration = Duration::from_millis(250);
 /// How often peers learn whether something is wrong here.
-const REVIEW: Duration = Duration::from_millis(1000);
+pub(super) const REVIEW: Duration = Duration::from_millis(1000);
 
 /// What has ended a sleep.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -261,7 +262,6 @@ impl<E: Driven> Node<E> {
     fn handle_timeouts(&mut self) {
         self.call(Call::Timeout);
         self.retry_saving();
-        self.apply.handle_timeout(&self.engine, &mut self.out, self.now);
         for id in self.ids() {
             self.retry_step(id);
             self.monitor(id);
@@ -294,6 +294,8 @@ impl<E: Driven> Node<E> {
     /// Does what no frame waits for.
     #[inline(never)]
     fn review(&mut self) {
+        self.continue_apply();
+        self.review_agreement();
         self.tell_standings();
         for id in self.ids() {
             self.sweep(id);
@@ -320,7 +322,7 @@ impl<E: Driven> Node<E> {
             self.turn.host_due,
             self.standings.poll_timeout(),
             self.saving.poll_timeout(),
-            self.apply.poll_timeout(),
+            self.apply.own.as_ref().and_then(Application::poll_timeout),
             self.fencing.poll_timeout(),
         ];
         let groups = self.groups.iter().map(super::Group::poll_timeout);

@@ -202,6 +202,9 @@ pub(in crate::cli) struct ProvisionArgs {
     /// How long a reset pulse lasts
     #[arg(long, value_name = "SPAN", default_value = "500ms", value_parser = value::span_said)]
     pub(in crate::cli) pulse: Duration,
+    /// Store the cluster's own key and no derived one, while a server runs an earlier release
+    #[arg(long)]
+    pub(in crate::cli) cluster_key: bool,
     /// Do not ask for confirmation
     #[arg(long)]
     pub(in crate::cli) yes: bool,

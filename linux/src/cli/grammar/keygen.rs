@@ -24,6 +24,13 @@ pub(in crate::cli) struct KeygenArgs {
     /// Remove the key that has this number
     #[arg(long, value_name = "ID", conflicts_with_all = ["force", "add", "encrypt", "sign"])]
     pub(in crate::cli) remove: Option<u8>,
+    /// Print the key file of this witness, 1 to 3, with which it can vote and do nothing else
+    #[arg(long, value_name = "NUMBER", value_parser = clap::value_parser!(u8).range(1..=3))]
+    #[arg(conflicts_with_all = ["force", "add", "encrypt", "sign", "remove"])]
+    pub(in crate::cli) for_witness: Option<u8>,
+    /// Write the key file of the witness here, instead of printing it
+    #[arg(long, value_name = "FILE", requires = "for_witness")]
+    pub(in crate::cli) output: Option<PathBuf>,
 }
 
 pub(super) const KEYGEN_EXAMPLES: &str = "\
@@ -32,4 +39,5 @@ Examples:
   lifesign keygen --add /etc/lifesign/key
   lifesign keygen --sign 2 /etc/lifesign/key
   lifesign keygen --remove 1 /etc/lifesign/key
-  lifesign keygen --add --encrypt /etc/lifesign/key";
+  lifesign keygen --add --encrypt /etc/lifesign/key
+  lifesign keygen --for-witness 1 --output witness.key /etc/lifesign/key";

@@ -1,4 +1,5 @@
-//! Arguments and help of the commands about the settings in force: `apply` and `settings`.
+//! Arguments and help of the commands about the settings in force: `apply`, `settings` and
+//! `recover`.
 
 use std::path::PathBuf;
 
@@ -9,7 +10,13 @@ use super::ControlArgs;
 pub(in crate::cli) const APPLY_EXAMPLES: &str = "\
 Examples:
   lifesign apply --dry-run new.toml
-  lifesign apply new.toml";
+  lifesign apply new.toml
+  lifesign apply --cancel";
+
+pub(in crate::cli) const RECOVER_EXAMPLES: &str = "\
+Examples:
+  lifesign recover beta quorum      both were lost with their site
+  lifesign recover                  after all servers were restored from a backup";
 
 pub(in crate::cli) const SETTINGS_EXAMPLES: &str = "\
 Examples:
@@ -24,8 +31,24 @@ pub(in crate::cli) struct ApplyArgs {
     /// Only ask every living server what it thinks of the file, and say what would change
     #[arg(long)]
     pub(in crate::cli) dry_run: bool,
+    /// Call off the file that this server is applying, and put the old files back
+    #[arg(long, conflicts_with_all = ["dry_run", "file"])]
+    pub(in crate::cli) cancel: bool,
     /// The new settings file
-    pub(in crate::cli) file: PathBuf,
+    #[arg(required_unless_present = "cancel")]
+    pub(in crate::cli) file: Option<PathBuf>,
+}
+
+#[derive(Debug, Args)]
+pub(in crate::cli) struct RecoverArgs {
+    #[command(flatten)]
+    pub(in crate::cli) at: ControlArgs,
+    /// Names of the servers and witnesses that are gone
+    #[arg(value_name = "MEMBER")]
+    pub(in crate::cli) gone: Vec<String>,
+    /// Do not ask for confirmation
+    #[arg(long)]
+    pub(in crate::cli) yes: bool,
 }
 
 #[derive(Debug, Args)]

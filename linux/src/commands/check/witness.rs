@@ -5,8 +5,8 @@ use core::fmt;
 use serde::Serialize;
 
 use crate::control::report::millis;
-use crate::settings::key;
-use crate::settings::witness::{WitnessSettings, place_of_witness};
+use crate::settings::key::KeyFile;
+use crate::settings::witness::{NO_LIMIT, WitnessSettings, WitnessedCluster, place_of_witness};
 
 /// The result of a check of a quorum server's settings.
 #[derive(Clone, Debug, PartialEq, Serialize)]
@@ -15,7 +15,7 @@ pub struct WitnessCheck {
     pub version: u32,
     /// The addresses on which the server listens.
     pub listen: Vec<String>,
-    /// The longest promise; after its start the server makes no promises for this long.
+    /// The longest promise that it makes to any cluster.
     pub longest_promise_ms: f64,
     /// The clusters it serves.
     pub clusters: Vec<WitnessedCheck>,
@@ -46,15 +46,27 @@ impl WitnessCheck {
             heartbeat_ms: millis(cluster.heartbeat.as_micros()),
             dead_ms: millis(cluster.dead.as_micros()),
         });
-        let keys = settings.clusters.iter();
-        let errors = keys.filter_map(|cluster| key::load(&cluster.key_file, &cluster.name).err());
         Self {
             version: 1,
             listen: settings.listen.iter().map(ToString::to_string).collect(),
             longest_promise_ms: millis(settings.longest_promise.as_micros()),
             clusters: clusters.collect(),
-            warnings: errors.map(|error| error.to_string()).collect(),
+            warnings: settings.clusters.iter().filter_map(key_warning).collect(),
         }
+    }
+}
+
+fn key_warning(cluster: &WitnessedCluster) -> Option<String> {
+    let (path, number) = (&cluster.key_file, place_of_witness(cluster.witness));
+    match KeyFile::load(path).and_then(|file| file.usable_by(Some(cluster.witness), path)) {
+        Err(error) => Some(error.to_string()),
+        Ok(file) => file.witness().is_none().then(|| {
+            format!(
+                "{} can command the servers: replace it by what `lifesign keygen --for-witness \
+                 {number}` makes, then rotate the keys",
+                path.display()
+            )
+        }),
     }
 }
 
@@ -62,17 +74,11 @@ impl fmt::Display for WitnessCheck {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         writeln!(formatter, "quorum server at {}", self.listen.join(", "))?;
         let longest = self.longest_promise_ms;
-        writeln!(
-            formatter,
-            "promises last up to {longest} ms; after its start the server makes none for \
-             {longest} ms"
-        )?;
-        for cluster in &self.clusters {
-            writeln!(
-                formatter,
-                "cluster {}: witness {}, heartbeat {} ms, dead {} ms",
-                cluster.name, cluster.witness, cluster.heartbeat_ms, cluster.dead_ms
-            )?;
+        if longest < millis(NO_LIMIT.as_micros()) {
+            writeln!(formatter, "promises last up to {longest} ms, whatever a cluster needs")?;
+        }
+        for WitnessedCheck { name, witness, .. } in &self.clusters {
+            writeln!(formatter, "cluster {name}: witness {witness}, with the cluster's timing")?;
         }
         self.warnings.iter().try_for_each(|warning| writeln!(formatter, "warning: {warning}"))
     }
@@ -91,8 +97,8 @@ mod tests {
         assert_eq!(
             WitnessCheck::new(&settings).to_string(),
             "quorum server at 0.0.0.0:6940\n\
-             promises last up to 10000 ms; after its start the server makes none for 10000 ms\n\
-             cluster web: witness 3, heartbeat 5 ms, dead 22 ms\n\
+             promises last up to 10000 ms, whatever a cluster needs\n\
+             cluster web: witness 3, with the cluster's timing\n\
              warning: open key file /nonexistent/key: no such file or directory\n"
         );
     }

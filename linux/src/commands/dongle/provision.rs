@@ -5,7 +5,7 @@ mod choice;
 use std::fmt::Write;
 use std::path::Path;
 
-use lifesign_core::auth::{Key, KeyId, Keyring};
+use lifesign_core::auth::Keyring;
 use lifesign_core::dongle::{
     Extension, Info, Lock, NotProvisioned, PURPOSE, Provision, Request, Settings as Stored,
 };
@@ -15,10 +15,11 @@ use lifesign_core::time::Duration;
 use self::choice::Named;
 use super::DongleError;
 use super::client::Client;
-use super::state::room_faults;
+use super::state::{is_current, room_faults};
 use crate::control::report::FLASH_FAILS;
+use crate::settings::Settings;
+use crate::settings::key::ServerKeys;
 use crate::settings::safety::cluster_id;
-use crate::settings::{Settings, key};
 use crate::system::text;
 
 /// The options of the command line.
@@ -45,7 +46,9 @@ const PULSES_MS: core::ops::RangeInclusive<u64> = 10..=3000;
 pub struct Provisioning {
     stored: Stored,
     extension: Extension,
+    /// The cluster's keys, and those that are derived for this witness.
     keyring: Keyring,
+    derived: Keyring,
     cluster: String,
     witness: String,
     /// The node at each port, and whether the port has a reset line to it.
@@ -71,8 +74,8 @@ impl Provisioning {
     /// Says which option does not fit the settings, or why the key file cannot be used.
     pub fn new(settings: &Settings, options: &ProvisionOptions) -> Result<Self, DongleError> {
         let unfit = |why: String| Err(DongleError::Unfit(why));
-        let keyring = key::load(&settings.key_file, &settings.cluster)
-            .map_err(|error| DongleError::Unfit(error.to_string()))?;
+        let all =
+            ServerKeys::load(settings).map_err(|error| DongleError::Unfit(error.to_string()))?;
         let me =
             choice::witness(settings, options.witness.as_deref()).map_err(DongleError::Unfit)?;
         let resets = choice::resets(settings, me, &options.resets).map_err(DongleError::Unfit)?;
@@ -86,7 +89,9 @@ impl Provisioning {
         let timing = &settings.timing;
         let mut links = settings.links.iter().filter_map(|link| link.serial());
         let speed = links.find(|link| link.witness == Some(me)).map(|link| link.speed);
-        let (keys, mut extension) = choice::keys(&keyring);
+        let derived = all.of(me).unwrap_or(&all.cluster).clone();
+        let (keys, mut extension) = choice::keys(&derived);
+        extension.is_derived = true;
         let has_port = |name: &str| named.iter().flatten().any(|(server, _)| server == name);
         let servers = settings.members().filter(|(_, name)| has_port(name));
         extension.servers = servers.map(|(id, name)| (id, MemberName::of(id, name))).collect();
@@ -99,7 +104,7 @@ impl Provisioning {
             dead_ms: millis(timing.dead.as_micros().div_ceil(1000)).max(2),
             longest_promise_ms: millis(timing.longest_promise.as_micros().div_ceil(1000)),
             keys,
-            signer: keyring.signer(),
+            signer: derived.signer(),
             pulse_ms: u16::try_from(pulse).unwrap_or(u16::MAX),
             distance_ms: DISTANCE_MS,
             ports,
@@ -107,12 +112,22 @@ impl Provisioning {
         Ok(Self {
             stored,
             extension,
-            keyring,
+            keyring: all.cluster,
+            derived,
             cluster: settings.cluster.clone(),
             witness: settings.name_of(me),
             ports: named,
             speed,
         })
+    }
+
+    /// Returns the same with the cluster's keys, which servers and firmware of earlier releases
+    /// need.
+    pub(crate) fn with_cluster_keys(&self) -> Self {
+        let (keys, mut extension) = choice::keys(&self.keyring);
+        extension.servers.clone_from(&self.extension.servers);
+        let stored = Stored { keys, signer: self.keyring.signer(), ..self.stored.clone() };
+        Self { stored, extension, ..self.clone() }
     }
 
     /// Returns what will be stored, as text for the user who has to confirm it. `speed` is that of
@@ -148,11 +163,15 @@ impl Provisioning {
         }
         let count = self.keyring.ids().count();
         let keys = if count == 1 { "1 key".to_owned() } else { format!("{count} keys") };
+        let (whose, whom) = match self.extension.is_derived && is_current(info) {
+            true => ("derived for this witness", "the dongle"),
+            false => ("of the cluster", "a node"),
+        };
         row(
             "keys",
             &format!(
-                "{keys} of the cluster, sent over this cable in clear text: anybody who listens \
-                 on it could impersonate a node"
+                "{keys} {whose}, sent over this cable in clear text: anybody who listens on it \
+                 could impersonate {whom}"
             ),
         );
         if let (Some((id, _)), Lock::Unlocked) = (info.member, info.lock)
@@ -232,7 +251,7 @@ impl Provisioning {
         if self.keyring.encrypts(self.keyring.signer()) {
             return Err(DongleError::Failed(format!("nothing was stored. {EARLIER}")));
         }
-        let mut stored = self.stored.clone();
+        let mut stored = self.with_cluster_keys().stored;
         stored.keys.retain(|(id, _)| !self.keyring.encrypts(*id));
         Ok(stored)
     }
@@ -263,21 +282,19 @@ impl Provisioning {
         if info.lock != Lock::Locked {
             return vec![None];
         }
-        let keys: Vec<(KeyId, Key)> =
-            self.keyring.secrets().map(|(id, secret)| (id, Key::new(*secret))).collect();
-        let signer = self.keyring.signer();
-        let others = self.keyring.ids().filter(|id| *id != signer);
-        let order = [signer].into_iter().chain(others);
-        order
-            .filter_map(|id| Keyring::new(&keys, id).ok())
-            .map(|it| Some(it.derive(PURPOSE)))
-            .collect()
+        let derived = is_current(info).then_some(&self.derived);
+        let keyrings = derived.into_iter().chain([&self.keyring]).flat_map(|keys| {
+            let others = keys.ids().filter(|id| *id != keys.signer());
+            [keys.signer()].into_iter().chain(others).filter_map(|id| keys.with_signer(id))
+        });
+        keyrings.map(|it| Some(it.derive(PURPOSE))).collect()
     }
 
     fn is_stored(&self, info: &Info) -> bool {
         let stored = &self.stored;
         info.member == Some((stored.cluster, stored.me))
-            && info.longest_promise_ms == stored.longest_promise_ms
+            && (info.longest_promise_ms == stored.longest_promise_ms
+                || (is_current(info) && info.longest_promise_ms > stored.longest_promise_ms))
             && stored.ports.iter().zip(&info.ports).all(|(wanted, port)| wanted.name == port.name)
     }
 
@@ -295,10 +312,9 @@ impl Provisioning {
     fn state(&self, info: &Info) -> String {
         match info.member {
             None => "The dongle has no settings and forwards nothing.".to_owned(),
-            Some((id, me)) if (id, me) == (self.stored.cluster, self.stored.me) => format!(
-                "The dongle is the witness {} of cluster {}. Its promises last up to {} ms.",
-                self.witness, self.cluster, info.longest_promise_ms
-            ),
+            Some((id, me)) if (id, me) == (self.stored.cluster, self.stored.me) => {
+                format!("The dongle is the witness {} of cluster {}.", self.witness, self.cluster)
+            }
             Some((id, _)) => format!("The dongle belongs to a cluster with id {:08x}.", id.0),
         }
     }

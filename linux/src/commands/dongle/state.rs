@@ -319,7 +319,7 @@ fn faults(info: &Info, settings: &Settings) -> Vec<String> {
         faults.push(format!("the settings have no witness number {}", place_of_witness(me)));
     }
     let needed = settings.timing.longest_promise;
-    if u64::from(info.longest_promise_ms) * 1000 < needed.as_micros() {
+    if !is_current(info) && u64::from(info.longest_promise_ms) * 1000 < needed.as_micros() {
         faults.push(format!(
             "its longest promise is {}, but the settings need {needed}: provision the dongle again",
             span(u64::from(info.longest_promise_ms))
@@ -327,6 +327,11 @@ fn faults(info: &Info, settings: &Settings) -> Vec<String> {
     }
     faults.extend(missing_lines(info, me, settings));
     faults
+}
+
+/// Returns whether its firmware takes derived keys, and learns its timing from the cluster.
+pub(super) fn is_current(info: &Info) -> bool {
+    info.firmware >= [0, 2, 0]
 }
 
 /// Returns a fault for each node that the dongle, as witness `me`, should be able to reset

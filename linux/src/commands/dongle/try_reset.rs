@@ -6,7 +6,7 @@
 
 use std::path::PathBuf;
 
-use lifesign_core::auth::Keyring;
+use lifesign_core::auth::{Keyring, TAG_LEN};
 use lifesign_core::dongle::{self, MAX_MESSAGE_LEN, PURPOSE, Reply, Request, Signed};
 use lifesign_core::frame::{self, Flags, Frame};
 use lifesign_core::group::GroupId;
@@ -18,8 +18,9 @@ use lifesign_core::time::{Duration, Instant};
 use super::DongleError;
 use super::line::Line;
 use super::state::short;
+use crate::settings::Settings;
+use crate::settings::key::ServerKeys;
 use crate::settings::safety::cluster_id;
-use crate::settings::{Settings, key};
 use crate::state::tested_lines::TestedLines;
 use crate::system::clock;
 use crate::system::text::list;
@@ -37,7 +38,8 @@ const UNDERWAY: Duration = Duration::from_millis(3000);
 pub struct ResetTest {
     line: Line,
     deframer: Box<Deframer<{ MAX_LINE_LEN - 2 }>>,
-    keyring: Keyring,
+    keys: ServerKeys,
+    /// Of the kind under which the dongle relays frames.
     control: Keyring,
     cluster: ClusterId,
     me: NodeId,
@@ -129,14 +131,14 @@ impl ResetTest {
                 "{name} is this machine, which cannot see its own reset: run this on another server"
             )));
         }
-        let keyring = key::load(&settings.key_file, &settings.cluster)
-            .map_err(|error| DongleError::Unfit(error.to_string()))?;
+        let keys =
+            ServerKeys::load(settings).map_err(|error| DongleError::Unfit(error.to_string()))?;
         let state_dir = state_dir.unwrap_or_else(|| settings.state_dir.clone());
         Ok(Self {
             line,
             deframer: Box::default(),
-            control: keyring.derive(PURPOSE),
-            keyring,
+            control: keys.cluster.derive(PURPOSE),
+            keys,
             cluster: cluster_id(&settings.cluster),
             me,
             target,
@@ -300,7 +302,7 @@ impl ResetTest {
         Ok(None)
     }
 
-    fn understand(&self, message: &[u8]) -> Option<Heard> {
+    fn understand(&mut self, message: &[u8]) -> Option<Heard> {
         if dongle::is_dongle_message(message) {
             return match dongle::decode::<Reply>(message, Some(&self.control)).ok()? {
                 (Reply::Reset(answer), Signed::Yes) => Some(Heard::Answer(answer)),
@@ -314,8 +316,12 @@ impl ResetTest {
                 _ => None,
             };
         }
-        let Frame { header, body, settings, .. }: Frame =
-            frame::read(message, self.cluster, &self.keyring).ok()?;
+        let (relayed, _tag_for_daemons) = message.split_last_chunk::<TAG_LEN>()?;
+        let derived = self.keys.witnesses.iter().map(|(_, keys)| (relayed, keys));
+        let (Frame { header, body, settings, .. }, keys): (Frame, _) = derived
+            .chain([(message, &self.keys.cluster)])
+            .find_map(|(bytes, keys)| Some((frame::read(bytes, self.cluster, keys).ok()?, keys)))?;
+        self.control = keys.derive(PURPOSE);
         let holds = body.wants.iter().filter(|want| want.phase.is_held());
         let is_target =
             settings.map_or(header.sender == self.target, |it| it.name == self.member_name());

@@ -3,7 +3,7 @@
 use core::fmt;
 
 use lifesign_core::auth::Keyring;
-use lifesign_core::engine::{Engine, Supplement};
+use lifesign_core::engine::{Agreement, Engine, Supplement};
 
 use crate::settings::Settings;
 use crate::state::recording::block::{Blocks, FormatError, Kind, Next, Origin};
@@ -57,11 +57,10 @@ fn read_start(said: &[u8], version: u32) -> Option<(Start, Option<Addition>)> {
         1 => whole(said).map(|start| (start, None)),
         2 => whole(said).map(|(start, addition)| (start, Some(addition))),
         _ => {
-            let (start, addition, steadiness): (Start, _, _) = whole(said)?;
-            Some((
-                Start { engine: start.engine.with_steadiness(steadiness), ..start },
-                Some(addition),
-            ))
+            let ((start, addition, steadiness), agreement): ((Start, _, _), _) =
+                if version == 3 { (whole(said)?, Agreement::default()) } else { whole(said)? };
+            let engine = start.engine.with_steadiness(steadiness).with_agreement(agreement);
+            Some((Start { engine, ..start }, Some(addition)))
         }
     }
 }

@@ -4,6 +4,7 @@ use core::fmt::Write;
 
 use crate::control::report::witness::{ClusterReport, WitnessReport};
 use crate::control::verdict::judge_witness;
+use crate::settings::witness::NO_LIMIT;
 use crate::system::text::{Page, Paint, span};
 
 /// Returns the page for `report`.
@@ -15,7 +16,10 @@ pub fn render(report: &WitnessReport, page: Page) -> String {
     let word = if is_booting { "BOOTING" } else { health.word() };
     let _ = writeln!(text, "{}: {why}", page.paint(health.paint(), word));
     let (up, longest) = (span(report.uptime_ms), span(report.longest_promise_ms));
-    let _ = writeln!(text, "quorum server, up {up}, promises at most {longest}");
+    let _ = match report.longest_promise_ms == NO_LIMIT.as_millis() {
+        true => writeln!(text, "quorum server, up {up}"),
+        false => writeln!(text, "quorum server, up {up}, promises at most {longest}"),
+    };
     for cluster in &report.clusters {
         text.push('\n');
         render_cluster(&mut text, cluster, page);

@@ -16,6 +16,56 @@ pub(crate) struct Overview {
     pub(crate) moves: Vec<Move>,
     /// The servers that are gone because their daemon was killed or has crashed.
     pub(crate) killed: Vec<String>,
+    /// The rest of what there is to say of the last file that was given to this server.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) apply: Option<ApplyOverview>,
+    /// Whether the settings in force are on this server's disk.
+    pub(crate) settings_saved: bool,
+    /// The witnesses that use a derived key.
+    pub(crate) derived_keys: Vec<String>,
+}
+
+/// A file that goes to all servers.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct ApplyOverview {
+    /// When it was given, by the daemon's clock.
+    pub(crate) begun_us: u64,
+    pub(crate) age_ms: u64,
+    /// Whether `apply` is over, also if a vote goes on.
+    pub(crate) is_over: bool,
+    pub(crate) servers: Vec<ServerOutcome>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct ServerOutcome {
+    pub(crate) node: String,
+    pub(crate) outcome: Outcome,
+}
+
+/// What has become of such a file on one server.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum Outcome {
+    Absent,
+    Unchanged,
+    Installed,
+    InForce,
+    Removed,
+    #[serde(other)]
+    Unknown,
+}
+
+impl Outcome {
+    pub(crate) const fn sentence(self) -> &'static str {
+        match self {
+            Self::Absent => "absent, so it was not asked and keeps its old file",
+            Self::Unchanged => "has its old file",
+            Self::Installed => "has installed the file, and has not said that it is in force",
+            Self::InForce => "installed and in force",
+            Self::Removed => "installed; stop lifesign there",
+            Self::Unknown => "has not answered, and may have either file",
+        }
+    }
 }
 
 /// How a group is on another server, as that one has said within the last seconds.

@@ -1,7 +1,7 @@
 //! The answer of each voter to a claim of this node, and why a voter does not support the claim.
 
 use lifesign_core::engine::Group as State;
-use lifesign_core::frame::Flags;
+use lifesign_core::frame::{Flags, Progress};
 use lifesign_core::group::GroupId;
 use lifesign_core::node::NodeId;
 use lifesign_core::time::Instant;
@@ -51,6 +51,13 @@ impl View<'_> {
         }
         if session.body.flags.has(Flags::BOOTING) {
             return "it has just started and makes no promises yet".to_owned();
+        }
+        let told = self.engine.member().peers.settings(node).map(|(_, told)| told.progress);
+        if told.is_some_and(|progress| progress.has(Progress::NEW)) {
+            return "it has an empty disk, and has not learned the settings yet".to_owned();
+        } else if ![[0; 4], self.engine.settings_in_force().0.digest].contains(&session.body.digest)
+        {
+            return "it has other settings".to_owned();
         }
         let asked = self.settings.groups.get(group.index()).map(|group| group.promise.as_millis());
         let longest = u64::from(session.body.longest_promise_ms);

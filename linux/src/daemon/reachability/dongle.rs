@@ -28,6 +28,8 @@ pub(in crate::daemon) struct Dongles {
     all: Vec<Dongle>,
     /// Under which they are spoken to.
     keys: Keyring,
+    /// The same for those that have derived keys.
+    derived: Vec<(NodeId, Keyring)>,
     tunnels: Vec<Tunnel>,
     /// Until then a reset has the lines for itself.
     resets_until: Instant,
@@ -101,7 +103,13 @@ impl Dongles {
     /// Returns every dongle of `settings`, with the keys of a cluster.
     pub(in crate::daemon) fn new(settings: &Settings, keyring: &Keyring, now: Instant) -> Self {
         let keys = control_keys(keyring);
-        let mut dongles = Self { all: Vec::new(), keys, tunnels: Vec::new(), resets_until: now };
+        let mut dongles = Self {
+            all: Vec::new(),
+            keys,
+            derived: Vec::new(),
+            tunnels: Vec::new(),
+            resets_until: now,
+        };
         dongles.take_up(settings, now);
         dongles
     }
@@ -160,6 +168,19 @@ impl Dongles {
         self.keys = control_keys(keyring);
     }
 
+    /// Speaks to these witnesses under their derived keys from now on.
+    pub(in crate::daemon) fn set_derived_keys<'k>(
+        &mut self,
+        keys: impl Iterator<Item = (NodeId, &'k Keyring)>,
+    ) {
+        self.derived = keys.map(|(witness, keyring)| (witness, control_keys(keyring))).collect();
+    }
+
+    fn keys_on(&self, link: LinkId) -> &Keyring {
+        let witness = self.all.iter().find(|dongle| dongle.link == link).map(|it| it.witness);
+        self.derived.iter().find(|it| Some(it.0) == witness).map_or(&self.keys, |(_, keys)| keys)
+    }
+
     /// Asks each dongle how it is, if it is time.
     pub(in crate::daemon) fn handle_timeout(
         &mut self,
@@ -195,14 +216,14 @@ impl Dongles {
         let dongle = self.all.iter().find(|dongle| dongle.link == link);
         let session = dongle.and_then(|it| node.engine().member().peers.session(it.witness));
         let knows_names = session.is_some_and(|it| it.body.flags.has(Flags::SPEAKS_2));
-        let mut buffer = [0; MAX_MESSAGE_LEN];
+        let (keys, mut buffer) = (self.keys_on(link), [0; MAX_MESSAGE_LEN]);
         let len = match step {
             Step::Arm(arm) if knows_names => {
                 let name = MemberName::of(arm.target, &node.settings.name_of(arm.target));
-                encode_signed(&(Request::Arm(arm), name), &self.keys, &mut buffer)
+                encode_signed(&(Request::Arm(arm), name), keys, &mut buffer)
             }
-            Step::Arm(arm) => encode_signed(&Request::Arm(arm), &self.keys, &mut buffer),
-            Step::Fire(fire) => encode_signed(&Request::Fire(fire), &self.keys, &mut buffer),
+            Step::Arm(arm) => encode_signed(&Request::Arm(arm), keys, &mut buffer),
+            Step::Fire(fire) => encode_signed(&Request::Fire(fire), keys, &mut buffer),
         };
         self.resets_until = now + RIGHT_OF_WAY;
         if let Some(len) = len
@@ -222,7 +243,7 @@ impl Dongles {
         for (id, link) in LinkId::all().zip(links) {
             while let Some(answer) = link.poll_reply() {
                 self.copy(id, &answer.bytes);
-                match decode::<Reply>(&answer.bytes, Some(&self.keys)) {
+                match decode::<Reply>(&answer.bytes, Some(self.keys_on(id))) {
                     Ok((Reply::Reset(answer), Signed::Yes)) => {
                         self.resets_until = now;
                         return Some(answer);

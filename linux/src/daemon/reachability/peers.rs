@@ -75,8 +75,22 @@ impl PeerAlerts {
 /// Has an alert for each node with other settings than this one.
 fn look_at_settings(node: &mut Node) {
     let digest = node.engine().config().digest.to_le_bytes();
-    let sessions = node.engine().member().peers.sessions();
-    let others = sessions.filter(|(peer, it)| !peer.is_witness() && it.body.digest != digest);
+    let peers = &node.engine().member().peers;
+    let is_about_to_follow = |peer| {
+        peers
+            .settings(peer)
+            .is_some_and(|(_, told)| told.epoch < node.engine().settings_in_force().0.epoch)
+    };
+    let sessions = peers.sessions();
+    let others = sessions.filter(|(peer, it)| {
+        // Who has no digest is a witness of an earlier release, or has an alert of its own.
+        let is_member = node.engine().config().quorum.members().contains(*peer);
+        let is_outdated = !node.engine().settings_in_force().1;
+        is_member
+            && !is_outdated
+            && ![digest, [0; 4]].contains(&it.body.digest)
+            && !is_about_to_follow(*peer)
+    });
     let alerts = others.map(|(peer, _)| {
         let name = node.settings.name_of(peer);
         let text = format!("{name} has other settings: neither supports a new claim of the other");

@@ -168,6 +168,22 @@ impl<C: Carrier> AdapterLink<C> {
         }
     }
 
+    /// Counts what `send` hands to the kernel for one destination, which says nothing of the link.
+    pub(super) fn send_by(
+        &mut self,
+        to: IpAddr,
+        send: impl FnOnce(&C, &C::Spec) -> Result<usize, Errno>,
+    ) {
+        match self.open.as_ref().map(|open| send(open, &self.spec)) {
+            Some(Ok(len)) => {
+                self.statistics.sent += 1;
+                self.statistics.bytes_sent += len as u64;
+            }
+            Some(Err(errno)) => _ = self.statistics.send_failures.count(errno, Some(to)),
+            None => {}
+        }
+    }
+
     /// Takes frames that have arrived; see [`Link::receive`](super::Link::receive).
     pub(super) fn receive(
         &mut self,

@@ -14,6 +14,7 @@ use crate::settings::members::Members;
 use crate::settings::mistake::Mistakes;
 use crate::settings::table::{Table, parsed_of};
 use crate::settings::value;
+use crate::settings::witness_names::is_host_name;
 
 /// UDP on one adapter of each node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -24,7 +25,8 @@ pub struct UdpLinkSettings {
     pub delivery: Delivery,
     /// The UDP port of everybody on this link.
     pub port: u16,
-    /// The address of each node, and of each witness on this link. All of one family.
+    /// The address of each node, and of each witness on this link. All of one family. That of a
+    /// witness with a DNS name is unspecified until the daemon has looked it up.
     pub members: Vec<(NodeId, IpAddr)>,
 }
 
@@ -147,36 +149,22 @@ fn read_addresses(
         return Vec::new();
     };
     let mut addresses: Vec<(NodeId, Spanned<IpAddr>)> = Vec::new();
-    let mut mentioned = Vec::new();
+    let (mut mentioned, mut by_name) = (Vec::new(), Vec::new());
     for (name, text) in named.named_texts(mistakes) {
         mentioned.push(*name.get_ref());
         let member = members.member(&name, mistakes);
+        if let Some(witness) = member.filter(|it| it.is_witness() && is_host_name(text.get_ref())) {
+            by_name.push((witness, text.span()));
+            continue;
+        }
         let address = parsed_of(&text, "members", mistakes, value::host);
         let (Some(member), Some(address)) = (member, address) else { continue };
-        let ip = *address.get_ref();
-        if let Some((_, first)) = addresses.iter().find(|(_, other)| *other.get_ref() == ip) {
-            mistakes
-                .add(address.span(), format!("two members have the address {ip}"))
-                .label("the second")
-                .other(first.span(), "the first");
-        } else if let Some((_, first)) =
-            addresses.first().filter(|(_, other)| other.get_ref().is_ipv4() != ip.is_ipv4())
-        {
-            mistakes
-                .add(address.span(), "a link's members must be all IPv4 or all IPv6")
-                .label(family(ip))
-                .other(first.span(), family(*first.get_ref()))
-                .hint("make two links of it");
-        } else if let Some((owner, first)) = owner_elsewhere(members, ip)
-            && owner != member
-        {
-            mistakes
-                .add(address.span(), format!("{ip} is another member's address"))
-                .label("here")
-                .other(first, "there");
-        }
+        note_clash((member, &address), &addresses, members, mistakes);
         addresses.push((member, address));
     }
+    let is_ipv6 = addresses.first().is_some_and(|(_, first)| first.get_ref().is_ipv6());
+    let unspecified = if is_ipv6 { IpAddr::from([0_u8; 16]) } else { IpAddr::from([0_u8; 4]) };
+    addresses.extend(by_name.into_iter().map(|(it, span)| (it, Spanned::new(span, unspecified))));
     for (_, node) in members.node_ids().filter(|(_, node)| !node.is_empty()) {
         if !mentioned.contains(&node) {
             mistakes
@@ -186,6 +174,38 @@ fn read_addresses(
         }
     }
     addresses
+}
+
+/// Notes if the address of a member does not go with the `addresses` before it, or with other
+/// links.
+fn note_clash(
+    (member, address): (NodeId, &Spanned<IpAddr>),
+    addresses: &[(NodeId, Spanned<IpAddr>)],
+    members: &Members,
+    mistakes: &mut Mistakes,
+) {
+    let ip = *address.get_ref();
+    if let Some((_, first)) = addresses.iter().find(|(_, other)| *other.get_ref() == ip) {
+        mistakes
+            .add(address.span(), format!("two members have the address {ip}"))
+            .label("the second")
+            .other(first.span(), "the first");
+    } else if let Some((_, first)) =
+        addresses.first().filter(|(_, other)| other.get_ref().is_ipv4() != ip.is_ipv4())
+    {
+        mistakes
+            .add(address.span(), "a link's members must be all IPv4 or all IPv6")
+            .label(family(ip))
+            .other(first.span(), family(*first.get_ref()))
+            .hint("make two links of it");
+    } else if let Some((owner, first)) = owner_elsewhere(members, ip)
+        && owner != member
+    {
+        mistakes
+            .add(address.span(), format!("{ip} is another member's address"))
+            .label("here")
+            .other(first, "there");
+    }
 }
 
 /// Returns who has `ip` on an earlier link, and where that is said.

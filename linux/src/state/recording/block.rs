@@ -35,7 +35,7 @@ use super::entry::check;
 /// The version of recordings that this code writes. It reads this one and all before it.
 ///
 /// It has to grow whenever an entry or the state of the engine is written in another way.
-pub const VERSION: u32 = 3;
+pub const VERSION: u32 = 4;
 
 /// What a file begins with.
 pub const MAGIC: [u8; 12] = *b"lifesign-rec";

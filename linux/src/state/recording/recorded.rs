@@ -5,7 +5,9 @@ use std::ops::Deref;
 use lifesign_core::admin::{AdminCommand, Stamp};
 use lifesign_core::auth::{HEAD_LEN, Keyring, TAG_LEN};
 use lifesign_core::change::Record;
-use lifesign_core::engine::{Candidate, CommandRefusal, Engine, Event, NoRoom, Transmit};
+use lifesign_core::engine::{
+    Candidate, CommandRefusal, Engine, Event, NoRoom, Terms, Transmit, Wish,
+};
 use lifesign_core::frame::{self, MAX_FRAME_LEN};
 use lifesign_core::group::{GroupId, GroupSet, MAX_GROUPS, Token};
 use lifesign_core::member::{AcceptedFrame, Names, Rejected};
@@ -193,12 +195,13 @@ impl Recorded {
         before: Option<u32>,
         now: Instant,
     ) -> Result<(), NoRoom> {
-        self.engine.get_mut().set_names(names);
-        let result = self.engine.get_mut().handle_settings(read, before, now);
-        if let Some(recorder) = &mut self.recorder {
-            recorder.break_off();
-        }
-        result
+        self.handle_proposal(names, read, Default::default(), before, now)
+    }
+
+    /// Returns the engine for a call that no entry can say: the recording begins anew after it.
+    fn unrecorded(&mut self) -> &mut Unrecorded {
+        self.recorder.iter_mut().for_each(Recorder::break_off);
+        &mut self.engine
     }
 
     /// Records from now on that the node runs with these settings.
@@ -344,7 +347,7 @@ impl Driven for Recorded {
             Call::Takeover(group) => self.handle_takeover(group, now),
             Call::Leave => self.handle_leave(now),
             Call::Impaired(is_impaired) => self.set_impaired(is_impaired),
-            _ => {}
+            Call::Wish(_) | Call::Recover(_) | _ => self.unrecorded().call(call, now),
         }
     }
 
@@ -365,14 +368,15 @@ impl Driven for Recorded {
         self.handle_command(command, now)
     }
 
-    fn handle_settings(
+    fn handle_proposal(
         &mut self,
         names: Names,
         read: Candidate<MAX_GROUPS, MAX_LINKS>,
+        terms: (Terms, Wish),
         before: Option<u32>,
         now: Instant,
     ) -> Result<(), NoRoom> {
-        self.handle_settings(names, read, before, now)
+        self.unrecorded().handle_proposal(names, read, terms, before, now)
     }
 
     fn poll_event(&mut self) -> Option<Event> {

@@ -1,90 +1,147 @@
-//! One host: the real core, with a clock, a disk and numbers of its own.
+//! One host: a clock, a disk, a kernel, and the process that it runs.
 
+mod dongle;
+mod orders;
 mod seen;
 mod server;
+mod witness;
 
-use lifesign_core::auth::Keyring;
+use lifesign_core::auth::{Key, Keyring};
 use lifesign_core::change::{Record, Version};
-use lifesign_core::engine::Engine;
-use lifesign_core::frame::{LinkClass, MAX_FRAME_LEN};
-use lifesign_core::group::Token;
-use lifesign_core::node::{BootId, ClusterId, LinkId, NodeId};
+use lifesign_core::group::{Guard, Token};
+use lifesign_core::node::BootId;
 use lifesign_core::time::{Duration, Instant};
-use lifesign_core::witness::{Witness, WitnessConfig};
-use lifesign_node::input::Input;
+use lifesign_node::witness_keys::derived_id;
 
+use self::dongle::Dongle;
 use self::server::Server;
-use super::files::{DEAD, FILES, HEARTBEAT, LONGEST, digest, name};
-use super::{GROUPS, LINKS, MEMBERS, Sent, WITNESS};
+use self::witness::QuorumServer;
+use super::files::{STOP_TIME, Settings, witness_id};
+use super::{DONGLE, GROUPS, Parcel, SERVERS};
 use crate::random::Random;
+use crate::world::dongle::Flash;
 use crate::world::keyring;
-
-type Arbiter = Witness<MEMBERS, { MEMBERS - 1 }, GROUPS, LINKS>;
 
 #[derive(Debug)]
 enum Process {
     Server(Box<Server>),
-    Witness(Box<Arbiter>),
+    Witness(Box<QuorumServer>),
+    Dongle(Box<Dongle>),
 }
 
 /// What survives the process.
-#[derive(Clone, Copy, Debug)]
-struct Disk {
-    /// Nothing, if it is new in the cluster, or was lost.
-    record: Option<Record>,
-    is_lost: bool,
+#[derive(Clone, Debug, Default)]
+pub struct Disk {
+    /// The file that lies there.
+    pub file: usize,
+    pub(super) record: Option<Record>,
+    /// Whether it was lost, is that of a server that is not in the first file, or was written by an
+    /// earlier release.
+    pub(super) is_lost: bool,
+    is_spare: bool,
+    is_upgraded: bool,
     reserved: Token,
-    /// The file that was read last, and in which epoch.
-    read: (usize, u32),
+    longest: Duration,
+    /// The digest of the file that was read last, and in which epoch.
+    read: (u32, u32),
+    /// The settings that the server ran with, and others that it has known lately.
+    texts: Vec<Settings>,
+    flash: Option<Box<Flash>>,
 }
 
 /// One host.
 #[derive(Debug)]
-pub(super) struct Member {
+pub struct Member {
     host: usize,
+    guard: Guard,
     process: Option<Process>,
-    disk: Disk,
-    /// The file that lies there.
-    pub(super) file: usize,
+    /// What survives the process.
+    pub disk: Disk,
     /// Whether it finds every file wrong that another server offers.
-    pub(super) refuses: bool,
-    /// What is being written, and until when.
-    saving: Option<(u64, Record)>,
+    pub refuses: bool,
+    /// Whether it cannot install a file.
+    pub is_full: bool,
+    /// Whether its fence agents fail.
+    pub cannot_fence: bool,
+    /// A digest of its services that the digest of its file does not cover.
+    pub services_digest: u8,
+    /// The longest promise that its file allows, as a quorum server.
+    pub limit: Option<Duration>,
     /// Whether it runs the program of an earlier release, which speaks version 1 alone.
     pub(super) is_earlier: bool,
-    /// How long writing takes.
-    pub(super) latency: u64,
-    /// How long its services take to stop.
-    pub(super) stop: u64,
+    /// How long writing takes, in milliseconds.
+    pub latency: u64,
+    /// How long a service takes to stop.
+    pub stop: u64,
     /// Its clock in microseconds, and how many of them a millisecond has.
     clock: u64,
-    rate: u64,
+    pub(super) rate: u64,
     off: u64,
     paused: u64,
     /// Until when the kernel answers for each group, and for which addresses.
     leases: [(Instant, u8); GROUPS],
+    /// The services that run for each group.
+    running: [u8; GROUPS],
 }
 
 impl Member {
-    pub(super) fn new(host: usize, file: usize, rate: u64, clock: u64) -> Self {
-        let in_force = if host == WITNESS { [0; 4] } else { digest(file).to_le_bytes() };
-        let record = Record { version: Version { epoch: 0, digest: in_force }, accepted: None };
-        let record = Some(record).filter(|_| host == WITNESS || FILES[file].has(host));
+    pub(super) fn new(host: usize, file: usize, guard: Guard, clock: u64) -> Self {
+        let settings = Settings::of(file);
+        let is_spare = !settings.members().any(|member| member == host);
+        // A single server meets nobody, so it begins as one that was given its file by `apply`.
+        let version = Version { epoch: 0, digest: settings.digest() };
+        let record = settings.members().eq([host]).then_some(Record { version, accepted: None });
         Self {
             host,
+            guard,
             process: None,
-            disk: Disk { record, is_lost: false, reserved: Token(0), read: (file, 0) },
-            file,
+            disk: Disk { file, record, is_spare, texts: vec![settings], ..Disk::default() },
             refuses: false,
-            saving: None,
+            is_full: false,
+            cannot_fence: false,
+            services_digest: 0,
+            limit: None,
             is_earlier: false,
             latency: 1,
             stop: 0,
             clock,
-            rate,
+            rate: 1000,
             off: 0,
             paused: 0,
             leases: [(Instant::ZERO, 0); GROUPS],
+            running: [0; GROUPS],
+        }
+    }
+
+    /// Has the process stand still until a moment.
+    pub const fn pause(&mut self, until: u64) {
+        self.paused = until;
+    }
+
+    /// Has the host start anew at a moment, with an empty disk and this file.
+    pub fn lose_disk(&mut self, file: usize, until: u64) {
+        self.restore(Disk { file, is_lost: true, ..Disk::default() }, until);
+    }
+
+    /// Has the host start anew at a moment, with this disk.
+    pub fn restore(&mut self, disk: Disk, until: u64) {
+        self.end(until);
+        (self.disk, self.off) = (disk, until);
+    }
+
+    /// Has the host run from now on, with the program of today.
+    pub fn repair(&mut self, now: u64) {
+        self.upgrade(now);
+        (self.off, self.paused, self.latency) = (self.off.min(now), self.paused.min(now), 1);
+    }
+
+    pub(super) const fn begin_as_upgraded(&mut self, is_earlier: bool) {
+        (self.disk.is_upgraded, self.is_earlier) = (true, is_earlier);
+    }
+
+    pub(super) fn upgrade(&mut self, until: u64) {
+        if std::mem::take(&mut self.is_earlier) {
+            self.end(until);
         }
     }
 
@@ -92,154 +149,50 @@ impl Member {
         Instant::from_micros(self.clock)
     }
 
-    pub(super) fn is_paused(&self, now: u64) -> bool {
-        now < self.paused || now < self.off
-    }
-
-    pub(super) fn pause(&mut self, until: u64) {
-        self.paused = until;
+    pub(super) const fn is_paused(&self, now: u64) -> bool {
+        now < self.paused
     }
 
     pub(super) fn end(&mut self, until: u64) {
-        if self.process.take().is_some() {
-            (self.off, self.saving) = (until, None);
-            self.leases = [(Instant::ZERO, 0); GROUPS];
-        }
+        (self.process, self.off, self.paused) = (None, self.off.max(until), 0);
+        (self.leases, self.running) = ([(Instant::ZERO, 0); GROUPS], [0; GROUPS]);
     }
 
-    /// Ends the process, and loses what it has saved.
-    pub(super) fn lose_disk(&mut self, file: usize, until: u64) {
-        self.end(until);
-        self.file = file;
-        self.disk = Disk { record: None, is_lost: true, reserved: Token(0), read: (file, 0) };
-    }
-
-    /// Returns whether it is new, or has lost its disk, and was not taught yet.
-    pub(super) const fn is_without_memory(&self) -> bool {
-        self.disk.record.is_none()
-    }
-
-    pub(super) fn repair(&mut self, now: u64) {
-        (self.off, self.paused) = (self.off.min(now), self.paused.min(now));
-    }
-
-    /// A file is copied here, and the process reads it. One that it has read before says nothing
-    /// new. Nobody copies another one to a host that has just lost its disk: a server that finds
-    /// only that may believe it.
-    pub(super) fn read(&mut self, file: usize) {
-        if self.is_earlier || (self.disk.is_lost && self.is_without_memory()) {
-            return;
-        }
-        self.file = file;
-        if let Some(Process::Server(server)) = &mut self.process {
-            server.later(0, Input::Reload);
-        }
-    }
-
-    /// Gives a server a file for all servers.
-    pub(super) fn apply(&mut self, file: usize) {
-        if let Some(Process::Server(server)) = &mut self.process {
-            server.apply(file);
-        }
-    }
-
-    /// Lets a millisecond pass: the clock goes on, the disk writes, a process starts.
+    /// Lets a millisecond pass: the clock goes on, a watchdog resets, a process starts.
     pub(super) fn pass(&mut self, now: u64, random: &mut Random) {
         self.clock += self.rate;
+        let limit = |at: usize| self.leases[at].0 + Duration::from_millis(STOP_TIME);
+        let is_overdue = |at: usize| self.running[at] != 0 && self.now() >= limit(at);
+        if self.guard == Guard::Stop && (0..GROUPS).any(is_overdue) {
+            self.end(now + 20);
+        }
         if self.process.is_none() && now >= self.off {
-            self.start(random.bits());
+            let boot = BootId::new(random.bits());
+            self.process = Some(match self.host {
+                ..SERVERS => Process::Server(self.start_server(boot)),
+                DONGLE => Process::Dongle(self.start_dongle(boot)),
+                _ => Process::Witness(self.start_witness(boot)),
+            });
         }
-    }
-
-    fn start(&mut self, boot: u64) {
-        let (now, boot, reserved) = (self.now(), BootId::new(boot), self.disk.reserved);
-        if self.host == WITNESS {
-            let millis = Duration::from_millis;
-            let config = WitnessConfig {
-                cluster: ClusterId(7),
-                me: NodeId::witness(0).expect("a first witness"),
-                class: LinkClass::Udp,
-                longest_promise: millis(LONGEST),
-                heartbeat: millis(HEARTBEAT),
-                dead: millis(DEAD),
-            };
-            let mut witness = Arbiter::new(&config, keys(), boot, reserved, now);
-            witness.handle_saved_settings(self.disk.record.unwrap_or_default(), now);
-            // What an earlier start may have promised was at most that long.
-            witness.handle_earlier_promises(millis(LONGEST), now);
-            if self.disk.record.is_none() {
-                witness.handle_empty_disk();
-            }
-            if !self.is_earlier {
-                witness.set_name(name(self.host));
-                witness.allow_steady();
-            }
-            self.process = Some(Process::Witness(Box::new(witness)));
-            return;
-        }
-        self.process = Some(Process::Server(Box::new(self.start_server(boot))));
     }
 
     /// Wakes the process up, and returns what it sends.
-    pub(super) fn run<'a>(
-        &mut self,
-        arrived: impl Iterator<Item = &'a Sent>,
-        time: u64,
-    ) -> Vec<Sent> {
-        let saved = self.saving.take_if(|(at, _)| time >= *at).map(|(_, record)| record);
-        self.disk.record = saved.or(self.disk.record);
-        match self.process.take() {
-            None => Vec::new(),
-            Some(Process::Server(server)) => self.run_server(server, arrived, saved, time),
-            Some(Process::Witness(mut witness)) => {
-                let (now, link) = (self.now(), LinkId::new(0).expect("a first link"));
-                saved.into_iter().for_each(|record| witness.handle_saved_record(record, now));
-                for sent in arrived {
-                    if let Sent::Frame(bytes) = sent {
-                        _ = witness.handle_frame(link, bytes, now);
-                    }
-                }
-                witness.handle_timeout(now);
-                self.disk.reserved = reserve(&mut witness, now).unwrap_or(self.disk.reserved);
-                if let Some(record) = witness.poll_record() {
-                    self.saving = Some((time + self.latency, record));
-                }
-                let (mut buffer, mut sent) = ([0; MAX_FRAME_LEN], Vec::new());
-                while let Some(answer) = witness.poll_transmit(now, &mut buffer) {
-                    sent = vec![Sent::Frame(buffer[..answer.len].to_vec())];
-                }
-                self.process = Some(Process::Witness(witness));
-                sent
-            }
+    pub(super) fn run(&mut self, arrived: Vec<Parcel>, time: u64) -> Vec<Parcel> {
+        let (Some(mut process), mut sent) = (self.process.take(), Vec::new()) else {
+            return Vec::new();
+        };
+        match &mut process {
+            Process::Server(server) => self.run_server(server, arrived, &mut sent, time),
+            Process::Witness(witness) => self.run_witness(witness, arrived, &mut sent, time),
+            Process::Dongle(dongle) => self.run_dongle(dongle, arrived, &mut sent),
         }
-    }
-
-    /// Writes the state of a server as a recording does, and goes on with what is read of it.
-    ///
-    /// # Panics
-    /// If anything is lost.
-    pub(super) fn remember(&mut self) {
-        let Some(Process::Server(server)) = &mut self.process else { return };
-        let engine = server.node.engine_mut().get_mut();
-        let parts = (&*engine, engine.supplement());
-        let bytes = postcard::to_extend(&parts, Vec::new()).expect("a state can be written");
-        let (read, supplement): (Engine, _) =
-            postcard::from_bytes(&bytes).expect("a state can be read");
-        let read = read.with_keyring(keys()).and_then(|read| read.with_supplement(supplement));
-        let read = read.expect("the parts of a state fit together").with_lapses(true);
-        let read = read.with_steadiness(engine.member().steadiness());
-        assert!(read == *engine, "{read:#?} instead of {engine:#?}");
-        *engine = read;
+        self.process = (time >= self.off).then_some(process);
+        sent
     }
 }
 
-/// Has a witness reserve tokens, if it must, and returns up to which.
-fn reserve(witness: &mut Arbiter, now: Instant) -> Option<Token> {
-    let token = witness.poll_reserve()?;
-    witness.handle_reserved(token, now);
-    Some(token)
-}
-
-fn keys() -> Keyring {
-    keyring()
+/// Returns the keys that are derived for the witness.
+fn derived_keys() -> Keyring {
+    let id = derived_id(keyring().signer(), witness_id());
+    Keyring::new(&[(id, Key::new([77; 32]))], id).expect("one key")
 }

@@ -19,7 +19,13 @@ pub(super) type Store = Option<Box<store::Store<Flash>>>;
 
 /// Two areas of flash.
 #[derive(Clone, Debug)]
-pub(super) struct Flash([[u32; AREA_LEN / 4]; 2]);
+pub(crate) struct Flash([[u32; AREA_LEN / 4]; 2]);
+
+impl Flash {
+    pub(crate) const fn blank() -> Self {
+        Self([[u32::MAX; AREA_LEN / 4]; 2])
+    }
+}
 
 const AREA_LEN: usize = 8 << 10;
 
@@ -74,8 +80,7 @@ impl Dongle {
         seed: u64,
         now: Instant,
     ) -> Self {
-        let blank = Flash([[u32::MAX; AREA_LEN / 4]; 2]);
-        let flash = store.take().map_or(blank, |old| old.medium().clone());
+        let flash = store.take().map_or_else(Flash::blank, |old| old.medium().clone());
         let store = store.insert(Box::new(store::Store::open(flash)));
         let wait = Duration::from_millis(setup.promise_ms.max(store.wait_ms().into()));
         assert!(store.save(&Save::Settings { settings: &settings(setup, me), wait }));

@@ -27,11 +27,15 @@ fn install(trial: &Trial, text: &str) {
     }
 }
 
-fn epoch(trial: &Trial, name: &str) -> u64 {
+pub(super) fn epoch(trial: &Trial, name: &str) -> u64 {
     trial.status(name)["settings"]["epoch"].as_u64().unwrap_or(0)
 }
 
-fn await_epoch(trial: &Trial, epoch_: u64) {
+pub(super) fn await_good(trial: &Trial) {
+    trial.await_that("all is well", |trial| trial.is_good("alpha") && trial.is_good("beta"));
+}
+
+pub(super) fn await_epoch(trial: &Trial, epoch_: u64) {
     for name in ["alpha", "beta"] {
         trial.await_that(&format!("{name} has settings #{epoch_}"), |trial| {
             epoch(trial, name) == epoch_
@@ -74,7 +78,7 @@ fn the_alerts_of_a_group_go_with_it() {
         });
         install(trial, &one);
         await_epoch(trial, 2);
-        trial.await_that("all is well", |trial| trial.is_good("alpha") && trial.is_good("beta"));
+        await_good(trial);
     });
 }
 
@@ -232,7 +236,7 @@ fn of_two_files_at_once_one_is_refused() {
             String::from_utf8([output.stdout, output.stderr].concat()).unwrap()
         });
         assert!(said[0].contains("in force as settings #1"), "{said:?}");
-        assert!(said[1].contains("alpha: it is just bringing another file"), "{said:?}");
+        assert!(said[1].contains("at the same time\nrefused: nothing has changed"), "{said:?}");
         await_epoch(trial, 1);
         for name in ["alpha", "beta"] {
             assert_eq!(file_of(trial, name), mail, "{said:?}");

@@ -202,7 +202,11 @@ fn another_program_is_meant_from_the_next_start_on() {
                 ("[[client]]\nname = \"one\"", &more),
             ],
         );
-        await_said(trial, "(group www: services); in force when the group next starts here", 0);
+        await_said(trial, "(group www: services)", 0);
+        trial.reload("beta");
+        trial.await_that("the servers agree on it", |trial| {
+            trial.status("alpha")["pending"]["remedy"] == "in force when the group next starts here"
+        });
         trial.order("alpha", &["standby"]);
         trial.await_holder("beta");
         assert_eq!([count(trial, "alpha stop-1"), count(trial, "alpha stop-2")], [1, 0]);

@@ -137,6 +137,7 @@ fn neither_an_unknown_user_nor_another_server_makes_it_root() {
         }
         let status = trial.status("beta").to_string();
         assert!(status.contains("has no user") && !status.contains("of root"), "{status}");
+        trial.write("port", "");
         let port = trial.cluster().directory().join("port");
         let link = format!("[[link]]\nname = \"wire\"\nkind = \"serial\"\ndevice = {port:?}\n");
         for (other, what) in [

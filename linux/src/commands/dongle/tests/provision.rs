@@ -93,11 +93,7 @@ fn a_fresh_dongle_takes_settings_and_shows_them() {
     let secrets = secret.split('"').filter(|text| text.len() == 64);
     assert!(secrets.clone().count() == 3 && secrets.clone().all(|it| !explained.contains(it)));
     let said = provision(&other, &settings, &provision_options()).unwrap();
-    assert!(
-        said.starts_with(
-            "The dongle is the witness dongle of cluster web. Its promises last up to"
-        )
-    );
+    assert!(said.starts_with("The dongle is the witness dongle of cluster web."));
     assert!(said.contains("earlier"), "{said}");
     let info = other.client().info().unwrap();
     let state = DongleState::of(&info, &other.device(), Some(&settings));
@@ -140,7 +136,7 @@ fn a_dongle_with_another_key_or_of_another_cluster_is_left_alone() {
     let error = provision(&other, &settings, &provision_options()).unwrap_err();
     assert_eq!(error.status(), 1);
     assert!(error.to_string().contains("it knows none of the keys in this key file"), "{error}");
-    assert!(error.to_string().ends_with("Its promises last up to 1000 ms."), "{error}");
+    assert!(error.to_string().ends_with("is the witness dongle of cluster web."), "{error}");
 }
 
 #[test]

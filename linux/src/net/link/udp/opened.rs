@@ -89,13 +89,10 @@ impl Carrier for Opened {
     }
 
     fn send(&self, audience: Audience, frame: &[u8], tell: &mut Outcomes<'_>) {
-        let (parts, flags) = ([IoSlice::new(frame)], libc::MSG_DONTWAIT | libc::MSG_NOSIGNAL);
         let is_meant = |it: &&Destination| audience == Audience::Everybody || !it.is_witness;
         for Destination { socket_address, address, .. } in self.destinations.iter().filter(is_meant)
         {
-            let message = MsgHdr::new().with_addr(socket_address).with_buffers(&parts);
-            let sent = self.socket.sendmsg(&message.with_control(&self.source), flags);
-            tell(Some(*address), sent.map_err(|error| errno(&error)));
+            tell(Some(*address), self.send_datagram(socket_address, frame));
         }
     }
 
@@ -136,6 +133,21 @@ impl Carrier for Opened {
 }
 
 impl Opened {
+    pub(in crate::net::link) fn send_to(
+        &self,
+        address: IpAddr,
+        spec: &UdpSpec,
+        bytes: &[u8],
+    ) -> Result<usize, Errno> {
+        self.send_datagram(&scoped(address, spec.port, self.index).into(), bytes)
+    }
+
+    fn send_datagram(&self, to: &SockAddr, bytes: &[u8]) -> Result<usize, Errno> {
+        let (parts, flags) = ([IoSlice::new(bytes)], libc::MSG_DONTWAIT | libc::MSG_NOSIGNAL);
+        let message = MsgHdr::new().with_addr(to).with_buffers(&parts).with_control(&self.source);
+        self.socket.sendmsg(&message, flags).map_err(|error| errno(&error))
+    }
+
     /// Returns whether the machine has no such address as `own`; `false` where the kernel does not
     /// say.
     fn is_address_missing(&self, own: IpAddr) -> bool {

@@ -1,15 +1,30 @@
 //! What is seen of a host from outside.
 
-use lifesign_core::change::Version;
+use lifesign_core::change::{Change, Version};
 use lifesign_core::group::GroupId;
 use lifesign_core::node::NodeId;
 use lifesign_core::time::Instant;
+use lifesign_node::Node;
+use lifesign_node::engine::Unrecorded;
+use lifesign_node::verdict::Verdict;
 
 use super::{Member, Process};
 use crate::change::GROUPS;
-use crate::change::files::{FILES, file_of};
 
 impl Member {
+    /// Returns the node of a server that runs.
+    #[must_use]
+    pub fn node(&self) -> Option<&Node<Unrecorded>> {
+        let Some(Process::Server(server)) = &self.process else { return None };
+        Some(&server.node)
+    }
+
+    /// Returns whether its status is GOOD.
+    #[must_use]
+    pub fn says_good(&self) -> bool {
+        self.node().is_some_and(|node| node.verdict() == Verdict::Good)
+    }
+
     /// Returns whether its kernel answers for an address.
     pub(in crate::change) fn answers(&self, address: usize) -> bool {
         let is_up = |(until, addresses): &(Instant, u8)| {
@@ -18,49 +33,46 @@ impl Member {
         self.leases.iter().any(is_up)
     }
 
-    pub(in crate::change) fn version(&self) -> Option<(Version, bool)> {
-        match self.process.as_ref()? {
-            Process::Server(server) => Some(server.node.engine().settings_in_force()),
-            Process::Witness(witness) => Some((witness.member().change.version(), true)),
-        }
+    pub(in crate::change) fn runs(&self, service: usize) -> bool {
+        self.running.iter().any(|services| services >> service & 1 == 1)
+    }
+
+    fn change(&self) -> Option<&Change> {
+        Some(match self.process.as_ref()? {
+            Process::Server(server) => &server.node.engine().member().change,
+            Process::Witness(process) => &process.witness.member().change,
+            Process::Dongle(dongle) => &dongle.firmware.witness()?.member().change,
+        })
+    }
+
+    pub(in crate::change) fn version(&self) -> Option<Version> {
+        self.change().map(Change::version)
     }
 
     pub(in crate::change) fn is_changing(&self) -> bool {
-        match &self.process {
-            Some(Process::Server(server)) => server.node.engine().member().change.next().is_some(),
-            Some(Process::Witness(witness)) => witness.member().change.next().is_some(),
-            None => false,
-        }
+        self.change().is_some_and(|change| change.latest().is_some())
     }
 
-    /// Returns whether it is no member by the latest settings, or has them in force.
+    /// Returns whether it has the `latest` settings in force, and on its disk.
     pub(in crate::change) fn is_settled(&self, latest: Version) -> bool {
-        let Some((version, is_known)) = self.version() else { return false };
-        let is_member = file_of(latest.digest).is_none_or(|file| FILES[file].has(self.host));
-        !is_member || (version.epoch == latest.epoch && is_known && !self.is_changing())
+        let has_text = self.disk.texts.iter().any(|text| text.digest() == latest.digest);
+        self.version() == Some(latest)
+            && self.disk.record.is_some_and(|record| record.version == latest)
+            && !self.is_changing()
+            && self.node().is_none_or(|node| has_text && node.engine().settings_in_force().1)
     }
 
     /// Returns how it is, for people.
     pub(in crate::change) fn told(&self) -> String {
-        let groups = match &self.process {
-            Some(Process::Server(server)) => {
-                let engine = server.node.engine();
-                let roles = GroupId::all().take(GROUPS).map(|group| {
-                    let role = engine.group(group).map(|state| state.role());
-                    format!("{role:?} {:?}", engine.obstacle(group))
-                });
-                let roles = roles.collect::<Vec<_>>().join("; ");
-                let (digest, member) = (engine.config().digest, engine.member());
-                let alive: Vec<u8> = member.peers.alive().iter().map(NodeId::number).collect();
-                format!("runs with {digest}, hears {alive:?}, {roles}")
-            }
-            _ => String::new(),
-        };
-        let change = match &self.process {
-            Some(Process::Server(server)) => format!("{:?}", server.node.engine().member().change),
-            Some(Process::Witness(witness)) => format!("{:?}", witness.member().change),
-            None => "off".to_owned(),
-        };
-        format!("{}: read {:?}, {change}, {groups}", self.host, self.disk.read)
+        let groups = self.node().map(|node| {
+            let engine = node.engine();
+            let role = |id| (engine.group(id).map(|state| state.role()), engine.obstacle(id));
+            let roles: Vec<_> = GroupId::all().take(GROUPS).map(role).collect();
+            let alive: Vec<u8> = engine.member().peers.alive().iter().map(NodeId::number).collect();
+            format!("runs with {}, hears {alive:?}, {roles:?}", engine.config().digest)
+        });
+        let change =
+            self.change().map(|it| (it.version(), it.latest(), it.has_accepted(), it.is_new()));
+        format!("{}: file {}, {change:?} {}", self.host, self.disk.file, groups.unwrap_or_default())
     }
 }

@@ -1,261 +1,430 @@
 //! The process of a server: the real node, with files for its configuration.
 
+use std::collections::VecDeque;
+
 use lifesign_core::change::Record;
 use lifesign_core::engine::Engine;
+use lifesign_core::fence::{AgentAnswer, FenceDevice, FenceMethod};
 use lifesign_core::frame::MAX_FRAME_LEN;
+use lifesign_core::group::Guard;
 use lifesign_core::member::Names;
-use lifesign_core::node::{BootId, LinkId};
+use lifesign_core::node::{BootId, LinkId, NodeId};
 use lifesign_core::time::{Duration, Instant};
-use lifesign_node::config::{Config, GroupConfig, ServiceConfig};
-use lifesign_node::effect::{Effect, Job, Save};
+use lifesign_node::apply::{self, Refusal};
+use lifesign_node::config::{Config, FenceConfig, GroupConfig, ServiceConfig};
+use lifesign_node::effect::{Effect, Job, JobId, Save};
 use lifesign_node::engine::Unrecorded;
 use lifesign_node::first_sweep::FirstSweep;
 use lifesign_node::input::{Input, Leased, Outcome, Said};
 use lifesign_node::reload::{File, Proposal};
 use lifesign_node::service::Action;
 use lifesign_node::sweep::Finding;
-use lifesign_node::{Node, Start, Wake, apply};
+use lifesign_node::witness_keys::{Arrival, Room, WitnessKeys};
+use lifesign_node::{Node, Start, Wake};
 
-use super::{Member, Process, keys};
-use crate::change::files::{FILES, LONGEST, Numbers, digest, file_of, name};
-use crate::change::{GROUPS, Sent};
+use super::{Member, derived_keys};
+use crate::change::files::{Numbers, Settings, name, witness_id};
+use crate::change::{DONGLE, GROUPS, Parcel, SERVERS, Sent};
+use crate::world::keyring;
+
+/// How many texts a server keeps besides that in force.
+const TEXTS: usize = 4;
 
 /// A running server.
 #[derive(Debug)]
 pub(super) struct Server {
     pub(super) node: Node<Unrecorded>,
+    host: usize,
+    guard: Guard,
+    keys: WitnessKeys,
     numbers: Numbers,
-    /// The file in force, the one that the node has beside it, and the one that is ready to be
-    /// installed.
-    in_force: usize,
-    offered: Option<usize>,
-    prepared: Option<usize>,
-    /// What it will be told, and from when on.
+    /// What it runs with, what the node has beside that, and what it has known lately.
+    pub(super) in_force: Settings,
+    offered: Option<Settings>,
+    texts: Vec<Settings>,
+    /// The file as it was read, and the one that `apply` has replaced.
+    file: usize,
+    replaced: usize,
+    /// The services of each group: one that is up keeps those that it was started with.
+    services: [u8; GROUPS],
+    /// What it will be told, which service will have stopped, and what will be on the disk; each
+    /// from a moment on.
     replies: Vec<(u64, Input)>,
+    stops: Vec<(u64, usize, u8)>,
+    writes: VecDeque<(u64, Record, Vec<Settings>, LastRead)>,
 }
+
+/// The plain digest of a file, and the epoch in which it was read first.
+type LastRead = (u32, u32);
 
 impl Server {
     pub(super) fn later(&mut self, time: u64, input: Input) {
         self.replies.push((time, input));
     }
 
-    pub(super) fn apply(&mut self, file: usize) {
-        self.prepared = Some(file);
-        self.later(0, Input::Apply(apply::Input::Begun { is_trial: false }));
-        let read = ((file as u64).to_le_bytes(), digest(file));
-        self.later(0, Input::Apply(apply::Input::Read(Ok(read))));
+    pub(super) fn compare(&mut self, settings: Settings) -> File {
+        settings.compared(self.in_force, &mut self.numbers)
     }
 
-    fn offer(&mut self, (host, file): (usize, usize), epoch: Option<u32>, now: Instant) {
-        let candidate = FILES[file].candidate(file, host, &mut self.numbers);
-        let names = Names::new(name(host), self.numbers.names(host));
-        if self.node.offer(facts(file), (names, candidate), epoch, now).expect("room for a few") {
-            self.offered = Some(file);
+    pub(super) fn judge(&mut self, file: usize) -> Result<(), Refusal> {
+        let candidate = Settings::of(file).candidate(self.guard, self.host, &mut self.numbers);
+        let file = self.compare(Settings::of(file));
+        self.node.obstacle_to(file, &candidate).map_or(Ok(()), |it| Err(Refusal::Cluster(it)))
+    }
+
+    pub(super) fn offer(&mut self, settings: Settings, epoch: Option<u32>, now: Instant) {
+        let candidate = settings.candidate(self.guard, self.host, &mut self.numbers);
+        let (names, file) =
+            (Names::new(name(self.host), self.numbers.names(self.host)), self.compare(settings));
+        if self.node.offer(file, (names, candidate), epoch, now).expect("room for a few") {
+            self.offered = Some(settings);
+            self.texts.retain(|text| *text != settings);
+            self.texts.insert(0, settings);
+            self.texts.truncate(TEXTS);
         }
+    }
+
+    fn propose(&mut self, now: Instant) {
+        let file = self.compare(Settings::of(self.file));
+        if let Proposal::Offer { epoch, .. } = self.node.propose(file) {
+            self.offer(Settings::of(self.file), Some(epoch), now);
+        }
+    }
+
+    fn has_text(&self, settings: Settings) -> bool {
+        self.in_force == settings || self.texts.contains(&settings)
     }
 
     /// Returns the addresses of a group: while a change is under way, those that it has by both.
     fn addresses(&self, group: usize) -> u8 {
-        let next =
-            self.offered.filter(|it| self.node.next_settings() == Some(digest(*it).to_le_bytes()));
-        FILES[self.in_force].addresses[group]
-            & next.map_or(u8::MAX, |it| FILES[it].addresses[group])
+        let next = self.offered.filter(|it| self.node.next_settings() == Some(it.digest()));
+        self.in_force.text().addresses[group]
+            & next.map_or(u8::MAX, |it| it.text().addresses[group])
+    }
+
+    /// Returns the host to which it speaks as the witness. A dongle's link comes with its file.
+    fn witness(&self) -> Option<usize> {
+        let next = self.offered.and_then(|it| it.text().witness).filter(|host| *host != DONGLE);
+        self.in_force.text().witness.or(next)
+    }
+
+    fn hear(&mut self, (from, parcel): Parcel, sent: &mut Vec<Parcel>, now: Instant) {
+        match parcel {
+            Sent::Frame(bytes) if from < SERVERS || self.witness() == Some(from) => {
+                let (link, mut room) =
+                    (LinkId::new((from == DONGLE).into()).expect("a link"), Room::new());
+                let arrival = self.keys.open(&bytes, self.node.engine(), &mut room);
+                assert_ne!(arrival, Arrival::Forbidden, "an honest frame of host {from}");
+                let frame = if arrival == Arrival::Opened { &room[..] } else { &bytes };
+                let heard = self.node.handle_frame(link, frame, now);
+                self.keys.note((&bytes, arrival), &heard, self.node.engine());
+            }
+            Sent::Note(boot, note) => {
+                let peers = &self.node.engine().member().peers;
+                let sender = peers.sessions().find(|(_, it)| it.boot == boot).map(|it| it.0);
+                self.node.handle(sender.map_or(Input::Other, |it| Input::Note(it, note)), now);
+            }
+            Sent::Want(text) if self.has_text(text) => sent.push((from, Sent::Text(text))),
+            Sent::Text(text) if !self.has_text(text) => self.texts.push(text),
+            _ => {}
+        }
+    }
+
+    fn send(&self, link: LinkId, frame: &[u8], is_for_witnesses: bool, sent: &mut Vec<Parcel>) {
+        let (engine, mut room, is_serial) = (self.node.engine(), Room::new(), link.index() == 1);
+        if !is_serial {
+            self.tell_servers(&Sent::Frame(frame.to_vec()), sent);
+        }
+        if let Some(to) =
+            self.witness().filter(|it| is_for_witnesses && (*it == DONGLE) == is_serial)
+        {
+            let witness = self.keys.receivers(engine).iter().next();
+            let sealed = witness.and_then(|it| self.keys.seal(frame, it, engine, &mut room));
+            sent.push((to, Sent::Frame(sealed.unwrap_or(frame).to_vec())));
+        }
+    }
+
+    fn tell_servers(&self, what: &Sent, sent: &mut Vec<Parcel>) {
+        sent.extend((0..SERVERS).filter(|to| *to != self.host).map(|to| (to, what.clone())));
+    }
+
+    /// Gets the text of a configuration that it has heard of and does not know.
+    fn learn(&mut self, sent: &mut Vec<Parcel>, now: Instant) {
+        let engine = self.node.engine();
+        let Some(missing) = engine.missing_settings().and_then(Settings::with) else { return };
+        if !self.has_text(missing) {
+            self.tell_servers(&Sent::Want(missing), sent);
+        } else if self.numbers.contradict(engine.settings_in_force().0) {
+            self.node.renumber(now);
+        } else {
+            self.offer(missing, None, now);
+        }
     }
 }
 
 impl Member {
-    pub(super) fn start_server(&mut self, boot: BootId) -> Server {
-        let (now, record, mut numbers) = (self.now(), self.disk.record, Numbers::default());
-        let in_force = record.and_then(|it| file_of(it.version.digest)).unwrap_or(self.file);
-        let settings = FILES[in_force].candidate(in_force, self.host, &mut numbers);
-        let mut engine = Engine::new(settings.config, keys(), boot, self.disk.reserved, now);
-        // What an earlier start may have promised was at most that long.
-        engine.handle_earlier_promises(Duration::from_millis(LONGEST), now);
-        match record {
+    pub(super) fn start_server(&mut self, boot: BootId) -> Box<Server> {
+        let (now, disk, mut numbers) = (self.now(), &mut self.disk, Numbers::default());
+        let remembered = disk.record.and_then(|record| {
+            disk.texts
+                .iter()
+                .find(|it| it.digest() == record.version.digest)
+                .or_else(|| disk.texts.first())
+        });
+        let in_force = remembered.copied().unwrap_or_else(|| Settings::of(disk.file));
+        let candidate = in_force.candidate(self.guard, self.host, &mut numbers);
+        let mut engine = Engine::new(candidate.config, keyring(), boot, disk.reserved, now);
+        engine.handle_earlier_promises(disk.longest, now);
+        engine.handle_absent_groups(candidate.absent);
+        match disk.record {
             Some(record) => engine.handle_saved_settings(record, now),
-            None if self.disk.is_lost => engine.handle_empty_disk(),
-            None => engine.handle_new_member(),
+            None if disk.is_spare => engine.handle_new_member(),
+            None if disk.is_upgraded => {}
+            None => engine.handle_empty_disk(),
         }
-        engine.allow_steady(!self.is_earlier);
-        if !self.is_earlier && self.file != self.disk.read.0 {
-            self.disk.read = (self.file, record.map_or(0, |record| record.version.epoch));
+        let mut keys = WitnessKeys::default();
+        if !self.is_earlier {
+            let mut terms = in_force.compared(in_force, &mut numbers).terms;
+            terms.bindings.services[0] = self.services_digest;
+            engine.agree_from_first_meeting(terms, disk.record.is_some());
+            engine.set_names(Names::new(name(self.host), numbers.names(self.host)));
+            engine.allow_steady(true);
+            keys.set_keys(vec![(witness_id(), derived_keys())]);
         }
-        let (config, (read, epoch)) = (config(&engine), self.disk.read);
+        let (plain, services) =
+            (u32::from_le_bytes(Settings::of(disk.file).digest()), in_force.text().services);
+        let config = config(&engine, services, (self.host, &numbers));
         // Nothing outlives a process here.
-        let mut sweep = FirstSweep::new(&config, engine.config().me, self.disk.reserved);
+        let mut sweep = FirstSweep::new(&config, engine.config().me, disk.reserved);
         while sweep.poll_command(now).is_some() {
             sweep.handle(Finding::Down);
         }
         let mut start = Start::new(sweep.finish().expect("nothing runs"));
-        start.last_read = (digest(read), epoch);
-        let node = Node::new(Unrecorded::new(engine), config, start);
-        let (offered, prepared, replies) = (None, None, Vec::new());
-        let mut server = Server { node, numbers, in_force, offered, prepared, replies };
-        if !self.is_earlier {
-            let accepted = record.and_then(|record| file_of(record.accepted?.digest));
-            server.offer((self.host, accepted.unwrap_or(read)), Some(epoch), now);
-        }
+        let epoch = disk.record.map_or(0, |record| record.version.epoch);
+        start.last_read = if disk.read.0 == plain { disk.read } else { (plain, epoch) };
+        let mut server = Box::new(Server {
+            node: Node::new(Unrecorded::new(engine), config, start),
+            host: self.host,
+            guard: self.guard,
+            keys,
+            numbers,
+            in_force,
+            offered: None,
+            texts: disk.texts.clone(),
+            file: disk.file,
+            replaced: disk.file,
+            services,
+            replies: Vec::new(),
+            stops: Vec::new(),
+            writes: VecDeque::new(),
+        });
+        server.propose(now);
         server
     }
 
-    /// Lets a server take one turn, and returns what it sends.
-    pub(super) fn run_server<'a>(
+    /// Lets a server take one turn.
+    pub(super) fn run_server(
         &mut self,
-        mut server: Box<Server>,
-        mut arrived: impl Iterator<Item = &'a Sent>,
-        saved: Option<Record>,
+        server: &mut Server,
+        mut arrived: Vec<Parcel>,
+        sent: &mut Vec<Parcel>,
         time: u64,
-    ) -> Vec<Sent> {
-        let (now, mut buffer, mut sent) = (self.now(), [0; MAX_FRAME_LEN], Vec::new());
-        saved.into_iter().for_each(|it| server.later(time, Input::Saved(Save::Record(it), Ok(()))));
+    ) {
+        let (now, mut buffer) = (self.now(), [0; MAX_FRAME_LEN]);
+        self.finish_work(server, time);
         let has_work = server.replies.iter().any(|(due, _)| *due <= time)
             || server.node.engine().missing_settings().is_some();
         server.node.wake(if has_work { Wake::Host } else { Wake::Links }, now);
         loop {
             match server.node.poll(now, &mut buffer) {
-                Effect::ReadLinks => {
-                    arrived.by_ref().for_each(|it| hear(&mut server.node, it, now));
+                Effect::ReadLinks => arrived.drain(..).for_each(|it| server.hear(it, sent, now)),
+                Effect::TendHost => server.learn(sent, now),
+                Effect::Send { link, len, is_for_witnesses } => {
+                    server.send(link, &buffer[..len], is_for_witnesses, sent);
                 }
-                Effect::Send { len, .. } => sent.push(Sent::Frame(buffer[..len].to_vec())),
                 Effect::Note(note) => {
-                    sent.push(Sent::Note(server.node.engine().member().sequence.boot(), note));
+                    let boot = server.node.engine().member().sequence.boot();
+                    server.tell_servers(&Sent::Note(boot, note), sent);
                 }
+                Effect::Run(id, job) => self.run_job(server, (id, job), sent, time),
                 Effect::Sleep(_) => break,
                 Effect::Exit(_) => {
-                    self.process = Some(Process::Server(server));
-                    self.disk.record = self.saving.map(|(_, record)| record).or(self.disk.record);
-                    self.end(time + 2);
-                    return sent;
+                    self.finish_work(server, u64::MAX);
+                    break self.end(time + 2);
                 }
                 effect => {
-                    let answer = self.carry_out(&mut server, effect, time);
+                    let answer = self.carry_out(server, &effect, time);
                     answer.into_iter().for_each(|answer| server.node.handle(answer, now));
                 }
             }
         }
-        self.process = Some(Process::Server(server));
-        sent
+        self.disk.longest = self.disk.longest.max(server.node.engine().member().voter.longest());
     }
 
-    fn carry_out(&mut self, server: &mut Server, effect: Effect, time: u64) -> Option<Input> {
+    /// Ends the writes and stops that are due.
+    fn finish_work(&mut self, server: &mut Server, time: u64) {
+        let count = server.writes.iter().take_while(|write| write.0 <= time).count();
+        for (_, record, texts, read) in server.writes.drain(..count) {
+            (self.disk.record, self.disk.texts, self.disk.read) = (Some(record), texts, read);
+            server.replies.push((0, Input::Saved(Save::Record(record), Ok(()))));
+        }
+        for (_, group, service) in server.stops.extract_if(.., |stop| stop.0 <= time) {
+            self.running[group] &= !service;
+        }
+    }
+
+    fn run_job(
+        &mut self,
+        server: &mut Server,
+        (id, job): (JobId, Job),
+        sent: &mut Vec<Parcel>,
+        time: u64,
+    ) {
+        let (mut due, mut outcome) = (time, Outcome::Good);
+        match job {
+            Job::Service(command, _) => {
+                let group = command.group.index();
+                let service = each(server.services[group]).nth(command.service).unwrap_or(0);
+                if command.action == Action::Start {
+                    self.running[group] |= service;
+                } else if command.action == Action::Stop {
+                    due += self.stop;
+                    server.stops.push((due, group, service));
+                }
+            }
+            Job::Fence(..) if self.cannot_fence => outcome = Outcome::Fence(AgentAnswer::Failed),
+            Job::Fence(_, target, ..) => {
+                sent.push((server.numbers.host(target), Sent::Reset));
+                outcome = Outcome::Fence(AgentAnswer::Done);
+            }
+            _ => {}
+        }
+        server.later(due.max(time + 1), Input::Ended(id, outcome, Said::default()));
+    }
+
+    fn carry_out(&mut self, server: &mut Server, effect: &Effect, time: u64) -> Option<Input> {
         let now = self.now();
-        match effect {
+        match *effect {
             Effect::ReadHost => {
                 let due = server.replies.extract_if(.., |(due, _)| *due <= time);
                 due.for_each(|(_, input)| server.node.handle(input, now));
             }
-            Effect::TendHost if !self.is_earlier => self.learn(server),
             Effect::Lease(lease) => {
                 let at = lease.group.index();
                 self.leases[at] = (lease.until, server.addresses(at));
                 return Some(Input::Leased(lease, Leased::Held));
             }
             Effect::Silence(group) | Effect::Release(group) => {
-                self.leases[group.index()] = (Instant::ZERO, 0);
+                self.leases[group.index()].1 = 0;
                 return matches!(effect, Effect::Release(_))
                     .then_some(Input::Released(group, true));
             }
-            Effect::Run(id, job) => {
-                let takes = match job {
-                    Job::Service(command, _) if command.action == Action::Stop => self.stop,
-                    _ => 0,
-                };
-                let ended = Input::Ended(id, Outcome::Good, Said::default());
-                if takes == 0 {
-                    return Some(ended);
-                }
-                server.later(time + takes, ended);
+            Effect::Save(Save::Record(record)) => {
+                let others = server.texts.iter().copied().filter(|text| *text != server.in_force);
+                let texts = [server.in_force].into_iter().chain(others).collect();
+                server.writes.push_back((
+                    time + self.latency,
+                    record,
+                    texts,
+                    server.node.last_read(),
+                ));
             }
-            Effect::Save(Save::Record(record)) => self.saving = Some((time + self.latency, record)),
             Effect::Save(save) => {
                 if let Save::Tokens(token) = save {
                     self.disk.reserved = token;
                 }
                 return Some(Input::Saved(save, Ok(())));
             }
-            effect => return self.carry_out_change(server, &effect),
+            _ => return self.carry_out_change(server, effect),
         }
         None
     }
 
     fn carry_out_change(&mut self, server: &mut Server, effect: &Effect) -> Option<Input> {
+        let file_of = |id| usize::try_from(u64::from_le_bytes(id)).expect("one of a few");
+        let written = |result| Some(Input::Apply(apply::Input::Written(result)));
         match *effect {
             Effect::ReadKeys => Some(Input::KeysRead),
-            Effect::ReadFile => Some(Input::FileRead(Ok(()))),
-            Effect::TakeUp { is_new } => {
-                let file = if is_new { self.file } else { self.disk.read.0 };
-                if let Proposal::Offer { epoch, .. } = server.node.propose(facts(file)) {
-                    server.offer((self.host, file), Some(epoch), self.now());
-                }
-                let (plain, epoch) = server.node.last_read();
-                self.disk.read = (file_of(plain.to_le_bytes())?, epoch);
-                None
+            Effect::ReadFile => {
+                server.file = self.disk.file;
+                Some(Input::FileRead(Ok(())))
+            }
+            Effect::TakeUp { .. } => {
+                server.propose(self.now());
+                Some(self.adopt(server))
             }
             Effect::Agreed(_) => {
                 server.in_force = server.offered.take()?;
-                self.adopt(server);
-                Some(Input::Config(config(server.node.engine())))
+                Some(self.adopt(server))
             }
             Effect::Narrow => {
-                self.adopt(server);
+                (0..GROUPS).for_each(|group| self.leases[group].1 &= server.addresses(group));
                 Some(Input::Narrowed(true))
             }
             Effect::Fetch(id) => {
-                server.prepared =
-                    usize::try_from(u64::from_le_bytes(id)).ok().filter(|_| !self.refuses);
-                let result = server.prepared.map(drop).ok_or_else(|| "it is wrong".to_owned());
-                Some(Input::Apply(apply::Input::Judged(id, result)))
+                let wrong = Err(Refusal::Said("it is wrong".to_owned()));
+                let result = if self.refuses { wrong } else { server.judge(file_of(id)) };
+                server.later(0, Input::Apply(apply::Input::Judged(id, result)));
+                None
             }
-            Effect::Install => {
-                let result = server.prepared.take().map(|file| self.file = file);
-                Some(Input::Apply(apply::Input::Installed(result.ok_or_else(String::new))))
+            Effect::Install(_) if self.is_full => {
+                server.later(0, written(Err("the disk is full".to_owned()))?);
+                None
+            }
+            Effect::Install(id) | Effect::Restore(id) => {
+                if matches!(effect, Effect::Install(_)) {
+                    server.replaced = std::mem::replace(&mut self.disk.file, file_of(id));
+                } else if self.disk.file == file_of(id) {
+                    self.disk.file = server.replaced;
+                }
+                server.later(0, written(Ok(()))?);
+                None
             }
             _ => None,
         }
     }
 
-    fn adopt(&mut self, server: &Server) {
-        (0..GROUPS).for_each(|group| self.leases[group].1 = server.addresses(group));
-    }
-
-    /// Gets the text of a configuration from others that a server has heard of and does not know.
-    fn learn(&self, server: &mut Server) {
-        let engine = server.node.engine();
-        if !engine.member().change.is_new()
-            && server.numbers.contradict(engine.settings_in_force().0)
-        {
-            server.node.renumber(self.now());
-        } else if let Some(file) = engine.missing_settings().and_then(file_of) {
-            server.offer((self.host, file), None, self.now());
+    /// Has kernel and node go on with the settings in force, and returns whether a group waits.
+    fn adopt(&mut self, server: &mut Server) -> Input {
+        let services = server.in_force.text().services;
+        for (id, group) in server.node.groups() {
+            let at = id.index();
+            self.leases[at].1 &= server.addresses(at);
+            if !group.lifecycle().is_up() {
+                server.services[at] = services[at];
+            }
         }
+        let config = config(server.node.engine(), server.services, (self.host, &server.numbers));
+        server.node.handle(Input::Config(config), self.now());
+        Input::WaitsForGroup(server.services != services)
     }
 }
 
-fn hear(node: &mut Node<Unrecorded>, sent: &Sent, now: Instant) {
-    match sent {
-        Sent::Frame(bytes) => _ = node.handle_frame(LinkId::new(0).expect("a link"), bytes, now),
-        Sent::Note(boot, note) => {
-            let sender = node.engine().member().peers.by_start(*boot);
-            node.handle(sender.map_or(Input::Other, |it| Input::Note(it, note.clone())), now);
-        }
-    }
+/// Returns each bit of a set.
+fn each(bits: u8) -> impl Iterator<Item = u8> {
+    (0..u8::BITS).map(move |at| bits & 1 << at).filter(|bit| *bit != 0)
 }
 
-fn facts(file: usize) -> File {
-    let mut facts = File::default();
-    (facts.digest, facts.plain) = (digest(file), digest(file));
-    facts
-}
-
-/// Returns what the node knows of the configuration of its engine: each group has one service.
-fn config(engine: &Engine) -> Config {
-    let groups = engine.config().groups.iter().map(|known| {
-        let (mut group, mut service) = (GroupConfig::default(), ServiceConfig::default());
-        service.monitor_interval = Duration::from_millis(60_000);
-        (group.nodes, group.services) = (known.order.to_vec(), vec![service]);
+/// Returns what the node of a host knows of the configuration of its engine.
+fn config(engine: &Engine, services: [u8; GROUPS], (me, numbers): (usize, &Numbers)) -> Config {
+    let service = |bit: u8| {
+        let mut service = ServiceConfig::default();
+        (service.name, service.program) = (u64::from(bit).into(), u64::from(bit).into());
+        service.monitor_interval = Duration::from_millis(600_000);
+        service
+    };
+    let groups = engine.config().groups.iter().zip(services).map(|(known, services)| {
+        let mut group = GroupConfig::default();
+        (group.nodes, group.guard) = (known.order.to_vec(), known.guard);
+        group.services = each(services).map(service).collect();
         group
     });
-    let mut config = Config::default();
-    (config.groups, config.has_file) = (groups.collect(), true);
+    let (mut config, mut fence, limit) =
+        (Config::default(), FenceConfig::default(), Duration::from_millis(50));
+    fence.devices.push(FenceDevice { manner: FenceMethod::Reboot, level: 1, limit, tells: false });
+    (config.groups, config.fences, config.has_file) =
+        (groups.collect(), vec![fence; SERVERS], true);
+    let is_later = |server: &NodeId| numbers.host(*server) > me;
+    config.outranked = engine.config().quorum.nodes().iter().filter(is_later).collect();
     config
 }

@@ -166,9 +166,9 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "A server runs no agent of a text that it has yet to accept.",
         &[Change {
             file: "linux/src/daemon/loading.rs",
-            find: "Places::here().settle(&mut settings);",
-            replace: "let me = own_node(options, &settings).unwrap();\n\
-                let _ = preflight::prepare_agents(&mut settings, me, (\"\", &source), None);",
+            find: "Places::here().settle(&mut parsed.settings);",
+            replace: "let me = own_node(options, &parsed.settings).unwrap();\n\
+                _ = preflight::prepare_agents(&mut parsed.settings, me, (\"\", \"\"), None);",
         }],
     ),
 ];

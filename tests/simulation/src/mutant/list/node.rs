@@ -36,8 +36,8 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "No configuration takes the place of one that has come into force before that is adopted.",
         &[Change {
             file: "core/node/src/node/agreement.rs",
-            find: "if self.reload.running != self.engine.config().digest {",
-            replace: "if false {",
+            find: "is_needed || self.reload.running != self.engine.config().digest {",
+            replace: "is_needed {",
         }],
     ),
     caught(

@@ -1,0 +1,52 @@
+//! `lifesign recover`: tells the daemon which members are gone for good.
+
+use std::path::Path;
+
+use super::operate::{order, report_with_overview};
+use crate::control::protocol::Order;
+use crate::system::clock;
+use crate::system::text::list;
+
+/// How often the daemon is asked whether it has saved the recovery.
+const EACH: std::time::Duration = std::time::Duration::from_millis(20);
+
+/// Returns what a person has to know before the members called `gone` are declared so.
+///
+/// # Errors
+/// Why the daemon at `control` would refuse that.
+pub(crate) fn risk(control: &Path, gone: &[String]) -> Result<String, String> {
+    order(control, Order::Recover { gone: gone.to_vec(), dry_run: true })?;
+    let (report, _) = report_with_overview(control)?;
+    let (me, names) = (&report.node, list(&gone.iter().map(String::as_str).collect::<Vec<_>>()));
+    let what = if report.settings.known { "the settings that it has" } else { "its own file" };
+    let (without, who) = match gone {
+        [] => (String::new(), "If a server that it does not know of still runs".to_owned()),
+        _ => (format!(", and without {names}"), format!("If {names} can still run, now or later")),
+    };
+    Ok(format!(
+        "{me} will put {what} into force without a vote{without}.\n\
+         {who}, and cannot hear {me}, there may be two holders: both answer for the addresses, and \
+         both write to the data.\n\
+         Writes and changes of the settings that have not reached the survivors are lost."
+    ))
+}
+
+/// Declares them gone, and returns what was done once it is on the disk.
+///
+/// # Errors
+/// Why that is refused, or that the disk fails.
+pub(crate) fn declare(control: &Path, gone: &[String]) -> Result<String, String> {
+    let until =
+        clock::now() + order(control, Order::Recover { gone: gone.to_vec(), dry_run: false })?;
+    loop {
+        std::thread::sleep(EACH);
+        let (report, overview) = report_with_overview(control)?;
+        let done = format!("in force as settings #{}", report.settings.epoch);
+        if overview.settings_saved {
+            let next = "; next, give `lifesign apply` a file with the members that there are now";
+            return Ok(done + if gone.is_empty() { "" } else { next });
+        } else if clock::now().has_reached(until) {
+            return Err(format!("{done}, but not saved: repair the disk before a restart"));
+        }
+    }
+}

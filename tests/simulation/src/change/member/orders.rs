@@ -1,0 +1,79 @@
+//! What a person does on a server.
+
+use lifesign_core::engine::{Engine, RecoveryRefusal};
+use lifesign_node::apply;
+use lifesign_node::input::Input;
+
+use super::server::Server;
+use super::{Member, Process};
+use crate::change::files::Settings;
+use crate::world::keyring;
+
+impl Member {
+    fn server(&mut self) -> Option<&mut Server> {
+        let Some(Process::Server(server)) = &mut self.process else { return None };
+        Some(server)
+    }
+
+    /// Copies a file here, and has the process read it.
+    pub fn reload(&mut self, file: usize) {
+        self.disk.file = file;
+        self.server().into_iter().for_each(|server| server.later(0, Input::Reload));
+    }
+
+    /// Gives the server a file for all servers, and returns whether it has begun with it.
+    pub fn apply(&mut self, file: usize) -> bool {
+        let now = self.now();
+        self.server().is_some_and(|server| {
+            let has_begun = server.node.begin_apply(false, now).is_ok();
+            if has_begun {
+                let read = server.judge(file).map(|()| (file as u64).to_le_bytes());
+                server.later(0, Input::Apply(apply::Input::Read(read)));
+            }
+            has_begun
+        })
+    }
+
+    /// Calls that off, and returns whether it was in time.
+    pub fn call_off(&mut self) -> bool {
+        let now = self.now();
+        self.server().is_some_and(|server| server.node.call_off_apply(now))
+    }
+
+    /// Declares hosts gone, one bit each.
+    ///
+    /// # Errors
+    /// Why that is refused, if the server runs.
+    pub fn recover(&mut self, gone: u8) -> Result<(), Option<RecoveryRefusal>> {
+        let (now, own) = (self.now(), self.disk.file);
+        let server = self.server().ok_or(None)?;
+        let is_known = server.node.engine().settings_in_force().1;
+        let settings = Settings { file: if is_known { server.in_force.file } else { own }, gone };
+        let gone = server.compare(settings).terms.gone;
+        if let Some(refusal) = server.node.engine().recovery_refusal(gone) {
+            return Err(Some(refusal));
+        }
+        server.offer(settings, None, now);
+        server.node.recover(now);
+        Ok(())
+    }
+
+    /// Writes the state of a server as a recording does, and goes on with what is read of it.
+    ///
+    /// # Panics
+    /// If anything is lost.
+    pub(in crate::change) fn remember(&mut self) {
+        let Some(server) = self.server() else { return };
+        let engine = server.node.engine_mut().get_mut();
+        let parts = (&*engine, engine.supplement(), engine.agreement());
+        let bytes = postcard::to_extend(&parts, Vec::new()).expect("a state can be written");
+        let (read, supplement, agreement): (Engine, _, _) =
+            postcard::from_bytes(&bytes).expect("a state can be read");
+        let read = read.with_keyring(keyring()).and_then(|read| read.with_supplement(supplement));
+        let read = read.expect("the parts of a state fit together").with_lapses(true);
+        let read = read.with_steadiness(engine.member().steadiness()).with_agreement(agreement);
+        let read = read.with_impaired(engine.is_impaired());
+        assert!(read == *engine, "{read:#?} instead of {engine:#?}");
+        *engine = read;
+    }
+}

@@ -1,0 +1,122 @@
+//! Files that come by a restart, to one server alone, or with a service in another group.
+
+use lifesign_tests::change::WITNESS;
+
+use super::*;
+
+#[test]
+fn a_file_that_comes_by_a_restart_is_a_proposal_from_the_first_meeting() {
+    let mut world = World::new(7, TWO_AND_WITNESS, Guard::Address);
+    live(&mut world, 200, "the first meeting");
+    world.hosts[1].disk.file = THREE;
+    world.restart(1, 2);
+    world.hosts[2].lose_disk(THREE, 0);
+    live(&mut world, 200, "one has the new file");
+    world.part(0b0110);
+    serves(&mut world, 300, 0);
+    world.part(0);
+    world.hosts[0].disk.file = THREE;
+    world.restart(0, 2);
+    serves(&mut world, 300, 1);
+}
+
+#[test]
+fn a_stray_file_does_not_come_into_force_by_a_failover() {
+    for restarts in [false, true] {
+        let mut world = running(TWO_AND_WITNESS, Guard::Address);
+        world.hosts[1].reload(GROUP_LEFT);
+        live(&mut world, 50, "a stray file");
+        world.restart(0, FOR_EVER);
+        if restarts {
+            world.restart(1, 2);
+        }
+        serves(&mut world, 300, 0);
+        world.hosts[1].reload(GROUP_LEFT);
+        serves(&mut world, 300, 0);
+        assert!(world.hosts[1].apply(GROUP_LEFT));
+        serves(&mut world, 300, 1);
+    }
+}
+
+#[test]
+fn a_server_that_was_away_keeps_what_it_has_fetched() {
+    let mut world = running(TWO_AND_WITNESS, Guard::Address);
+    world.restart(1, 300);
+    live(&mut world, 50, "one is away");
+    world.hosts[0].reload(LONGER_PROMISES);
+    while !world.hosts[1].says_good() {
+        live(&mut world, 1, "until it is back");
+        assert!(world.now < 1000, "{}", world.told());
+    }
+    [0, 2, 3].into_iter().for_each(|server| world.restart(server, FOR_EVER));
+    world.restart(1, 2);
+    serves(&mut world, 300, 1);
+}
+
+#[test]
+fn a_new_server_with_another_file_gets_no_vote_from_the_witness() {
+    let mut world = running(TWO_AND_WITNESS, Guard::Address);
+    world.restart(0, FOR_EVER);
+    world.hosts[1].lose_disk(ADDRESS_MOVES, 0);
+    live(&mut world, 400, "it reaches only the witness");
+    assert!(world.answering(0).is_empty(), "{}", world.told());
+}
+
+#[test]
+fn a_service_is_down_everywhere_before_another_group_has_it() {
+    for guard in [Guard::Stop, Guard::Fence] {
+        for (moment, side) in (0..24).flat_map(|moment| [0, 1, 2].map(|side| (moment, side))) {
+            let mut world = running(TWO_AND_WITNESS, guard);
+            let stop = if guard == Guard::Fence { 150 } else { 5 };
+            (0..2).for_each(|server| world.hosts[server].stop = stop);
+            reload_all(&mut world, SERVICES_MOVE);
+            live(&mut world, moment, "before the cut");
+            world.part(side);
+            live(&mut world, 200, "in the cut");
+            world.part(0);
+            serves(&mut world, 400, 1);
+            assert_eq!(world.running(1), world.answering(0), "{guard:?} {moment} {side}");
+        }
+    }
+}
+
+#[test]
+fn a_guarded_group_does_not_end_while_its_holder_hangs_unfenced() {
+    let mut world = running(TWO_AND_WITNESS, Guard::Fence);
+    assert_eq!(world.running(0), [0]);
+    world.hosts[1].cannot_fence = true;
+    world.hosts[0].pause(world.now + 500);
+    live(&mut world, 50, "the holder hangs");
+    world.hosts[1].reload(ADDRESS_MOVES);
+    live(&mut world, 400, "its group is to end");
+    assert_eq!(world.latest.epoch, 0);
+}
+
+#[test]
+fn servers_whose_services_differ_under_one_digest_do_not_agree() {
+    let mut world = World::new(7, TWO_AND_WITNESS, Guard::Stop);
+    world.hosts[1].services_digest = 1;
+    live(&mut world, 300, "the first meeting");
+    assert!(world.running(0).is_empty() && world.running(1).is_empty(), "{}", world.told());
+
+    let mut world = running(TWO_AND_WITNESS, Guard::Stop);
+    world.hosts[1].services_digest = 1;
+    world.hosts[1].lose_disk(TWO_AND_WITNESS, 0);
+    serves(&mut world, 300, 0);
+    assert!(!world.hosts[0].says_good() && !world.hosts[1].says_good());
+    world.restart(0, FOR_EVER);
+    live(&mut world, 300, "the wrong one is left");
+    assert!(world.running(0).is_empty(), "{}", world.told());
+}
+
+#[test]
+fn a_new_group_starts_at_once_on_the_server_that_it_prefers() {
+    for (slow, latency) in [0, 1, WITNESS].into_iter().flat_map(|it| (0..6).map(move |ms| (it, ms)))
+    {
+        let mut world = running(GROUP_LEFT, Guard::Address);
+        world.hosts[slow].latency = latency;
+        reload_all(&mut world, TWO_AND_WITNESS);
+        serves(&mut world, 35, 1);
+        assert_eq!(world.answering(1), [1], "{slow} takes {latency} ms");
+    }
+}

@@ -1,0 +1,100 @@
+//! A witness that moves, and one that learns its timing.
+
+use lifesign_tests::change::{DONGLE, SECOND_WITNESS, WITNESS};
+
+use super::*;
+
+#[test]
+fn a_witness_moves_only_by_a_quorum_that_does_not_need_it() {
+    let mut world = running(TWO_AND_WITNESS, Guard::Address);
+    world.restart(1, 300);
+    live(&mut world, 50, "one is away");
+    world.hosts[0].reload(WITNESS_MOVED);
+    serves(&mut world, 400, 0);
+    world.hosts[1].reload(WITNESS_MOVED);
+    serves(&mut world, 200, 1);
+    world.restart(WITNESS, FOR_EVER);
+    world.restart(0, FOR_EVER);
+    serves(&mut world, 100, 1);
+}
+
+#[test]
+fn no_cut_leaves_each_server_with_a_witness_of_its_own() {
+    for (file, new) in [(WITNESS_MOVED, SECOND_WITNESS), (TWO_AND_DONGLE, DONGLE)] {
+        for (moment, server) in (0..30).flat_map(|moment| [(moment, 0), (moment, 1)]) {
+            // The new machine has been the witness before, so it votes at once.
+            let mut world = changing(file, TWO_AND_WITNESS);
+            serves(&mut world, 200, 1);
+            reload_all(&mut world, file);
+            live(&mut world, moment, "before the cut");
+            world.part(1 << server | 1 << new);
+            live(&mut world, 200, "in the cut");
+            world.part(0);
+            serves(&mut world, 200, 2);
+        }
+    }
+}
+
+#[test]
+fn a_witness_learns_a_slower_timing_and_carries_the_holder_alone() {
+    for (before, after) in [(TWO_AND_WITNESS, SLOW), (TWO_AND_DONGLE, SLOW_AND_DONGLE)] {
+        let mut world = changing(before, after);
+        serves(&mut world, 200, 1);
+        world.restart(1, FOR_EVER);
+        for _ in 0..500 {
+            live(&mut world, 1, "without the other server");
+            assert_eq!(world.answering(0), [0], "{}", world.told());
+        }
+        assert!(world.is_served(), "{}", world.told());
+    }
+}
+
+#[test]
+fn a_learned_promise_outlasts_a_restart_and_an_old_or_empty_disk() {
+    let clusters = [
+        (TWO_AND_WITNESS, LONGER_PROMISES, WITNESS),
+        (TWO_AND_WITNESS, SLOW, WITNESS),
+        (TWO_AND_DONGLE, SLOW_AND_DONGLE, DONGLE),
+    ];
+    for (before, after, witness) in clusters {
+        for accident in 0..3 {
+            let mut world = changing(before, after);
+            let backup = world.hosts[witness].disk.clone();
+            serves(&mut world, 200, 1);
+            world.part(0b10);
+            serves(&mut world, 200, 1);
+            match accident {
+                0 => world.restart(witness, 0),
+                1 => world.hosts[witness].restore(backup, 0),
+                _ => world.hosts[witness].lose_disk(after, 0),
+            }
+            world.part(0b01);
+            live(&mut world, 300, "the witness changes sides");
+            world.part(0);
+            serves(&mut world, 400, 1);
+        }
+    }
+}
+
+#[test]
+fn a_witness_that_cannot_save_a_longer_promise_makes_none() {
+    let mut world = World::new(7, TWO_AND_WITNESS, Guard::Address);
+    world.restart(1, FOR_EVER);
+    world.hosts[WITNESS].latency = 300;
+    live(&mut world, 290, "while it writes");
+    assert!(world.answering(0).is_empty());
+    serves(&mut world, 100, 0);
+}
+
+#[test]
+fn a_witness_that_has_lost_a_change_does_not_vote_for_a_server_that_has_missed_it() {
+    let mut world = running(TWO_AND_WITNESS, Guard::Address);
+    world.part(0b01);
+    live(&mut world, 50, "the first is cut off");
+    (1..3).for_each(|server| world.hosts[server].reload(FIRST_LEFT));
+    live(&mut world, 300, "it is replaced");
+    assert_eq!(world.latest.epoch, 1);
+    world.hosts[WITNESS].lose_disk(FIRST_LEFT, 0);
+    world.part(0b01 | 1 << WITNESS);
+    serves(&mut world, 300, 1);
+}
