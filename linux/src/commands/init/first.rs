@@ -5,6 +5,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use lifesign_core::auth::KEY_LEN;
+use lifesign_core::node::NodeId;
 use lifesign_core::time::Duration;
 
 use super::answers::{self, ADDRESS, PEER, PEER_NAME, WITNESS};
@@ -48,9 +49,9 @@ pub fn run(
     let may_replace = places.may_replace;
     let settings = NewFile { path: file.clone(), text, mode: 0o600, may_replace };
     let path = places.key_file.clone();
-    let key = NewFile { path, text: key.text(), mode: 0o600, may_replace };
+    let key_file = NewFile { path, text: key.text(), mode: 0o600, may_replace };
     let files: Vec<NewFile> =
-        [key.clone(), settings].into_iter().chain(steps::missing_unit(&file)).collect();
+        [key_file, settings].into_iter().chain(steps::missing_unit(&file)).collect();
     let written = write_all(&files)?;
     administrator.say(&format!("\nWritten: {written}\n"));
     administrator.say(&checked(&file, false, answers::lent(own, &plan.links))?);
@@ -62,7 +63,7 @@ pub fn run(
     let is_offered =
         given.offer.unwrap_or_else(|| administrator.is_there() && administrator.agrees(&question));
     if is_offered {
-        return offer(plan, &file, key.text, span, (own, around), administrator);
+        return offer(plan, &file, key, span, (own, around), administrator);
     }
     administrator.say(&format!(
         "\n{}\n\nCopy the files to {}:\n{}",
@@ -205,14 +206,14 @@ fn offer_again(
     let settings = Settings::load(file).map_err(InitError::Settings)?;
     let plan = Plan::of(&settings, &own.host)?;
     let key = KeyFile::load(&settings.key_file).map_err(|error| error.to_string())?;
-    offer(plan, file, key.text(), span, (own, around), administrator)
+    offer(plan, file, key, span, (own, around), administrator)
 }
 
 /// Offers the files until all others have them.
 fn offer(
     plan: Plan,
     file: &Path,
-    key: String,
+    key: KeyFile,
     span: Duration,
     (own, around): (&Facts, &dyn Surroundings),
     administrator: &mut dyn Administrator,
@@ -244,7 +245,7 @@ fn offer(
 struct Handover<'h> {
     plan: Plan,
     file: &'h Path,
-    key: String,
+    key: KeyFile,
     own: &'h Facts,
     around: &'h dyn Surroundings,
     /// Who has nothing yet.
@@ -292,7 +293,9 @@ impl Giver for Handover<'_> {
         let others = self.plan.others();
         let name = others.iter().find(|(other, ..)| *other == role).map(|(_, name, _)| *name);
         let name = name.unwrap_or_default().to_owned();
-        Ok((name, Parcel { is_witness, settings, key: self.key.clone() }))
+        let witness = NodeId::witness(0).filter(|_| is_witness);
+        let key = witness.map_or_else(|| self.key.text(), |it| self.key.for_witness(it).text());
+        Ok((name, Parcel { is_witness, settings, key }))
     }
 
     fn note(&mut self, name: &str) -> bool {

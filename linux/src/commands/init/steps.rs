@@ -98,7 +98,14 @@ pub(super) fn copies(plan: &Plan, file: &Path) -> String {
     let above = plan.key_file.parent().and_then(Path::parent).unwrap_or_else(|| Path::new("/"));
     for (role, _, ip) in plan.others() {
         let host = if ip.is_ipv4() { ip.to_string() } else { format!("[{ip}]") };
-        commands.push(format!("  scp -rp {folder} root@{host}:{}", above.display()));
+        commands.push(match role {
+            Role::Server => format!("  scp -rp {folder} root@{host}:{}", above.display()),
+            Role::QuorumServer => format!(
+                "  lifesign keygen --for-witness 1 {0} |\n    \
+                 ssh root@{ip} 'umask 077 && mkdir -p {folder} && cat > {0}'",
+                plan.key_file.display()
+            ),
+        });
         commands.push(match role {
             Role::Server => format!("  scp -p {0} root@{host}:{0}", file.display()),
             Role::QuorumServer => format!(

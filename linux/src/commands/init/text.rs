@@ -64,13 +64,10 @@ impl Plan {
         let is_ipv4 = self.links.first().is_none_or(|ends| ends[0].ip.is_ipv4());
         let all = if is_ipv4 { "0.0.0.0" } else { "[::]" };
         text.key("listen", &listed(&[format!("{all}:{PORT}")]));
-        text.key("longest_promise", &quoted("10s"));
         text.table("[[cluster]]");
         text.remark("One for each cluster that it serves.");
         text.key("name", &quoted(&self.cluster));
         text.key("key_file", &quoted(&self.key_file.display().to_string()));
-        text.remark("As in the servers' file.");
-        text.key("profile", &quoted("standard"));
         text.into_text()
     }
 

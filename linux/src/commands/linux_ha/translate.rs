@@ -175,8 +175,8 @@ impl Translation<'_> {
             text.remark(if is_dongle {
                 "A dongle: store these settings in it with `lifesign dongle provision`."
             } else {
-                "Run `lifesign witness` on this machine. Its longest_promise must be at least the \
-                 longest promise that `lifesign check` shows."
+                "Run `lifesign witness` on this machine. `lifesign keygen --for-witness 1` makes \
+                 its key."
             });
             text.key("name", &quoted(&witness.value));
         }

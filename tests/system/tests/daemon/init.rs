@@ -61,6 +61,7 @@ fn two_servers_and_a_quorum_server_fetch_their_settings_and_survive_a_crash() {
         let read = |path: &Path| fs::read_to_string(path).unwrap();
         assert!(read(&alpha).contains("members = { alpha = \"10.78.0.1\", beta = \"10.78.0.2\" }"));
         assert_eq!(read(&alpha).replace("/alpha/key", "/beta/key"), read(&beta));
+        assert!(read(&trial.cluster().directory().join("quorum/key")).contains("key of witness 1"));
         trial.start_with("alpha", &alpha);
         trial.start_with("beta", &beta);
         start_quorum_server(trial, &quorum);
