@@ -4,6 +4,8 @@
 lifesign_package: ""
 # The key file, from `lifesign keygen`. Keep it in a vault.
 lifesign_key: key
+# What a quorum server gets. Name a file from `lifesign keygen --for-witness`, which can only vote.
+lifesign_witness_key: "{{ lifesign_key }}"
 # The settings, the same on all servers; and those of quorum servers.
 lifesign_settings: lifesign.toml
 lifesign_witness_settings: lifesign-witness.toml

@@ -14,7 +14,7 @@
 
 - name: Write the key
   ansible.builtin.copy:
-    src: "{{ lifesign_key }}"
+    src: "{{ lifesign_witness_key if lifesign_is_witness else lifesign_key }}"
     dest: /etc/lifesign/key
     owner: root
     group: root
