@@ -34,8 +34,8 @@ usage: compare [--rounds N] [--seconds N] [--scene NAME].. [--program FILE] [--b
   --json          write one JSON object
 
 The contenders are keepalived, lifesign-fast and lifesign-standard, unless some are named. There are
-also keepalived-realtime, keepalived-mac, lifesign-mac, lifesign-encrypted, and lifesign-matched,
-which has the outage of keepalived. The scenes:
+also keepalived-realtime, keepalived-mac, lifesign-mac, lifesign-encrypted, lifesign-fastest, which
+needs root, and lifesign-matched, which has the outage of keepalived. The scenes:
 
   crash           everything on the holder dies, and its cables are pulled
   switchover      the address is moved in good order: keepalived is stopped on the holder, lifesign

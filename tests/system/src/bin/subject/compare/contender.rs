@@ -26,6 +26,8 @@ pub(crate) enum Contender {
     KeepalivedRealtime,
     /// The same with a MAC address that moves (`use_vmac`).
     KeepalivedMac,
+    /// lifesign with the profile `fastest`.
+    LifesignFastest,
     /// lifesign with the profile `fast`.
     LifesignFast,
     /// lifesign with the outage of keepalived after a crash.
@@ -39,10 +41,11 @@ pub(crate) enum Contender {
 }
 
 impl Contender {
-    const ALL: [Self; 8] = [
+    const ALL: [Self; 9] = [
         Self::Keepalived,
         Self::KeepalivedRealtime,
         Self::KeepalivedMac,
+        Self::LifesignFastest,
         Self::LifesignFast,
         Self::LifesignMatched,
         Self::LifesignStandard,
@@ -59,6 +62,7 @@ impl Contender {
             Self::Keepalived => "keepalived",
             Self::KeepalivedRealtime => "keepalived-realtime",
             Self::KeepalivedMac => "keepalived-mac",
+            Self::LifesignFastest => "lifesign-fastest",
             Self::LifesignFast => "lifesign-fast",
             Self::LifesignMatched => "lifesign-matched",
             Self::LifesignStandard => "lifesign-standard",
@@ -81,6 +85,7 @@ impl Contender {
             _ if self.is_keepalived() => 10_000,
             Self::LifesignStandard => Profile::Standard.heartbeat().as_micros(),
             Self::LifesignMatched => 7_750,
+            Self::LifesignFastest => 1_000,
             _ if is_realtime() => Profile::Fast.heartbeat().as_micros(),
             _ => 20_000,
         })
@@ -99,7 +104,12 @@ impl Contender {
             _ if is_realtime() => QUORUM_SERVER.to_owned(),
             _ => format!("{QUORUM_SERVER}{CALM_PACE}"),
         };
-        let settings = write_with_place(cluster, "witness.toml", &text)?;
+        // Builds for `--before` may need the timing in this file, and may know no derived keys.
+        let mut keygen = Command::new(cluster.program());
+        keygen.args(["keygen", "--for-witness", "1", "--output"]);
+        keygen.args(["derived", "key"].map(|file| cluster.directory().join(file)));
+        let key = if keygen.output()?.status.success() { "/derived" } else { "/key" };
+        let settings = write_with_place(cluster, "witness.toml", &text.replace("/key", key))?;
         cluster.start_witness(WITNESS, &settings)
     }
 
@@ -113,6 +123,7 @@ impl Contender {
         let mac = if self == Self::LifesignMac { "mac = \"auto\"\n" } else { "" };
         let text = format!("{PAIR}{mac}{SECOND_NETWORK}");
         let text = match self {
+            Self::LifesignFastest => text.replace("\"fast\"", "\"fastest\""),
             Self::LifesignStandard => text.replace("\"fast\"", "\"standard\""),
             Self::LifesignMatched => {
                 let timing = format!("[timing]\n{MATCHED_PACE}promise = \"33ms\"\n[[node]]");
