@@ -1,0 +1,221 @@
+//! The recipes for lost machines and for keys, played as the pages print them. The servers share
+//! one key file.
+
+use std::fs;
+use std::path::PathBuf;
+
+use lifesign_system_tests::trial::{self, KEY, Setup, Trial, WITNESS};
+
+use super::agreement::{apply, await_good, epoch, file_of, path, start_apart};
+use crate::PROGRAM;
+
+const RECOVERY: &str = include_str!("../../../../linux/docs/recovery.md");
+const OPERATIONS: &str = include_str!("../../../../linux/docs/operations.md");
+
+/// Returns the blocks of commands from a heading on.
+fn blocks<'p>(page: &'p str, heading: &str) -> Vec<&'p str> {
+    let (_, rest) = page.split_once(&format!("# {heading}\n")).unwrap();
+    rest.split("```\n").skip(1).step_by(2).collect()
+}
+
+/// Returns where a file of a machine is in the trial.
+fn place(trial: &Trial, machine: &str, file: &str) -> PathBuf {
+    match file {
+        "/etc/lifesign.toml" => path(trial, machine),
+        "/etc/lifesign/key" if machine == WITNESS => place(trial, machine, "quorum.key"),
+        "/etc/lifesign/key" => place(trial, machine, "key"),
+        _ => trial.cluster().directory().join(file),
+    }
+}
+
+/// Gives each command on the machine that its comment names, and returns all that is said.
+fn play(trial: &mut Trial, block: &str) -> String {
+    let mut said = String::new();
+    for line in block.lines() {
+        let (command, on) = line.split_once("# on ").unwrap();
+        match command.split_whitespace().collect::<Vec<_>>()[..] {
+            ["lifesign", ref words @ ..] => said += &lifesign(trial, on, words),
+            ["systemctl", "reload", _] => {
+                let readings = |it: &Trial| it.cluster().journal(on).matches("signs with").count();
+                let before = readings(trial);
+                trial.reload(on);
+                trial.await_that("it has read the keys", |it| readings(it) > before);
+            }
+            ["systemctl", "start", _] | ["systemctl", "enable", "--now", _] => start(trial, on),
+            ["scp", "-rp", "/etc/lifesign.toml", "/etc/lifesign", "beta:/etc"] => {
+                trial.write("beta.toml", &file_of(trial, on));
+            }
+            ["scp", "-p", file, to] => {
+                let (machine, target) = to.split_once(':').unwrap();
+                let [from, to] = [place(trial, on, file), place(trial, machine, target)];
+                assert!(from == to || fs::copy(from, to).is_ok(), "{line}");
+            }
+            _ => panic!("cannot play {line}"),
+        }
+    }
+    said
+}
+
+fn lifesign(trial: &Trial, on: &str, words: &[&str]) -> String {
+    let here = |word: &&str| match word.contains(['.', '/']) {
+        true => place(trial, on, word).display().to_string(),
+        false => (*word).to_owned(),
+    };
+    let words: Vec<String> = words.iter().map(here).collect();
+    let mut words: Vec<&str> = words.iter().map(String::as_str).collect();
+    match words[0] {
+        "why" => trial.await_that("why names the way out", |trial| {
+            trial.ask(on, &words).contains("`lifesign recover")
+        }),
+        "recover" => words.push("--yes"),
+        _ => {}
+    }
+    let output = match words[0] {
+        "keygen" => trial.run_program(&words),
+        _ => trial.cluster().ask(on, &words).unwrap(),
+    };
+    assert!(output.status.success(), "{words:?}: {output:?}");
+    String::from_utf8(output.stdout).unwrap()
+}
+
+fn start(trial: &mut Trial, name: &str) {
+    trial.lab().set_cables(name, true);
+    trial.start_with(name, &path(trial, name));
+    trial.await_running(name);
+    if name == "beta" {
+        trial.await_that("it is heard", |trial| trial.peer("alpha", name)["state"] == "alive");
+        trial.await_that("it takes part", |trial| trial.status(name)["state"] == "online");
+    }
+}
+
+/// Starts a cluster whose quorum server has a folder of its own, and a copy of the cluster's key.
+fn begin(trial: &mut Trial) -> String {
+    let folder = trial.cluster().directory().display();
+    let witness = format!(
+        "version = 1\nlisten = ['0.0.0.0:6940']\nstate_dir = '{folder}/quorum'\n\
+         [[cluster]]\nname = 'trial'\nkey_file = '{folder}/quorum.key'\n"
+    );
+    trial.write("witness.toml", &witness);
+    trial.write("quorum.key", KEY);
+    let text = fs::read_to_string(trial.settings()).unwrap();
+    start_apart(trial, &text);
+    await_good(trial);
+    text
+}
+
+fn change(trial: &Trial, text: &str) {
+    let said = apply(trial, "alpha", &text.replace("[timing]", "[timing]\noffer = '3s'"), &[]);
+    assert!(said.contains("in force as settings #1,"), "{said}");
+}
+
+fn destroy(trial: &mut Trial, name: &str) {
+    trial.crash(name);
+    trial.await_that("it is missed", |trial| trial.peer("alpha", name)["state"] != "alive");
+    fs::remove_dir_all(place(trial, name, name)).unwrap();
+}
+
+/// Demands that beta and the witness have their votes.
+fn expect_failover(trial: &mut Trial) {
+    await_good(trial);
+    trial.order("alpha", &["takeover"]);
+    trial.crash("alpha");
+    trial.await_holder("beta");
+}
+
+#[test]
+fn a_server_and_then_the_witness_are_replaced() {
+    trial::run(PROGRAM, Setup::pair(), |trial| {
+        let text = begin(trial);
+        destroy(trial, "beta");
+        change(trial, &text);
+        play(trial, blocks(RECOVERY, "Replace a server")[0]);
+        await_good(trial);
+        destroy(trial, WITNESS);
+        trial.cluster_mut().lab_mut().machine(WITNESS).boot().unwrap();
+        trial.run_on(WITNESS, "ip address del 10.77.0.9/24 dev eth0");
+        trial.run_on(WITNESS, "ip address add 10.77.0.8/24 dev eth0");
+        trial.write("new.toml", &text.replace("10.77.0.9", "10.77.0.8"));
+        let said = play(trial, blocks(RECOVERY, "Replace the witness")[0]);
+        assert!(said.contains("quorum moves to another machine"), "{said}");
+        expect_failover(trial);
+    });
+}
+
+#[test]
+fn both_servers_come_from_a_backup_that_is_one_change_old() {
+    trial::run(PROGRAM, Setup::pair(), |trial| {
+        let text = begin(trial);
+        let files = ["alpha.toml", "beta.toml", "alpha/alpha.settings", "beta/beta.settings"];
+        let files = files.map(|file| place(trial, "", file));
+        trial.await_that("they have agreed", |_| files.iter().all(|file| file.exists()));
+        let backup = files.map(|file| (fs::read(&file).unwrap(), file));
+        change(trial, &text);
+        let known = place(trial, WITNESS, "quorum/witness-trial.settings");
+        trial.await_that("the witness has saved it", |_| {
+            fs::read_to_string(&known).is_ok_and(|text| text.contains("\"epoch\":1"))
+        });
+        ["alpha", "beta"].iter().for_each(|name| trial.stop(name));
+        backup.iter().for_each(|(bytes, file)| fs::write(file, bytes).unwrap());
+        let said = play(trial, blocks(RECOVERY, "Restore from a backup")[0]);
+        assert!(said.contains("alpha will put its own file into force"), "{said}");
+        expect_failover(trial);
+    });
+}
+
+#[test]
+fn the_survivor_of_a_lost_site_serves_and_the_site_comes_back() {
+    trial::run(PROGRAM, Setup::pair(), |trial| {
+        begin(trial);
+        let said = trial.ask("alpha", &["recover", "--yes", "beta", "quorum"]);
+        assert!(said.contains("beta is heard"), "{said}");
+        ["beta", WITNESS].iter().for_each(|name| trial.crash(name));
+        trial.await_nobody();
+        trial.await_that("it tells the risk, and asks", |trial| {
+            trial.ask("alpha", &["recover", "beta", "quorum"]).contains("two holders")
+        });
+        assert_eq!(epoch(trial, "alpha"), 0);
+        let recipes = blocks(RECOVERY, "Lose a site");
+        assert!(play(trial, recipes[0]).contains("`lifesign recover beta quorum`"));
+        trial.await_holder("alpha");
+        trial.stop("alpha");
+        start(trial, "alpha");
+        trial.await_holder("alpha");
+        let (starts, last) = recipes[1].trim_end().rsplit_once('\n').unwrap();
+        play(trial, starts);
+        trial.await_that("beta knows", |trial| trial.has_alert("beta", "beta was declared gone"));
+        trial.expect_to_stay("alpha", 1000);
+        assert_eq!(epoch(trial, "alpha"), 1000);
+        play(trial, last);
+        expect_failover(trial);
+    });
+}
+
+#[test]
+fn one_rotation_leaves_the_witness_a_key_that_no_server_takes() {
+    trial::run(PROGRAM, Setup::pair(), |trial| {
+        begin(trial);
+        let is_warned = |trial: &Trial| {
+            let said = trial.run_program(&["check", path(trial, "witness").to_str().unwrap()]);
+            String::from_utf8_lossy(&said.stdout).contains("can command the servers")
+        };
+        assert!(is_warned(trial));
+        let (recipe, since) = (blocks(OPERATIONS, "Key rotation"), trial.lab().now_us());
+        for step in recipe[0].lines() {
+            play(trial, &format!("{step}\n{}", recipe[1]));
+            trial::pause(700);
+            await_good(trial);
+        }
+        assert_eq!((is_warned(trial), trial.seen_since(since).len()), (false, 1));
+        let wrong = trial.write_changed("wrong.toml", "/key", "/quorum.key");
+        let start = trial.run_program(&["run", wrong.to_str().unwrap(), "--node", "beta"]);
+        let applied = apply(trial, "alpha", &file_of(trial, "wrong"), &[]);
+        for said in [String::from_utf8(start.stderr).unwrap(), applied] {
+            assert!(said.contains("this is the key of witness 1"), "{said}");
+        }
+        trial.order("alpha", &["takeover"]);
+        trial.kill("alpha");
+        trial.await_holder("beta");
+        assert_eq!(trial.status(WITNESS)["clusters"][0]["nodes"][0]["state"], "left");
+        assert!(!trial.has_alert("beta", "frames"), "{}", trial.ask("beta", &["status"]));
+    });
+}
