@@ -40,6 +40,8 @@ struct Field {
     earlier: PathBuf,
     /// How often the servers have agreed on settings.
     epoch: u64,
+    /// Whether these name the witness's machine. Earlier programs agree to leave that out again.
+    is_marked: bool,
     /// In milliseconds, for each replacement of a holder.
     holder_outages: Vec<f64>,
     other_outages: Vec<f64>,
@@ -53,7 +55,8 @@ fn play(words: &[String]) -> Outcome {
     let mut trial = Trial::build(&program, setup);
     let client = trial.client();
     let (holder_outages, other_outages) = (Vec::new(), Vec::new());
-    let mut field = Field { trial, client, earlier, epoch: 0, holder_outages, other_outages };
+    let mut field =
+        Field { trial, client, earlier, epoch: 0, is_marked: false, holder_outages, other_outages };
     let witness = fs::read_to_string(field.path("witness.toml"))?;
     field.trial.write("witness.toml", &witness.replace("dead = \"500ms\"", "dead = \"2s\""));
     field.start(WITNESS, Program::Earlier)?;
@@ -74,6 +77,10 @@ fn play(words: &[String]) -> Outcome {
             }
         }
     }
+    field.replace_all(Program::Present)?;
+    field.use_what_is_new()?;
+    field.replace_all(Program::Earlier)?;
+    field.agree();
     tell("holders replaced", &mut field.holder_outages);
     tell("others replaced", &mut field.other_outages);
     println!("never two holders");
@@ -150,6 +157,39 @@ impl Field {
         }
     }
 
+    /// Gives the quorum server a derived key, no timing and another address. Then does what the
+    /// manual asks for before going back.
+    fn use_what_is_new(&mut self) -> Outcome {
+        let old = fs::read_to_string(self.path("witness.toml"))?;
+        let derived = self.trial.run_program(&[
+            "keygen",
+            "--for-witness",
+            "1",
+            &self.path("key").to_string_lossy(),
+        ]);
+        self.trial.write("derived", &String::from_utf8(derived.stdout)?);
+        let is_timing =
+            |line: &str| ["longest", "heartbeat", "dead"].iter().any(|it| line.starts_with(it));
+        let new: String = old.split_inclusive('\n').filter(|line| !is_timing(line)).collect();
+        self.restart_witness(&new.replace("/key", "/derived"))?;
+        self.trial.run_on(WITNESS, "ip address del 10.77.0.9/24 dev eth0");
+        self.trial.run_on(WITNESS, "ip address add 10.77.0.8/24 dev eth0");
+        let _same_place = self.trial.write_changed("lifesign.toml", "10.77.0.9", "10.77.0.8");
+        self.agree();
+        self.is_marked = true;
+        self.restart_witness(&old)?;
+        SERVERS.iter().for_each(|name| self.trial.order(name, &["settings", "--write"]));
+        Ok(())
+    }
+
+    fn restart_witness(&mut self, text: &str) -> Outcome {
+        self.trial.stop(WITNESS);
+        self.trial.write("witness.toml", text);
+        self.start(WITNESS, Program::Present)?;
+        self.await_served();
+        Ok(())
+    }
+
     /// Restarts each machine with `program`, the holder last. The address may move only then, and
     /// only once.
     fn replace_all(&mut self, program: Program) -> Outcome {
@@ -158,6 +198,7 @@ impl Field {
             let begun = self.trial.lab().now_us();
             self.trial.stop(name);
             self.start(name, program)?;
+            self.epoch += u64::from(name == holder && self.is_marked);
             let next = if name == holder { other } else { holder };
             assert_eq!(self.await_served()[0], next, "the holder after the restart of {name}");
             let [first, last] = [holder, next].map(|name| self.trial.lab().index_of(name));
