@@ -134,6 +134,16 @@ pub const SET: &[Kill] = &[
         "scenarios::status::a_failure_is_called_survivable_only_if_it_is",
     ),
     kill("alert-never-ends", Layer::Scenarios, "scenarios::status::alerts_end_with_their_causes"),
+    kill(
+        "witness-gives-orders",
+        Layer::Scenarios,
+        "changes::keys::a_derived_key_votes_and_says_nothing_else",
+    ),
+    kill(
+        "first-meeting-forgotten",
+        Layer::Scenarios,
+        "changes::mistakes::a_file_that_comes_by_a_restart_is_a_proposal_from_the_first_meeting",
+    ),
     kill("freshness-unchecked", Layer::Scenarios, "rules::frames_that_were_held_back_are_not_life"),
     kill(
         "half-is-have",

@@ -360,6 +360,7 @@ impl Copied {
         let mut command = Command::new(program);
         command
             .current_dir(&self.copy)
+            .env("LIFESIGN_CHANGES", "600")
             .envs([("LIFESIGN_SEEDS", self.seeds.to_string()), ("RUST_BACKTRACE", "0".into())])
             .env_remove("LIFESIGN_SEED")
             .env("TMPDIR", place)

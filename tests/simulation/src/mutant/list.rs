@@ -1,5 +1,6 @@
 //! The rules that keep two nodes from holding one group, and the text that carries each.
 
+mod agreement;
 mod authority;
 mod change;
 mod connection;
@@ -30,7 +31,7 @@ pub fn all() -> impl Iterator<Item = &'static Mutant> {
 }
 
 /// The mutants of each kind of rule.
-pub(super) const KINDS: [&[Mutant]; 18] = [
+pub(super) const KINDS: [&[Mutant]; 19] = [
     frame::MUTANTS,
     voter::MUTANTS,
     authority::MUTANTS,
@@ -46,6 +47,7 @@ pub(super) const KINDS: [&[Mutant]; 18] = [
     mac::MUTANTS,
     network::MUTANTS,
     change::MUTANTS,
+    agreement::MUTANTS,
     replica::MUTANTS,
     node::MUTANTS,
     trust::MUTANTS,

@@ -1,0 +1,204 @@
+//! Rules around a change: the first meeting, `apply`, witnesses and their keys, and `recover`.
+
+use crate::mutant::{Change, Mutant, caught};
+
+pub(super) const MUTANTS: &[Mutant] = &[
+    caught(
+        "service-moves-while-up",
+        "Both groups of a service that moves are restarted.",
+        &[Change {
+            file: "linux/src/settings/change/moves.rs",
+            find: "losers\n        .chain(gainers)",
+            replace: "losers\n        .chain(gainers.take(0))",
+        }],
+    ),
+    caught(
+        "witness-key-on-a-server",
+        "Only its witness uses a derived key.",
+        &[Change {
+            file: "linux/src/settings/key/derived.rs",
+            find: ".filter(|owner| Some(*owner) != user)",
+            replace: ".filter(|owner| user.is_some_and(|it| it != *owner))",
+        }],
+    ),
+    caught(
+        "witness-speaks-for-others",
+        "Under a derived key only its witness speaks.",
+        &[Change {
+            file: "core/node/src/witness_keys.rs",
+            find: "frame.header.sender == witness && ",
+            replace: "",
+        }],
+    ),
+    caught(
+        "witness-gives-orders",
+        "No order counts under a derived key.",
+        &[Change {
+            file: "core/node/src/witness_keys.rs",
+            find: "frame.admin.is_none() && ",
+            replace: "",
+        }],
+    ),
+    caught(
+        "dongle-changes-frames",
+        "A relayed frame needs the tag that its server has made.",
+        &[Change {
+            file: "core/node/src/witness_keys.rs",
+            find: "*place = *tag;",
+            replace: "let _: (&mut [u8; TAG_LEN], _) = (place, tag);",
+        }],
+    ),
+    caught(
+        "fetched-text-unsaved",
+        "A server saves the text of settings that it has fetched.",
+        &[Change {
+            file: "core/node/src/node/agreement.rs",
+            find: "if self.engine.has_agreed() {",
+            replace: "if false {",
+        }],
+    ),
+    caught(
+        "refused-file-stays",
+        "A file that is refused is taken back everywhere.",
+        &[Change {
+            file: "core/node/src/apply/leader.rs",
+            find: "if has_failed => Stage::Withdrawing,",
+            replace: "if has_failed => Stage::Refused,",
+        }],
+    ),
+    caught(
+        "vote-called-off",
+        "A file is not called off once the vote has begun.",
+        &[Change {
+            file: "core/node/src/apply/leader.rs",
+            find: "is_in_force || here.has_changed_since(self.epoch),",
+            replace: "is_in_force,",
+        }],
+    ),
+    caught(
+        "first-meeting-forgotten",
+        "Servers remember the settings of their first meeting.",
+        &[Change {
+            file: "core/src/engine/founding.rs",
+            find: "&& self.has_met() {",
+            replace: "&& self.has_met() && false {",
+        }],
+    ),
+    caught(
+        "absence-is-consent",
+        "A change waits for a server that is absent.",
+        &[Change {
+            file: "core/src/engine/consent.rs",
+            find: "(silent.difference(excused), quorum",
+            replace: "(silent.intersection(excused).difference(excused), quorum",
+        }],
+    ),
+    caught(
+        "empty-disk-trusted",
+        "In an established cluster, a member with an empty disk is taught before it votes.",
+        &[Change {
+            file: "core/src/member/founding.rs",
+            find: "self.change.distrust_empty_disk();",
+            replace: "",
+        }],
+    ),
+    caught(
+        "first-change-taken-for-forgotten",
+        "A member that has voted for a change has not forgotten it.",
+        &[Change {
+            file: "core/src/member/settings.rs",
+            find: "if is_promised && self.founding.is_on {",
+            replace: "if false {",
+        }],
+    ),
+    caught(
+        "ended-change-begun-again",
+        "What a voter says of a change counts in its own epoch only.",
+        &[Change {
+            file: "core/src/engine/change_lock.rs",
+            find: "it.epoch == epoch || !is_on",
+            replace: "it.epoch <= epoch || !is_on",
+        }],
+    ),
+    caught(
+        "other-services-ignored",
+        "Servers with other services under one digest do not work together.",
+        &[Change {
+            file: "core/src/member/founding.rs",
+            find: "is_same_machine && bindings.services == own.services;",
+            replace: "is_same_machine;",
+        }],
+    ),
+    caught(
+        "moving-witness-votes",
+        "A witness that moves has no vote by the next settings.",
+        &[Change {
+            file: "core/src/engine/terms.rs",
+            find: "= (terms, wish);",
+            replace: "= (Terms { replaced: NodeSet::EMPTY, ..terms }, wish);",
+        }],
+    ),
+    caught(
+        "service-in-two-groups",
+        "A group is down before another one gets its service.",
+        &[Change {
+            file: "core/src/engine/settings.rs",
+            find: "let restarted = self.terms.read.restarted;",
+            replace: "let restarted = GroupSet::EMPTY;",
+        }],
+    ),
+    caught(
+        "ended-group-unfenced",
+        "A guarded group ends only once its silent holder is fenced.",
+        &[Change {
+            file: "core/src/engine/feasibility.rs",
+            find: "(is_on && is_unguarded) ||",
+            replace: "(!is_on && is_unguarded) ||",
+        }],
+    ),
+    caught(
+        "witness-keeps-its-timing",
+        "A witness takes heartbeat and dead time from its servers.",
+        &[Change {
+            file: "core/src/witness/timing.rs",
+            find: "extension.filter(|_| is_current)",
+            replace: "extension.filter(|_| is_current && false)",
+        }],
+    ),
+    caught(
+        "learned-promise-unsaved",
+        "A witness saves the length of a promise before it makes it.",
+        &[Change {
+            file: "core/src/witness/timing.rs",
+            find: "raise_longest(learned.needed.min(learned.least_saved))",
+            replace: "raise_longest(learned.needed)",
+        }],
+    ),
+    caught(
+        "old-disk-shortens-the-wait",
+        "After its start a witness waits for as long as its servers promise.",
+        &[Change {
+            file: "core/src/witness/timing.rs",
+            find: "started: Some(self.now),",
+            replace: "started: None,",
+        }],
+    ),
+    caught(
+        "recovery-from-the-living",
+        "Nobody is declared gone who is heard.",
+        &[Change {
+            file: "core/src/engine/recovery.rs",
+            find: "find(|member| self.is_heard(*member))",
+            replace: "find(|member| self.is_heard(*member) && false)",
+        }],
+    ),
+    caught(
+        "recovery-undone",
+        "A recovery is later than every change that the survivors have missed.",
+        &[Change {
+            file: "core/src/engine/recovery.rs",
+            find: "const LEAP: u32 = 1000;",
+            replace: "const LEAP: u32 = 1;",
+        }],
+    ),
+];
