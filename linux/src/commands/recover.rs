@@ -43,7 +43,7 @@ pub(crate) fn declare(control: &Path, gone: &[String]) -> Result<String, String>
         let (report, overview) = report_with_overview(control)?;
         let done = format!("in force as settings #{}", report.settings.epoch);
         if overview.settings_saved {
-            let next = "; next, give `lifesign apply` a file with the members that there are now";
+            let next = "; once they are back or replaced, `lifesign apply` gives them their votes";
             return Ok(done + if gone.is_empty() { "" } else { next });
         } else if clock::now().has_reached(until) {
             return Err(format!("{done}, but not saved: repair the disk before a restart"));

@@ -62,6 +62,10 @@ impl Reload {
             {
                 change::obstacle(obstacle, &node.settings)
             }
+            (Needs::Outdated, _) if !engine.gone().is_empty() => {
+                "members were declared gone: `lifesign apply` gives them their votes back"
+                    .to_owned()
+            }
             _ if engine.has_agreed() && self.file.settings.cluster != node.settings.cluster => {
                 format!("{needs}; while they are stopped, delete NODE.settings in state_dir")
             }
