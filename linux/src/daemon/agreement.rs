@@ -65,7 +65,9 @@ impl Agreement {
         let settings = self.in_force.numbered.settings.clone().with_room();
         let Some(read) = &self.read else { return settings };
         let settings = settings.with_members_of(&read.numbered.settings);
-        if next == Some(read.digest()) {
+        // For settings that need a stop, all groups are down instead: their addresses cannot
+        // change.
+        if next == Some(read.digest()) && !self.in_force.compare(read).needs_stop {
             settings.without_addresses_lost_to(&read.numbered.settings)
         } else {
             settings

@@ -147,7 +147,10 @@ impl Known {
         file.is_renamed = old.cluster != new.cluster;
         file.is_marked = other.numbered.numbers.mark().is_some();
         file.terms.replaced = moves::replaced_witnesses(&self.agreed, new);
-        file.terms.restarted = moves::restarted_groups(&self.agreed, new);
+        file.terms.restarted = match file.needs_stop {
+            true => self.agreed.groups().map(|(group, _)| group).collect(),
+            false => moves::restarted_groups(&self.agreed, new),
+        };
         file
     }
 

@@ -60,7 +60,9 @@ pub fn needs_stop(in_force: &Settings, next: &Settings) -> Option<String> {
     {
         return Some("the watchdog".to_owned());
     }
-    let mut groups = in_force.groups.iter().zip(&next.groups);
+    // A group may come or go behind the last one of the other settings.
+    let [before, after] = [in_force, next].map(|settings| settings.clone().with_room());
+    let mut groups = before.groups.iter().zip(&after.groups);
     let is_tied = |(own, new): &(&Group, &Group)| {
         let on = |group: &Group| {
             group.addresses.iter().filter_map(|it| in_force.network_of(it.ip)).next().is_some()

@@ -51,6 +51,32 @@ fn a_file_that_comes_by_a_restart_waits_for_the_other_server() {
 }
 
 #[test]
+fn groups_with_a_mac_address_change_by_a_stop_of_the_cluster() {
+    trial::run(PROGRAM, Setup::pair().with_table("www", "address", "mac = 'auto'\n"), |trial| {
+        let one = begin(trial);
+        let two =
+            format!("{one}[[group]]\nname = 'mail'\nmac = 'auto'\naddresses = ['10.77.0.101/24']");
+        for (text, number) in [&two, &two.replace(".101", ".102"), &one].into_iter().zip(1..) {
+            let said = apply(trial, "alpha", text, &[]);
+            assert!(said.contains("only while lifesign is stopped"), "{said}");
+            ["beta", "alpha"].iter().for_each(|name| trial.stop(name));
+            // The first one serves by the old settings until the second is there.
+            for name in ["alpha", "beta"] {
+                trial.write(&format!("{name}.toml"), text);
+                trial.start_with(name, &path(trial, name));
+                trial.await_that("www is held", |trial| trial.holder(0).is_some());
+            }
+            await_epoch(trial, number);
+            await_good(trial);
+            let there = ["alpha", "beta"].map(|name| trial.run_on(name, "ip -o address")).concat();
+            for address in ["10.77.0.101", "10.77.0.102"] {
+                assert_eq!(there.contains(address), text.contains(address), "{there}");
+            }
+        }
+    });
+}
+
+#[test]
 fn neither_a_dry_run_nor_a_file_that_would_not_work_writes_anything() {
     trial::run(PROGRAM, Setup::pair(), |trial| {
         let text = begin(trial);
