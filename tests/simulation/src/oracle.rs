@@ -60,7 +60,8 @@ struct Member {
     boot: u64,
     since: Micros,
     running: bool,
-    /// How long its promises last, and are assumed to.
+    /// How long its promises last, and are assumed to. Those of a dongle last as long as its
+    /// servers have asked.
     promise: Micros,
     /// How long this start has to wait for promises of earlier ones.
     wait: Micros,
@@ -218,8 +219,8 @@ impl Oracle {
         // By the fastest honest clock, longer promises than its own have expired.
         let ran = self.terms.most_shown(host, at.saturating_sub(member.since));
         let earlier = if ran + ROUNDING < member.wait { member.wait } else { member.promise };
-        member.promise = promise;
-        member.wait = earlier.max(member.promise);
+        member.promise = if self.terms.is_dongle(host) { 0 } else { promise };
+        member.wait = earlier.max(promise);
         (member.boot, member.since, member.running) = (boot, at, true);
         member.wants.fill(None);
         self.hearing.started(place, boot);

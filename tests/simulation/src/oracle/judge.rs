@@ -156,7 +156,12 @@ impl Oracle {
         let place = self.terms.place(voter);
         let before = self.book.promise(group, place);
         let gone = self.book.promised(group, place, promise, at);
-        let Some(member) = self.members.get(place) else { return };
+        let asked = promise.filter(|_| self.terms.is_dongle(voter)).and_then(|new| {
+            let server = self.members.get(self.terms.place(new.to))?;
+            (server.boot == new.boot).then_some(server.promise)
+        });
+        let Some(member) = self.members.get_mut(place) else { return };
+        member.promise = member.promise.max(asked.unwrap_or(0));
         let about = (Some(voter), Some(group));
         let waited = self.terms.most_shown(voter, at.saturating_sub(member.since));
         // That a clock has changed moves the true end of what was promised before.

@@ -94,6 +94,10 @@ impl Terms {
         }
     }
 
+    pub(super) const fn is_dongle(&self, host: u8) -> bool {
+        self.has_dongle && host >= self.nodes
+    }
+
     /// Returns how many members there are.
     pub(super) fn members(&self) -> usize {
         usize::from(self.nodes) + usize::from(self.witnesses)
