@@ -105,10 +105,10 @@ impl Line {
                 continue;
             }
             let keys = keyring_of(Keys::BothOldSigns);
-            let read = frame::decode::<MAX_ECHOES, MAX_GROUPS>(message, CLUSTER, &keys);
-            let frame = read
-                .ok()
-                .map(|(header, _)| (header.sender.number(), header.boot.bits(), header.sequence));
+            let read = frame::read::<MAX_ECHOES, MAX_GROUPS>(message, CLUSTER, &keys);
+            let frame = read.ok().map(|frame::Frame { header, .. }| {
+                (header.sender.number(), header.boot.bits(), header.sequence)
+            });
             seen.push(Seen::OnLine { writer, line, frame });
         }
         seen
