@@ -267,6 +267,8 @@ fn a_line_is_unplugged_and_plugged_in_again() {
         await_path(rig, 0, 1);
         for _ in 0..3 {
             rig.wire(2).unplug(Side::Right);
+            // What had passed the line before it was unplugged.
+            rig.speakers[2].take_heard();
             let first = next_number(rig, 0);
             let heard = talk_in_step(rig, &[0, 1], &[0, 1], 10);
             let numbers = Speaker::numbers(&heard[1], &rig.speakers[0]);
