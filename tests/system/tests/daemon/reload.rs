@@ -228,12 +228,17 @@ fn an_address_moves_to_the_adapter_that_a_reload_names() {
             let there = trial.run_on("alpha", &format!("ip -o address show dev {adapter}"));
             there.contains("10.77.0.100")
         };
+        // The log line can be read before the address is taken again.
+        let places = |trial: &mut Trial| {
+            let mut looks = (0..1000).map(|_| [is_on(trial, "eth0"), is_on(trial, "eth1")]);
+            looks.find(|places| places.contains(&true))
+        };
         change(trial, &[("10.77.0.100/24", "10.77.0.100/24@eth1")]);
         await_said(trial, "lifesign.toml is in force", 0);
-        assert_eq!([is_on(trial, "eth0"), is_on(trial, "eth1")], [false, true]);
+        assert_eq!(places(trial), Some([false, true]));
         change(trial, &[("10.77.0.100/24@eth1", "10.77.0.100/24")]);
         await_said(trial, "lifesign.toml is in force", 1);
-        assert_eq!([is_on(trial, "eth0"), is_on(trial, "eth1")], [true, false]);
+        assert_eq!(places(trial), Some([true, false]));
         trial.await_holder("alpha");
         assert_eq!(count(trial, "alpha start"), 1, "the service is not restarted");
         trial.kill("alpha");
