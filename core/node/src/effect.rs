@@ -197,8 +197,8 @@ pub struct ServiceCommand {
     pub action: Action,
     /// How much is used up of the time limit that a change shares with its questions.
     pub elapsed: Duration,
-    /// Whether a replica is stopped, because it could not be demoted.
-    pub is_forced: bool,
+    /// What is done instead with a replica that could not be demoted.
+    pub force: Option<Task>,
 }
 
 /// A program to run.
@@ -211,8 +211,8 @@ pub enum Job {
     Sweep(ServiceCommand),
     /// The health check of a group with this index, which watches for so long before it answers.
     Check(GroupId, usize, Duration),
-    /// A task for the replica of a group, with the server that it is to follow.
-    Replica(GroupId, Task, Option<NodeId>),
+    /// A task for the replica of a group, with the servers that it is about.
+    Replica(GroupId, Task, NodeSet),
     /// A fence agent for a group, against a start of a server.
     Fence(GroupId, NodeId, Option<BootId>, Order),
     /// Switch a server on again by this one of its devices.

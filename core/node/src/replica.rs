@@ -34,6 +34,14 @@ pub enum Task {
     Follow,
     /// It is asked how advanced it is.
     Score,
+    /// Its processes are killed, because it could not be stopped.
+    Kill,
+    /// It is asked which copy of the data it has.
+    Copy,
+    /// It is to acknowledge only what certain other replicas have.
+    WaitFor,
+    /// The promoted one is asked whether another replica has all that was written until now.
+    CaughtUp,
 }
 
 impl Task {
@@ -47,6 +55,10 @@ impl Task {
             Self::Demote => "demote",
             Self::Follow => "follow",
             Self::Score => "score",
+            Self::Kill => "kill",
+            Self::Copy => "copy",
+            Self::WaitFor => "wait_for",
+            Self::CaughtUp => "caught_up",
         }
     }
 
@@ -54,9 +66,9 @@ impl Task {
     #[must_use]
     pub const fn action(self) -> Action {
         match self {
-            Self::Monitor | Self::Score => Action::Monitor,
-            Self::Start | Self::Follow => Action::Start,
-            Self::Stop | Self::Demote => Action::Stop,
+            Self::Monitor | Self::Score | Self::Copy | Self::CaughtUp => Action::Monitor,
+            Self::Start | Self::Follow | Self::WaitFor => Action::Start,
+            Self::Stop | Self::Demote | Self::Kill => Action::Stop,
         }
     }
 }
@@ -253,7 +265,8 @@ impl Replica {
                     None => self.tried.push(task),
                 }
             }
-            Task::Start | Task::Stop | Task::Demote => {
+            Task::Copy | Task::WaitFor | Task::CaughtUp => {}
+            Task::Start | Task::Stop | Task::Demote | Task::Kill => {
                 self.tried.push(task);
                 (self.due, self.followed) = (None, None);
             }

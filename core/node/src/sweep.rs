@@ -145,7 +145,7 @@ impl Pass {
             self.since = now;
         }
         let elapsed = now.since(self.since);
-        Some(ServiceCommand { group: self.group, service, action, elapsed, is_forced: false })
+        Some(ServiceCommand { group: self.group, service, action, elapsed, force: None })
     }
 
     /// Takes in what that command has shown, and returns what has become of its service.

@@ -40,14 +40,14 @@ pub(super) fn work(job: Job, service: Option<&Service>, node: &Node) -> Option<W
         Job::Check(group, at, watch) => {
             return Some(of_check(check(group, at, node)?, watch, node.id, names(group)));
         }
-        Job::Replica(id, task, promoted) => {
+        Job::Replica(id, task, servers) => {
             let (service, (group, name)) = (service?, names(id));
             let token = node.engine().group(id)?.largest_token();
             let limit = agent::limit(service, task.action(), Duration::ZERO);
             let call = Call { group: &group, node: &name, token, limit };
             let mut command = promotable::command(service, task, &call)?;
-            let promoted = promoted.map(|server| node.settings.name_of(server));
-            command.environment.extend(promoted.iter().flat_map(|it| promotable::promoted_on(it)));
+            let servers: Vec<_> = servers.iter().map(|it| node.settings.name_of(it)).collect();
+            command.environment.extend(promotable::about(task, &servers));
             Some(command)
         }
         Job::Fence(_, server, _, order) => agent(server, order.means)?.command(
@@ -73,8 +73,8 @@ pub(super) fn of_service(
 ) -> Option<Command> {
     let limit = agent::limit(service, command.action, command.elapsed);
     let call = Call { group, node, token, limit };
-    if command.is_forced {
-        return promotable::command(service, Task::Stop, &call);
+    if let Some(task) = command.force {
+        return promotable::command(service, task, &call);
     }
     agent::command(service, command.action, &call)
 }

@@ -110,7 +110,9 @@ pub(super) fn news(news: &News, node: &Node) -> Option<String> {
 /// Says that a job has begun, if that is worth a line.
 pub(super) fn tell_begun(job: Job, node: &mut Node) {
     let text = match job {
-        Job::Replica(group, task, promoted) => replicas::begun(group, task, promoted, node),
+        Job::Replica(group, task, servers) => {
+            replicas::begun(group, task, servers.iter().next(), node)
+        }
         Job::Fence(group, server, _, order) => fencing::begun(group, server, order, node),
         _ => None,
     };

@@ -87,7 +87,9 @@ impl Places {
                     agent.equip(service, &group.name, program, self);
                 }
                 if service.replica.is_some() {
+                    let replication = service.replication();
                     service.environment.extend(pacemaker::environment(&settings.state_dir));
+                    service.set_replication(&replication);
                 }
                 service.agent = Some(agent);
             }
@@ -125,7 +127,7 @@ impl Places {
 impl Service {
     /// Returns how it is started. Where that differs, another program may be meant.
     pub(crate) fn program(&self) -> (&[String], &[(String, String)], Convention) {
-        (Invocation::split(&self.start).1, &self.environment, self.convention)
+        (Invocation::split(&self.start).1, self.environment_without_limits(), self.convention)
     }
 }
 
@@ -150,7 +152,7 @@ pub fn command(service: &Service, action: Action, call: &Call<'_>) -> Option<Com
         Action::Stop => &service.stop,
         Action::Look | Action::Verify | Action::Monitor => service.monitor.as_ref()?,
     };
-    let mut environment = service.environment.clone();
+    let mut environment = service.variables();
     if service.convention == Convention::Ocf {
         environment.extend(ocf::call(action, call.limit, service.monitor_interval));
         if action == Action::Monitor {

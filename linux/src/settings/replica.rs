@@ -2,18 +2,24 @@
 
 use std::mem::replace;
 
-use super::Service;
+use toml::Spanned;
+
 use super::mistake::Mistakes;
 use super::model::Replica;
 use super::model::agent::{Agent, Convention, Kind};
+use super::model::replication::{Commands, Limits, Replication};
 use super::resources::read_command;
 use super::table::Table;
+use super::{Service, value};
 
 /// Agents that keep in Pacemaker's database which replica has all data. Without it they could
 /// promote one that has not.
 const NEED_PACEMAKER: [&str; 6] = ["pgsql", "pgsqlms", "mysql", "mariadb", "galera", "db2"];
 /// What an agent does by itself.
 const COMMANDS: [&str; 3] = ["promote", "demote", "follow"];
+
+/// What a promotable service can have with or without an agent.
+const OPTIONAL: [&str; 6] = ["score", "copy", "wait_for", "caught_up", "follow_limit", "lag_limit"];
 
 /// Makes `service`, which has been read from `table`, a promotable one if the table says so.
 pub(super) fn read(
@@ -23,7 +29,7 @@ pub(super) fn read(
     mistakes: &mut Mistakes,
 ) {
     if !table.boolean("promotable", false, mistakes) {
-        for key in COMMANDS.into_iter().chain(["score"]) {
+        for key in COMMANDS.into_iter().chain(OPTIONAL) {
             let what = "a service that runs on one server";
             table.refuse(key, what, "add `promotable = true`", mistakes);
         }
@@ -53,6 +59,25 @@ pub(super) fn read(
     service.convention = Convention::Ocf;
     service.restarts = 0;
     service.replica = Some(replica);
+    let commands = read_commands(table, mistakes);
+    service.set_replication(&Replication { commands, limits: read_limits(table, mistakes) });
+}
+
+fn read_commands(table: &mut Table<'_>, mistakes: &mut Mistakes) -> Commands {
+    if table.has("wait_for") {
+        for key in ["caught_up", "copy"].into_iter().filter(|key| !table.has(key)) {
+            table.missing(key, "[\"/usr/local/sbin/db\", \"..\"]", mistakes);
+        }
+    }
+    let [copy, wait_for, caught_up] =
+        ["copy", "wait_for", "caught_up"].map(|key| read_command(table, key, mistakes));
+    Commands { copy, wait_for, caught_up }
+}
+
+fn read_limits(table: &mut Table<'_>, mistakes: &mut Mistakes) -> Limits {
+    let [follow, lag] = ["follow_limit", "lag_limit"]
+        .map(|key| table.parsed(key, mistakes, value::span).map(Spanned::into_inner));
+    Limits { follow, lag: lag.unwrap_or_else(|| Limits::default().lag) }
 }
 
 fn check_agent(agent: &Agent, mistakes: &mut Mistakes) {

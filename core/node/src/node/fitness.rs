@@ -218,7 +218,11 @@ impl<E: Driven> Node<E> {
         }
         if let Some(task) = replica.poll_task(&situation) {
             let promoted = situation.promoted().filter(|_| task == Task::Follow);
-            self.out.run(Job::Replica(id, task, promoted.map(|(_, server)| server)));
+            self.out.run(Job::Replica(
+                id,
+                task,
+                promoted.map(|(_, server)| server).into_iter().collect(),
+            ));
         }
     }
 

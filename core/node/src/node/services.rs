@@ -8,6 +8,7 @@ use crate::engine::Driven;
 use crate::failures::Remedy;
 use crate::input::{Outcome, Said};
 use crate::lifecycle::{Progress, Step};
+use crate::replica::Task;
 use crate::service::{Action, Judged};
 
 impl<E: Driven> Node<E> {
@@ -15,14 +16,19 @@ impl<E: Driven> Node<E> {
         let token = self.engine.group(id).and_then(|state| state.role().token());
         let Some(group) = self.groups.get_mut(id.index()) else { return };
         let Some(service) = group.services.get_mut(at) else { return };
-        // A replica that could not be demoted is stopped, and so on in turns.
+        // A replica that could not be demoted is stopped, then killed, and so on in turns.
         let is_replica = at == 0 && group.config.replica.is_some();
-        let is_forced = is_replica && action == Action::Stop && service.stops % 2 == 1;
+        let force = match service.stops % 3 {
+            _ if !is_replica || action != Action::Stop => None,
+            1 => Some(Task::Stop),
+            2 => Some(Task::Kill),
+            _ => None,
+        };
         if service.begin(action) {
             group.change_since = self.now;
         }
         let elapsed = self.now.since(group.change_since);
-        let command = ServiceCommand { group: id, service: at, action, elapsed, is_forced };
+        let command = ServiceCommand { group: id, service: at, action, elapsed, force };
         self.out.run(Job::Service(command, token.unwrap_or_default()));
     }
 

@@ -163,7 +163,7 @@ impl Inspector {
     }
 
     fn ask_agent(&mut self, agent: &Agent, service: &mut Service, program: &str, name: &str) {
-        let ask = || Metadata::ask(program, &service.environment);
+        let ask = || Metadata::ask(program, &service.variables());
         let known = self.known.entry(program.to_owned()).or_insert_with(ask);
         let metadata = match known {
             Ok(metadata) => metadata,

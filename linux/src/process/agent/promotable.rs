@@ -10,6 +10,8 @@ use super::convention::Judgement;
 use super::{Action, Call, ocf, pacemaker};
 use crate::process::executor::message::{Command, Outcome};
 use crate::settings::Service;
+use crate::settings::invocation::Invocation;
+use crate::settings::model::replication::Replication;
 
 /// Returns what the monitor of a promotable service has found.
 pub(crate) const fn found(outcome: &Outcome) -> Found {
@@ -30,10 +32,15 @@ pub(crate) fn score(output: &str) -> Option<u64> {
 /// Returns what to run for `task` of `service`, if it has a command for it.
 pub(crate) fn command(service: &Service, task: Task, call: &Call<'_>) -> Option<Command> {
     let replica = service.replica.as_ref()?;
+    let Replication { commands, limits } = service.replication();
+    let with_secrets = |words: Vec<String>| Invocation::split(&service.stop).0.join(&words);
     let arguments = match task {
+        Task::Copy => &with_secrets(commands.copy?),
+        Task::WaitFor => &with_secrets(commands.wait_for?),
+        Task::CaughtUp => &with_secrets(commands.caught_up?),
         Task::Monitor => service.monitor.as_ref()?,
         Task::Start => &replica.start,
-        Task::Stop => &replica.stop,
+        Task::Stop | Task::Kill => &replica.stop,
         Task::Demote => &service.stop,
         Task::Follow => replica.follow.as_ref()?,
         Task::Score => replica.score.as_ref()?,
@@ -41,12 +48,25 @@ pub(crate) fn command(service: &Service, task: Task, call: &Call<'_>) -> Option<
     };
     let mut command = super::command(service, task.action(), call)?;
     command.arguments.clone_from(arguments);
+    if task == Task::Follow {
+        command.limit_us = limits.follow.map_or(u64::MAX, |limit| limit.as_micros());
+    }
     name_action(&mut command.environment, task.word());
     Some(command)
 }
 
+/// Returns the variables that name the `servers` which a task is about.
+pub(crate) fn about(task: Task, servers: &[String]) -> Vec<(String, String)> {
+    let names = servers.join(" ");
+    match task {
+        Task::Follow => promoted_on(&names).collect(),
+        Task::WaitFor | Task::CaughtUp => vec![("LIFESIGN_REPLICAS".to_owned(), names)],
+        _ => Vec::new(),
+    }
+}
+
 /// Returns the variables that tell a replica that the one on `node` is promoted.
-pub(crate) fn promoted_on(node: &str) -> impl Iterator<Item = (String, String)> {
+fn promoted_on(node: &str) -> impl Iterator<Item = (String, String)> {
     let notification = [
         ("notify_type", "post"),
         ("notify_operation", "promote"),

@@ -158,6 +158,7 @@ impl Agent {
         }
         service.monitor = Some(monitor);
         service.convention = self.kind.convention();
+        let replication = service.replication();
         service.environment = match &self.kind {
             Kind::Ocf { provider, name } => {
                 let instance = instance(group, &service.name);
@@ -166,6 +167,7 @@ impl Agent {
             Kind::Heartbeat { .. } => ocf::surroundings(places),
             Kind::Systemd { .. } | Kind::Lsb { .. } | Kind::Lifesign(_) => Vec::new(),
         };
+        service.set_replication(&replication);
     }
 }
 

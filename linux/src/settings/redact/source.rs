@@ -12,8 +12,19 @@ use super::{URLS, names_secret, private_parts, starred};
 const PROGRAMS: [&str; 5] = ["service", "ready", "notify", "client", "fence"];
 /// Their arrays and tables that no program is told.
 const HARMLESS: [&str; 3] = ["events", "nodes", "adapter"];
-const COMMANDS: [&str; 8] =
-    ["command", "start", "stop", "monitor", "promote", "demote", "follow", "score"];
+const COMMANDS: [&str; 11] = [
+    "command",
+    "start",
+    "stop",
+    "monitor",
+    "promote",
+    "demote",
+    "follow",
+    "score",
+    "copy",
+    "wait_for",
+    "caught_up",
+];
 const TOLD: [&str; 3] = ["arguments", "parameters", "secrets"];
 
 /// Returns `source` with stars for what may be secret.

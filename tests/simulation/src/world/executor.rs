@@ -215,7 +215,7 @@ impl World {
         }
         let is_stop = command.action == Action::Stop;
         site.is_said_to_run &= !is_stop;
-        site.has_replica &= !command.is_forced;
+        site.has_replica &= command.force.is_none();
         let finding = if site.is_said_to_run { Finding::Runs } else { Finding::Down };
         if is_stop && site.manner != Manner::LieStopped {
             self.set_running(place, command.group, false);

@@ -1,0 +1,77 @@
+//! The keys of a promotable service for which the released [`Replica`](super::Replica) has no
+//! fields.
+//!
+//! They are the last two entries of the service's environment, under names that no variable can
+//! have. So they are copied and compared with the service.
+
+use lifesign_core::time::Duration;
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+
+use super::Service;
+
+const COMMANDS: &str = "=commands";
+const LIMITS: &str = "=limits";
+
+/// The commands that tell which replicas have all data. They get the service's `secrets`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Commands {
+    pub(crate) copy: Option<Vec<String>>,
+    pub(crate) wait_for: Option<Vec<String>>,
+    pub(crate) caught_up: Option<Vec<String>>,
+}
+
+/// `follow_limit` and `lag_limit`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Limits {
+    pub(crate) follow: Option<Duration>,
+    pub(crate) lag: Duration,
+}
+
+impl Default for Limits {
+    fn default() -> Self {
+        Self { follow: None, lag: Duration::from_millis(5000) }
+    }
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Replication {
+    pub(crate) commands: Commands,
+    pub(crate) limits: Limits,
+}
+
+impl Service {
+    pub(crate) fn replication(&self) -> Replication {
+        Replication { commands: self.entry(COMMANDS), limits: self.entry(LIMITS) }
+    }
+
+    /// Call this after any other change of the environment.
+    pub(crate) fn set_replication(&mut self, Replication { commands, limits }: &Replication) {
+        self.set_entry(COMMANDS, commands);
+        self.set_entry(LIMITS, limits);
+    }
+
+    /// Returns the variables that its commands get.
+    pub(crate) fn variables(&self) -> Vec<(String, String)> {
+        self.environment.iter().filter(|(name, _)| !name.starts_with('=')).cloned().collect()
+    }
+
+    /// Returns the part of its environment that says which programs are run.
+    pub(crate) fn environment_without_limits(&self) -> &[(String, String)] {
+        match self.environment.split_last() {
+            Some(((name, _), rest)) if name == LIMITS => rest,
+            _ => &self.environment,
+        }
+    }
+
+    fn entry<T: Default + DeserializeOwned>(&self, name: &str) -> T {
+        let entry = self.environment.iter().find(|entry| entry.0 == name);
+        entry.and_then(|(_, text)| serde_json::from_str(text).ok()).unwrap_or_default()
+    }
+
+    fn set_entry<T: Default + PartialEq + Serialize>(&mut self, name: &str, value: &T) {
+        self.environment.retain(|entry| entry.0 != name);
+        let text = serde_json::to_string(value).ok().filter(|_| *value != T::default());
+        self.environment.extend(text.map(|text| (name.to_owned(), text)));
+    }
+}
