@@ -94,6 +94,7 @@ pub fn main() -> ExitCode {
         Command::Post { address } => post(&webhook::completed(address)),
         Command::RunAs(args) => agent::run_as(&args),
         Command::Agent(args) => agent::main(&args),
+        Command::Replica(args) => agent::replica(args),
         Command::StopUnit(args) => agent::stop_unit(&args),
         Command::Completions { shell } => {
             let mut script = Vec::new();

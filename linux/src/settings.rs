@@ -22,6 +22,7 @@
 //! | [`routing`] | the routes and policy rules of groups |
 //! | `place` | groups that follow others, and groups that are kept apart |
 //! | `agent`, `own` | the agents of services, and those that are part of lifesign |
+//! | `database` | built-in agents for replicated data |
 //! | `fence` | fence agents |
 //! | `watchdog` | watchdogs |
 //! | `callers` | who is informed when the server of an address changes |
@@ -47,6 +48,7 @@ pub mod authkeys;
 mod callers;
 pub mod change;
 pub(crate) mod client;
+pub(crate) mod database;
 mod document;
 pub(crate) mod fence;
 pub(crate) mod invocation;

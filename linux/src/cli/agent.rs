@@ -1,12 +1,13 @@
-//! `lifesign agent`, `stop-unit` and `run-as`: what the daemon's executor runs.
+//! `lifesign agent`, `replica`, `stop-unit` and `run-as`: what the daemon's executor runs.
 
 use std::env;
 use std::process::ExitCode;
 
 use lifesign_core::group::Token;
 
-use super::grammar::agent::{AgentArgs, RunAsArgs, UnitArgs};
+use super::grammar::agent::{AgentArgs, ReplicaArgs, RunAsArgs, UnitArgs};
 use super::{fail, print_text};
+use crate::process::agent::database::{self, Reply, Request};
 use crate::process::agent::{own, unit};
 use crate::process::executor::identity;
 use crate::system::error_text;
@@ -27,6 +28,20 @@ pub(super) fn main(args: &AgentArgs) -> ExitCode {
         }
         Err(why) => fail(&why),
     }
+}
+
+/// Runs an agent for replicated data. Its last line is its answer, or why it has failed.
+pub(super) fn replica(ReplicaArgs { agent, action, parameters }: ReplicaArgs) -> ExitCode {
+    let request = match Request::new(parameters) {
+        Ok(request) => request,
+        Err(error) => return fail(&error.to_string()),
+    };
+    let Reply { code, text } = database::run(agent, action, &request)
+        .unwrap_or_else(|error| Reply { code: 1, text: error.to_string() });
+    if !text.is_empty() {
+        print_text(&text);
+    }
+    u8::try_from(code).map_or(ExitCode::FAILURE, ExitCode::from)
 }
 
 /// Stops a unit; returns only if that is not even tried.

@@ -300,6 +300,9 @@ pub(super) enum Command {
     /// The daemon runs this for services with `agent = "lifesign:..."`.
     #[command(hide = true, after_help = AGENT_EXAMPLE)]
     Agent(AgentArgs),
+    /// Run an agent for replicated data, as the daemon does for `agent = "lifesign:postgres"`
+    #[command(hide = true, after_help = agent::REPLICA_EXAMPLE)]
+    Replica(agent::ReplicaArgs),
     /// Stop a unit of systemd, as the daemon does for `agent = "systemd:..."`
     #[command(hide = true, after_help = STOP_UNIT_EXAMPLE)]
     StopUnit(UnitArgs),

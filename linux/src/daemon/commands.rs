@@ -15,7 +15,7 @@ use super::node::Node;
 use super::node_config::CHECK_GRACE;
 use crate::process::agent::convention::Convention;
 use crate::process::agent::fence::{self, fences_of};
-use crate::process::agent::{self, Action, Call, promotable, unit};
+use crate::process::agent::{self, Action, Call, database, promotable, unit};
 use crate::process::executor::message::{self, Command, last_words};
 use crate::process::probe::Try;
 use crate::settings::Service;
@@ -34,7 +34,7 @@ pub(super) fn work(job: Job, service: Option<&Service>, node: &Node) -> Option<W
     let names = |group: GroupId| (node.group_name(group.index()), node.name());
     let agent =
         |server: NodeId, device: u8| fences_of(&node.settings, server).get(usize::from(device));
-    let command = match job {
+    let mut command = match job {
         Job::Service(command, token) => of_service(service?, command, token, &names(command.group)),
         Job::Sweep(command) => of_service(service?, command, Token(0), &names(command.group)),
         Job::Check(group, at, watch) => {
@@ -60,8 +60,15 @@ pub(super) fn work(job: Job, service: Option<&Service>, node: &Node) -> Option<W
             agent.command(FenceAction::On, &node.settings.name_of(server), agent.limit)
         }
         _ => None,
-    };
-    command.map(Work::Run)
+    }?;
+    if let Job::Service(ServiceCommand { group, .. }, _) | Job::Replica(group, ..) = job {
+        let group = node.settings.groups.get(group.index());
+        let group = group.filter(|_| service.is_some_and(|it| it.replica.is_some()));
+        command
+            .environment
+            .extend(group.iter().flat_map(|it| database::environment(&node.settings, it)));
+    }
+    Some(Work::Run(command))
 }
 
 /// Returns the command of a service, with the names of its group and of this node.

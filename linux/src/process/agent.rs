@@ -17,6 +17,7 @@
 //! |---|---|
 //! | [`convention`] | what exit codes and output mean |
 //! | [`own`] | those that are part of lifesign |
+//! | `database` | those for replicated data |
 //! | [`ocf`] | the environment and the exit codes of OCF |
 //! | `promotable` | the commands of a service that runs on every server, and their answers |
 //! | `pacemaker` | what promotable OCF agents expect of Pacemaker |
@@ -30,6 +31,7 @@
 pub mod attempt;
 mod child;
 pub mod convention;
+pub(crate) mod database;
 pub mod fence;
 pub mod inspect;
 pub mod metadata;

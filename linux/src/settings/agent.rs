@@ -2,11 +2,15 @@
 
 use core::ops::Range;
 
+use clap::ValueEnum;
 use toml::Spanned;
 
+use super::document::unknown_word;
 use super::members::Members;
 use super::mistake::{Mistakes, did_you_mean};
 use super::model::agent::{Agent, Kind, Parameter};
+use super::model::database::Database;
+use super::model::own::Own;
 use super::table::{Misfit, Table, printable};
 use super::{own, value};
 
@@ -40,7 +44,9 @@ pub(super) fn read(
         kind.as_ref().is_none_or(|kind| matches!(kind.get_ref(), Kind::Heartbeat { .. }));
     let parameters = match kind.as_ref().map(Spanned::get_ref) {
         None | Some(Kind::Ocf { .. }) => read_parameters(table, mistakes),
-        Some(Kind::Lifesign(own)) => own::read_parameters(table, *own, members, mistakes),
+        Some(Kind::Lifesign(own)) => {
+            own::read_parameters(table, (own.word(), own.parameters()), members, mistakes)
+        }
         Some(Kind::Systemd { .. } | Kind::Lsb { .. } | Kind::Heartbeat { .. }) => {
             let hint = "only agents of kind `ocf` and `lifesign` take parameters";
             table.refuse("parameters", "a service with such an agent", hint, mistakes);
@@ -174,7 +180,7 @@ const KINDS: [(&str, &str); 5] = [
     ("systemd", "\"systemd:UNIT\""),
     ("lsb", "\"lsb:SCRIPT\""),
     ("heartbeat", "\"heartbeat:SCRIPT\""),
-    ("lifesign", "\"lifesign:dns\" or \"lifesign:route\""),
+    ("lifesign", "\"lifesign:NAME\""),
 ];
 
 /// Returns the agent that is called `text`.
@@ -198,7 +204,7 @@ fn kind_of(text: &str) -> Result<Kind, Misfit> {
         }
         "systemd" if is_unit(rest) => Kind::Systemd { unit: rest.to_owned() },
         "systemd" => return Err(misfit("this is no name of a unit")),
-        "lifesign" => Kind::Lifesign(rest.parse().map_err(|why: String| misfit(&why))?),
+        "lifesign" => Kind::Lifesign(rest.parse().map_err(|_| unknown_own(rest))?),
         "lsb" => Kind::Lsb { script: script(rest, misfit)? },
         _ => Kind::Heartbeat { script: script(rest, misfit)? },
     };
@@ -209,6 +215,13 @@ fn kind_of(text: &str) -> Result<Kind, Misfit> {
         ));
     }
     Ok(kind)
+}
+
+fn unknown_own(word: &str) -> Misfit {
+    let databases: Vec<String> = Database::value_variants().iter().map(|it| it.word()).collect();
+    let mut known = Own::ALL.map(Own::word).to_vec();
+    known.extend(databases.iter().map(String::as_str));
+    unknown_word("agent", word, &known)
 }
 
 /// Returns whether an agent adds service addresses, which lifesign does itself.

@@ -5,10 +5,12 @@
 //! | [`agent`] | the agent of a service, and the command lines that make it start, stop and answer |
 //! | [`ocf`] | what agents of the Open Cluster Framework find in their environment |
 //! | [`own`] | the agents that are part of lifesign, and what they are told |
+//! | `database` | those for replicated data |
 //! | `replication` | how a promotable service tells which replicas have all data |
 //! | [`fence`] | the agents that make certain that a server is silent |
 
 pub mod agent;
+pub(crate) mod database;
 pub mod fence;
 pub mod ocf;
 pub mod own;

@@ -14,15 +14,15 @@ use super::model::own::{Fault, Own};
 use super::table::{Table, printable, text_of, wrong_kind};
 use crate::net::address::ServiceAddress;
 
-/// Reads the parameters of `own`. What differs by node becomes one parameter for each.
+/// Reads the parameters of the agent `own`. One of the `known` that differs by node becomes one
+/// parameter for each.
 pub(super) fn read_parameters(
     table: &mut Table<'_>,
-    own: Own,
+    (own, known): (&str, &[(&str, bool)]),
     members: &Members,
     mistakes: &mut Mistakes,
 ) -> Vec<Parameter> {
     let Some(table) = table.table("parameters", mistakes) else { return Vec::new() };
-    let known = own.parameters();
     let mut parameters = Vec::new();
     for (name, value) in table.named_values() {
         let Some((_, may_differ)) = known.iter().find(|(known, _)| known == name.get_ref()) else {

@@ -2,15 +2,17 @@
 
 use std::mem::replace;
 
+use lifesign_core::node::NodeId;
 use toml::Spanned;
 
+use super::members::Members;
 use super::mistake::Mistakes;
 use super::model::Replica;
 use super::model::agent::{Agent, Convention, Kind};
 use super::model::replication::{Commands, Limits, Replication};
 use super::resources::read_command;
 use super::table::Table;
-use super::{Service, value};
+use super::{Service, database, value};
 
 /// Agents that keep in Pacemaker's database which replica has all data. Without it they could
 /// promote one that has not.
@@ -74,7 +76,7 @@ fn read_commands(table: &mut Table<'_>, mistakes: &mut Mistakes) -> Commands {
     Commands { copy, wait_for, caught_up }
 }
 
-fn read_limits(table: &mut Table<'_>, mistakes: &mut Mistakes) -> Limits {
+pub(super) fn read_limits(table: &mut Table<'_>, mistakes: &mut Mistakes) -> Limits {
     let [follow, lag] = ["follow_limit", "lag_limit"]
         .map(|key| table.parsed(key, mistakes, value::span).map(Spanned::into_inner));
     Limits { follow, lag: lag.unwrap_or_else(|| Limits::default().lag) }
@@ -99,20 +101,28 @@ pub(super) fn check_group(
     group: &Table<'_>,
     services: &[Service],
     follows: bool,
+    (members, prefer): (&Members, &[NodeId]),
     mistakes: &mut Mistakes,
 ) {
     let mut all = services.iter().enumerate();
     let Some((at, service)) = all.rfind(|(_, service)| service.replica.is_some()) else { return };
+    let is_built_in = service.database().is_some();
+    let keeps_data = is_built_in || service.replication().commands.wait_for.is_some();
     let (what, hint) = if at > 0 {
         ("is not the first of its group", "put it first, or into a group of its own")
     } else if follows {
         ("is in a group with `with`", "let the other group follow this one")
-    } else if !group.has("guard") {
+    } else if keeps_data && group.peek("guard") == Some("address") {
+        ("could be promoted twice with guard = \"address\"", "write guard = \"stop\" or \"fence\"")
+    } else if keeps_data && prefer.len() > 1 && members.links.iter().all(|it| it.serial().is_some())
+    {
+        ("needs a link that is not serial", "add a `[[link]]` on the network that carries the data")
+    } else if !group.has("guard") && !is_built_in {
         let hint = "write guard = \"fence\" or \"stop\"; \"address\" only if two promoted \
                     replicas do no harm";
         ("is in a group without `guard`", hint)
     } else {
-        return;
+        return database::check_nodes(group, service, (members, prefer), mistakes);
     };
     mistakes
         .add(group.span(), format!("the promotable service {} {what}", service.name))

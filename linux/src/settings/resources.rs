@@ -16,7 +16,9 @@ use super::place::{self, Place};
 use super::profile::Profile;
 use super::table::{Misfit, Table, parsed_of};
 use super::watchdog::{self, Watchdog};
-use super::{Group, Network, network, own, ready, replica, routing, safety, service, value};
+use super::{
+    Group, Network, Service, network, own, ready, replica, routing, safety, service, value,
+};
 use crate::net::address::{MAX_ADDRESSES, ServiceAddress, is_link_local};
 
 /// What the groups of a file rest on.
@@ -43,7 +45,7 @@ pub(super) fn read(
     let mut routing = routing::Reader::for_any_machine();
     for mut table in group_tables(top, mistakes) {
         let name = names.read(&mut table, mistakes);
-        let guard = read_guard(&mut table, mistakes);
+        let guard = table.parsed("guard", mistakes, guard_of).map(Spanned::into_inner);
         let has_address = table.value("addresses").is_some_and(|value| !is_empty(value));
         let addresses = read_addresses(&mut table, members, &mut taken, mistakes);
         let callers = Callers::read(&mut table, &addresses, mistakes);
@@ -56,7 +58,8 @@ pub(super) fn read(
             .map(|key| table.parsed(key, mistakes, value::span));
         let moves = read_moves(&mut table, &place, prefer.len(), mistakes);
         let services = service::read(&mut table, &name, members, &mut instances, mistakes);
-        replica::check_group(&table, &services, place.follows(), mistakes);
+        replica::check_group(&table, &services, place.follows(), (members, &prefer), mistakes);
+        let guard = guard.unwrap_or_else(|| default_guard(&services));
         let ready = ready::read(&mut table, place.follows(), members, mistakes);
         own::check(&services, &addresses, members, &prefer, mistakes);
         check_content(&table, guard, has_address, table.has("service"), mistakes);
@@ -99,8 +102,8 @@ fn check_own_promise(promise: &Spanned<Duration>, timing: &RawTiming, mistakes: 
     }
 }
 
-fn read_guard(table: &mut Table<'_>, mistakes: &mut Mistakes) -> Guard {
-    table.parsed("guard", mistakes, guard_of).map_or(Guard::Address, Spanned::into_inner)
+fn default_guard(services: &[Service]) -> Guard {
+    if services.iter().any(|it| it.database().is_some()) { Guard::Stop } else { Guard::Address }
 }
 
 fn guard_of(text: &str) -> Result<Guard, Misfit> {

@@ -7,15 +7,18 @@ use super::invocation::Invocation;
 use super::members::{Members, Names};
 use super::mistake::Mistakes;
 use super::model::LeftOut;
-use super::model::agent::{Convention, Places, instance};
+use super::model::agent::{Agent, Convention, Places, instance};
+use super::model::database::Database;
 use super::resources::read_command;
 use super::table::Table;
-use super::{Service, agent, replica, value};
+use super::{Service, agent, database, replica, value};
 
 /// The most services of one group.
 pub(super) const MOST_SERVICES: usize = 64;
 /// How often a service is restarted in place.
 const RESTARTS: u32 = 2;
+/// The defaults of `start_limit`, `stop_limit`, `monitor_limit` and `monitor_interval`.
+const LIMITS_MS: [u64; 4] = [10_000, 5000, 5000, 10_000];
 
 /// Reads the services of a group.
 pub(super) fn read(
@@ -29,38 +32,15 @@ pub(super) fn read(
     let mut services = Vec::new();
     for mut table in table.tables("service", MOST_SERVICES, mistakes) {
         let name = names.read(&mut table, mistakes);
-        let agent = agent::read(&mut table, members, mistakes);
-        let [start, stop, monitor] = read_commands(&mut table, mistakes);
-        let restarts = table.integer("restarts", 0..=1000, mistakes);
-        let restarts = restarts
-            .map_or(RESTARTS, |number| u32::try_from(number.into_inner()).unwrap_or(RESTARTS));
-        let left_out = LeftOut {
-            start: !table.has("start_limit"),
-            stop: !table.has("stop_limit"),
-            monitor: !table.has("monitor_limit"),
+        let database = table.peek("agent").and_then(Database::named);
+        let limits = database.map_or(LIMITS_MS, |it| it.description().limits_ms);
+        let mut service = with_limits(name, &mut table, limits, mistakes);
+        let agent = if let Some(database) = database {
+            database::read(&mut table, database, &mut service, members, mistakes);
+            None
+        } else {
+            read_programs(&mut table, &mut service, members, mistakes)
         };
-        let mut limit = |key, default| {
-            let span = table.parsed(key, mistakes, value::span);
-            span.map_or_else(|| Duration::from_millis(default), Spanned::into_inner)
-        };
-        let mut service = Service {
-            name,
-            agent: None,
-            convention: Convention::Command,
-            environment: Vec::new(),
-            start: start.unwrap_or_default(),
-            stop: stop.unwrap_or_default(),
-            monitor,
-            start_limit: limit("start_limit", 10_000),
-            stop_limit: limit("stop_limit", 5000),
-            monitor_limit: limit("monitor_limit", 5000),
-            left_out,
-            monitor_interval: limit("monitor_interval", 10_000),
-            check_level: agent::read_check_level(&mut table, agent.as_ref(), mistakes),
-            restarts,
-            replica: None,
-        };
-        replica::read(&mut table, agent.as_ref(), &mut service, mistakes);
         read_secrets(&mut table, &mut service, mistakes);
         if let Some(agent) = agent {
             let instance = instance(group, &service.name);
@@ -75,6 +55,61 @@ pub(super) fn read(
         table.finish(mistakes);
     }
     services
+}
+
+/// Returns a service with the limits of `table`, and no commands yet.
+fn with_limits(
+    name: String,
+    table: &mut Table<'_>,
+    [start, stop, monitor, interval]: [u64; 4],
+    mistakes: &mut Mistakes,
+) -> Service {
+    let left_out = LeftOut {
+        start: !table.has("start_limit"),
+        stop: !table.has("stop_limit"),
+        monitor: !table.has("monitor_limit"),
+    };
+    let mut limit = |key, default| {
+        let span = table.parsed(key, mistakes, value::span);
+        span.map_or_else(|| Duration::from_millis(default), Spanned::into_inner)
+    };
+    Service {
+        name,
+        agent: None,
+        convention: Convention::Command,
+        environment: Vec::new(),
+        start: Vec::new(),
+        stop: Vec::new(),
+        monitor: None,
+        start_limit: limit("start_limit", start),
+        stop_limit: limit("stop_limit", stop),
+        monitor_limit: limit("monitor_limit", monitor),
+        left_out,
+        monitor_interval: limit("monitor_interval", interval),
+        check_level: 0,
+        restarts: RESTARTS,
+        replica: None,
+    }
+}
+
+/// Reads what `service` runs, and returns its agent.
+fn read_programs(
+    table: &mut Table<'_>,
+    service: &mut Service,
+    members: &Members,
+    mistakes: &mut Mistakes,
+) -> Option<Agent> {
+    let agent = agent::read(table, members, mistakes);
+    let [start, stop, monitor] = read_commands(table, mistakes);
+    service.start = start.unwrap_or_default();
+    service.stop = stop.unwrap_or_default();
+    service.monitor = monitor;
+    if let Some(number) = table.integer("restarts", 0..=1000, mistakes) {
+        service.restarts = u32::try_from(number.into_inner()).unwrap_or(RESTARTS);
+    }
+    service.check_level = agent::read_check_level(table, agent.as_ref(), mistakes);
+    replica::read(table, agent.as_ref(), service, mistakes);
+    agent
 }
 
 /// Reads the commands of a service: to start, to stop and to ask it. One without an agent must have
@@ -98,7 +133,7 @@ fn read_commands(table: &mut Table<'_>, mistakes: &mut Mistakes) -> [Option<Vec<
 
 /// Gives the `secrets` of a service to each of its commands.
 fn read_secrets(table: &mut Table<'_>, service: &mut Service, mistakes: &mut Mistakes) {
-    if table.has("agent") {
+    if table.has("agent") && service.database().is_none() {
         let hint = "use `parameters`, which an `ocf` agent gets in its environment";
         return table.refuse("secrets", "a service with an `agent`", hint, mistakes);
     }

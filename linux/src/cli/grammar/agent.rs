@@ -3,6 +3,7 @@
 use clap::Args;
 
 use crate::process::agent::own::{Deed, Own};
+use crate::settings::model::database::{Database, Operation};
 
 pub(in crate::cli) const AGENT_EXAMPLE: &str = "\
 Example:
@@ -46,4 +47,19 @@ pub(in crate::cli) struct RunAsArgs {
     /// The program and its arguments
     #[arg(required = true, last = true)]
     pub(in crate::cli) command: Vec<String>,
+}
+
+pub(in crate::cli) const REPLICA_EXAMPLE: &str = "\
+Example:
+  LIFESIGN_NODE=alpha lifesign replica postgres monitor cluster=main";
+
+#[derive(Debug, Args)]
+pub(in crate::cli) struct ReplicaArgs {
+    /// The agent
+    pub(in crate::cli) agent: Database,
+    /// The action
+    pub(in crate::cli) action: Operation,
+    /// Parameters of the agent, as in the settings
+    #[arg(value_name = "NAME=VALUE")]
+    pub(in crate::cli) parameters: Vec<String>,
 }

@@ -5,6 +5,7 @@
 //! meta-data, and systemd for the state of a unit. Fence agents are in `fences`, units in `units`.
 
 mod commands;
+mod databases;
 mod fences;
 mod units;
 
@@ -62,6 +63,7 @@ pub fn inspect(
             service.agent = Some(agent);
         }
     }
+    inspector.look_at_databases(settings, me);
     inspector.look_at_fences(settings, me);
     inspector.look_at_commands(settings, me, source);
     let Inspector { mistakes, advice, .. } = inspector;
@@ -71,7 +73,7 @@ pub fn inspect(
 /// Returns how long [`inspect`] may take where no agent answers.
 pub(crate) fn longest_inspection(settings: &Settings) -> Duration {
     let services = settings.groups.iter().flat_map(|group| &group.services);
-    let agents = services.filter(|service| service.agent.is_some()).count();
+    let agents = services.filter(|it| it.agent.is_some() || it.database().is_some()).count();
     let fences: usize = settings.nodes.iter().map(|node| node.fence.len()).sum();
     // A fence agent may be asked two things.
     PATIENCE.times((agents + 2 * fences) as u64 + 1)

@@ -11,7 +11,7 @@ use lifesign_core::node::NodeId;
 use lifesign_node::witness_keys::derived_id;
 use sha2::Sha256;
 
-use super::{KeyError, KeyErrorKind, KeyFile, read_text};
+use super::{KeyError, KeyErrorKind, KeyFile, hex, read_text};
 use crate::settings::Settings;
 use crate::settings::witness::{WitnessedCluster, place_of_witness};
 
@@ -67,6 +67,14 @@ impl KeyFile {
         Self { sign: id(self.sign), keys: keys.collect() }
     }
 
+    /// Returns a password for each key, first that of the key in use. None reveals its key.
+    pub(crate) fn passwords(&self, purpose: &str) -> Vec<String> {
+        let mut keys: Vec<_> = self.keys.iter().collect();
+        keys.sort_by_key(|(id, ..)| *id != self.sign);
+        let label = format!("lifesign password {purpose}");
+        keys.iter().map(|(_, secret, _)| hex(&derive(secret, &label))).collect()
+    }
+
     /// Returns the witness for which a key of this file was derived, if one was.
     pub(crate) fn witness(&self) -> Option<NodeId> {
         witnesses()
@@ -89,10 +97,14 @@ fn witnesses() -> impl Iterator<Item = NodeId> {
 }
 
 fn hash(secret: &[u8], witness: NodeId) -> [u8; KEY_LEN] {
+    derive(secret, &format!("lifesign witness {}", place_of_witness(witness)))
+}
+
+fn derive(secret: &[u8], label: &str) -> [u8; KEY_LEN] {
     // HMAC pads a short key with zeros, and one of a whole block cannot have a wrong length.
     let block: [u8; 64] = std::array::from_fn(|at| secret.get(at).copied().unwrap_or(0));
     let mut mac = <Hmac<Sha256> as KeyInit>::new(&block.into());
-    mac.update(format!("lifesign witness {}", place_of_witness(witness)).as_bytes());
+    mac.update(label.as_bytes());
     mac.finalize().into_bytes().into()
 }
 

@@ -1,0 +1,42 @@
+//! The built-in agents for replicated data. Each command is a process of its own,
+//! `lifesign replica`, and may block.
+
+mod postgres;
+mod request;
+
+use core::error::Error;
+
+pub(crate) use self::request::{Request, environment};
+use super::ocf;
+use crate::settings::model::database::{Database, Operation};
+
+/// How a command ends that has not failed.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) struct Reply {
+    /// Its exit status.
+    pub(crate) code: i32,
+    pub(crate) text: String,
+}
+
+impl Reply {
+    const DONE: Self = Self::code(ocf::SUCCESS);
+
+    const fn code(code: i32) -> Self {
+        Self { code, text: String::new() }
+    }
+
+    const fn text(text: String) -> Self {
+        Self { code: ocf::SUCCESS, text }
+    }
+}
+
+/// Runs one command of an agent.
+pub(crate) fn run(
+    database: Database,
+    operation: Operation,
+    request: &Request,
+) -> Result<Reply, Box<dyn Error>> {
+    match database {
+        Database::Postgres => Ok(postgres::run(operation, request)?),
+    }
+}

@@ -1,0 +1,129 @@
+//! What the daemon tells an agent, from both ends.
+//!
+//! The supervisor and the first sweep do not add [`environment`]. So `monitor`, `demote` and `stop`
+//! have only the parameters, the node and the limit.
+
+use core::fmt;
+use core::net::IpAddr;
+use std::path::Path;
+use std::time::{Duration, Instant};
+use std::{env, fs};
+
+use crate::settings::database::address;
+use crate::settings::key::{KeyError, KeyFile};
+use crate::settings::model::database::parameter;
+use crate::settings::{Group, Service, Settings};
+
+const SERVERS: &str = "LIFESIGN_SERVERS";
+const ADDRESSES: &str = "LIFESIGN_ADDRESSES";
+const KEY_FILE: &str = "LIFESIGN_KEY_FILE";
+
+/// Returns the variables that describe the cluster to the built-in agent of `group`.
+pub(crate) fn environment(settings: &Settings, group: &Group) -> Vec<(String, String)> {
+    let Some((_, parameters)) = group.promotable().and_then(Service::database) else {
+        return Vec::new();
+    };
+    let servers = settings.members().filter(|(id, _)| group.prefer.contains(id)).map(|node| {
+        let address = address(parameters, &settings.links, node);
+        format!("{}={}", node.1, address.map(|it| it.to_string()).unwrap_or_default())
+    });
+    let addresses = group.addresses.iter().map(|address| address.ip.to_string());
+    vec![
+        (SERVERS.to_owned(), servers.collect::<Vec<_>>().join(" ")),
+        (ADDRESSES.to_owned(), addresses.collect::<Vec<_>>().join(" ")),
+        (KEY_FILE.to_owned(), settings.key_file.display().to_string()),
+    ]
+}
+
+/// The circumstances of one command.
+#[derive(Debug)]
+pub(crate) struct Request {
+    parameters: Vec<String>,
+    /// The name of this server.
+    pub(super) node: String,
+    began: Instant,
+}
+
+impl Request {
+    pub(crate) fn new(parameters: Vec<String>) -> Result<Self, RequestError> {
+        Ok(Self { parameters, node: variable("LIFESIGN_NODE")?, began: Instant::now() })
+    }
+
+    /// Returns the value of a parameter on this server.
+    pub(super) fn parameter(&self, name: &str) -> Option<&str> {
+        parameter(&self.parameters, name, &self.node)
+    }
+
+    /// Returns when `percent` of the command's limit have passed. Not for `follow`.
+    pub(super) fn deadline(&self, percent: u32) -> Instant {
+        let limit = env::var("OCF_RESKEY_CRM_meta_timeout").ok().and_then(|it| it.parse().ok());
+        self.began + Duration::from_millis(limit.unwrap_or(10_000)) * percent / 100
+    }
+
+    /// Returns the server to `follow`.
+    pub(super) fn promoted(&self) -> Result<String, RequestError> {
+        variable("LIFESIGN_PROMOTED")
+    }
+
+    /// Returns the servers that `wait_for` or `caught_up` is about.
+    pub(super) fn replicas(&self) -> Result<Vec<String>, RequestError> {
+        Ok(variable("LIFESIGN_REPLICAS")?.split_whitespace().map(str::to_owned).collect())
+    }
+
+    /// Returns the servers of the group that have an address, this one included.
+    pub(super) fn servers(&self) -> Result<Vec<(String, IpAddr)>, RequestError> {
+        let read = |word: &str| {
+            let (name, address) = word.split_once('=')?;
+            Some((name.to_owned(), address.parse().ok()?))
+        };
+        Ok(variable(SERVERS)?.split_whitespace().filter_map(read).collect())
+    }
+
+    pub(super) fn address_of(&self, node: &str) -> Result<IpAddr, RequestError> {
+        let found = self.servers()?.into_iter().find(|(name, _)| name == node);
+        found.map(|(_, address)| address).ok_or_else(|| RequestError::NoAddress(node.to_owned()))
+    }
+
+    /// Returns the service addresses of the group.
+    pub(super) fn service_addresses(&self) -> Result<Vec<IpAddr>, RequestError> {
+        Ok(variable(ADDRESSES)?.split_whitespace().filter_map(|it| it.parse().ok()).collect())
+    }
+
+    /// Returns a password for each key of the cluster, first that of the key in use. During a
+    /// rotation, another server's first one may be any of them.
+    pub(super) fn passwords(&self, purpose: &str) -> Result<Vec<String>, RequestError> {
+        let file = KeyFile::load(Path::new(&variable(KEY_FILE)?)).map_err(RequestError::Key)?;
+        Ok(file.passwords(purpose))
+    }
+
+    /// Shows in `lifesign status` how far `follow` has come.
+    pub(super) fn progress(&self, line: &str) {
+        if let Some(path) = env::var_os("LIFESIGN_PROGRESS") {
+            let _only_for_people = fs::write(path, format!("{line}\n"));
+        }
+    }
+}
+
+fn variable(name: &'static str) -> Result<String, RequestError> {
+    env::var(name).map_err(|_| RequestError::Unset(name))
+}
+
+/// What an agent has not been told.
+#[derive(Debug)]
+pub(crate) enum RequestError {
+    Unset(&'static str),
+    NoAddress(String),
+    Key(KeyError),
+}
+
+impl fmt::Display for RequestError {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Unset(name) => write!(formatter, "the environment variable {name} is not set"),
+            Self::NoAddress(node) => write!(formatter, "{node} has no `address` in `parameters`"),
+            Self::Key(error) => error.fmt(formatter),
+        }
+    }
+}
+
+impl core::error::Error for RequestError {}

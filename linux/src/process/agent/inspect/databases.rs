@@ -1,0 +1,30 @@
+//! What the built-in agents for replicated data find wrong with this machine.
+
+use lifesign_core::node::NodeId;
+
+use super::Inspector;
+use super::units::PATIENCE;
+use crate::process::agent::{child, database};
+use crate::settings::Settings;
+use crate::settings::model::database::Operation;
+
+/// The most bytes of an answer.
+const MOST_BYTES: usize = 16 * 1024;
+
+impl Inspector {
+    /// Nothing here is a mistake: a server with a broken database still has to vote.
+    pub(super) fn look_at_databases(&mut self, settings: &Settings, me: NodeId) {
+        for group in settings.groups.iter().filter(|group| group.prefer.contains(&me)) {
+            let Some(service) = group.promotable() else { continue };
+            let Some((agent, parameters)) = service.database() else { continue };
+            let words = agent.command(Operation::Check, parameters);
+            let words: Vec<&str> = words.iter().map(String::as_str).collect();
+            let mut environment = database::environment(settings, group);
+            environment.push(("LIFESIGN_NODE".to_owned(), settings.name_of(me)));
+            let text = child::ask(&words, &environment, b"", PATIENCE, MOST_BYTES)
+                .map_or_else(|why| format!("{agent} is not checked: {why}"), |it| it.text);
+            let name = format!("{}/{}", group.name, service.name);
+            self.advice.extend(text.lines().map(|line| format!("{name}: {line}")));
+        }
+    }
+}

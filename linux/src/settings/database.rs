@@ -1,0 +1,142 @@
+//! A service with a built-in agent for replicated data.
+
+use core::net::IpAddr;
+
+use lifesign_core::node::NodeId;
+use toml::Spanned;
+
+use super::members::Members;
+use super::mistake::Mistakes;
+use super::model::Replica;
+use super::model::agent::Convention;
+use super::model::database::{ADDRESS, Database, Form, Operation, parameter};
+use super::model::replication::{Commands, Replication};
+use super::table::{Misfit, Table, parsed_of};
+use super::{Link, Service, agent, own, replica, value};
+
+/// The keys whose work the agent does.
+const COMMANDS: [&str; 10] = [
+    "start",
+    "stop",
+    "monitor",
+    "promote",
+    "demote",
+    "follow",
+    "score",
+    "copy",
+    "wait_for",
+    "caught_up",
+];
+
+/// Gives `service`, which has been read from `table`, the commands of `database`.
+pub(super) fn read(
+    table: &mut Table<'_>,
+    database: Database,
+    service: &mut Service,
+    members: &Members,
+    mistakes: &mut Mistakes,
+) {
+    let what = format!("a service with {database}");
+    let span = table.value("agent").map(Spanned::span).unwrap_or_default();
+    for key in COMMANDS {
+        table.refuse(key, &what, "the agent does this: leave out one of the two", mistakes);
+    }
+    for key in ["arguments", "check_level", "restarts"] {
+        table.refuse(key, &what, "leave it out", mistakes);
+    }
+    if !table.boolean("promotable", true, mistakes) {
+        mistakes.add(span, format!("{database} is always promotable")).hint("leave the key out");
+    }
+    let parameters = read_parameters(table, database, members, mistakes);
+    let command = |operation| database.command(operation, &parameters);
+    service.convention = Convention::Ocf;
+    service.restarts = 0;
+    service.start = command(Operation::Promote);
+    service.stop = command(Operation::Demote);
+    service.monitor = Some(command(Operation::Monitor));
+    service.replica = Some(Replica {
+        start: command(Operation::Start),
+        stop: command(Operation::Stop),
+        follow: Some(command(Operation::Follow)),
+        score: Some(command(Operation::Score)),
+    });
+    let commands = Commands {
+        copy: Some(command(Operation::Copy)),
+        wait_for: database.description().is_synchronous.then(|| command(Operation::WaitFor)),
+        caught_up: Some(command(Operation::CaughtUp)),
+    };
+    let limits = replica::read_limits(table, mistakes);
+    service.set_replication(&Replication { commands, limits });
+}
+
+fn read_parameters(
+    table: &mut Table<'_>,
+    database: Database,
+    members: &Members,
+    mistakes: &mut Mistakes,
+) -> Vec<String> {
+    let forms = database.description().parameters;
+    let known: Vec<_> = forms.iter().map(|(name, _)| (*name, true)).collect();
+    let parameters = own::read_parameters(table, (&database.word(), &known), members, mistakes);
+    for (name, form) in forms {
+        for given in parameters.iter().filter(|it| it.name.split('.').next() == Some(name)) {
+            let text = Spanned::new(given.span.clone(), given.value.as_str());
+            parsed_of(&text, name, mistakes, |text| check_form(*form, text));
+        }
+    }
+    let mut words: Vec<_> =
+        parameters.iter().map(|it| format!("{}={}", it.name, it.value)).collect();
+    words.sort_unstable();
+    words
+}
+
+fn check_form(form: Form, text: &str) -> Result<(), Misfit> {
+    match form {
+        Form::Address => value::host(text).map(drop),
+        Form::Path => value::path(text).map(drop),
+        Form::Name if agent::is_file_name(text) => Ok(()),
+        Form::Name => Err(Misfit::new("this is no name", "use letters, digits and `_.+-`")),
+    }
+}
+
+/// Returns the address at which the other replicas reach the one on a node.
+pub(crate) fn address(
+    parameters: &[String],
+    links: &[Link],
+    (node, name): (NodeId, &str),
+) -> Option<IpAddr> {
+    let given = parameter(parameters, ADDRESS, name).and_then(|text| text.parse().ok());
+    given.or_else(|| links.iter().find_map(|link| link.udp()?.address(node)))
+}
+
+/// Notes what the agent of `service` has not been told about one of the nodes `prefer`.
+pub(super) fn check_nodes(
+    group: &Table<'_>,
+    service: &Service,
+    (members, prefer): (&Members, &[NodeId]),
+    mistakes: &mut Mistakes,
+) {
+    let Some((database, parameters)) = service.database() else { return };
+    let nodes = || members.node_ids().filter(|(id, _)| prefer.contains(id));
+    for (key, example) in database.description().required {
+        if nodes().any(|(_, name)| parameter(parameters, key, name).is_none()) {
+            mistakes
+                .add(group.span(), format!("{database} needs the parameter `{key}` on each node"))
+                .hint(format!("add `parameters = {{ {key} = {example:?} }}`"));
+        }
+    }
+    if database.description().parameters.iter().all(|(name, _)| *name != ADDRESS) {
+        return;
+    }
+    let mut taken = Vec::new();
+    for node @ (_, name) in nodes() {
+        let Some(own) = address(parameters, &members.links, node).filter(|it| !taken.contains(it))
+        else {
+            mistakes
+                .add(group.span(), format!("{database} needs an IP address that only {name} has"))
+                .hint(format!("write `parameters.address = {{ {name} = \"10.0.0.1\", .. }}`"));
+            return;
+        };
+        taken.push(own);
+    }
+}
