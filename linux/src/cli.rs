@@ -92,6 +92,7 @@ pub fn main() -> ExitCode {
         Command::Dongle(command) => dongle::main(command),
         Command::Fence(command) => fence::main(&command),
         Command::Post { address } => post(&webhook::completed(address)),
+        Command::InTurn(args) => agent::in_turn(&args),
         Command::RunAs(args) => agent::run_as(&args),
         Command::Agent(args) => agent::main(&args),
         Command::Replica(args) => agent::replica(args),

@@ -10,6 +10,7 @@
 //! | [`webhook`] | posts a notice by HTTP |
 
 pub mod agent;
+pub(crate) mod custody;
 pub mod executor;
 mod output;
 pub mod probe;

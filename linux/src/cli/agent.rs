@@ -1,14 +1,15 @@
-//! `lifesign agent`, `replica`, `stop-unit` and `run-as`: what the daemon's executor runs.
+//! `lifesign agent`, `replica`, `stop-unit`, `in-turn` and `run-as`: what the daemon's executor runs.
 
 use std::env;
 use std::process::ExitCode;
 
 use lifesign_core::group::Token;
 
-use super::grammar::agent::{AgentArgs, ReplicaArgs, RunAsArgs, UnitArgs};
+use super::grammar::agent::{AgentArgs, ReplicaArgs, InTurnArgs, RunAsArgs, UnitArgs};
 use super::{fail, print_text};
 use crate::process::agent::database::{self, Reply, Request};
-use crate::process::agent::{own, unit};
+use crate::process::agent::{ocf, own, unit};
+use crate::process::custody;
 use crate::process::executor::identity;
 use crate::system::error_text;
 
@@ -52,4 +53,12 @@ pub(super) fn stop_unit(args: &UnitArgs) -> ExitCode {
 /// Runs a program as a user; returns only if it does not run.
 pub(super) fn run_as(RunAsArgs { user, command }: &RunAsArgs) -> ExitCode {
     fail(&format!("run as {user}: {}", error_text(&identity::run_as(user, command))))
+}
+
+/// Runs a command of a replica in its turn.
+pub(super) fn in_turn(InTurnArgs { kill, stem, command }: &InTurnArgs) -> ExitCode {
+    custody::run(stem, *kill, command).unwrap_or_else(|error| {
+        let failure = fail(&format!("not started: {}", error_text(&error)));
+        u8::try_from(ocf::NOT_INSTALLED).map_or(failure, ExitCode::from)
+    })
 }

@@ -309,6 +309,9 @@ pub(super) enum Command {
     /// Run a program as another user, as the daemon does for checks and hooks with `user`
     #[command(hide = true, after_help = agent::RUN_AS_EXAMPLE)]
     RunAs(agent::RunAsArgs),
+    /// Run a command of a replica after the one before it has ended, as the daemon does
+    #[command(hide = true, after_help = agent::IN_TURN_EXAMPLE)]
+    InTurn(agent::InTurnArgs),
     /// Print a completion script for a shell
     #[command(after_help = COMPLETIONS_EXAMPLE)]
     Completions {

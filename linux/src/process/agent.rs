@@ -88,12 +88,10 @@ impl Places {
                 if let Some(program) = there.or_else(|| programs.first()) {
                     agent.equip(service, &group.name, program, self);
                 }
-                if service.replica.is_some() {
-                    let replication = service.replication();
-                    service.environment.extend(pacemaker::environment(&settings.state_dir));
-                    service.set_replication(&replication);
-                }
                 service.agent = Some(agent);
+            }
+            for service in group.services.iter_mut().filter(|it| it.replica.is_some()) {
+                promotable::settle(service, &settings.state_dir);
             }
         }
     }
@@ -172,6 +170,7 @@ pub fn command(service: &Service, action: Action, call: &Call<'_>) -> Option<Com
     environment.extend(own.map(|(name, value)| (name.to_owned(), value)));
     if service.replica.is_some() {
         promotable::adapt(&mut environment, action, call.node);
+        environment.extend(promotable::in_turn(service, call).filter(|_| action.is_change()));
     }
     Some(Command {
         arguments: arguments.clone(),

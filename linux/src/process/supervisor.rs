@@ -31,6 +31,7 @@ pub use self::farewell::{Way, way, ways};
 use self::overdue::{Ends, Overdue};
 use self::update::{Untold, Update};
 use crate::net::address::TakeDown;
+use crate::process::agent::promotable::{self, Task};
 use crate::process::agent::{self, Action, Call};
 use crate::process::executor::message::{Command, Outcome, Reply, Request};
 use crate::process::executor::{self, Executor, GRACE, MESSAGE_LEN_MAX, Started};
@@ -365,21 +366,31 @@ struct Stopping<'a> {
 impl Stopping<'_> {
     /// Stops a service like the daemon would, and returns whether it has stopped; `was_missing`
     /// says that it has never run here, as its program was not here.
-    fn stop(
-        &mut self,
-        group: &Group,
-        (service, was_missing): (&Service, bool),
-        token: Token,
-    ) -> bool {
+    fn stop(&mut self, group: &Group, service: (&Service, bool), token: Token) -> bool {
         if self.id == 0 {
             // The daemon may have died while it was starting something.
             let _cancelled = self.executor.submit(&Request::CancelAll);
         }
+        let mut ways = [None, Some(Task::Stop), Some(Task::Kill)].into_iter();
+        ways.any(|force| self.stop_by(force, group, service, token))
+    }
+
+    /// Tries one way to stop a service. Only a replica has commands for `force`.
+    fn stop_by(
+        &mut self,
+        force: Option<Task>,
+        group: &Group,
+        (service, was_missing): (&Service, bool),
+        token: Token,
+    ) -> bool {
         let began = clock::now();
         let mut is_done = |action| {
             let limit = agent::limit(service, action, clock::now().since(began));
             let call = Call { group: &group.name, node: self.node, token, limit };
-            let command = agent::command(service, action, &call);
+            let command = match force.filter(|_| action == Action::Stop) {
+                Some(task) => promotable::command(service, task, &call),
+                None => agent::command(service, action, &call),
+            };
             let answer = command.and_then(|command| self.run(command));
             answer.is_some_and(|(outcome, output)| {
                 let judgement = agent::judge(service, action, (&outcome, &output));

@@ -91,6 +91,23 @@ pub(crate) fn start_as(command: &mut Command, (user, group): (Uid, Gid), groups:
     }
 }
 
+/// Makes `command` write its line of `/proc/self/stat` to `list`, if it can, before its program
+/// runs.
+pub(crate) fn start_listed(command: &mut Command, list: OwnedFd) {
+    use nix::fcntl::{OFlag, open};
+    let write = move || {
+        let mut line = [0; 2048];
+        let _unlisted = open(c"/proc/self/stat", OFlag::O_RDONLY, nix::sys::stat::Mode::empty())
+            .and_then(|stat| nix::unistd::read(stat, &mut line))
+            .and_then(|len| nix::unistd::write(&list, &line[..len]));
+        Ok(())
+    };
+    // SAFETY: between fork and exec the closure makes system calls only.
+    unsafe {
+        command.pre_exec(write);
+    }
+}
+
 /// Raises the loopback adapter of the caller's network namespace.
 ///
 /// # Errors
@@ -320,6 +337,15 @@ pub(crate) fn open_process(process: Pid) -> io::Result<OwnedFd> {
     let number = RawFd::try_from(number).map_err(io::Error::other)?;
     // SAFETY: the kernel has just returned this descriptor, and nobody else knows of it.
     Ok(unsafe { OwnedFd::from_raw_fd(number) })
+}
+
+/// Sends a signal to the process whose folder in `/proc` is open.
+pub(crate) fn signal_process(process: BorrowedFd<'_>, signal: Signal) -> Result<(), Errno> {
+    let (process, info) = (process.as_raw_fd(), core::ptr::null::<libc::siginfo_t>());
+    // SAFETY: the call takes integers and a null pointer, and touches no memory of ours.
+    let outcome =
+        unsafe { libc::syscall(libc::SYS_pidfd_send_signal, process, signal as i32, info, 0) };
+    Errno::result(outcome).map(drop)
 }
 
 /// Returns whether the process may lock `len` bytes of memory, without making any of it resident.

@@ -63,3 +63,19 @@ pub(in crate::cli) struct ReplicaArgs {
     #[arg(value_name = "NAME=VALUE")]
     pub(in crate::cli) parameters: Vec<String>,
 }
+
+pub(in crate::cli) const IN_TURN_EXAMPLE: &str = "\
+Example:
+  lifesign in-turn /var/lib/lifesign/alpha.db -- /usr/local/sbin/db start";
+
+#[derive(Debug, Args)]
+pub(in crate::cli) struct InTurnArgs {
+    /// First kill all processes that earlier commands have left running
+    #[arg(long)]
+    pub(in crate::cli) kill: bool,
+    /// The path of the files that list the replica's processes, without their endings
+    pub(in crate::cli) stem: std::path::PathBuf,
+    /// The program and its arguments
+    #[arg(required = true, last = true)]
+    pub(in crate::cli) command: Vec<String>,
+}

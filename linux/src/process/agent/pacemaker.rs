@@ -1,5 +1,6 @@
 //! What promotable OCF agents expect of Pacemaker: variables that describe a clone, and tools that
-//! say where it is promoted. One script stands for all of these tools, and keeps nothing.
+//! say where it is promoted. One script stands for all of these tools. It keeps only the agent's
+//! promotion score: one that is negative or was deleted is a veto.
 
 use std::path::Path;
 use std::{fs, io};
@@ -9,7 +10,9 @@ use crate::system::error_text;
 use crate::system::persist::{with_ending, write_new};
 
 const SCRIPT: &str = include_str!("pacemaker.sh");
-const TOOLS: [&str; 4] = ["crm_master", "crm_attribute", "crm_mon", "cibadmin"];
+const TOOLS: [&str; 5] = ["crm_master", "crm_attribute", "crm_mon", "cibadmin", UNLESS_VETOED];
+/// Runs its arguments, or fails while the agent vetoes a promotion.
+const UNLESS_VETOED: &str = "unless_vetoed";
 /// Where they are in the state directory: programs in /run may not be executed.
 const FOLDER: &str = "tools";
 
@@ -31,6 +34,15 @@ pub(super) fn environment(state_dir: &Path) -> Vec<(String, String)> {
     let places = [("HA_SBIN_DIR", &*tools), ("PATH", &path), ("SHELL", "/bin/bash")];
     let places = places.map(|(name, value)| (name.to_owned(), value.to_owned()));
     clone.map(meta).into_iter().chain(places).collect()
+}
+
+/// Makes the command `copy` fail while the agent vetoes a promotion.
+pub(super) fn obey_veto(copy: &mut Option<Vec<String>>, state_dir: &Path) {
+    let tool = state_dir.join(FOLDER).join(UNLESS_VETOED).display().to_string();
+    let words = copy.get_or_insert_with(|| ["echo", "unnamed"].map(str::to_owned).into());
+    if words.first() != Some(&tool) {
+        words.insert(0, tool);
+    }
 }
 
 /// Returns the variable in which agents find one of Pacemaker's meta-attributes.

@@ -4,14 +4,39 @@
 //! So guards, the watchdog and the supervisor need not know the difference. Everything else is a
 //! [`Task`] of the replica.
 
+use std::path::{self, Path};
+
 pub(crate) use lifesign_node::replica::{Found, Task};
 
 use super::convention::Judgement;
-use super::{Action, Call, ocf, pacemaker};
+use super::{Action, Call, Kind, ocf, pacemaker};
+use crate::process::custody;
 use crate::process::executor::message::{Command, Outcome};
 use crate::settings::Service;
 use crate::settings::invocation::Invocation;
 use crate::settings::model::replication::Replication;
+
+/// The entry of a service's environment that has the state directory. No program sees it.
+const STATE_DIR: &str = "=state_dir";
+
+/// Tells a promotable service where this machine keeps its state.
+pub(super) fn settle(service: &mut Service, state_dir: &Path) {
+    let state_dir = path::absolute(state_dir).unwrap_or_else(|_| state_dir.to_owned());
+    let mut replication = service.replication();
+    if service.agent.as_ref().is_some_and(|agent| matches!(agent.kind, Kind::Ocf { .. })) {
+        service.environment.extend(pacemaker::environment(&state_dir));
+        pacemaker::obey_veto(&mut replication.commands.copy, &state_dir);
+    }
+    service.environment.retain(|(name, _)| name != STATE_DIR);
+    service.environment.push((STATE_DIR.to_owned(), state_dir.display().to_string()));
+    service.set_replication(&replication);
+}
+
+/// Returns the entry of its environment that makes a command wait for its turn.
+pub(super) fn in_turn(service: &Service, call: &Call<'_>) -> Option<(String, String)> {
+    let (_, state_dir) = service.environment.iter().find(|(name, _)| name == STATE_DIR)?;
+    Some((custody::IN_TURN.to_owned(), format!("{state_dir}/{}.{}", call.node, call.group)))
+}
 
 /// Returns what the monitor of a promotable service has found.
 pub(crate) const fn found(outcome: &Outcome) -> Found {
@@ -51,7 +76,11 @@ pub(crate) fn command(service: &Service, task: Task, call: &Call<'_>) -> Option<
     if task == Task::Follow {
         command.limit_us = limits.follow.map_or(u64::MAX, |limit| limit.as_micros());
     }
-    name_action(&mut command.environment, task.word());
+    if task == Task::Kill {
+        command.environment.push((custody::KILL.to_owned(), String::new()));
+    }
+    let told = if task == Task::Kill { Task::Stop } else { task };
+    name_action(&mut command.environment, told.word());
     Some(command)
 }
 

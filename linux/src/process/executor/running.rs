@@ -17,6 +17,7 @@ use super::super::output::plain;
 use super::message::{Command, Outcome};
 use super::secret::{self, Veil};
 use super::{INPUT_LEN_MAX, OUTPUT_LEN_MAX, PATH};
+use crate::process::custody;
 use crate::system::sys;
 
 /// A command that has been started and has not been reported yet.
@@ -73,8 +74,11 @@ impl Running {
     /// Why it was not started.
     pub(super) fn start(command: &Command, now: Instant) -> io::Result<Self> {
         let told = secret::read(command)?;
-        let (program, arguments) = told
-            .words
+        let wrapped = custody::wrap(&told.words, &command.environment);
+        // The wrapper kills its command after one grace.
+        let grace = Duration::from_micros(command.grace_us).times(1 + u64::from(wrapped.is_some()));
+        let words = wrapped.unwrap_or(told.words);
+        let (program, arguments) = words
             .split_first()
             .ok_or_else(|| io::Error::new(io::ErrorKind::InvalidInput, "no program named"))?;
         let (output, writer) = io::pipe()?;
@@ -111,7 +115,7 @@ impl Running {
             tail_len_max: tail_len_max.min(OUTPUT_LEN_MAX),
             veil: told.veil,
             ends_all: command.stays || command.ends_all,
-            grace: Duration::from_micros(command.grace_us),
+            grace,
             started: now,
             stage: Stage::Free { until: now + limit },
         })
@@ -240,7 +244,8 @@ pub(crate) fn bare<S: AsRef<OsStr>>(
 ) -> process::Command {
     let mut command = process::Command::new(program);
     command.args(arguments).env_clear().env("PATH", PATH).env("LC_ALL", "C");
-    command.envs(environment.iter().map(|(name, value)| (name, value)));
+    let variables = environment.iter().filter(|(name, _)| !name.starts_with('='));
+    command.envs(variables.map(|(name, value)| (name, value)));
     command.current_dir("/").process_group(0);
     sys::start_with_default_signals(&mut command);
     command
