@@ -3,6 +3,7 @@
 //! | module | what it is |
 //! |---|---|
 //! | [`executor`] | runs commands and writes files for the daemon |
+//! | `custody` | runs the commands of a replica in turn, and kills one that hangs |
 //! | [`supervisor`] | outlives a killed daemon and cleans up behind it |
 //! | [`watchdog`] | feeds the device that resets a machine on which services do not stop in time |
 //! | [`agent`] | service and fence agents: their command lines, and what their exit codes mean |

@@ -5,7 +5,7 @@ use std::process::ExitCode;
 
 use lifesign_core::group::Token;
 
-use super::grammar::agent::{AgentArgs, ReplicaArgs, InTurnArgs, RunAsArgs, UnitArgs};
+use super::grammar::agent::{AgentArgs, InTurnArgs, ReplicaArgs, RunAsArgs, UnitArgs};
 use super::{fail, print_text};
 use crate::process::agent::database::{self, Reply, Request};
 use crate::process::agent::{ocf, own, unit};

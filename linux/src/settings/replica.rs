@@ -1,5 +1,7 @@
 //! The keys of a service that runs on every server and is promoted where its group is.
 
+mod refused;
+
 use std::mem::replace;
 
 use lifesign_core::node::NodeId;
@@ -8,15 +10,12 @@ use toml::Spanned;
 use super::members::Members;
 use super::mistake::Mistakes;
 use super::model::Replica;
-use super::model::agent::{Agent, Convention, Kind};
+use super::model::agent::{Agent, Convention};
 use super::model::replication::{Commands, Limits, Replication};
 use super::resources::read_command;
 use super::table::Table;
 use super::{Service, database, value};
 
-/// Agents that keep in Pacemaker's database which replica has all data. Without it they could
-/// promote one that has not.
-const NEED_PACEMAKER: [&str; 6] = ["pgsql", "pgsqlms", "mysql", "mariadb", "galera", "db2"];
 /// What an agent does by itself.
 const COMMANDS: [&str; 3] = ["promote", "demote", "follow"];
 
@@ -56,7 +55,7 @@ pub(super) fn read(
         replica.follow = follow;
     }
     if let Some(agent) = agent {
-        check_agent(agent, mistakes);
+        refused::check_agent(agent, mistakes);
     }
     service.convention = Convention::Ocf;
     service.restarts = 0;
@@ -80,20 +79,6 @@ pub(super) fn read_limits(table: &mut Table<'_>, mistakes: &mut Mistakes) -> Lim
     let [follow, lag] = ["follow_limit", "lag_limit"]
         .map(|key| table.parsed(key, mistakes, value::span).map(Spanned::into_inner));
     Limits { follow, lag: lag.unwrap_or_else(|| Limits::default().lag) }
-}
-
-fn check_agent(agent: &Agent, mistakes: &mut Mistakes) {
-    let why = match &agent.kind {
-        Kind::Ocf { name, .. } if NEED_PACEMAKER.contains(&name.as_str()) => {
-            "it keeps the state of its replicas in Pacemaker"
-        }
-        Kind::Ocf { .. } => return,
-        _ => "only agents of kind `ocf` have two roles",
-    };
-    mistakes
-        .add(agent.span.clone(), format!("{} cannot be promoted", agent.kind))
-        .label(why)
-        .hint("write `start`, `stop`, `monitor`, `promote` and `demote` in place of `agent`");
 }
 
 /// Notes if a group cannot have the promotable ones among its `services`.

@@ -94,10 +94,9 @@ pub(crate) fn start_as(command: &mut Command, (user, group): (Uid, Gid), groups:
 /// Makes `command` write its line of `/proc/self/stat` to `list`, if it can, before its program
 /// runs.
 pub(crate) fn start_listed(command: &mut Command, list: OwnedFd) {
-    use nix::fcntl::{OFlag, open};
     let write = move || {
         let mut line = [0; 2048];
-        let _unlisted = open(c"/proc/self/stat", OFlag::O_RDONLY, nix::sys::stat::Mode::empty())
+        let _unlisted = open(c"/proc/self/stat", OFlag::O_RDONLY, Mode::empty())
             .and_then(|stat| nix::unistd::read(stat, &mut line))
             .and_then(|len| nix::unistd::write(&list, &line[..len]));
         Ok(())

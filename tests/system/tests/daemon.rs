@@ -5,6 +5,7 @@ mod agents;
 mod agreement;
 mod clients;
 mod connections;
+mod custody;
 mod database;
 mod decision_thread;
 mod drill;

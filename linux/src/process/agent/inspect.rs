@@ -20,7 +20,7 @@ use nix::unistd::{AccessFlags, access};
 
 use self::units::PATIENCE;
 use super::metadata::Metadata;
-use super::{Agent, Kind, Parameter};
+use super::{Agent, Kind, Parameter, pacemaker};
 use crate::settings::fence::is_secret;
 use crate::settings::mistake::{Mistakes, did_you_mean};
 use crate::settings::{Service, Settings};
@@ -122,6 +122,13 @@ impl Inspector {
             Kind::Ocf { .. } => {
                 if self.is_there(&agent.subject(), program) {
                     self.ask_agent(agent, service, program, name);
+                    if service.replica.is_some() && pacemaker::shares_attributes(program) {
+                        self.advice.push(format!(
+                            "{name}: {} seems to ask Pacemaker about other nodes, which fails; \
+                             only a promotion score for its own node is obeyed",
+                            agent.kind
+                        ));
+                    }
                 }
             }
             Kind::Lifesign(own) => {

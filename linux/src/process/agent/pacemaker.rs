@@ -45,6 +45,15 @@ pub(super) fn obey_veto(copy: &mut Option<Vec<String>>, state_dir: &Path) {
     }
 }
 
+/// Returns whether the script at `path` names tools by which its instances talk to each other.
+pub(super) fn shares_attributes(path: &str) -> bool {
+    let text = fs::read_to_string(path).unwrap_or_default();
+    let mut code = text.lines().filter(|line| !line.trim_start().starts_with('#'));
+    code.any(|line| {
+        ["attrd_updater", "crm_resource", "crm_node"].iter().any(|it| line.contains(it))
+    })
+}
+
 /// Returns the variable in which agents find one of Pacemaker's meta-attributes.
 pub(super) fn meta((name, value): (&str, &str)) -> (String, String) {
     (format!("OCF_RESKEY_CRM_meta_{name}"), value.to_owned())
@@ -71,4 +80,40 @@ pub(super) fn install(state_dir: &Path, node: &str) -> Result<(), String> {
             format!("write {}: {}; promotable agents call it", path.display(), error_text(&error))
         })
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use std::process::Command;
+
+    use super::*;
+    use crate::settings::tests::Folder;
+
+    #[test]
+    fn a_negative_or_deleted_promotion_score_is_a_veto() {
+        let folder = Folder::new("veto");
+        install(&folder.path, "alpha").unwrap();
+        let run = |node: &str, line: &str| {
+            // Another thread's child may still have the script open, which forbids to execute it.
+            let mut shell = Command::new("/bin/sh");
+            shell.current_dir(&folder.path).env("LIFESIGN_NODE", node);
+            shell.args(format!("{FOLDER}/{line}").split(' ')).output().unwrap()
+        };
+        for (line, is_allowed) in [
+            ("crm_master -G", true),
+            ("crm_master -Q -l reboot -v -INFINITY", false),
+            ("crm_master -N beta -v 5", false),
+            ("crm_master -N ALPHA -v 0", true),
+            ("crm_master -QD", false),
+            ("crm_attribute -p -v10", true),
+            ("crm_attribute --name other --update=-1", true),
+            ("crm_attribute --name=master-db --update=-1", false),
+            ("crm_attribute --promotion --update 7", true),
+        ] {
+            run("alpha", line);
+            assert_eq!(run("alpha", "unless_vetoed true").status.success(), is_allowed, "{line}");
+            assert!(run("beta", "unless_vetoed true").status.success(), "{line}");
+        }
+        assert_eq!(run("alpha", "crm_master -G --quiet").stdout, b"7\n");
+    }
 }

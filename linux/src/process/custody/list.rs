@@ -19,7 +19,7 @@ impl List {
     pub(super) fn lock(path: &Path) -> io::Result<Self> {
         let mut options = File::options();
         options.read(true).write(true).create(true).mode(0o600);
-        let file = options.custom_flags(nix::libc::O_NOFOLLOW).open(path)?;
+        let file = options.custom_flags(libc::O_NOFOLLOW).open(path)?;
         file.lock()?;
         Ok(Self { file, boot: fs::read_to_string("/proc/sys/kernel/random/boot_id")? })
     }
