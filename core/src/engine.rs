@@ -26,6 +26,7 @@ mod colocation;
 mod consent;
 mod event;
 mod feasibility;
+mod floors;
 mod founding;
 mod frames;
 mod group;
@@ -43,6 +44,7 @@ mod turns;
 pub use admin::CommandRefusal;
 pub use event::{Condition, Event};
 pub use feasibility::ChangeObstacle;
+pub use floors::{FloorInput, FloorSnapshot, GroupFloor, Replicated, Right};
 pub use frames::Transmit;
 pub use group::Group;
 pub use obstacle::Obstacle;
@@ -62,7 +64,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::auth::Keyring;
 use crate::config::{Config, Timing};
-use crate::frame::{Body, MAX_ECHOES, Want};
+use crate::frame::{Body, MAX_ECHOES, Tail, Want};
 use crate::group::{GroupConfig, GroupId, GroupSet, MAX_GROUPS, Reason, Role, Token};
 use crate::member::{AcceptedFrame, Identity, Member, Names, Rejected, Spans};
 use crate::node::{BootId, LinkId, MAX_LINKS, MAX_MEMBERS, NodeId, NodeSet};
@@ -110,6 +112,8 @@ pub struct Engine<
     settings: settings::Settings<MEMBERS, GROUPS, LINKS>,
     #[serde(skip)]
     terms: terms::TermsState,
+    #[serde(skip)]
+    floors: floors::GroupFloors<GROUPS>,
 }
 
 /// A server that was fenced.
@@ -160,6 +164,7 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
             is_impaired: false,
             settings: settings::Settings::default(),
             terms: terms::TermsState::default(),
+            floors: floors::GroupFloors::default(),
             order: config.decision_order(),
             config,
         };
@@ -189,7 +194,8 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
         let digest = self.unchanged_digest();
         let admits =
             |body: &Body<ECHOES, GROUPS>, _: NodeId, want: &Want| admissible(body, want, digest);
-        let heard = self.member.handle_frame(link, class, bytes, admits, self.now)?;
+        let tail = &mut Tail::default();
+        let heard = self.member.handle_extended((link, class), bytes, admits, tail, self.now)?;
         self.take_up();
         if heard.promised || heard.accepted == Accepted::Opened {
             self.schedule.record_news();
@@ -197,7 +203,7 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
         if self.member.wants_answer(&heard) {
             self.plan_answer();
         }
-        self.record_heard(heard);
+        self.record_heard(heard, tail);
         Ok(heard)
     }
 
@@ -229,6 +235,7 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
         self.renew_own_promises();
         for group in GroupId::all().take(self.groups.len()) {
             self.end_authority(group, stood_still);
+            self.end_lead(group);
         }
     }
 
@@ -395,6 +402,7 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
             state.since = now;
             state.waits_since = None;
         });
+        self.record_role(group, role);
         self.schedule.record_news();
     }
 }

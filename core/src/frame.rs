@@ -24,7 +24,8 @@
 //! Members speak it while everybody whom they hear understands it, which frames of version 1 say by
 //! [`Flags::SPEAKS_2`]. After the body come a [`SettingsMessage`] and an [`AdminMessage`], which is
 //! optional in postcard's way. A server may add its heartbeat interval and dead time, in
-//! microseconds, and its [`Bindings`](crate::change::Bindings). Readers ignore what stands between
+//! microseconds, and its [`Bindings`](crate::change::Bindings). After that, or after a zero in its
+//! place, any member may add a list of [floors](crate::floor). Readers ignore what stands between
 //! that and the tag, so there is room for more. The sender is known by its name, and others by
 //! their starts: the numbers in the frame are those that the sender uses, and receivers may have
 //! others.
@@ -47,7 +48,7 @@ mod settings;
 #[doc(hidden)]
 pub use crate::released::frame::*;
 pub use body::{Body, Echo, Flags, Phase, VoterStatus, Want};
-pub(crate) use extension::Extension;
+pub(crate) use extension::{Extension, Tail};
 pub use header::{Header, LinkClass};
 pub use settings::{MAX_SETTINGS_LEN, Progress, SettingsMessage};
 
@@ -128,7 +129,7 @@ pub fn encode<const ECHOES: usize, const GROUPS: usize, const LEN: usize>(
     buffer: &mut [u8; LEN],
 ) -> usize {
     const { assert!(frame_len_max(ECHOES, GROUPS) <= LEN, "the largest body must fit the buffer") };
-    write(header, body, (None, None, None), keyring, buffer)
+    write(header, body, (None, None), keyring, buffer)
 }
 
 /// Writes a frame as [`encode`] does, with an admin message if there is one. The buffer must have
@@ -141,7 +142,7 @@ pub fn encode_with_admin<const ECHOES: usize, const GROUPS: usize, const LEN: us
     buffer: &mut [u8; LEN],
 ) -> usize {
     const { assert!(frame_len_max(ECHOES, GROUPS) + MAX_ADMIN_LEN <= LEN, "a message fits, too") };
-    write(header, body, (None, admin, None), keyring, buffer)
+    write(header, body, (None, admin), keyring, buffer)
 }
 
 /// Writes a frame of version 2 and returns its length, or `None` if the buffer could be too small
@@ -159,13 +160,13 @@ pub fn encode_2<const SERVER: bool, const ECHOES: usize, const GROUPS: usize, co
     encode_extended::<SERVER, ECHOES, GROUPS, LEN>(
         header,
         body,
-        (settings, admin, None),
+        (settings, admin, &Tail::default()),
         keyring,
         buffer,
     )
 }
 
-/// Does what [`encode_2`] does, with an extension if the buffer has room for one.
+/// Does what [`encode_2`] does, with as much of a tail as the buffer has room for.
 pub(crate) fn encode_extended<
     const SERVER: bool,
     const ECHOES: usize,
@@ -174,28 +175,23 @@ pub(crate) fn encode_extended<
 >(
     header: &Header,
     mut body: Body<ECHOES, GROUPS>,
-    (settings, admin, extension): (&SettingsMessage, Option<&AdminMessage>, Option<Extension>),
+    (settings, admin, tail): (&SettingsMessage, Option<&AdminMessage>, &Tail),
     keyring: &Keyring,
     buffer: &mut [u8; LEN],
 ) -> Option<usize> {
     let unused = const { if SERVER { 0 } else { GROUPS * MAX_WANT_LEN + MAX_ADMIN_LEN } };
-    let room =
-        LEN.checked_sub(const { len_max(ECHOES, GROUPS, MAX_VARINT_U16) + MAX_TAIL_LEN } - unused)?;
-    let extension = extension.filter(|_| room >= extension::MAX_EXTENSION_LEN);
+    LEN.checked_sub(const { len_max(ECHOES, GROUPS, MAX_VARINT_U16) + MAX_TAIL_LEN } - unused)?;
+
     for echo in &mut body.echoes {
         echo.sequence &= u64::from(u16::MAX);
     }
-    Some(write(header, &body, (Some(settings), admin, extension), keyring, buffer))
+    Some(write(header, &body, (Some((settings, tail)), admin), keyring, buffer))
 }
 
 fn write<const ECHOES: usize, const GROUPS: usize, const LEN: usize>(
     header: &Header,
     body: &Body<ECHOES, GROUPS>,
-    (settings, admin, extension): (
-        Option<&SettingsMessage>,
-        Option<&AdminMessage>,
-        Option<Extension>,
-    ),
+    (settings, admin): (Option<(&SettingsMessage, &Tail)>, Option<&AdminMessage>),
     keyring: &Keyring,
     buffer: &mut [u8; LEN],
 ) -> usize {
@@ -205,10 +201,12 @@ fn write<const ECHOES: usize, const GROUPS: usize, const LEN: usize>(
         Header { key: keyring.signer(), ..*header }.write(version, front);
         let len = append(body, rest, 0);
         match (settings, admin) {
-            (Some(settings), admin) => {
+            (Some((settings, tail)), admin) => {
                 let len = append(settings, rest, len);
                 let len = append(&admin, rest, len);
-                extension.map_or(len, |extension| append(&extension, rest, len))
+                // A frame for a dongle with a derived key gets a second tag.
+                let room = LEN.min(MAX_FRAME_LEN).saturating_sub(MIN_FRAME_LEN + TAG_LEN);
+                tail.append(rest.get_mut(..room).unwrap_or_default(), len)
             }
             (None, Some(admin)) => append(admin, rest, len),
             (None, None) => len,
@@ -225,7 +223,7 @@ fn write<const ECHOES: usize, const GROUPS: usize, const LEN: usize>(
 
 /// Writes `value` into `buffer` behind its first `at` bytes, and returns where it ends.
 fn append<T: Serialize>(value: &T, buffer: &mut [u8], at: usize) -> usize {
-    // The assertions above ensure that everything fits, so there is no error to report.
+    // The assertions above ensure that all but a tail fits, so there is no error to report.
     let written = buffer.get_mut(at..).map(|rest| postcard::to_slice(value, rest));
     at + written.and_then(Result::ok).map_or(0, |written| written.len())
 }
@@ -280,15 +278,15 @@ pub fn read<const ECHOES: usize, const GROUPS: usize>(
     cluster: ClusterId,
     keyring: &Keyring,
 ) -> Result<Frame<ECHOES, GROUPS>, FrameError> {
-    read_extended(bytes, cluster, keyring, &mut None)
+    read_extended(bytes, cluster, keyring, &mut Tail::default())
 }
 
-/// Does what [`read`] does, and sets `extension` if the frame has one.
+/// Does what [`read`] does, and fills `tail`.
 pub(crate) fn read_extended<const ECHOES: usize, const GROUPS: usize>(
     bytes: &[u8],
     cluster: ClusterId,
     keyring: &Keyring,
-    extension: &mut Option<Extension>,
+    tail: &mut Tail,
 ) -> Result<Frame<ECHOES, GROUPS>, FrameError> {
     if bytes.len() > MAX_FRAME_LEN {
         return Err(FrameError::Length);
@@ -304,7 +302,7 @@ pub(crate) fn read_extended<const ECHOES: usize, const GROUPS: usize>(
     if body.repeats() {
         return Err(FrameError::Body);
     }
-    let (settings, admin) = messages(version, rest, extension)?;
+    let (settings, admin) = messages(version, rest, tail)?;
     Ok(Frame { header, body, settings, admin })
 }
 
@@ -325,12 +323,12 @@ pub fn peek(bytes: &[u8]) -> Result<Header, FrameError> {
 fn messages(
     version: u8,
     bytes: &[u8],
-    extension: &mut Option<Extension>,
+    tail: &mut Tail,
 ) -> Result<(Option<SettingsMessage>, Option<AdminMessage>), FrameError> {
     let (settings, admin, rest) = if version == VERSION_2 {
         let (settings, rest) = take(bytes)?;
         let (admin, later) = take::<Option<AdminMessage>>(rest)?;
-        *extension = take(later).ok().map(|(extension, _)| extension);
+        tail.read(later);
         (Some(settings), admin, &[][..])
     } else if bytes.is_empty() {
         (None, None, bytes)

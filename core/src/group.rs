@@ -266,4 +266,6 @@ pub enum Reason {
     Unready,
     /// That works again before another node has taken the group.
     Ready,
+    /// The replica on this node may lack acknowledged writes.
+    Stale,
 }

@@ -25,6 +25,7 @@
 //! | 4 | [`admin`] | what the administrator has decided for the whole cluster |
 //! | 4 | [`change`] | changing the settings of a running cluster, and whose votes count |
 //! | 4 | [`authority`] | how old the support of a quorum is, counted from sending |
+//! | 4 | [`floor`] | which replicas have all acknowledged writes |
 //! | 4 | [`reset`] | resetting a dead server by a dongle, in two steps |
 //! | 3 | [`group`] | groups of resources, and the role of this node for each |
 //! | 3 | [`quorum`] | votes, and the chain of modules that counts them |
@@ -69,6 +70,7 @@ pub mod config;
 pub mod dongle;
 pub mod engine;
 pub mod fence;
+pub mod floor;
 pub mod frame;
 pub mod group;
 pub mod member;

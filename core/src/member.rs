@@ -20,9 +20,10 @@ use serde::{Deserialize, Serialize};
 use crate::admin::AdminMessage;
 use crate::auth::Keyring;
 use crate::change::{Change, LOCK};
+use crate::floor::Floors;
 use crate::frame::{
-    self, Body, Extension, Flags, Frame, FrameError, Header, LinkClass, MAX_ECHOES,
-    SettingsMessage, VoterStatus, Want,
+    self, Body, Flags, Frame, FrameError, Header, LinkClass, MAX_ECHOES, SettingsMessage, Tail,
+    VoterStatus, Want,
 };
 use crate::group::{GroupId, MAX_GROUPS, Token};
 use crate::node::{BootId, ClusterId, LinkId, MAX_LINKS, MAX_MEMBERS, NodeId, NodeSet};
@@ -81,6 +82,8 @@ pub struct Member<
     pub(crate) steadiness: Steadiness,
     #[serde(skip)]
     pub(crate) founding: Founding,
+    #[serde(skip)]
+    pub(crate) floors: Floors<GROUPS>,
 }
 
 /// The identity of a member, and when it started.
@@ -137,6 +140,7 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
             remembers: true,
             steadiness: Steadiness::default(),
             founding: Founding::default(),
+            floors: Floors::default(),
         }
     }
 
@@ -179,19 +183,19 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
         admits: impl Fn(&Body<ECHOES, GROUPS>, NodeId, &Want) -> bool,
         now: Instant,
     ) -> Result<AcceptedFrame, Rejected> {
-        self.handle_extended((link, class), bytes, admits, &mut None, now)
+        self.handle_extended((link, class), bytes, admits, &mut Tail::default(), now)
     }
 
-    /// Does what [`handle_frame`](Self::handle_frame) does, and sets the frame's `extension`.
+    /// Does what [`handle_frame`](Self::handle_frame) does, and fills the frame's `tail`.
     pub(crate) fn handle_extended(
         &mut self,
         (link, class): (LinkId, LinkClass),
         bytes: &[u8],
         admits: impl Fn(&Body<ECHOES, GROUPS>, NodeId, &Want) -> bool,
-        extension: &mut Option<Extension>,
+        tail: &mut Tail,
         now: Instant,
     ) -> Result<AcceptedFrame, Rejected> {
-        let result = self.receive((link, class), bytes, admits, extension, now);
+        let result = self.receive((link, class), bytes, admits, tail, now);
         if let Some(counters) = self.counters.get_mut(link.index()) {
             match &result {
                 Ok(_) => counters.accepted = counters.accepted.saturating_add(1),
@@ -213,13 +217,13 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
         (link, class): (LinkId, LinkClass),
         bytes: &[u8],
         admits: impl Fn(&Body<ECHOES, GROUPS>, NodeId, &Want) -> bool,
-        extension: &mut Option<Extension>,
+        tail: &mut Tail,
         now: Instant,
     ) -> Result<AcceptedFrame, Rejected> {
         // A body has room for a kilobyte, so it stays where it was read.
-        let mut read = frame::read_extended(bytes, self.cluster, &self.keyring, extension);
+        let mut read = frame::read_extended(bytes, self.cluster, &self.keyring, tail);
         let frame = read.as_mut().map_err(|error| Rejected::Frame(*error))?;
-        let extension = extension.map(|extension| (extension, self.witness_view(&frame.body)));
+        let extension = tail.extension.map(|extension| (extension, self.witness_view(&frame.body)));
         self.identify(frame, now)?;
         let Frame { header, ref body, settings, admin } = *frame;
         if header.class != class
@@ -360,6 +364,12 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
     /// Uses the keys of `keyring` from the next frame on.
     pub fn set_keyring(&mut self, keyring: Keyring) {
         self.keyring = keyring;
+    }
+
+    /// Returns the floors that this member keeps as a voter.
+    #[must_use]
+    pub const fn floors(&self) -> &Floors<GROUPS> {
+        &self.floors
     }
 
     /// Returns the keys in use.

@@ -28,6 +28,17 @@ impl PartitionChoice {
         hears: impl Fn(NodeId) -> NodeSet,
         promised: impl Fn(NodeId) -> usize,
     ) {
+        self.choose_with((alive, NodeSet::EMPTY), hears, promised);
+    }
+
+    /// Does the same, and among equals prefers a partition with one of the `claimants`: the other
+    /// may have only stale replicas.
+    pub(crate) fn choose_with(
+        &mut self,
+        (alive, claimants): (NodeSet, NodeSet),
+        hears: impl Fn(NodeId) -> NodeSet,
+        promised: impl Fn(NodeId) -> usize,
+    ) {
         let mut rest = alive;
         let mut chosen = NodeSet::EMPTY;
         let mut best = None;
@@ -38,7 +49,9 @@ impl PartitionChoice {
             // A smaller partition has no quorum even with the witness, and its repeated claims must
             // not keep the witness from the larger one. Of equal partitions the first wins, which
             // has the node with the lowest number.
-            let merit = (partition.len(), held, partition.intersection(self.favoured).len());
+            let claims = !partition.intersection(claimants).is_empty();
+            let merit =
+                (partition.len(), held, claims, partition.intersection(self.favoured).len());
             if best.is_none_or(|best| merit > best) {
                 (best, chosen) = (Some(merit), partition);
             }

@@ -11,7 +11,8 @@ mod timing;
 
 use crate::auth::Keyring;
 use crate::change::{Change, Record};
-use crate::frame::{Body, Flags, LinkClass, MAX_ECHOES, Want};
+use crate::floor::{GroupName, Mark, Revision};
+use crate::frame::{self, Body, Flags, LinkClass, MAX_ECHOES, Tail, Want};
 use crate::group::{GroupId, MAX_GROUPS, Token};
 use crate::member::{AcceptedFrame, Identity, Member, Names, Rejected, Spans};
 use crate::node::{BootId, ClusterId, LinkId, MAX_LINKS, MAX_MEMBERS, MemberName, NodeId, NodeSet};
@@ -145,11 +146,14 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
         self.advance(now);
         let favoured = self.partition.favoured();
         let admits = |_: &Body<ECHOES, GROUPS>, node, _: &Want| favoured.contains(node);
-        let (way, mut extension) = ((link, self.class), None);
-        let result = self.member.handle_extended(way, bytes, admits, &mut extension, self.now);
+        let (way, mut tail) = ((link, self.class), Tail::default());
+        let result = self.member.handle_extended(way, bytes, admits, &mut tail, self.now);
         if let Some(heard) = result.ok().filter(|heard| heard.accepted != Accepted::Copy) {
             self.note_promise(heard.promised);
-            self.learn_timing(heard.from, extension);
+            self.learn_timing(heard.from, tail.extension);
+            if self.member.floors.hear(&tail.floors) {
+                self.schedule.record_news();
+            }
         }
         let favoured_anew = self.choose();
         let news = result.is_ok_and(|heard| heard.promised || heard.accepted == Accepted::Opened);
@@ -195,6 +199,7 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
                 return None;
             }
             self.sequence = self.member.sequence.advance(self.now);
+            self.member.floors.count_frame();
             self.owed = audience;
             self.written = self.now;
         }
@@ -211,8 +216,10 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
         let written = self.member.settings_message(self.written).and_then(|settings| {
             let mut body = body.clone();
             body.digest = self.member.change.version().digest;
-            let way = (link, class, number);
-            self.member.write_2::<false, _>(way, body, (&settings, None), buffer)
+            let (header, keys) = (self.member.header(link, class, number), self.member.keyring());
+            let floors = self.member.floors.entries(core::iter::empty());
+            let messages = (&settings, None, &Tail { extension: None, floors });
+            frame::encode_extended::<false, _, _, _>(&header, body, messages, keys, buffer)
         });
         let len = written.unwrap_or_else(|| self.member.write(link, class, number, &body, buffer));
         Some(Transmit { to, len })
@@ -376,6 +383,19 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
         self.schedule.record_news();
     }
 
+    /// Keeps floors from now on, beginning with those on the disk. Call this right after the start,
+    /// and save them whenever they are [unsaved](crate::floor::Floors::unsaved).
+    pub fn keep_floors(&mut self, saved: impl IntoIterator<Item = (GroupName, Mark)>) {
+        self.member.floors.keep(saved);
+    }
+
+    /// Handles that this revision of the floors is saved.
+    pub fn handle_saved_floors(&mut self, revision: Revision, now: Instant) {
+        self.advance(now);
+        self.member.floors.handle_saved(revision);
+        self.schedule.record_news();
+    }
+
     /// Uses the keys of `keyring` from the next frame on.
     pub fn set_keyring(&mut self, keyring: Keyring) {
         self.member.set_keyring(keyring);
@@ -418,8 +438,12 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
             }
         }
         let promised = |node: NodeId| counts.get(node.index()).copied().unwrap_or(0);
+        let has_replicas = !self.member.floors.all().is_empty();
+        let claimants =
+            peers.sessions().filter(|(_, it)| has_replicas && !it.body.wants.is_empty());
+        let claimants = claimants.map(|(node, _)| node).collect();
         // Who is no member makes no part of the cluster larger.
-        self.partition.choose(peers.members(), hears, promised);
+        self.partition.choose_with((peers.members(), claimants), hears, promised);
         self.partition != before && self.reconsider()
     }
 

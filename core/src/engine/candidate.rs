@@ -22,6 +22,7 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
 
     fn decide_on(&mut self, group: GroupId) {
         self.reconsider(group);
+        self.consider_floor(group);
         match self.group(group).map(|state| state.role) {
             Some(Role::Idle) => self.consider_claim(group),
             Some(Role::Claiming(_)) => {}
@@ -158,6 +159,9 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
         }
         if let Some((holder, Phase::Holding)) = self.holder(group).filter(|_| !asked) {
             return self.withdraw(group, Reason::HeldBy(holder));
+        }
+        if self.is_stale(group) {
+            return self.withdraw(group, Reason::Stale);
         }
         if let Some(better) = self.better_claim(group, asked) {
             return self.withdraw(group, Reason::BetterClaim(better));

@@ -40,7 +40,7 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
     pub(super) fn is_change_over(&self) -> bool {
         let accepted = self.member.accepted();
         let next = self.member.change.next().and_then(|next| self.known(next.digest));
-        let by_next = accepted.difference(self.terms.read.replaced);
+        let by_next = self.with_all_floors(accepted).difference(self.terms.read.replaced);
         next.is_some_and(|next| {
             next.0.quorum.is_met_by(by_next) && self.unfenced_by(next).is_empty()
         }) && self.has_settings()

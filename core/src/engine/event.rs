@@ -5,6 +5,7 @@ use crate::admin::Stamp;
 use crate::change::{Record, Version};
 use serde::{Deserialize, Serialize};
 
+use crate::floor::Revision;
 use crate::group::{GroupId, Reason, Role, Token};
 use crate::node::{BootId, NodeId, NodeSet};
 use crate::peer::Ending;
@@ -73,6 +74,10 @@ pub enum Event {
     Save(Record),
     /// Other settings are in force.
     Settings(Version),
+    /// The caller must save the [floors](crate::floor::Floors::all), which have this revision.
+    SaveFloors(Revision),
+    /// Something has changed of the [floor](Engine::floor) of a group.
+    Floors,
 }
 
 impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS: usize>
@@ -108,7 +113,7 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
             self.member.founding.has_record = self.member.founding.is_on;
             return Some(Event::Save(record));
         }
-        self.poll_reserve().or_else(|| self.poll_fence())
+        self.poll_reserve().or_else(|| self.poll_floors()).or_else(|| self.poll_fence())
     }
 
     /// Returns the condition of `node`.

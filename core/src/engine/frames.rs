@@ -3,8 +3,8 @@
 use serde::{Deserialize, Serialize};
 
 use super::Engine;
-use crate::frame::{self, Body, Flags, LinkClass, Phase, Want};
-use crate::group::{Claim, GroupId, Role};
+use crate::frame::{self, Body, Flags, LinkClass, Phase, Tail, Want};
+use crate::group::{Claim, GroupId, GroupSet, Role};
 use crate::member::AcceptedFrame;
 use crate::node::{LinkId, LinkSet, NodeId};
 use crate::peer::{Accepted, Ending};
@@ -54,6 +54,7 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
                 return None;
             }
             let sequence = self.member.sequence.advance(self.now);
+            self.member.floors.count_frame();
             self.pending = PendingFrame { links: self.take_turn(is_regular), sequence };
             if self.has_left() {
                 self.farewells = self.farewells.saturating_add(1);
@@ -67,7 +68,9 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
         let message = message.as_ref();
         let written = self.settings_message().and_then(|settings| {
             let (header, keys) = (self.member.header(link, class, number), self.member.keyring());
-            let messages = (&settings, message, self.extension(number));
+            let tail =
+                Tail { extension: self.extension(number), floors: self.floor_entries(number) };
+            let messages = (&settings, message, &tail);
             frame::encode_extended::<true, _, _, _>(&header, self.body(), messages, keys, buffer)
         });
         let len = written.unwrap_or_else(|| {
@@ -147,7 +150,7 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
     }
 
     /// Records what an accepted frame says of the groups: support for claims, tokens and holders.
-    pub(super) fn record_heard(&mut self, heard: AcceptedFrame) {
+    pub(super) fn record_heard(&mut self, heard: AcceptedFrame, tail: &Tail) {
         let me = self.config.me;
         let Some(session) = self.member.peers.session(heard.from) else {
             self.record_gone(heard.from, true);
@@ -160,6 +163,7 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
         let sent = echo.and_then(|echo| Some((echo.sequence, self.member.sequence.sent(&echo)?)));
         let (lapsed, remembers) = (self.lapsed(), session.body.flags.has(Flags::REMEMBERS));
         let has_same_settings = session.body.digest == self.member.change.version().digest;
+        let mut promised = GroupSet::EMPTY;
         for (group, state) in GroupId::all().zip(&mut self.groups) {
             let (want, status) = (session.body.want(group), session.body.voter_status(group));
             let seen = want
@@ -180,9 +184,11 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
                 let counts = !lapsed.contains(group) || state.ends_lapse(sent, remembers);
                 if number >= first && counts {
                     state.support.record(heard.from, sent);
+                    promised.insert(group);
                 }
             }
         }
+        self.record_floors(heard, &tail.floors, promised);
         if let Some(echoed) = sent {
             self.record_lock(heard.from, echoed);
         }

@@ -61,6 +61,10 @@ pub enum Obstacle {
     Unready,
     /// This server has other witnesses or services under the same digest.
     OtherBindings(NodeId),
+    /// The replica on this node may lack acknowledged writes.
+    Stale,
+    /// This node's claim has a quorum, but these voters have not told it a floor.
+    FloorUnknown(NodeSet),
 }
 
 impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS: usize>
@@ -141,6 +145,8 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
             Some(Obstacle::Unable)
         } else if !self.now.has_reached(settled) {
             Some(Obstacle::Settling(settled))
+        } else if self.is_stale(group) {
+            Some(Obstacle::Stale)
         } else if let Some(obstacle) = self.colocation_obstacle(group) {
             Some(obstacle)
         } else if !self.now.has_reached(state.retry) {
@@ -177,7 +183,12 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
     /// Returns what other nodes have against this node's claim of `group`.
     pub(super) fn foreign_claim_obstacle(&self, group: GroupId, claim: &Claim) -> Option<Obstacle> {
         if !self.has_authority(group) {
-            return Some(Obstacle::NoQuorum(self.unsupportive(group)));
+            let voters = self.config.quorum.members();
+            return Some(Obstacle::NoQuorum(voters.difference(self.supporters(group))));
+        }
+        let stale = self.is_stale(group).then_some(Obstacle::Stale);
+        if let Some(obstacle) = stale.or_else(|| self.floor_obstacle(group)) {
+            return Some(obstacle);
         }
         if let Some(node) = self.dissenters(group).iter().next() {
             let until = claim.disputed_since.unwrap_or(self.now) + self.config.timing.dispute;
@@ -230,7 +241,7 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
                 && !flags.has(Flags::BOOTING)
                 && session.body.digest == digest;
             let listed = self.settings(group)?.rank(node).is_some();
-            let has_place = self.has_place(group, &session.body);
+            let has_place = self.has_place(group, &session.body) && self.may_succeed(group, node);
             (able && listed && has_place && !node.is_witness()).then_some(node)
         })
     }
@@ -280,9 +291,8 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
         self.member.peers.sessions().filter_map(dissents).collect()
     }
 
-    /// Returns the voters that do not support this node's claim of `group`, or whose support is too
-    /// old.
-    fn unsupportive(&self, group: GroupId) -> NodeSet {
+    /// Returns the voters whose support of this node's claim of `group` is recent enough.
+    pub(super) fn supporters(&self, group: GroupId) -> NodeSet {
         let (Some(state), Some(settings)) = (self.group(group), self.settings(group)) else {
             return NodeSet::EMPTY;
         };
@@ -290,7 +300,7 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
         if state.role.token().is_some_and(|token| self.supports_itself(group, token)) {
             supporters.insert(self.config.me);
         }
-        self.config.quorum.members().difference(supporters)
+        supporters
     }
 
     /// Returns the servers that could still hold a group with the guard `fence`, each with the

@@ -77,8 +77,15 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
         self.decide();
     }
 
-    /// Returns whether texts of settings can come from other servers.
-    fn has_network(&self) -> bool {
+    /// Returns whether a person has put settings into force since those of this `epoch`.
+    #[must_use]
+    pub const fn is_recovered_since(&self, epoch: u32) -> bool {
+        self.member.change.version().epoch.saturating_sub(epoch) >= LEAP
+    }
+
+    /// Returns whether notes can come from other servers.
+    #[must_use]
+    pub fn has_network(&self) -> bool {
         self.config.links.iter().any(|class| *class != LinkClass::Serial)
     }
 

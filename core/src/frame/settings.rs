@@ -28,6 +28,8 @@ impl Progress {
     pub(crate) const REMEMBERS: Self = Self(32);
     /// Every quorum has a member that remembers the sender's settings.
     pub(crate) const ESTABLISHED: Self = Self(64);
+    /// The sender keeps [floors](crate::floor). Earlier releases ignore this.
+    pub(crate) const KEEPS_FLOORS: Self = Self(128);
 
     /// Returns this and `other`, if `is_so`.
     #[must_use]

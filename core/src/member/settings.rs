@@ -6,6 +6,7 @@ use crate::frame::{
     Body, Flags, Frame, FrameError, Header, Phase, Progress, SettingsMessage, Want,
 };
 use crate::node::{BootId, NodeId, NodeSet};
+use crate::peer::Session;
 use crate::promise::{Claimant, Supported};
 use crate::time::{Duration, Instant};
 
@@ -244,6 +245,18 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
         self.names.own().is_some() && !old
     }
 
+    /// Returns the living peers that cannot tell floors: those of earlier releases, or all while
+    /// frames are of version 1 for the sake of one.
+    #[must_use]
+    pub fn without_floors(&self, now: Instant) -> NodeSet {
+        let is_old = |(_, it): (_, &Session<ECHOES, GROUPS>)| !it.body.flags.has(Flags::SPEAKS_2);
+        if !self.speaks_2(now) && self.peers.sessions().any(is_old) {
+            return self.peers.alive();
+        }
+        let told = self.peers.all_settings();
+        told.filter(|(_, it)| !it.progress.has(Progress::KEEPS_FLOORS)).map(|it| it.0).collect()
+    }
+
     /// Returns whether this frame is one for silent witnesses. One of an earlier release answers
     /// only who speaks version 1, and would never be heard of.
     fn speaks_to_silent_witness(&self) -> bool {
@@ -267,6 +280,7 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
             progress: self
                 .with_founding(Progress::default(), now)
                 .with_if(Progress::ACCEPTED, self.change.has_accepted())
+                .with_if(Progress::KEEPS_FLOORS, self.floors.is_kept())
                 .with_if(Progress::NEW, self.change.is_new()),
             epoch: self.change.version().epoch,
             next: self.change.next(),
