@@ -1,5 +1,5 @@
 //! What outlives a cut of power at any moment: the settings, how often the dongle was started,
-//! which tokens are used up, and what the cluster has agreed on.
+//! which tokens are used up, what the cluster has agreed on, and the floors.
 //!
 //! `store/journal` has the format. What is found in format 1 moves to it with the first write.
 
@@ -11,7 +11,8 @@ mod values;
 use heapless::Vec;
 use lifesign_core::change::Record;
 use lifesign_core::dongle::{Extension, Settings};
-use lifesign_core::group::Token;
+use lifesign_core::floor::{GroupName, Mark};
+use lifesign_core::group::{MAX_GROUPS, Token};
 use lifesign_core::time::Duration;
 
 pub(crate) use self::journal::Erase;
@@ -23,6 +24,9 @@ use crate::dongle::{Damaged, Save, Stored};
 
 /// The most bytes of settings.
 pub const MAX_SETTINGS_LEN: usize = 256;
+
+/// A name and the three varints of a mark.
+const MAX_FLOOR_LEN: usize = 4 + 3 + 5 + 5;
 
 /// The settings as bytes.
 pub type Bytes = Vec<u8, MAX_SETTINGS_LEN>;
@@ -37,6 +41,7 @@ pub(crate) enum Value<'a> {
     Tokens(Token),
     Wait(Duration),
     Record(Option<Record>),
+    Floors(&'a [(GroupName, Mark)]),
 }
 
 /// The store of one dongle.
@@ -59,6 +64,7 @@ impl<M: Medium> Store<M> {
                 Value::SettingsBytes(&found.settings),
                 Value::Extension(None),
                 Value::Record(None),
+                Value::Floors(&[]),
                 Value::Starts(found.starts.max(store.starts())),
                 Value::Tokens(Token(found.tokens).max(store.tokens())),
                 Value::Wait(Duration::from_millis(found.wait_ms.max(store.wait_ms()).into())),
@@ -176,6 +182,15 @@ impl<M: Medium> Store<M> {
         whole(postcard::take_from_bytes(self.value(Kind::RECORD)?)).ok()
     }
 
+    pub(crate) fn floors(&self) -> impl Iterator<Item = (GroupName, Mark)> {
+        let mut rest = self.journal.values().get(Kind::FLOORS);
+        core::iter::from_fn(move || {
+            let (floor, behind) = postcard::take_from_bytes(rest).ok()?;
+            rest = behind;
+            Some(floor)
+        })
+    }
+
     /// Saves all of `values`, or none.
     #[inline(never)]
     pub(crate) fn write(&mut self, values: &[Value<'_>], erase: Erase) -> Result<(), NotSaved> {
@@ -201,7 +216,13 @@ impl<M: Medium> Store<M> {
     }
 
     fn replace_settings(&mut self, settings: Value<'_>, wait: Duration) -> Result<(), NotSaved> {
-        let values = [settings, Value::Wait(wait), Value::Extension(None), Value::Record(None)];
+        let values = [
+            settings,
+            Value::Wait(wait),
+            Value::Extension(None),
+            Value::Record(None),
+            Value::Floors(&[]),
+        ];
         self.write(&values, Erase::Allowed)
     }
 
@@ -227,6 +248,7 @@ fn encoded(values: &[Value<'_>]) -> Option<Values> {
                 all.push(Kind::RECORD, postcard::to_slice(&it, buffer).ok()?)
             }
             Value::Record(None) => all.push(Kind::RECORD, &[]),
+            Value::Floors(it) => push_floors(&mut all, it),
             Value::Starts(it) => all.push(Kind::STARTS, &it.to_le_bytes()),
             Value::Tokens(it) => all.push(Kind::TOKENS, &it.0.to_le_bytes()),
             Value::Wait(it) => all
@@ -234,6 +256,15 @@ fn encoded(values: &[Value<'_>]) -> Option<Values> {
         }?;
     }
     Some(all)
+}
+
+#[inline(never)]
+fn push_floors(all: &mut Values, floors: &[(GroupName, Mark)]) -> Option<()> {
+    let mut bytes = Vec::<u8, { MAX_GROUPS * MAX_FLOOR_LEN }>::new();
+    for floor in floors {
+        bytes.extend_from_slice(postcard::to_slice(floor, &mut [0; MAX_FLOOR_LEN]).ok()?).ok()?;
+    }
+    all.push(Kind::FLOORS, &bytes)
 }
 
 /// Returns what was read, if no byte is left over.

@@ -2,6 +2,7 @@
 
 use lifesign_core::change::Record;
 use lifesign_core::dongle::{Extension, NotProvisioned, Reply, Signed, What};
+use lifesign_core::floor::Revision;
 use lifesign_core::group::Token;
 use lifesign_core::node::{BootId, MemberName, NodeSet};
 use lifesign_core::relay::PortId;
@@ -49,6 +50,7 @@ enum Write {
     Offer(Duration),
     Tokens(Token),
     Record(Record),
+    Floors(Revision),
     Wait(Duration),
 }
 
@@ -68,6 +70,7 @@ impl<
         let stored = store.start();
         (self.memory.has_journal, self.memory.record) = (true, store.record());
         self.resume(stored, store.extension());
+        self.load_floors(store);
     }
 
     /// Goes on from what the caller has kept, in place of [`load`](Self::load). [`Stored`] has no
@@ -80,6 +83,7 @@ impl<
     pub fn save<M: Medium>(&mut self, store: &mut Store<M>, now: Instant) {
         while let Some(write) = self.next_write() {
             let erase = if self.may_stall() { Erase::Allowed } else { Erase::Forbidden };
+            let floors = self.witness().map(|it| it.member().floors().all()).unwrap_or_default();
             let saved = match (write, &self.memory.offer) {
                 (Write::Offer(wait), Some(Offer { setup, is_same_member, .. })) => {
                     let values = [
@@ -87,15 +91,20 @@ impl<
                         Value::Extension(Some(&setup.extension)),
                         Value::Wait(wait),
                         Value::Record(self.memory.record.filter(|_| *is_same_member)),
+                        Value::Floors(if *is_same_member { floors } else { &[] }),
                     ];
                     store.write(&values, erase)
                 }
                 (Write::Offer(_), None) => return,
                 (Write::Tokens(tokens), _) => store.write(&[Value::Tokens(tokens)], erase),
                 (Write::Record(record), _) => store.write(&[Value::Record(Some(record))], erase),
+                (Write::Floors(_), _) => store.write(&[Value::Floors(floors)], erase),
                 (Write::Wait(wait), _) => store.write(&[Value::Wait(wait)], erase),
             };
             self.handle_saved(saved.is_ok(), now);
+            if saved.is_ok() && matches!(write, Write::Offer(_)) {
+                self.load_floors(store);
+            }
         }
         // No server has sent a frame for as long as a promise lasts, so none relies on the dongle.
         let is_unused = !self.memory.has_relayed && self.promises();
@@ -115,7 +124,7 @@ impl<
             }
             Write::Tokens(tokens) => Some(Save::Tokens(tokens)),
             Write::Wait(wait) => Some(Save::Wait(wait)),
-            Write::Record(_) => None,
+            Write::Record(_) | Write::Floors(_) => None,
         }
     }
 
@@ -146,6 +155,9 @@ impl<
                 (memory.record, memory.owed_record) = (Some(record), None);
                 self.witness.iter_mut().for_each(|it| it.handle_saved_record(record, now));
             }
+            Write::Floors(revision) => {
+                self.witness.iter_mut().for_each(|it| it.handle_saved_floors(revision, now));
+            }
             Write::Wait(wait) => {
                 memory.wait = wait;
                 self.witness
@@ -155,6 +167,10 @@ impl<
             }
         }
         self.speak();
+    }
+
+    fn load_floors<M: Medium>(&mut self, store: &Store<M>) {
+        self.witness.iter_mut().for_each(|witness| witness.keep_floors(store.floors()));
     }
 
     fn resume(&mut self, stored: Stored, extension: Result<Extension, Damaged>) {
@@ -201,6 +217,7 @@ impl<
         let writes = [
             memory.owed_tokens.map(Write::Tokens),
             memory.owed_record.map(Write::Record),
+            witness.member().floors().unsaved().map(Write::Floors),
             learned.map(Write::Wait),
             (is_waited_out && !memory.has_journal).then_some(Write::Wait(voter.longest())),
         ];

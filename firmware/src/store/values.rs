@@ -3,7 +3,7 @@
 //! Numbers are little-endian, and other values in postcard's format. An empty value means that
 //! there is none. Values of kinds that this firmware does not know are kept.
 
-/// The longest list, in bytes. The kinds below take 380 at most.
+/// The longest list, in bytes. The kinds below take 930 at most.
 pub(super) const MAX_LEN: usize = 1280;
 
 /// What a value means.
@@ -20,6 +20,8 @@ impl Kind {
     /// In milliseconds.
     pub(super) const WAIT: Self = Self(5);
     pub(super) const RECORD: Self = Self(6);
+    /// The name of a group and its floor, one after the other.
+    pub(super) const FLOORS: Self = Self(7);
 }
 
 /// Values of different kinds. It is no `Vec`, which constant functions cannot read.
