@@ -399,7 +399,10 @@ fn replay(args: ReplayArgs) -> ExitCode {
 }
 
 fn move_groups(args: &MoveArgs, to: Move) -> ExitCode {
-    print_outcome(operate::relocate(&args.at.control, args.group.as_deref(), to))
+    print_outcome(match args.group.as_deref() {
+        Some(group) if args.lose_data => operate::lose_data(&args.at.control, group, to),
+        group => operate::relocate(&args.at.control, group, to),
+    })
 }
 
 fn run_cluster_command(command: ClusterCommand) -> ExitCode {

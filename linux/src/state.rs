@@ -5,12 +5,14 @@
 //! | [`agreed`] | the settings on which the servers have agreed |
 //! | [`tokens`] | the largest token that may have been used |
 //! | [`promises`] | the longest promise that may have been made |
+//! | `floors` | which replicas have all data |
 //! | [`tested_lines`] | the reset lines that were seen to work |
 //! | [`admin`] | maintenance, disabled groups and moves |
 //! | [`recording`] | what went into the engine and came out of it, in a bounded ring |
 
 pub mod admin;
 pub mod agreed;
+pub(crate) mod floors;
 pub mod promises;
 pub mod recording;
 pub mod tested_lines;

@@ -3,7 +3,9 @@
 use lifesign_core::group::GroupId;
 use lifesign_core::node::{LinkId, NodeId};
 
+use crate::election::Objection;
 use crate::replica::Task;
+use crate::replication::State;
 use crate::reset_line::Status;
 use crate::service::Action;
 
@@ -45,6 +47,24 @@ pub enum Alert {
     ReplicaPromoted(GroupId),
     /// A replica does not run.
     ReplicaDown(GroupId),
+    /// The replica of a server does not keep up with the promoted one.
+    Replication(GroupId, NodeId, State),
+    /// The holder does not say how replication is.
+    ReplicationUnknown(GroupId),
+    /// A replica has writes that were given up, and does not follow until a person says so.
+    Overruled(GroupId),
+    /// Nobody holds a group, and its replica here is [barred](crate::Node::bar).
+    Barred(GroupId),
+    /// A group waits because of this objection to the replica here.
+    Objection(GroupId, Objection),
+    /// This voter runs a release that keeps no floors.
+    NoFloor(GroupId, NodeId),
+    /// This voter does not save the floor.
+    FloorMissing(GroupId, NodeId),
+    /// Floors cannot be saved.
+    FloorsUnsaved,
+    /// Stamps cannot be saved.
+    StampsUnsaved,
 
     /// A group waits for a server that nothing can fence.
     Unfenceable(GroupId, NodeId),

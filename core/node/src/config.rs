@@ -4,16 +4,18 @@
 use alloc::vec::Vec;
 
 use lifesign_core::fence::FenceDevice;
+use lifesign_core::floor::GroupName;
 use lifesign_core::group::{GroupId, Guard};
 use lifesign_core::node::{LinkId, NodeId, NodeSet};
 use lifesign_core::time::Duration;
+use serde::{Deserialize, Serialize};
 
 use crate::failures::Budget;
 use crate::service::Probes;
 
 /// Stands for a part of the configuration that a node only compares with an earlier one, such as a
 /// command line.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Fingerprint(u64);
 
 impl From<u64> for Fingerprint {
@@ -153,6 +155,29 @@ pub struct ReplicaConfig {
     pub has_score: bool,
     /// Whether it is told where the promoted replica is.
     pub has_follow: bool,
+    /// Whether it can say which copy of the data it has.
+    pub has_copy: bool,
+    /// Whether the promoted one can say if another has caught up.
+    pub has_caught_up: bool,
+    /// Whether the promoted one can wait for others.
+    pub is_synchronous: bool,
+    /// Under which name voters keep its floor, if it has one.
+    pub floor: Option<GroupName>,
+    /// A smaller score does not show that a replica is attached.
+    pub least_score: u64,
+    /// How often it is monitored.
+    pub monitor_interval: Duration,
+    /// How often lag is measured.
+    pub probe: Duration,
+    /// After how much lag a replica is left behind.
+    pub lag_limit: Duration,
+}
+
+impl ReplicaConfig {
+    /// Returns whether scores choose among current replicas. Synchronous ones are equally good.
+    pub(crate) const fn compares_scores(&self) -> bool {
+        self.has_score && !self.is_synchronous
+    }
 }
 
 /// What fences one server.

@@ -1,6 +1,7 @@
 //! What a node has done, in order. Where an effect names an answer, that is due before the next
 //! [`poll`](crate::Node::poll), unless it says "later".
 
+use alloc::boxed::Box;
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 
@@ -8,6 +9,7 @@ use lifesign_core::admin::Stamp;
 use lifesign_core::change::{Record, Version};
 use lifesign_core::engine::Event;
 use lifesign_core::fence::Order;
+use lifesign_core::floor::Revision;
 use lifesign_core::group::{GroupId, Token};
 use lifesign_core::node::{BootId, LinkId, NodeId, NodeSet};
 use lifesign_core::reset::{Arm, Step};
@@ -17,6 +19,7 @@ use crate::apply::{self, FileId, Refusal};
 use crate::fencing::Attempt;
 use crate::reload::Restart;
 use crate::replica::{Task, Verdict};
+use crate::replication::Report;
 use crate::reset_line::Status;
 use crate::service::Action;
 use crate::standing::Standing;
@@ -121,6 +124,8 @@ pub enum Exit {
     SetBack,
     /// An address is still here of which the next frame would say that it is gone.
     AddressKept,
+    /// A promoted replica cannot even be killed. Only a silent server is fenced.
+    Unkillable,
 }
 
 /// What servers tell each other beside the heartbeats.
@@ -129,6 +134,8 @@ pub enum Exit {
 pub enum Note {
     /// How well the sender could serve its groups, by the configuration with this digest.
     Standings(u32, Vec<Standing>),
+    /// How one of its replicas is.
+    Replica(Box<Report>),
     /// All servers are to do something with a file.
     Offer {
         /// Which.
@@ -231,6 +238,10 @@ pub enum Save {
     AdminState(Stamp),
     /// The reset lines of these servers work.
     TestedLines(NodeSet),
+    /// The engine's floors, which have this revision.
+    Floors(Revision),
+    /// The [stamps](crate::Node::stamps) of the replicas.
+    Stamps,
 }
 
 /// What people are told once. What lasts is an [alert](crate::alert).
@@ -255,6 +266,12 @@ pub enum News {
     Swept(GroupId, usize, Fate),
     /// An election is over, in which this server had this score.
     Election(GroupId, Option<u64>, Verdict),
+    /// A replica is promoted that may lack acknowledged writes.
+    LossAccepted(GroupId),
+    /// A promotion is given up, because its stamp, its floor or `wait_for` has not come about.
+    PromotionStalled(GroupId),
+    /// The replica on a server has become current, or is not any more.
+    Current(GroupId, NodeId, bool),
     /// A dongle is asked to reset a server that could be holding a group, and has no agent.
     Resetting(GroupId, NodeId),
     /// What the dongle on a link has made of that.

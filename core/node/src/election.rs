@@ -33,14 +33,15 @@ pub(crate) fn objection(
         }
         ReplicaRole::Unknown => Some(Objection::Unanswered(*node)),
         ReplicaRole::Starting => own.map(|_| Objection::Unanswered(*node)),
-        ReplicaRole::Unpromoted if standing.is_willing => {
+        ReplicaRole::Unpromoted => {
             let own = own?;
-            let Some(score) = standing.score.filter(|score| score.token == token) else {
+            let score = standing.score.filter(|score| score.token == token);
+            let Some(theirs) = score.and_then(|score| score.value) else {
                 return Some(Objection::Unanswered(*node));
             };
-            score.value.filter(|theirs| *theirs > own).map(|it| Objection::Ahead(it, *node))
+            (theirs > own).then_some(Objection::Ahead(theirs, *node))
         }
-        ReplicaRole::Unpromoted | ReplicaRole::Down => None,
+        ReplicaRole::Down => None,
     };
     others.iter().filter_map(of).max()
 }
@@ -76,7 +77,8 @@ pub(crate) mod tests {
         assert_eq!(against(running(4, 99)), Some(Objection::Unanswered(BETA)));
         assert_eq!(against(beta(ReplicaRole::Starting, 0, 0)), Some(Objection::Unanswered(BETA)));
         assert_eq!(against(beta(ReplicaRole::Down, 5, 101)), None);
-        assert_eq!(against((BETA, Standing { is_willing: false, ..running(5, 101).1 })), None);
+        let on_standby = Standing { is_willing: false, ..running(5, 101).1 };
+        assert_eq!(against((BETA, on_standby)), Some(Objection::Ahead(101, BETA)));
     }
 
     #[test]

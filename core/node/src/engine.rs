@@ -5,7 +5,7 @@ use core::ops::Deref;
 use lifesign_core::admin::{AdminCommand, Stamp};
 use lifesign_core::change::{Digest, Record};
 use lifesign_core::engine::{
-    Candidate, CommandRefusal, Engine, Event, NoRoom, Terms, Transmit, Wish,
+    Candidate, CommandRefusal, Engine, Event, FloorInput, NoRoom, Terms, Transmit, Wish,
 };
 use lifesign_core::frame::MAX_FRAME_LEN;
 use lifesign_core::group::{GroupId, GroupSet, MAX_GROUPS, Token};
@@ -14,7 +14,7 @@ use lifesign_core::node::{BootId, LinkId, MAX_LINKS, NodeId};
 use lifesign_core::time::Instant;
 
 /// A call of an [`Engine`] that returns nothing.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub enum Call {
     /// [`Engine::check_authority`].
@@ -51,6 +51,8 @@ pub enum Call {
     Wish(Wish),
     /// [`Engine::handle_recovery`].
     Recover(Digest),
+    /// [`Engine::handle_floor`].
+    Floor(FloorInput),
 }
 
 /// An engine that a node drives. For reading it is the engine itself.
@@ -144,6 +146,7 @@ impl Driven for Unrecorded {
             Call::Takeover(group) => engine.handle_takeover(group, now),
             Call::Leave => engine.handle_leave(now),
             Call::Impaired(is_impaired) => engine.set_impaired(is_impaired),
+            Call::Floor(input) => engine.handle_floor(input, now),
             Call::Wish(wish) => engine.handle_wish(wish, now),
             Call::Recover(digest) => engine.handle_recovery(digest, now),
         }

@@ -13,6 +13,7 @@ use crate::config::Config;
 use crate::effect::{JobId, Lease, Note, Save};
 use crate::interface::InterfaceConfig;
 use crate::replica::Found;
+use crate::stamp::Identity;
 use crate::sweep::Finding;
 use crate::watchdog::Device;
 
@@ -97,7 +98,7 @@ pub enum Outcome {
     Missing,
     /// A script was asked how its service is and did not say: it may know no `status`.
     Mute,
-    /// The service manager has not answered, which says nothing of the service.
+    /// The service manager or the start of a replica has not answered, which says nothing.
     Unanswered,
     /// It was cancelled.
     Cancelled,
@@ -105,10 +106,12 @@ pub enum Outcome {
     Refused,
     /// What a command of a sweep has shown.
     Shown(Finding),
-    /// What the monitor of a replica has found.
+    /// What the monitor of a replica has found; of `caught_up`, that the other is not connected.
     Found(Found),
     /// How advanced a replica is.
     Score(u64),
+    /// Which copy of the data it has.
+    Copy(Identity),
     /// What a fence agent has answered.
     Fence(AgentAnswer),
 }

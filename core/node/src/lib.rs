@@ -28,6 +28,8 @@
 //! | [`interface`] | whether clients can reach this server |
 //! | [`standing`] | which server is the fittest |
 //! | [`replica`], [`election`] | what is done with a replica, and which one is promoted |
+//! | [`stamp`], [`succession`] | whether a replica has all data, and for whom its group waits |
+//! | `primary`, [`replication`] | which replicas the holder waits for and stamps |
 //! | [`fencing`], [`reset_line`] | by what a server is fenced, and whether that has worked |
 //! | [`watchdog`] | until when the machine is fed |
 //! | [`reload`], [`apply`] | the steps by which a changed configuration becomes active |
@@ -55,11 +57,15 @@ pub mod interface;
 pub mod lifecycle;
 mod node;
 pub mod outlook;
+mod primary;
 pub mod reload;
 pub mod replica;
+pub mod replication;
 pub mod reset_line;
 pub mod service;
+pub mod stamp;
 pub mod standing;
+pub mod succession;
 pub mod sweep;
 pub mod verdict;
 pub mod watchdog;

@@ -183,6 +183,18 @@ impl Lifecycle {
         self.progress == Progress::Acquiring && self.is_promotable && !self.is_promoted
     }
 
+    /// Returns whether the first service is being stopped, or was.
+    pub(crate) const fn is_first_stopping(&self) -> bool {
+        matches!(
+            self.progress,
+            Progress::Cancelling(0)
+                | Progress::Stopping(0)
+                | Progress::Releasing
+                | Progress::Stuck
+                | Progress::Down
+        )
+    }
+
     /// The first service is to be promoted, or not.
     pub fn elected(&mut self, is_elected: bool) -> Option<Step> {
         if is_elected { self.start_service(0) } else { self.acquired(false) }

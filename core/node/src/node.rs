@@ -7,6 +7,9 @@ mod fitness;
 mod group;
 mod leases;
 mod orders;
+mod promotion;
+mod replica_status;
+mod replicas;
 mod saving;
 mod services;
 mod status;
@@ -17,6 +20,7 @@ mod turn;
 use alloc::vec::Vec;
 
 use lifesign_core::engine::Wish;
+use lifesign_core::floor::GroupName;
 use lifesign_core::frame;
 use lifesign_core::group::GroupId;
 use lifesign_core::member::{AcceptedFrame, Rejected};
@@ -39,6 +43,8 @@ use crate::first_sweep::Swept;
 use crate::input::{Input, Outcome, Said};
 use crate::interface::Interfaces;
 use crate::reload::Reload;
+use crate::replication::Reports;
+use crate::stamp::Stamp;
 use crate::standing::Standings;
 use crate::watchdog::{Device, Limit};
 
@@ -53,13 +59,21 @@ pub struct Start {
     pub watchdog: Device,
     /// The plain digest of the file that was read last, and the epoch in which it was read first.
     pub last_read: (u32, u32),
+    /// The stamps on the disk.
+    pub stamps: Vec<(GroupName, Stamp)>,
 }
 
 impl Start {
     /// Begins after the first sweep, with no reset line and no watchdog.
     #[must_use]
     pub const fn new(swept: Swept) -> Self {
-        Self { swept, tested_lines: NodeSet::EMPTY, watchdog: Device::Unusable, last_read: (0, 0) }
+        Self {
+            swept,
+            tested_lines: NodeSet::EMPTY,
+            watchdog: Device::Unusable,
+            last_read: (0, 0),
+            stamps: Vec::new(),
+        }
     }
 }
 
@@ -78,6 +92,7 @@ pub struct Node<E> {
     /// By their numbers.
     groups: Vec<Group>,
     standings: Standings,
+    reports: Reports,
     interfaces: Interfaces,
     fencing: Fencing,
     saving: Saving,
@@ -111,6 +126,7 @@ impl<E: Driven> Node<E> {
             started: now,
             groups: Vec::new(),
             standings: Standings::default(),
+            reports: Reports::default(),
             fencing: Fencing::new(boot, start.tested_lines),
             saving: Saving::default(),
             reload: Reload {
@@ -127,6 +143,7 @@ impl<E: Driven> Node<E> {
             is_ailing: false,
         };
         node.configure(config);
+        node.take_in_stamps(&start.stamps);
         node.take_in_first_sweep(&start.swept);
         node
     }
@@ -288,6 +305,7 @@ impl<E: Driven> Node<E> {
             Note::Standings(digest, groups) => {
                 self.standings.handle_heard(from, digest, groups, &self.engine, self.now);
             }
+            Note::Replica(report) => self.handle_report(from, *report),
             Note::Offer { file, step } => self.handle_offer(from, file, step),
             Note::Answer { file, step, refusal } => self.handle_answer(from, (file, step), refusal),
         }

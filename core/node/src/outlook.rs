@@ -48,6 +48,10 @@ pub enum Hindrance {
     Apart(GroupId),
     /// It is this server, and has this in its way.
     Own(Obstacle),
+    /// Its replica may lack acknowledged writes.
+    Stale,
+    /// It could not learn the floor without a voter of an earlier release.
+    NoFloor,
 }
 
 /// Facts from outside the engine.
@@ -58,6 +62,9 @@ pub trait Prospects {
 
     /// Returns whether a server could be fenced without a person.
     fn can_fence(&self, server: NodeId) -> bool;
+
+    /// Returns whether the replica of a living server is not known to be current.
+    fn is_stale(&self, group: GroupId, server: NodeId) -> bool;
 }
 
 /// Returns who holds `group`, as far as this server knows.
@@ -113,7 +120,8 @@ pub fn outlook(engine: &Engine, group: GroupId, around: &dyn Prospects) -> Optio
     let (mut able, mut hindered) = (Vec::new(), Vec::new());
     for server in config.order.iter().copied().filter(|server| *server != holder) {
         let first = config.apart.iter().find(|first| self::holder(engine, *first) == Some(server));
-        let room = first.map_or(Ok(()), |first| Err(Hindrance::Apart(first)));
+        let data = || data_hindrance(engine, (group, server), voters, around);
+        let room = first.map(Hindrance::Apart).or_else(data).map_or(Ok(()), Err);
         let is_standby = match room.and_then(|()| is_standby(engine, group, server)) {
             Ok(is_standby) => is_standby,
             Err(hindrance) => {
@@ -135,6 +143,20 @@ pub fn outlook(engine: &Engine, group: GroupId, around: &dyn Prospects) -> Optio
         Some((_, server, doubt)) => Outlook::Successor(server, doubt),
         None => Outlook::Nobody(hindered),
     })
+}
+
+/// Returns why a server could not promote its replica with the support of `voters`.
+fn data_hindrance(
+    engine: &Engine,
+    (group, server): (GroupId, NodeId),
+    voters: NodeSet,
+    around: &dyn Prospects,
+) -> Option<Hindrance> {
+    let keeping = voters.difference(engine.member().without_floors(engine.now()));
+    if engine.floor(group)?.replicated().is_strict && !engine.config().quorum.is_met_by(keeping) {
+        return Some(Hindrance::NoFloor);
+    }
+    around.is_stale(group, server).then_some(Hindrance::Stale)
 }
 
 /// Returns the living members that make promises.

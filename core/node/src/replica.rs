@@ -3,6 +3,8 @@
 //! The monitor is asked after every change, and its answer decides the next one. A change is made
 //! once; if the replica is not as it should be after all that could help, it rests for an interval.
 
+mod copy;
+
 use alloc::string::String;
 use alloc::vec::Vec;
 
@@ -10,15 +12,19 @@ use lifesign_core::group::{Role, Token};
 use lifesign_core::node::NodeId;
 use lifesign_core::time::{Duration, Instant};
 
+use self::copy::DataCopy;
+use crate::config::ReplicaConfig;
 use crate::election::{self, Objection};
 use crate::input::Outcome;
+use crate::primary::Primary;
+use crate::replication::{PrimaryReport, Report};
 use crate::service::Action;
 use crate::standing::{ReplicaRole, Score, Standing};
 
 /// How long a candidate that is behind may take to advance at all.
 const CATCH_UP: Duration = Duration::from_millis(200);
 
-/// What is done with a replica while its group is elsewhere.
+/// What is done with a replica besides the steps of its group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub enum Task {
@@ -98,21 +104,18 @@ pub(crate) struct Situation<'s> {
     pub(crate) is_disabled: bool,
     /// Whether nothing is to be changed: in maintenance, or as the daemon ends.
     pub(crate) is_left_alone: bool,
-    pub(crate) has_score: bool,
-    pub(crate) has_follow: bool,
+    pub(crate) config: ReplicaConfig,
+    /// The promotion that may be followed, and what its holder says unless it stamps nobody.
+    pub(crate) promoted: Option<(Token, NodeId)>,
+    pub(crate) holder: Option<&'s PrimaryReport>,
+    /// Under which token another server holds the group or claims it.
+    pub(crate) wanted: Option<Token>,
+    /// Whether the disk has the stamp as it is.
+    pub(crate) is_saved: bool,
     pub(crate) now: Instant,
 }
 
 impl Situation<'_> {
-    /// Returns the server whose replica is promoted, and its token.
-    pub(crate) fn promoted(&self) -> Option<(Token, NodeId)> {
-        let of = |(node, standing): &(NodeId, Standing)| match standing.replica? {
-            ReplicaRole::Promoted(token) => Some((token, *node)),
-            _ => None,
-        };
-        self.others.iter().filter_map(of).max()
-    }
-
     /// Returns the token of the server that wants to promote its replica, this one included.
     fn election(&self) -> Option<Token> {
         let of = |(_, standing): &(NodeId, Standing)| match standing.replica? {
@@ -134,9 +137,8 @@ pub enum Verdict {
     Wait,
     /// It is promoted.
     Promote,
-    /// It is promoted although this server has not answered.
-    PromoteWithout(NodeId),
-    /// It does not run, or does not say how advanced it is.
+
+    /// It does not run, does not say how advanced it is, or is stale.
     Unfit,
     /// It leaves the group to another server.
     Yield(Objection),
@@ -152,17 +154,33 @@ pub struct Replica {
     running: Option<(Task, Option<Token>)>,
     /// What was done since the last rest, and is not done again before the next.
     tried: Vec<Task>,
-    /// Whether it has run, or failed to start, since the daemon started.
-    has_begun: bool,
-    /// Whether the steps of its group have it, from the promotion to the end of the demotion.
-    is_with_group: bool,
-    /// The promotion of which it was told last.
-    followed: Option<Token>,
+    /// Whether it has run, or its start has failed. Until then an election waits for it.
+    pub(crate) has_begun: bool,
+    /// Whether the steps of its group have it, from the election to the end of the demotion.
+    pub(crate) is_with_group: bool,
+    /// The promotion that it was last told to follow, and when that may be done again.
+    told: Option<(Token, Instant)>,
+    /// When `copy` and `score` have last answered, and the holder's score at that time.
+    identified: Option<Instant>,
+    measured: Option<Instant>,
+    target: Option<u64>,
+    /// The election for which `copy` was asked.
+    checked: Option<Token>,
     pub(crate) score: Option<Score>,
     /// The score with which it was behind as a candidate, and when it is asked again.
     behind: Option<(Score, Instant)>,
+    /// What has kept it from its last promotion, until another replica is promoted.
+    pub(crate) objection: Option<Objection>,
     /// What has failed last, until that is over.
     pub(crate) failure: Option<(Task, String)>,
+    pub(crate) copy: DataCopy,
+    pub(crate) primary: Option<Primary>,
+    /// Until when a person wants it promoted, whatever it lacks.
+    pub(crate) forced: Option<Instant>,
+    /// What the others were told last, and when.
+    pub(crate) reported: Option<(Report, Instant)>,
+    /// When it is looked at next.
+    pub(crate) wake: Option<Instant>,
 }
 
 impl Replica {
@@ -176,7 +194,7 @@ impl Replica {
             | (_, Some(Found::Promoted | Found::FailedPromoted)) => ReplicaRole::Demoting,
             (_, None) => ReplicaRole::Unknown,
             (_, Some(Found::Unpromoted)) => ReplicaRole::Unpromoted,
-            (_, Some(Found::Down)) if !self.has_begun => ReplicaRole::Starting,
+            (_, Some(Found::Down | Found::Failed)) if !self.has_begun => ReplicaRole::Starting,
             (_, Some(Found::Down | Found::Failed)) => ReplicaRole::Down,
         }
     }
@@ -193,28 +211,49 @@ impl Replica {
         self.failure.is_some()
     }
 
+    pub(crate) const fn is_busy(&self) -> bool {
+        self.running.is_some()
+    }
+
+    /// Takes a task of the primary for begun.
+    pub(crate) const fn begin(&mut self, task: Task) {
+        self.running = Some((task, None));
+    }
+
+    /// Takes it back from its group, after which nothing is known of it.
+    pub(crate) fn release(&mut self) {
+        if core::mem::take(&mut self.is_with_group) {
+            (self.found, self.due, self.primary) = (None, None, None);
+            // The answer of a task of the primary is waited for, and dropped.
+            self.running = self.running.map(|_| (Task::CaughtUp, None));
+            self.copy.forget();
+        }
+    }
+
     /// Returns what is to be done now, and takes it for begun.
     pub(crate) fn poll_task(&mut self, situation: &Situation<'_>) -> Option<Task> {
-        if self.is_with_group && !situation.role.is_up() {
-            (self.is_with_group, self.due, self.followed) = (false, None, None);
-        }
         if self.running.is_none() && !self.is_with_group {
-            self.running = self.next(situation);
+            self.running = self.for_election(situation).or_else(|| self.next(situation));
             return self.running.map(|(task, _)| task);
         }
         None
     }
 
-    fn next(&mut self, situation: &Situation<'_>) -> Option<(Task, Option<Token>)> {
-        let runs = self.found == Some(Found::Unpromoted);
-        let is_unanswered = |token: &Token| self.score.is_none_or(|score| score.token != *token);
-        if let Some(token) = situation.election().filter(|token| runs && is_unanswered(token)) {
-            if !situation.has_score {
-                self.score = Some(Score { token, value: None });
-            } else if self.behind.is_none_or(|(_, again)| situation.now.has_reached(again)) {
-                return Some((Task::Score, Some(token)));
-            }
+    fn for_election(&mut self, situation: &Situation<'_>) -> Option<(Task, Option<Token>)> {
+        let token = situation.election().filter(|_| self.found == Some(Found::Unpromoted))?;
+        if situation.role.is_up() && situation.config.has_copy && self.checked != Some(token) {
+            return Some((Task::Copy, Some(token)));
+        } else if self.score.is_some_and(|score| score.token == token) {
+            return None;
+        } else if !situation.config.compares_scores() {
+            self.score = Some(Score { token, value: None });
+            return None;
         }
+        let is_time = self.behind.is_none_or(|(_, again)| situation.now.has_reached(again));
+        is_time.then_some((Task::Score, Some(token)))
+    }
+
+    fn next(&mut self, situation: &Situation<'_>) -> Option<(Task, Option<Token>)> {
         if situation.role.is_up() {
             return None;
         }
@@ -225,65 +264,165 @@ impl Replica {
         if self.due.is_none() {
             return Some((Task::Monitor, None));
         }
-        let promoted = situation.promoted().map(|(token, _)| token);
-        let is_new = situation.has_follow && promoted.is_some() && promoted != self.followed;
+        // The successor may still be attached, and would copy a database that starts empty.
+        let is_replaced =
+            self.has_begun && situation.wanted.is_some() && situation.promoted.is_none();
         let remedies: &[Task] = match self.found? {
+            Found::Unpromoted if !situation.is_disabled => {
+                return self.follow(situation).or_else(|| Some((self.question(situation)?, None)));
+            }
             _ if situation.is_left_alone => &[],
-            Found::Promoted | Found::FailedPromoted => &[Task::Demote, Task::Stop],
-            Found::Failed => &[Task::Stop],
-            Found::Unpromoted if situation.is_disabled => &[Task::Stop],
-            Found::Unpromoted if is_new => &[Task::Follow],
-            // A score that fails is to be known before an election needs it.
-            Found::Unpromoted if situation.has_score => &[Task::Score],
-            Found::Down if !situation.is_disabled => &[Task::Start],
-            Found::Unpromoted | Found::Down => &[],
+            Found::Promoted | Found::FailedPromoted => &[Task::Demote, Task::Stop, Task::Kill],
+            Found::Failed | Found::Unpromoted => &[Task::Stop, Task::Kill],
+            Found::Down if situation.is_disabled || is_replaced => &[],
+            Found::Down => &[Task::Start],
         };
-        let task = remedies.iter().find(|task| !self.tried.contains(task))?;
-        Some((*task, promoted.filter(|_| *task == Task::Follow)))
+        Some((*remedies.iter().find(|task| !self.tried.contains(task))?, None))
+    }
+
+    /// Begins to follow, once no restart can find a stamp on data that is half replaced.
+    fn follow(&mut self, situation: &Situation<'_>) -> Option<(Task, Option<Token>)> {
+        let (token, _) = situation.promoted.filter(|_| !situation.is_left_alone)?;
+        let is_overruled = situation.holder.is_some_and(|it| self.copy.is_overruled(it.mark));
+        if self.copy.followed == Some(token) || is_overruled || self.rests(token, situation.now) {
+            return None;
+        }
+        self.copy.erase_stamp();
+        if self.copy.is_dirty || !situation.is_saved {
+            return None;
+        }
+        self.copy.begin_follow();
+        if !situation.config.has_follow {
+            self.handle_followed(
+                Some(token),
+                true,
+                situation.now + situation.config.monitor_interval,
+            );
+            return None;
+        }
+        Some((Task::Follow, Some(token)))
+    }
+
+    fn rests(&self, token: Token, now: Instant) -> bool {
+        self.told.is_some_and(|(told, until)| told == token && now < until)
+    }
+
+    /// Has it follow anew after its rest, because the holder says that it is not connected.
+    pub(crate) fn handle_detached(&mut self, token: Token, now: Instant) {
+        if !self.rests(token, now) {
+            self.copy.followed = None;
+        }
+    }
+
+    /// Returns whether it follows the promotion with this token.
+    pub(crate) fn follows(&self, token: Token) -> bool {
+        self.copy.followed == Some(token)
+    }
+
+    /// Returns the question about its data that is due.
+    fn question(&mut self, situation: &Situation<'_>) -> Option<Task> {
+        let Situation { config, holder, now, .. } = *situation;
+        let is_due = |last: Option<Instant>, interval: Option<Duration>| {
+            last.is_none_or(|last| interval.is_some_and(|interval| now.since(last) >= interval))
+        };
+        let probe = config.floor.map(|_| config.probe);
+        let is_unknown = self.copy.data(&config).is_none();
+        let target = holder.and_then(|it| it.score).filter(|it| Some(*it) > self.copy.score);
+        let interval = match target {
+            Some(_) if target != self.target => Some(Duration::ZERO),
+            Some(_) if holder.is_some_and(|it| it.is_ending) => Some(config.probe.scaled(1, 10)),
+            _ => probe.filter(|_| is_unknown || !config.has_caught_up),
+        };
+        let copy = config.has_copy && is_due(self.identified, probe.filter(|_| is_unknown));
+        if config.has_score
+            && is_due(self.measured, interval)
+            && !(copy && self.identified <= self.measured)
+        {
+            self.target = target;
+            return Some(Task::Score);
+        }
+        copy.then_some(Task::Copy)
     }
 
     /// Returns whether what runs should be ended: it may wait for a server that is gone.
     pub(crate) fn is_in_vain(&self, situation: &Situation<'_>) -> bool {
-        let promoted = situation.promoted().map(|(token, _)| token);
-        self.running.is_some_and(|(task, token)| task == Task::Follow && token != promoted)
+        self.running.is_some_and(|(task, token)| task == Task::Follow && token != situation.wanted)
     }
 
-    /// Takes in how the task has ended. A rest that begins now lasts until `rest_end`.
-    pub(crate) fn handle_ended(&mut self, outcome: Outcome, said: String, rest_end: Instant) {
+    /// Takes in how the task has ended.
+    pub(crate) fn handle_ended(
+        &mut self,
+        outcome: Outcome,
+        said: String,
+        config: &ReplicaConfig,
+        now: Instant,
+    ) {
         let Some((task, token)) = self.running.take() else { return };
-        let mut has_failed = !matches!(outcome, Outcome::Good | Outcome::Score(_));
+        let score = if let Outcome::Score(score) = outcome { Some(score) } else { None };
+        if let Some(primary) = &mut self.primary {
+            primary.handle_ended(outcome, config, now);
+            score.into_iter().for_each(|score| self.copy.set_score(Some(score), config));
+        }
+        let rest_end = now + config.monitor_interval;
+        let mut has_failed =
+            !matches!(outcome, Outcome::Good | Outcome::Score(_) | Outcome::Copy(_));
         match task {
             // Nothing is known by that.
             _ if outcome == Outcome::Refused => return,
-            Task::Follow if outcome == Outcome::Cancelled => return,
-            Task::Follow if !has_failed => self.followed = token,
-            Task::Follow => self.tried.push(task),
+            Task::Follow if outcome == Outcome::Cancelled => return self.due = None,
+            Task::WaitFor if outcome != Outcome::Cancelled => {}
+            _ if self.is_with_group => return,
+            Task::WaitFor | Task::CaughtUp => return,
+            Task::Follow => self.handle_followed(token, !has_failed, rest_end),
             Task::Score => {
-                let value = if let Outcome::Score(value) = outcome { Some(value) } else { None };
-                match token {
-                    Some(token) => self.score = Some(Score { token, value }),
-                    None => self.tried.push(task),
-                }
+                // It may have died.
+                self.due.take_if(|_| has_failed && self.copy.score.is_some());
+                self.copy.set_score(score, config);
+                self.score = token.map(|token| Score { token, value: score }).or(self.score);
+                self.measured = Some(now);
             }
-            Task::Copy | Task::WaitFor | Task::CaughtUp => {}
+            Task::Copy => {
+                let identity = if let Outcome::Copy(it) = outcome { Some(it) } else { None };
+                self.copy.set_identity(identity, config);
+                (self.identified, self.checked) = (Some(now), token);
+            }
             Task::Start | Task::Stop | Task::Demote | Task::Kill => {
                 self.tried.push(task);
-                (self.due, self.followed) = (None, None);
+                self.has_begun |= task == Task::Start && outcome == Outcome::Bad;
+                (self.due, self.told) = (None, None);
+                self.copy.forget();
             }
-            Task::Monitor => {
-                let found = if let Outcome::Found(found) = outcome { found } else { Found::Failed };
-                (self.found, self.due) = (Some(found), Some(rest_end));
-                self.has_begun |= found != Found::Down || !self.tried.is_empty();
-                has_failed = matches!(found, Found::Failed | Found::FailedPromoted);
-                let is_about_running = |task| !matches!(task, Task::Follow | Task::Score);
-                self.failure.take_if(|it| found == Found::Unpromoted && is_about_running(it.0));
-            }
+            Task::Monitor => has_failed = !self.handle_monitored(outcome, rest_end),
         }
-        if has_failed {
-            self.failure = Some((task, said));
-        } else {
+        // A copy that has failed half-way has no score either, and the cause says more.
+        let has_cause = matches!(task, Task::Score | Task::Copy)
+            && self.failure.as_ref().is_some_and(|it| it.0 != task && it.0 != Task::Score);
+        if !has_failed {
             self.failure.take_if(|(failed, _)| *failed == task);
+        } else if !has_cause {
+            self.failure = Some((task, said));
         }
+    }
+
+    fn handle_followed(&mut self, token: Option<Token>, is_good: bool, rest_end: Instant) {
+        (self.copy.followed, self.copy.is_unfollowed) = (token.filter(|_| is_good), !is_good);
+        self.told = token.map(|token| (token, rest_end));
+        (self.identified, self.measured) = (None, None);
+        self.due.take_if(|_| !is_good);
+    }
+
+    /// Returns whether the replica has not failed.
+    fn handle_monitored(&mut self, outcome: Outcome, rest_end: Instant) -> bool {
+        let found = if let Outcome::Found(found) = outcome { found } else { Found::Failed };
+        (self.found, self.due) = (Some(found), Some(rest_end));
+        (self.identified, self.measured) = (None, None);
+        if found == Found::Unpromoted {
+            self.has_begun = true;
+            self.failure.take_if(|it| !matches!(it.0, Task::Follow | Task::Score | Task::Copy));
+        } else {
+            self.copy.forget();
+        }
+        !matches!(found, Found::Failed | Found::FailedPromoted)
     }
 
     /// Judges the replica as a candidate, which `is_late` when it has waited long enough.
@@ -296,25 +435,31 @@ impl Replica {
         let Some(score) = score else {
             return if is_late { Verdict::Unfit } else { Verdict::Wait };
         };
-        if situation.has_score && score.value.is_none() {
+        let is_forced = self.forced.is_some();
+        if self.copy.data(&situation.config).is_none() || self.copy.is_unfollowed && !is_forced {
             return Verdict::Unfit;
         }
         let advances = self.behind.is_none_or(|(before, _)| before != score);
-        let verdict = match election::objection(token, score.value, situation.others) {
+        match election::objection(token, score.value.filter(|_| !is_forced), situation.others) {
             None => Verdict::Promote,
-            Some(Objection::Unanswered(node)) if is_late => Verdict::PromoteWithout(node),
-            Some(objection) if is_late => return Verdict::Yield(objection),
+            Some(Objection::Unanswered(_)) if is_forced => Verdict::Promote,
+            Some(objection) if is_late => Verdict::Yield(objection),
             // The last writes may still be on their way here.
             Some(Objection::Ahead(..)) if advances => {
                 (self.score, self.behind) = (None, Some((score, situation.now + CATCH_UP)));
-                return Verdict::Wait;
+                Verdict::Wait
             }
-            Some(objection @ Objection::Ahead(..)) => return Verdict::Yield(objection),
-            Some(Objection::Unanswered(_) | Objection::Promoted(_)) => return Verdict::Wait,
-        };
-        (self.is_with_group, self.failure) = (true, None);
+            Some(objection @ Objection::Ahead(..)) => Verdict::Yield(objection),
+            Some(Objection::Unanswered(_) | Objection::Promoted(_)) => Verdict::Wait,
+        }
+    }
+
+    /// Leaves it to the steps of its group.
+    pub(crate) fn handle_elected(&mut self, primary: Option<Primary>) {
+        (self.is_with_group, self.primary, self.forced) = (true, primary, None);
+        (self.failure, self.objection) = (None, None);
+        (self.copy.followed, self.copy.is_unfollowed) = (None, false);
         self.tried.clear();
-        verdict
     }
 }
 

@@ -106,8 +106,7 @@ pub(crate) fn report_with_overview(control: &Path) -> Result<(Report, Overview),
 /// # Errors
 /// Says why the daemon refused, or why the result is unknown.
 pub fn relocate(control: &Path, group: Option<&str>, to: Move) -> Result<Outcome, String> {
-    let before = report(control)?;
-    demand_known(&before, group)?;
+    let before = report_after_joins(control, group)?;
     let command = match to {
         Move::Here => Command::Takeover,
         Move::Away => Command::Standby,
@@ -115,10 +114,52 @@ pub fn relocate(control: &Path, group: Option<&str>, to: Move) -> Result<Outcome
     let start = clock::now();
     let request = Request::new(command, group.map(str::to_owned));
     let until = start + answer(control, &request, accepted)?;
+    await_move(control, &before, (group, to), (start, until))
+}
+
+/// Has a stale replica of `group` promoted here, or lets the one here follow that was passed over.
+pub(crate) fn lose_data(control: &Path, group: &str, to: Move) -> Result<Outcome, String> {
+    let (before, start) = (report(control)?, clock::now());
+    if to == Move::Away {
+        order(control, Order::DiscardData { group: group.to_owned() })?;
+        let text = format!("the replica of {group} on {} is told to follow", before.node);
+        return Ok(Outcome { has_moved: true, text });
+    }
+    let until = start + order(control, Order::PromoteStale { group: group.to_owned() })?;
+    await_move(control, &before, (Some(group), to), (start, until))
+}
+
+/// Returns a report once no replica of `group` is just being taken in, as after each move.
+fn report_after_joins(control: &Path, group: Option<&str>) -> Result<Report, String> {
+    let until = clock::now() + LIMIT.times(2);
+    loop {
+        let (report, overview) = report_with_overview(control)?;
+        demand_known(&report, group)?;
+        let mut replicas =
+            overview.replicas.iter().filter(|it| group.is_none_or(|name| it.group == name));
+        if !replicas.any(|it| it.joining) || clock::now().has_reached(until) {
+            return Ok(report);
+        }
+        std::thread::sleep(std::time::Duration::from_micros(EACH.as_micros()));
+    }
+}
+
+/// Returns whether the holder of a group has yet to promote its replica, and may fail to.
+fn is_promoting(group: &GroupReport) -> bool {
+    let holder = group.standings.iter().find(|it| Some(&it.node) == group.holder.as_ref());
+    holder.and_then(|it| it.replica.as_deref()).is_some_and(|role| role != "promoted")
+}
+
+fn await_move(
+    control: &Path,
+    before: &Report,
+    (group, to): (Option<&str>, Move),
+    (start, until): (Instant, Instant),
+) -> Result<Outcome, String> {
     await_outcome(control, until, |report, now| {
-        let has_moved = chosen(report, group).all(|group| has_moved(&before, report, group, to));
+        let has_moved = chosen(report, group).all(|group| has_moved(before, report, group, to));
         let is_over = has_moved || now.has_reached(until);
-        Ok(is_over.then(|| outcome(&before, report, group, to, now.since(start))))
+        Ok(is_over.then(|| outcome(before, report, group, to, now.since(start))))
     })
 }
 
@@ -181,7 +222,11 @@ fn has_moved(before: &Report, report: &Report, group: &GroupReport, to: Move) ->
         Move::Here => {
             is_here && group.role == GroupRole::Holding || !group.nodes.contains(&report.node)
         }
-        Move::Away => !is_here && !group.role.is_up() && (group.holder.is_some() || was_elsewhere),
+        Move::Away => {
+            !is_here
+                && !group.role.is_up()
+                && (group.holder.is_some() && !is_promoting(group) || was_elsewhere)
+        }
     }
 }
 

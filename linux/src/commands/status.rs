@@ -128,6 +128,7 @@ fn write_groups(text: &mut String, report: &Report, overview: &Overview, page: P
             let all: Vec<String> = group.standings.iter().map(|it| it.words()).collect();
             text.push_str(&wrap("    servers   ", &all.join("; ")));
         }
+        text.extend(overview.replication(group).map(|it| wrap("    replica   ", &it)));
         let is_elsewhere = group.holder.as_ref().is_some_and(|holder| *holder != report.node);
         // That a service is stopped where its group is not goes without saying.
         let told = group

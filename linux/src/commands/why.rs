@@ -65,6 +65,7 @@ fn one(report: &Report, overview: &Overview, group: &GroupReport, page: Page) ->
         text.push_str(&wrap("  addresses: ", &group.addresses.join(", ")));
     }
     write_place(&mut text, report, group);
+    text.extend(overview.replication(group).map(|it| wrap("  replica: ", &it)));
     if let Some(left) = group.maintenance_left_ms {
         let left = span(left);
         let said = format!(

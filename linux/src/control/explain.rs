@@ -13,6 +13,8 @@ use crate::system::text::{list, span};
 /// Why a group is claimed that has had no holder.
 pub(crate) const UNHELD: &str = "no node has held the group since this node started";
 
+const STALE: &str = "the replica on this node may lack acknowledged writes";
+
 /// A sentence, and what would have to happen to change it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Explanation {
@@ -93,6 +95,7 @@ pub fn reason(reason: Reason, names: Names<'_>) -> String {
         Reason::Disabled => "the operator has disabled the group".to_owned(),
         Reason::Unready => UNREADY.to_owned(),
         Reason::Settings => "the next settings move or restart the group".to_owned(),
+        Reason::Stale => STALE.to_owned(),
         Reason::Ready => "this node is ready again".to_owned(),
         Reason::Maintenance => "the group is in maintenance, so it is not moved".to_owned(),
         other => format!("{other:?}"),
@@ -152,9 +155,21 @@ pub fn obstacle(obstacle: &Obstacle, names: Names<'_>, now: Instant) -> Explanat
             misplaced(obstacle, group)
         }
         Obstacle::Outdated | Obstacle::OtherBindings(_) => unagreed(obstacle, name),
+        Obstacle::FloorUnknown(voters) => floor_unknown(*voters, name),
         other => forbidden(other, now),
     };
     Explanation { what, would_change }
+}
+
+fn floor_unknown(voters: NodeSet, name: &dyn Fn(NodeId) -> String) -> (String, Vec<String>) {
+    let names: Vec<String> = voters.iter().map(name).collect();
+    (
+        format!(
+            "too few voters know which replicas are current, so the group waits for {}",
+            names.join(" or ")
+        ),
+        vec!["enough of them answer, with their `state_dir` and this release".to_owned()],
+    )
 }
 
 fn unagreed(obstacle: &Obstacle, name: &dyn Fn(NodeId) -> String) -> (String, Vec<String>) {
@@ -199,6 +214,10 @@ fn forbidden(obstacle: &Obstacle, now: Instant) -> (String, Vec<String>) {
                 "no other living node can have the group".to_owned(),
                 "the operator runs `lifesign takeover` on this node".to_owned(),
             ],
+        ),
+        Obstacle::Stale => (
+            STALE.to_owned(),
+            vec!["a server with all data holds the group, and this replica catches up".to_owned()],
         ),
         Obstacle::Disabled => (
             "the operator has disabled the group on every node".to_owned(),

@@ -20,6 +20,7 @@
 //!
 //! `{"version":1,"order":"cancel_apply"}` and
 //! `{"version":1,"order":{"recover":{"gone":["beta"],"dry_run":false}}}` are accepted or refused.
+//! So are the orders `{"promote_stale":{"group":"db"}}` and `{"discard_data":{"group":"db"}}`.
 //!
 //! The [`server`](super::server) is made for an event loop that never waits. The
 //! [`client`](super::client) waits, with a limit. All clients that watch share one `feed` of the
@@ -145,6 +146,10 @@ pub(crate) enum Order {
     CancelApply,
     /// Declare members gone for good, or only say whether that would be refused.
     Recover { gone: Vec<String>, dry_run: bool },
+    /// Take a group although its replica here is stale.
+    PromoteStale { group: String },
+    /// Let the replica of a group follow, although it has writes that the holder lacks.
+    DiscardData { group: String },
 }
 
 /// What a daemon can be asked to do.

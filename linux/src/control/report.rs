@@ -24,6 +24,7 @@ mod pending;
 mod quorum;
 mod readiness;
 mod recording;
+pub(crate) mod replication;
 mod role;
 mod timing;
 mod watchdog;

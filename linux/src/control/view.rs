@@ -51,6 +51,11 @@ pub trait Surroundings {
         Vec::new()
     }
 
+    /// Returns whether the replica of `group` on the living `node` is not known to be current.
+    fn is_stale(&self, _group: GroupId, _node: NodeId) -> bool {
+        false
+    }
+
     /// Returns whether `node` could be fenced without a person.
     fn can_fence(&self, _node: NodeId) -> bool {
         true
@@ -220,6 +225,14 @@ impl View<'_> {
                 if matches!(role, Some(Role::Stuck(_))) {
                     explained.what += ", but could not be stopped";
                 }
+            }
+            Obstacle::Stale | Obstacle::FloorUnknown(_) => {
+                explained.what = self.around.unpromotable(group).unwrap_or(explained.what);
+                let lose = format!(
+                    "the operator accepts the loss of data: `lifesign takeover {} --lose-data`",
+                    self.group_name(group)
+                );
+                explained.would_change.extend(self.holder(group).is_none().then_some(lose));
             }
             Obstacle::Unready => {
                 let why = self.around.unready(group);

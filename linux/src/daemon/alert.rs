@@ -13,6 +13,8 @@ pub(super) enum Alert {
     Disputed(GroupId),
     /// A group could not start, because the watchdog was not armed.
     Unguarded(GroupId),
+    /// A replica was promoted that may lack acknowledged writes.
+    LossAccepted(GroupId),
     /// The kernel has refused something of a group's addresses.
     Addresses(GroupId),
     /// The changed addresses of a group could not be activated.

@@ -6,13 +6,14 @@ use lifesign_core::node::NodeId;
 use lifesign_core::time::Duration;
 use lifesign_node::effect::{Job, ServiceCommand};
 use lifesign_node::input::{Outcome, Said};
-use lifesign_node::replica::Task;
+use lifesign_node::replica::{Found, Task};
+use lifesign_node::stamp::Identity;
 use lifesign_node::sweep::Finding;
 
 use super::jobs::Work;
 use super::loading::Order;
 use super::node::Node;
-use super::node_config::CHECK_GRACE;
+use super::node_config::{CHECK_GRACE, fingerprint};
 use crate::process::agent::convention::Convention;
 use crate::process::agent::fence::{self, fences_of};
 use crate::process::agent::{self, Action, Call, database, promotable, unit};
@@ -118,13 +119,7 @@ pub(super) fn judge(
         (Job::Check(group, at, _), _) if is_unit(group, at) && !unit::has_answered(ended) => {
             (Outcome::Unanswered, ended.to_string())
         }
-        (Job::Replica(_, Task::Monitor, _), _) => {
-            (Outcome::Found(promotable::found(ended)), ended.to_string())
-        }
-        (Job::Replica(_, Task::Score, _), _) if plain == Outcome::Good => (
-            promotable::score(output).map_or(Outcome::Bad, Outcome::Score),
-            "no whole number".into(),
-        ),
+        (Job::Replica(_, task, _), _) if plain != Outcome::Cancelled => judge_task(task, end),
         (Job::Fence(.., order), _) if plain == Outcome::Cancelled => {
             (plain, format!("{} {ended}", fence::deed_word(order.deed)))
         }
@@ -160,6 +155,26 @@ pub(super) fn finding(service: &Service, action: Action, end: End<'_>) -> Findin
     } else {
         Finding::Unknown
     }
+}
+
+fn judge_task(task: Task, (ended, output): End<'_>) -> (Outcome, String) {
+    let outcome = match (task, promotable::found(ended)) {
+        (Task::Monitor, found) | (Task::CaughtUp, found @ Found::Down) => Outcome::Found(found),
+        (Task::Start, _) if *ended == message::Outcome::TimedOut => Outcome::Unanswered,
+        _ if !ended.is_success() => Outcome::Bad,
+        (Task::Score, _) => {
+            let score = promotable::score(output).map_or(Outcome::Bad, Outcome::Score);
+            return (score, "no whole number".to_owned());
+        }
+        (Task::Copy, _) => {
+            let last = output.trim().lines().last().unwrap_or_default();
+            let mut words = last.split_whitespace().map(|word| fingerprint(&word));
+            let identity = words.next().map(|copy| Identity::new(copy, words.next()));
+            return (identity.map_or(Outcome::Bad, Outcome::Copy), "no id".to_owned());
+        }
+        _ => Outcome::Good,
+    };
+    (outcome, ended.to_string())
 }
 
 fn judge_service(service: &Service, action: Action, end: End<'_>) -> (Outcome, String) {

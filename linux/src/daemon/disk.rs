@@ -1,11 +1,13 @@
 //! The files in `state_dir`: what earlier starts have left, and what the executor writes there.
 
 use lifesign_core::engine::Engine;
+use lifesign_core::floor::{GroupName, Mark};
 use lifesign_core::group::Token;
 use lifesign_core::node::NodeSet;
 use lifesign_core::time::{Duration, Instant};
 use lifesign_node::effect::Save;
 use lifesign_node::input::Input;
+use lifesign_node::stamp::Stamp;
 
 use super::agreement::Agreement;
 use super::jobs::{Job, Jobs};
@@ -13,6 +15,7 @@ use super::node::Node;
 use crate::process::executor::message::Request;
 use crate::settings::Settings;
 use crate::state::admin::{self, Keep, Kept};
+use crate::state::floors::FloorFiles;
 use crate::state::promises::LongestPromise;
 use crate::state::tested_lines::TestedLines;
 use crate::state::tokens::Reservation;
@@ -28,6 +31,9 @@ pub(super) struct Disk {
     /// The servers whose reset lines were seen to work.
     pub(super) tested_lines: NodeSet,
     pub(super) promises: LongestPromise,
+    pub(super) stamps: Vec<(GroupName, Stamp)>,
+    floors: Vec<(GroupName, Mark)>,
+    floor_files: FloorFiles,
     reservation: Reservation,
     admin_file: Keep,
     admin_state: Kept,
@@ -51,12 +57,26 @@ impl Disk {
             .map_err(|error| format!("read which start of this machine this is: {error}"))?;
         let admin_file = Keep::new(&settings.state_dir, name, &machine);
         let admin_state = admin_file.load(settings).map_err(|error| error.to_string())?;
-        Ok(Self { reserved, tested_lines, promises, reservation, admin_file, admin_state })
+        let floor_files = FloorFiles::new(&settings.state_dir, name);
+        let floors = floor_files.load().map_err(|error| error.to_string())?;
+        let stamps = floor_files.load().map_err(|error| error.to_string())?;
+        Ok(Self {
+            reserved,
+            tested_lines,
+            promises,
+            stamps,
+            floors,
+            floor_files,
+            reservation,
+            admin_file,
+            admin_state,
+        })
     }
 
     /// Tells a new `engine` of it, before anything else.
     pub(super) fn remind(&self, engine: &mut Engine, now: Instant) {
         engine.handle_earlier_promises(self.promises.earlier(), now);
+        engine.keep_floors(self.floors.iter().copied());
         if let Some(state) = self.admin_state.decree {
             engine.handle_saved_admin(state, now);
         }
@@ -82,6 +102,8 @@ impl Disk {
                     servers.iter().map(|it| node.settings.name_of(it)).collect();
                 Some(TestedLines::new(&node.settings.state_dir, &node.name()).file(&names))
             }
+            Save::Floors(_) => Some(self.floor_files.file(node.engine().member().floors().all())),
+            Save::Stamps => Some(self.floor_files.file(&node.core.stamps())),
             _ => None,
         };
         if file.is_none_or(|file| !write(Job::Save(save), file, jobs)) {

@@ -115,6 +115,9 @@ impl Daemon {
             }
             Exit::SetBack => SET_BACK,
             Exit::AddressKept => NOT_LOST,
+            Exit::Unkillable => {
+                "a promoted replica cannot be killed: the daemon ends, to be fenced"
+            }
             _ => "the daemon leaves what it cannot stop to its supervisor",
         };
         self.leave_to_supervisor(why);

@@ -79,6 +79,7 @@ impl Daemon {
             Said::Message(Message::Answer { file, install, refusal }) => {
                 answer(file, opening(install), refusal)
             }
+            Said::Replica(report) => Note::Replica(report),
             Said::Close { file, stays } => Note::Offer { file, step: closing(stays) },
             Said::Closed { file, stays, refusal } => answer(file, closing(stays), refusal),
         };
@@ -88,6 +89,7 @@ impl Daemon {
     /// Sends a note of the node to all servers.
     pub(super) fn send_note(&mut self, note: Note) {
         let said = match note {
+            Note::Replica(report) => Said::Replica(report),
             Note::Standings(digest, groups) => Said::Message(Message::Standings { digest, groups }),
             Note::Offer { file, step: step @ (Step::Judge | Step::Install) } => {
                 Said::Message(Message::Offer { file, install: step == Step::Install })

@@ -11,7 +11,12 @@ use super::{Daemon, wording};
 impl Daemon {
     pub(super) fn tell(&mut self, news: News) {
         if let Some(text) = wording::news(&news, &self.node) {
-            self.node.decided(text);
+            match news {
+                News::LossAccepted(group) => {
+                    self.node.alert_event(Alert::LossAccepted(group), text)
+                }
+                _ => self.node.decided(text),
+            }
         }
         match news {
             News::Event(event) => self.tell_event(&event),

@@ -1,6 +1,6 @@
 //! What the node has to know of the settings.
 
-use lifesign_core::group::Failback;
+use lifesign_core::group::{Failback, Guard};
 use lifesign_core::node::NodeId;
 use lifesign_core::time::Duration;
 use lifesign_node::config::{
@@ -16,7 +16,10 @@ use crate::net::link::serial::line_time;
 use crate::process::agent::Kind;
 use crate::process::agent::fence::means_against;
 use crate::process::agent::own::route::RoutePlan;
+use crate::settings::model::Replica;
+use crate::settings::model::replication::Replication;
 use crate::settings::ready::{Check, Probe};
+use crate::settings::safety::first_word;
 use crate::settings::{Group, Service, Settings};
 
 /// How long the command of a check may take to end once its time is over.
@@ -27,6 +30,9 @@ const CHECK_SLACK: Duration = Duration::from_millis(1000);
 const STEP_LEN: usize = 100;
 /// The least time between two steps of a reset.
 const LEAST_STEP_INTERVAL: Duration = Duration::from_millis(50);
+
+/// How often lag is measured, unless `lag_limit` is short.
+const LONGEST_PROBE: Duration = Duration::from_millis(1000);
 
 /// Returns the configuration of the node `me`; it `has_file` unless the settings were made of
 /// other files.
@@ -47,7 +53,8 @@ pub(super) fn config(settings: &Settings, me: NodeId, has_file: bool) -> Config 
     let own_name = settings.name_of(me);
     let later = settings.members().filter(|(_, name)| own_name.as_str() < *name);
     let mut config = Config::default();
-    config.groups = settings.groups_in_use().iter().map(group).collect();
+    let has_network = settings.links().any(|(_, link)| link.serial().is_none());
+    config.groups = settings.groups_in_use().iter().map(|it| group(it, has_network)).collect();
     config.retry = RETRY;
     config.granularity = settings.timing.heartbeat;
     config.requires_watchdog = settings.watchdog.as_ref().is_some_and(|it| it.required);
@@ -59,13 +66,13 @@ pub(super) fn config(settings: &Settings, me: NodeId, has_file: bool) -> Config 
 }
 
 /// Returns what stands for a part of the settings.
-fn fingerprint(part: &impl Serialize) -> Fingerprint {
+pub(super) fn fingerprint(part: &impl Serialize) -> Fingerprint {
     // Settings always have a form.
     let hash = Sha256::digest(postcard::to_extend(part, Vec::new()).unwrap_or_default());
     u64::from_le_bytes(std::array::from_fn(|at| hash[at])).into()
 }
 
-fn group(group: &Group) -> GroupConfig {
+fn group(group: &Group, has_network: bool) -> GroupConfig {
     let mut config = GroupConfig::default();
     config.nodes = group.prefer.to_vec();
     config.guard = group.guard;
@@ -77,13 +84,28 @@ fn group(group: &Group) -> GroupConfig {
     config.watchdog = group.watchdog.then(|| group.stop_time());
     config.services = group.services.iter().map(|it| service(it, &group.name)).collect();
     config.checks = group.ready.iter().map(check).collect();
-    config.replica = group.promotable().and_then(|it| it.replica.as_ref()).map(|commands| {
-        let mut config = ReplicaConfig::default();
-        (config.has_score, config.has_follow) =
-            (commands.score.is_some(), commands.follow.is_some());
-        config
-    });
+    config.replica = replica(group, has_network);
     config
+}
+
+fn replica(group: &Group, has_network: bool) -> Option<ReplicaConfig> {
+    let service = group.promotable()?;
+    let (Replica { follow, score, .. }, mut config) =
+        (service.replica.as_ref()?, ReplicaConfig::default());
+    let Replication { commands, limits } = service.replication();
+    (config.has_score, config.has_follow) = (score.is_some(), follow.is_some());
+    (config.has_copy, config.has_caught_up) =
+        (commands.copy.is_some(), commands.caught_up.is_some());
+    config.is_synchronous = commands.wait_for.is_some();
+    // A firewall whose table of connections is stale is still better than none.
+    let has_data = group.guard != Guard::Address || config.has_score || config.has_caught_up;
+    let name = first_word(&format!("floor {} {}", group.name, service.name));
+    config.floor = (has_data && has_network).then(|| name.into());
+    // The offset of Redis stays zero until a replica has connected, whatever is written.
+    config.least_score = score.iter().flatten().any(|word| word.contains("repl_offset")).into();
+    (config.monitor_interval, config.lag_limit) = (service.monitor_interval, limits.lag);
+    config.probe = limits.lag.scaled(1, 5).clamp(LONGEST_PROBE.scaled(1, 10), LONGEST_PROBE);
+    Some(config)
 }
 
 fn service(service: &Service, group: &str) -> ServiceConfig {

@@ -2,6 +2,7 @@
 
 use lifesign_core::auth::Keyring;
 use lifesign_core::node::ClusterId;
+use lifesign_node::replication::Report;
 use serde::de::DeserializeOwned;
 
 use crate::control::report::overview::GroupElsewhere;
@@ -17,6 +18,8 @@ const REASON: u8 = 65;
 /// The kinds of notes on the end of an `apply`.
 const CLOSE: u8 = 66;
 const CLOSED: u8 = 67;
+/// The kind of a note on a replica.
+const REPLICA: u8 = 68;
 
 /// The longest reason, in bytes.
 const REASON_LEN: usize = 500;
@@ -25,6 +28,8 @@ const REASON_LEN: usize = 500;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Said {
     Message(Message),
+    /// How a replica is on the sender. Behind [`REPLICA`].
+    Replica(Box<Report>),
     /// How a group is on the sender. It comes behind [`GROUP`], where a message has its kind, so a
     /// daemon that knows no such kind drops the note.
     Group(GroupElsewhere),
@@ -60,6 +65,7 @@ impl Said {
                 let refusal = refusal.as_deref().map(|it| cut(it, REASON_LEN));
                 return seal(origin, cluster, &(CLOSED, file, stays, refusal), keys);
             }
+            Self::Replica(report) => return seal(origin, cluster, &(REPLICA, report), keys),
             Self::Group(group) => group.clone(),
         };
         let mut most = note::MAX_NOTE_LEN;
@@ -90,6 +96,7 @@ impl Said {
             Err(NoteError::Form) => {
                 let note = (bytes, cluster, keys);
                 open(GROUP, note, Self::Group)
+                    .or_else(|| open(REPLICA, note, Self::Replica))
                     .or_else(|| open(REASON, note, |(group, reason)| Self::Reason(group, reason)))
                     .or_else(|| open(CLOSE, note, |(file, stays)| Self::Close { file, stays }))
                     .or_else(|| {

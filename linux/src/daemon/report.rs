@@ -37,6 +37,7 @@ impl Daemon {
             moves: self.groups.move_reports(node),
             killed: killed.map(|(member, _)| node.settings.name_of(member)).collect(),
             apply: self.given.overview(node),
+            replicas: wording::replication::reports(node),
             settings_saved: node.engine().has_agreed() && node.core.has_saved_settings(),
             derived_keys: node
                 .settings

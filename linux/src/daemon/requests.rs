@@ -11,6 +11,7 @@ use super::{Daemon, wording};
 use crate::control::explain;
 use crate::control::protocol::{Command, Extended, Order, Picture, Request, Response};
 use crate::control::server::ConnectionId;
+use crate::control::view::Surroundings;
 use crate::settings::{Group, Link, Settings};
 
 impl Daemon {
@@ -28,6 +29,8 @@ impl Daemon {
             let response = match order {
                 Order::CancelApply => self.call_off_apply(),
                 Order::Recover { gone, dry_run } => self.recover(&gone, dry_run),
+                Order::PromoteStale { group } => self.with_group(&group, Self::promote_stale),
+                Order::DiscardData { group } => self.with_group(&group, Self::discard_data),
             };
             self.operators.control.answer(connection, &response, now);
         }
@@ -121,6 +124,11 @@ impl Daemon {
     fn order_standby(&mut self, group: Option<GroupId>, now: Instant) -> Response {
         match self.node.core.order_standby(group, now) {
             Err(Refusal::Leaving) => Response::refused("this node is leaving already"),
+            Err(Refusal::NotCaughtUp) => Response::refused(
+                group
+                    .map(|id| wording::replication::refusal(id, None, &self.node))
+                    .unwrap_or_default(),
+            ),
             Err(refusal) => self.refuse(refusal, group),
             Ok(()) => {
                 self.node.decided(self.view().standby_text(group));
@@ -135,7 +143,32 @@ impl Daemon {
             self.node.decided(self.view().takeover_text(group));
             wording::update_alerts(&mut self.node);
         }
-        let ready = self.node.engine().member().voter.ready();
+        self.answer_takeover(result, group)
+    }
+
+    fn with_group(&mut self, name: &str, act: fn(&mut Self, GroupId) -> Response) -> Response {
+        self.node.settings.known_group(name).map_or_else(Response::refused, |id| act(self, id))
+    }
+
+    fn promote_stale(&mut self, id: GroupId) -> Response {
+        let result = self.node.core.order_lossy_takeover(id, self.node.now);
+        if result.is_ok() {
+            self.node.decided(self.view().takeover_text(Some(id)) + ", whatever data that loses");
+        }
+        self.answer_takeover(result, Some(id))
+    }
+
+    fn discard_data(&mut self, id: GroupId) -> Response {
+        if let Err(refusal) = self.node.core.order_discard(id, self.node.now) {
+            return self.refuse(refusal, Some(id));
+        }
+        let name = self.node.group_name(id.index());
+        self.node.decided(format!("operator command: the replica of {name} may be overwritten"));
+        Response::Accepted { wait_ms: 0 }
+    }
+
+    fn answer_takeover(&self, result: Result<bool, Refusal>, group: Option<GroupId>) -> Response {
+        let (ready, now) = (self.node.engine().member().voter.ready(), self.node.now);
         let delay = match result {
             Ok(true) => ready.since(now).max(self.node.settings.timing.settle),
             Ok(false) => Duration::ZERO,
@@ -155,6 +188,20 @@ impl Daemon {
             }
             (Refusal::Obstacle(obstacle), Some(group)) => {
                 self.view().explained(group, &obstacle).what
+            }
+            (Refusal::NotCaughtUp, Some(group)) => {
+                wording::replication::refusal(group, Some(self.node.id), &self.node)
+            }
+            (Refusal::NoReplica, Some(group)) => self.unpromotable(group).unwrap_or_else(|| {
+                format!("{} has no replica here: leave --lose-data out", name(group))
+            }),
+            (Refusal::Held(holder), Some(group)) => format!(
+                "{} holds {} with all its data; to give that up, first stop lifesign there",
+                self.node.settings.name_of(holder),
+                name(group)
+            ),
+            (Refusal::NotOverruled, Some(group)) => {
+                format!("no replica of {} waits for that here: leave --lose-data out", name(group))
             }
             (Refusal::Maintenance(until), _) => explain::maintenance(until, self.node.now),
             (Refusal::Standby, _) => {
@@ -195,6 +242,11 @@ impl Daemon {
             Ok(command) => command,
             Err(refusal) => return Response::refused(refusal),
         };
+        if let AdminCommand::Move(id, to) = command
+            && !self.node.core.may_move(id, to)
+        {
+            return Response::refused(wording::replication::refusal(id, Some(to), &self.node));
+        }
         match self.node.core.order_cluster(&command, now) {
             Ok(stamp) => {
                 self.node.decided(self.view().saying_text(&command));

@@ -145,6 +145,10 @@ impl Surroundings for Daemon {
         wording::checks::standings(group, &self.node)
     }
 
+    fn is_stale(&self, group: GroupId, server: NodeId) -> bool {
+        self.node.core.is_stale(group, server)
+    }
+
     fn can_fence(&self, server: NodeId) -> bool {
         self.node.core.can_fence(server)
     }

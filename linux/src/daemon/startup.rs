@@ -140,6 +140,7 @@ fn prepare(
     let mut start = Start::new(swept.map_err(refused)?);
     (start.tested_lines, start.watchdog) = (disk.tested_lines, watchdog.open());
     start.last_read = (outset.last_read.digest, outset.last_read.epoch);
+    start.stamps.clone_from(&disk.stamps);
     let now = clock::now();
     let reachability = Reachability::new(links, (&settings, me), &keyring, now)
         .map_err(failed("prepare to ping"))?;

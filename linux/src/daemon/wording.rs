@@ -5,6 +5,7 @@ pub(super) mod checks;
 pub(super) mod failures;
 pub(super) mod fencing;
 pub(super) mod replicas;
+pub(super) mod replication;
 
 use lifesign_core::group::GroupId;
 use lifesign_node::alert::Alert as Kind;
@@ -53,9 +54,16 @@ fn alert(alert: Kind, said: &str, node: &Node) -> Option<String> {
         | Kind::Unready(_)
         | Kind::Damped(_)
         | Kind::Untaken(_) => checks::alert(alert, node)?,
-        Kind::ReplicaFailed(..) | Kind::ReplicaPromoted(_) | Kind::ReplicaDown(_) => {
-            replicas::alert(alert, said, node)?
-        }
+        Kind::ReplicaFailed(..)
+        | Kind::ReplicaPromoted(_)
+        | Kind::ReplicaDown(_)
+        | Kind::Objection(..) => replicas::alert(alert, said, node)?,
+        Kind::Replication(..)
+        | Kind::ReplicationUnknown(_)
+        | Kind::Overruled(_)
+        | Kind::Barred(_)
+        | Kind::NoFloor(..)
+        | Kind::FloorMissing(..) => replication::alert(alert, node)?,
         Kind::Unfenceable(..)
         | Kind::FenceFailed(..)
         | Kind::ResetFailed(..)
@@ -64,15 +72,11 @@ fn alert(alert: Kind, said: &str, node: &Node) -> Option<String> {
         | Kind::LineBroken(_)
         | Kind::LinesUnsaved => fencing::alert(alert, said, node)?,
         Kind::Killed(server) => format!("{}: {KILLED}", node.settings.name_of(server)),
-        Kind::TokensUnsaved => {
-            format!("tokens cannot be saved, so no group with services can be claimed: {said}")
-        }
-        Kind::RecordUnsaved => {
-            format!("a change of the settings cannot be saved, so it waits: {said}")
-        }
-        Kind::AdminStateUnsaved => format!(
-            "the operator's word cannot be saved, and a restart here would forget it: {said}"
-        ),
+        Kind::TokensUnsaved
+        | Kind::RecordUnsaved
+        | Kind::AdminStateUnsaved
+        | Kind::FloorsUnsaved
+        | Kind::StampsUnsaved => format!("{}: {said}", unsaved(alert)),
         Kind::FileWrong => format!("the old settings stay in force: {said}"),
         Kind::SettingsUnknown
         | Kind::OtherBindings(_)
@@ -80,6 +84,17 @@ fn alert(alert: Kind, said: &str, node: &Node) -> Option<String> {
         | Kind::NoVote(_) => change::alert(alert, node)?,
         _ => return None,
     })
+}
+
+/// Returns what cannot be saved, and what follows from that.
+const fn unsaved(alert: Kind) -> &'static str {
+    match alert {
+        Kind::TokensUnsaved => "tokens cannot be saved, so no group with services can be claimed",
+        Kind::RecordUnsaved => "a change of the settings cannot be saved, so it waits",
+        Kind::FloorsUnsaved => "floors cannot be saved, so this server has no vote on replicas",
+        Kind::StampsUnsaved => "stamps cannot be saved, so no replica here follows or is promoted",
+        _ => "the operator's word cannot be saved, and a restart here would forget it",
+    }
 }
 
 /// What is said of a server whose supervisor has said farewell for it.
@@ -103,7 +118,7 @@ pub(super) fn news(news: &News, node: &Node) -> Option<String> {
             Some(swept(&service_name(*group, *at, &node.settings), *fate))
         }
         News::Election(group, score, verdict) => replicas::election(*group, *score, *verdict, node),
-        news => fencing::news(news, node),
+        news => replication::news(news, node).or_else(|| fencing::news(news, node)),
     }
 }
 

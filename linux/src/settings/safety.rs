@@ -296,7 +296,7 @@ pub fn cluster_id(name: &str) -> ClusterId {
     ClusterId(first_word(&format!("lifesign cluster {name}")))
 }
 
-pub(super) fn first_word(text: &str) -> u32 {
+pub(crate) fn first_word(text: &str) -> u32 {
     let hash = Sha256::digest(text.as_bytes());
     let mut word = [0; 4];
     word.copy_from_slice(&hash[..4]);

@@ -268,10 +268,8 @@ impl Recorder {
         let start = Start { at: now, wall_us: clock::wall_us(), lost, keys, notes, engine };
         let settings = self.settings.clone();
         let addition = Addition { supplement: engine.supplement(), settings };
-        if let Some(len) = self
-            .sender
-            .put(Kind::Start, &(start, addition, engine.member().steadiness(), engine.agreement()))
-        {
+        let rest = (engine.member().steadiness(), engine.agreement(), engine.floor_snapshot());
+        if let Some(len) = self.sender.put(Kind::Start, &(start, addition, rest)) {
             self.state = State::Open;
             self.written = len.into();
             self.now = now;

@@ -8,9 +8,11 @@
 mod exposition;
 mod network;
 mod quorum_server;
+mod replication;
 mod server;
 
 use crate::control::protocol::Picture;
+use crate::control::report::overview::Overview;
 
 /// The media type of the text that [`render`] returns.
 pub const CONTENT_TYPE: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
@@ -18,11 +20,16 @@ pub const CONTENT_TYPE: &str = "application/openmetrics-text; version=1.0.0; cha
 /// Returns the report of a daemon or of a quorum server as an `OpenMetrics` exposition.
 #[must_use]
 pub fn render(picture: &Picture) -> String {
+    render_with(picture, &Overview::default())
+}
+
+pub(super) fn render_with(picture: &Picture, overview: &Overview) -> String {
     match picture {
         Picture::Report(report) => exposition::text(
             server::of_itself(report)
                 .into_iter()
                 .chain(server::of_groups(report))
+                .chain(replication::families(report, &overview.replicas))
                 .chain(network::families(report)),
         ),
         Picture::Witness(report) => exposition::text(quorum_server::families(report)),

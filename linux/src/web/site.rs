@@ -124,9 +124,11 @@ impl Site {
     /// Returns the metrics; a monitoring system notices the status if there are none.
     fn metrics(&self) -> Response {
         match &self.sight {
-            Sight::Picture(picture) => {
-                Response::new(Status::Ok, Kind::Metrics, metrics::render(picture))
-            }
+            Sight::Picture(picture) => Response::new(
+                Status::Ok,
+                Kind::Metrics,
+                metrics::render_with(picture, &self.overview),
+            ),
             Sight::Gone(why) => Response::said(Status::Unavailable, why),
         }
     }

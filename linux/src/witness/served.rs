@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use lifesign_core::change::Record;
+use lifesign_core::floor::Revision;
 use lifesign_core::frame::{LinkClass, peek};
 use lifesign_core::group::Token;
 use lifesign_core::member::Rejected;
@@ -21,6 +22,7 @@ use crate::settings::numbers::member_name;
 use crate::settings::safety::cluster_id;
 use crate::settings::witness::{NO_LIMIT, WitnessSettings, WitnessedCluster};
 use crate::state::agreed::{Agreed, AgreedFile, Memory};
+use crate::state::floors::FloorFiles;
 use crate::state::promises::LongestPromise;
 use crate::state::tokens::Reservation;
 
@@ -28,7 +30,8 @@ use crate::state::tokens::Reservation;
 const TOKENS: u32 = 0;
 const PROMISES: u32 = 1;
 const AGREEMENT: u32 = 2;
-const KINDS: u32 = 3;
+const FLOORS: u32 = 3;
+const KINDS: u32 = 4;
 
 /// One cluster of a quorum server.
 pub(super) struct ServedCluster {
@@ -37,6 +40,7 @@ pub(super) struct ServedCluster {
     reservation: Reservation,
     promises: LongestPromise,
     agreed: AgreedFile,
+    floors: FloorFiles,
     /// The place in the settings, by which the executor's answers are told apart.
     place: u32,
     /// The token that is being saved, and the time of the next attempt if that failed.
@@ -45,6 +49,8 @@ pub(super) struct ServedCluster {
     agreeing: Option<(Record, Option<Instant>)>,
     /// The same of the length of promises.
     lengthening: Option<(Duration, Option<Instant>)>,
+    /// The same of the floors.
+    raising: Option<(Revision, Option<Instant>)>,
     pub(super) announced: Announced,
     /// The addresses of each node.
     pub(super) paths: BTreeMap<NodeId, Paths>,
@@ -86,16 +92,20 @@ impl ServedCluster {
         }
         witness.learn_from_cluster(limit, promises.earlier());
         witness.set_name(member_name(cluster.witness, ""));
+        let floors = FloorFiles::new(&settings.state_dir, &name);
+        witness.keep_floors(floors.load().map_err(refused)?);
         Ok(Self {
             settings: cluster.clone(),
             witness,
             reservation,
             promises,
             agreed,
+            floors,
             place,
             reserving: None,
             agreeing: None,
             lengthening: None,
+            raising: None,
             paths: BTreeMap::new(),
             announced: Announced::default(),
         })
@@ -143,6 +153,7 @@ impl ServedCluster {
     pub(super) fn save(&mut self, executor: &mut Executor, now: Instant) {
         self.reserve(executor, now);
         self.save_agreement(executor, now);
+        self.save_floors(executor, now);
         self.lengthening.take_if(|(_, due)| due.is_some_and(|due| now.has_reached(due)));
         if self.lengthening.is_none()
             && let Some(longest) = self.witness.poll_longest()
@@ -169,6 +180,15 @@ impl ServedCluster {
             };
             self.lengthening = Some((longest, Some(now + RETRY.times(10))));
             return Some(format!("cannot save that promises last {longest}: {reason}"));
+        }
+        if id == self.job(FLOORS) {
+            let (revision, _) = self.raising.take()?;
+            let Some(reason) = failure else {
+                self.witness.handle_saved_floors(revision, now);
+                return None;
+            };
+            self.raising = Some((revision, Some(now + RETRY)));
+            return Some(format!("floors cannot be saved, so replicas get no vote: {reason}"));
         }
         if id == self.job(AGREEMENT) {
             let (record, _) = self.agreeing.take()?;
@@ -229,6 +249,15 @@ impl ServedCluster {
         let id = self.job(AGREEMENT);
         let is_taken = executor.submit(&Request::Persist { id, path, contents }).is_ok();
         self.agreeing = Some((record, if is_taken { None } else { Some(now + RETRY) }));
+    }
+
+    fn save_floors(&mut self, executor: &mut Executor, now: Instant) {
+        self.raising.take_if(|(_, due)| due.is_some_and(|due| now.has_reached(due)));
+        let floors = self.witness.member().floors();
+        let Some(revision) = floors.unsaved().filter(|_| self.raising.is_none()) else { return };
+        let ((path, contents), id) = (self.floors.file(floors.all()), self.job(FLOORS));
+        let is_taken = executor.submit(&Request::Persist { id, path, contents }).is_ok();
+        self.raising = Some((revision, (!is_taken).then_some(now + RETRY)));
     }
 
     pub(super) fn due(&self) -> Instant {

@@ -24,7 +24,7 @@ use crate::system::persist::persist;
 use crate::system::{account, sys};
 
 /// How the state files of a cluster end.
-const ENDINGS: [&str; 3] = ["tokens", "promises", "settings"];
+const ENDINGS: [&str; 4] = ["tokens", "promises", "settings", "floors"];
 /// How long the last log lines may take: nobody may be reading them.
 const LAST_LINES: Duration = Duration::from_secs(1);
 

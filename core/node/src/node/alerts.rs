@@ -27,6 +27,7 @@ impl<E: Driven> Node<E> {
             self.service_alerts(id, group, &mut all);
             self.check_alerts(id, group, &mut all);
             self.replica_alerts(id, group, &mut all);
+            all.extend(self.replication_alerts(id).into_iter().map(|alert| (alert, "")));
         }
         let members = self.engine.config().quorum.nodes().without(self.me());
         let is_needed = self.groups.iter().any(|group| group.config.guard == Guard::Fence);

@@ -9,12 +9,12 @@ use lifesign_core::node::NodeId;
 
 use super::{Group, Node};
 use crate::damping::Health;
-use crate::effect::{Effect, Job, News};
+use crate::effect::{Effect, News};
 use crate::engine::{Call, Driven};
-use crate::input::{Outcome, Said};
+
 use crate::lifecycle::Progress;
-use crate::replica::{Situation, Task, Verdict};
-use crate::standing::{ReplicaRole, Standing, Unready};
+
+use crate::standing::{Standing, Unready};
 use crate::watchdog::Device;
 
 impl<E: Driven> Node<E> {
@@ -32,7 +32,10 @@ impl<E: Driven> Node<E> {
         let is_kept_away = self.engine.is_leaving()
             || self.engine.is_standby()
             || state.is_standby()
-            || matches!(self.engine.obstacle(id), Some(Obstacle::Apart(_) | Obstacle::NotInOrder));
+            || matches!(
+                self.engine.obstacle(id),
+                Some(Obstacle::Apart(_) | Obstacle::NotInOrder | Obstacle::Stale)
+            );
         let is_ready = group.checks.is_ready();
         Some(Standing {
             group: id,
@@ -129,6 +132,7 @@ impl<E: Driven> Node<E> {
 
     /// Tells the engine what has changed of this server's fitness for a group.
     pub(super) fn assess(&mut self, id: GroupId) {
+        self.tell_right(id);
         self.tell_ready(id);
         self.tell_able(id);
     }
@@ -138,13 +142,12 @@ impl<E: Driven> Node<E> {
         if self.group(id).is_some_and(Group::has_standing) {
             self.tell_ready(id);
             self.tend_replica(id);
-            if self.group(id).is_some_and(|group| group.lifecycle.awaits_promotion()) {
-                self.resume_start(id);
-            }
         }
+        self.tell_deferred(id);
     }
 
     pub(super) fn tell_able(&mut self, id: GroupId) {
+        let is_promotable = self.is_promotable(id);
         let Some(group) = self.groups.get_mut(id.index()) else { return };
         let lacks_watchdog = self.config.requires_watchdog
             && group.config.watchdog.is_some()
@@ -152,7 +155,7 @@ impl<E: Driven> Node<E> {
         let is_able = group.is_equipped
             && !lacks_watchdog
             && group.failures.penalised_until(self.now).is_none()
-            && group.replica.as_ref().is_none_or(|replica| replica.obstacle().is_none())
+            && is_promotable
             && self.interfaces.reaches(id, &group.fallback, &self.engine);
         if core::mem::replace(&mut group.is_able, is_able) != is_able {
             self.out.tell(News::Fitness);
@@ -194,6 +197,7 @@ impl<E: Driven> Node<E> {
             (group.is_ours && is_unfit && !self.engine.is_disabled(id))
                 || is_unserved
                 || !group.strays.stuck.is_empty()
+                || !self.voters_without_floor(id).is_empty()
         };
         self.is_ailing
             || self.turn.is_executor_gone
@@ -205,86 +209,6 @@ impl<E: Driven> Node<E> {
     fn has_long_been_changing(&self, id: GroupId) -> bool {
         let dead = self.engine.config().timing.dead;
         self.engine.group(id).is_some_and(|state| self.now.since(state.reason().1) >= dead)
-    }
-
-    /// Begins what the replica of a group needs now.
-    fn tend_replica(&mut self, id: GroupId) {
-        let others = self.replicas_of_others(id);
-        let Some(situation) = self.situation(id, &others) else { return };
-        let replica = self.groups.get_mut(id.index()).and_then(|group| group.replica.as_mut());
-        let Some(replica) = replica else { return };
-        if replica.is_in_vain(&situation) {
-            self.out.cancel(|job| matches!(job, Job::Replica(group, ..) if *group == id));
-        }
-        if let Some(task) = replica.poll_task(&situation) {
-            let promoted = situation.promoted().filter(|_| task == Task::Follow);
-            self.out.run(Job::Replica(
-                id,
-                task,
-                promoted.map(|(_, server)| server).into_iter().collect(),
-            ));
-        }
-    }
-
-    pub(super) fn handle_replica_ended(&mut self, id: GroupId, outcome: Outcome, said: Said) {
-        if let Some(group) = self.groups.get_mut(id.index())
-            && let Some((replica, service)) =
-                group.replica.as_mut().zip(group.config.services.first())
-        {
-            replica.handle_ended(outcome, said.whole(), self.now + service.monitor_interval);
-        }
-        self.tell_able(id);
-    }
-
-    /// Returns whether the replica of a group that this server has won is to be promoted, or `None`
-    /// while that is not known.
-    pub(super) fn elect(&mut self, id: GroupId) -> Option<bool> {
-        let others = self.replicas_of_others(id);
-        let Some(situation) = self.situation(id, &others) else { return Some(false) };
-        let (_, since) = self.engine.group(id)?.reason();
-        let group = self.groups.get_mut(id.index())?;
-        let is_late = self.now.since(since) >= group.config.services.first()?.start_limit;
-        let replica = group.replica.as_mut()?;
-        let verdict = Some(replica.judge(&situation, is_late)).filter(|it| *it != Verdict::Wait)?;
-        self.out.tell(News::Election(id, replica.score.and_then(|score| score.value), verdict));
-        Some(matches!(verdict, Verdict::Promote | Verdict::PromoteWithout(_)))
-    }
-
-    /// Returns how the replicas of the other living servers are. Silence is no consent: of one that
-    /// says nothing, it is unknown.
-    fn replicas_of_others(&self, id: GroupId) -> Vec<(NodeId, Standing)> {
-        let Some(group) = self.group(id).filter(|it| it.replica.is_some()) else {
-            return Vec::new();
-        };
-        let (known, alive) = (self.standings_of_others(id), self.engine.member().peers.alive());
-        let unknown = Standing {
-            group: id,
-            is_ready: false,
-            is_willing: false,
-            lost_weight: 0,
-            replica: Some(ReplicaRole::Unknown),
-            score: None,
-        };
-        let servers = group.config.nodes.iter().filter(|server| alive.contains(**server));
-        let of = |server: &NodeId| known.iter().copied().find(|it| it.0 == *server);
-        servers.map(|server| of(server).unwrap_or((*server, unknown))).collect()
-    }
-
-    fn situation<'s>(
-        &self,
-        id: GroupId,
-        others: &'s [(NodeId, Standing)],
-    ) -> Option<Situation<'s>> {
-        let config = self.group(id).filter(|group| group.replica.is_some())?.config.replica?;
-        Some(Situation {
-            role: self.engine.group(id)?.role(),
-            others,
-            is_disabled: self.engine.is_disabled(id),
-            is_left_alone: self.engine.maintenance_end(id).is_some() || self.engine.is_leaving(),
-            has_score: config.has_score,
-            has_follow: config.has_follow,
-            now: self.now,
-        })
     }
 }
 

@@ -11,6 +11,7 @@ use super::strays::Strays;
 use crate::checks::Checks;
 use crate::config::{GroupConfig, ServiceConfig};
 use crate::effect::{Effects, Job, Supervision};
+use crate::engine::Call;
 use crate::failures::Failures;
 use crate::interface::Fallback;
 use crate::lifecycle::{Lifecycle, Progress, Step};
@@ -54,6 +55,8 @@ pub struct Group {
     pub(super) supervision: Supervision,
     /// Whether it is to be taken over as soon as this server can claim anything.
     pub(super) is_asked_for: bool,
+    /// What the engine is told once the other replicas have had their time.
+    pub(super) deferred: Option<Call>,
 }
 
 impl Default for Group {
@@ -81,6 +84,7 @@ impl Default for Group {
             is_able: true,
             supervision: Supervision::default(),
             is_asked_for: false,
+            deferred: None,
         }
     }
 }
@@ -182,8 +186,13 @@ impl Group {
     }
 
     pub(super) fn poll_timeout(&self) -> Option<Instant> {
-        let own =
-            [self.retry, self.failures.poll_timeout(), self.checks.poll_timeout(), self.strays.due];
+        let own = [
+            self.retry,
+            self.failures.poll_timeout(),
+            self.checks.poll_timeout(),
+            self.strays.due,
+            self.replica.as_ref().and_then(|replica| replica.wake),
+        ];
         own.into_iter().chain(self.services.iter().map(|it| it.monitor_due)).flatten().min()
     }
 }

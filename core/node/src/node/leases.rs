@@ -36,6 +36,11 @@ impl<E: Driven> Node<E> {
             let is_elected = self.elect(id)?;
             return self.groups.get_mut(id.index())?.lifecycle.elected(is_elected);
         }
+        let may_serve = self.may_serve(id)?;
+        let group = self.groups.get_mut(id.index())?;
+        if !may_serve {
+            return group.lifecycle.acquired(false);
+        }
         // Without authority nothing is taken: the engine gives the group up at its next look.
         group.retry = Some(self.clock + AGAIN);
         let until = self.engine.authority_end(id).filter(|end| self.clock < *end)?;

@@ -4,11 +4,15 @@ use lifesign_core::admin::{AdminCommand, Stamp};
 use lifesign_core::engine::{CommandRefusal, Obstacle};
 use lifesign_core::group::{GroupId, Reason, Role};
 use lifesign_core::node::NodeId;
-use lifesign_core::time::Instant;
+use lifesign_core::time::{Duration, Instant};
 
 use super::Node;
 use crate::effect::News;
 use crate::engine::{Call, Driven};
+use crate::outlook;
+
+/// For how long a person's consent to a loss of data holds, beyond the wait for promises.
+const FORCE_LIMIT: Duration = Duration::from_millis(60_000);
 
 /// Why an order is refused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -24,6 +28,14 @@ pub enum Refusal {
     Maintenance(Instant),
     /// The order is taken, and this keeps the server from the group.
     Obstacle(Obstacle),
+    /// The group would go to a replica that has not caught up.
+    NotCaughtUp,
+    /// The group has no replica here that runs and answers.
+    NoReplica,
+    /// This server holds the group.
+    Held(NodeId),
+    /// The replica has no writes that were given up.
+    NotOverruled,
 }
 
 impl<E: Driven> Node<E> {
@@ -40,6 +52,14 @@ impl<E: Driven> Node<E> {
             return Err(Refusal::Follows(leader));
         }
         self.refuse_in_maintenance(group)?;
+        let is_alone = |id| {
+            self.engine
+                .floor(id)
+                .is_some_and(|it| it.is_leading() && it.replicated().successors.is_empty())
+        };
+        if group.is_some_and(is_alone) {
+            return Err(Refusal::NotCaughtUp);
+        }
         self.call(Call::Standby(group));
         Ok(())
     }
@@ -61,6 +81,9 @@ impl<E: Driven> Node<E> {
             return Err(Refusal::Standby);
         }
         self.refuse_in_maintenance(group)?;
+        if group.is_some_and(|id| !self.may_move(id, self.me())) {
+            return Err(Refusal::NotCaughtUp);
+        }
         let is_meant = |id: &GroupId| group.is_none_or(|group| group == *id);
         for id in self.ids().filter(is_meant) {
             self.clear_damping(id);
@@ -81,6 +104,41 @@ impl<E: Driven> Node<E> {
             Some(obstacle) => Err(Refusal::Obstacle(obstacle)),
             None => Ok(self.groups.iter().any(|group| group.is_asked_for)),
         }
+    }
+
+    /// Has this server take a group that nobody holds, whatever its replica lacks.
+    ///
+    /// # Errors
+    /// Why nothing is done.
+    pub fn order_lossy_takeover(&mut self, id: GroupId, now: Instant) -> Result<bool, Refusal> {
+        self.begin_input(now);
+        let is_electing = self.group(id).is_some_and(|it| it.lifecycle.awaits_promotion());
+        if let Some(holder) = outlook::holder(&self.engine, id).filter(|_| !is_electing) {
+            return Err(Refusal::Held(holder));
+        }
+        self.replica(id)
+            .and_then(|(it, config)| it.copy.data(&config))
+            .ok_or(Refusal::NoReplica)?;
+        let promise = self.engine.config().timing.longest_promise;
+        self.set_forced(id, Some(self.now + promise + FORCE_LIMIT));
+        self.order_takeover(Some(id), now).inspect_err(|_| self.set_forced(id, None))
+    }
+
+    /// Lets the replica of a group follow although it has writes that were given up.
+    ///
+    /// # Errors
+    /// It has none.
+    pub fn order_discard(&mut self, id: GroupId, now: Instant) -> Result<(), Refusal> {
+        self.begin_input(now);
+        let is_overruled = self.is_overruled(id);
+        let replica = self.replica_mut(id).filter(|_| is_overruled).ok_or(Refusal::NotOverruled)?;
+        replica.copy.erase_stamp();
+        Ok(())
+    }
+
+    fn set_forced(&mut self, id: GroupId, until: Option<Instant>) {
+        self.replica_mut(id).into_iter().for_each(|replica| replica.forced = until);
+        self.assess(id);
     }
 
     /// Passes on an order for the whole cluster.

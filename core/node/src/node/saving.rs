@@ -5,6 +5,7 @@ use alloc::vec::Vec;
 use core::mem::discriminant;
 
 use lifesign_core::admin::Stamp;
+use lifesign_core::engine::FloorInput;
 use lifesign_core::group::GroupSet;
 use lifesign_core::time::Instant;
 
@@ -40,6 +41,10 @@ impl Saving {
         self.pending.iter().any(|it| matches!(it.save, Save::Record(_)))
     }
 
+    pub(super) fn has_stamps(&self) -> bool {
+        self.pending.iter().any(|it| it.save == Save::Stamps)
+    }
+
     pub(super) fn alerts(&self) -> impl Iterator<Item = (Alert, &str)> {
         self.pending.iter().filter_map(|pending| {
             let alert = match pending.save {
@@ -47,6 +52,8 @@ impl Saving {
                 Save::Record(_) => Alert::RecordUnsaved,
                 Save::AdminState(_) => Alert::AdminStateUnsaved,
                 Save::TestedLines(_) => Alert::LinesUnsaved,
+                Save::Floors(_) => Alert::FloorsUnsaved,
+                Save::Stamps => Alert::StampsUnsaved,
             };
             Some((alert, pending.error.as_deref()?))
         })
@@ -86,6 +93,7 @@ impl<E: Driven> Node<E> {
         match (save, &result) {
             (Save::Tokens(token), Ok(())) => self.call(Call::Reserved(token)),
             (Save::Record(record), Ok(())) => self.call(Call::SavedRecord(record)),
+            (Save::Floors(revision), Ok(())) => self.call(Call::Floor(FloorInput::Saved(revision))),
             _ => {}
         }
         if let Some(pending) = self.saving.of_kind(save).filter(|it| it.save == save) {

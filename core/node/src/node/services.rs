@@ -3,6 +3,7 @@
 use lifesign_core::group::GroupId;
 
 use super::Node;
+use super::promotion::MEANS_TO_STOP;
 use crate::effect::{Job, News, ServiceCommand};
 use crate::engine::Driven;
 use crate::failures::Remedy;
@@ -18,7 +19,7 @@ impl<E: Driven> Node<E> {
         let Some(service) = group.services.get_mut(at) else { return };
         // A replica that could not be demoted is stopped, then killed, and so on in turns.
         let is_replica = at == 0 && group.config.replica.is_some();
-        let force = match service.stops % 3 {
+        let force = match service.stops % MEANS_TO_STOP {
             _ if !is_replica || action != Action::Stop => None,
             1 => Some(Task::Stop),
             2 => Some(Task::Kill),

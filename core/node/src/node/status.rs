@@ -73,6 +73,13 @@ impl<E: Driven> Prospects for Node<E> {
         all.find(|it| it.0 == server).map(|(_, it)| (it.is_ready, it.lost_weight))
     }
 
+    fn is_stale(&self, id: GroupId, server: NodeId) -> bool {
+        let is_alive = self.engine.member().peers.alive().with(self.me()).contains(server);
+        is_alive
+            && self.is_stamping(id)
+            && self.progress(id, server).is_none_or(|it| !it.is_current)
+    }
+
     fn can_fence(&self, server: NodeId) -> bool {
         self.config.fences.get(server.index()).is_some_and(|it| !it.devices.is_empty())
     }

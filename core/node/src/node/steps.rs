@@ -9,6 +9,7 @@ use super::{Group, Node};
 use crate::effect::{Effect, News, Supervision};
 use crate::engine::{Call, Driven};
 use crate::lifecycle::{Progress, Step};
+use crate::replica::Replica;
 
 impl<E: Driven> Node<E> {
     /// Begins what the role that the engine has for this server demands.
@@ -28,6 +29,9 @@ impl<E: Driven> Node<E> {
         let is_unheld = self.engine.group(id).is_some_and(|it| it.last_holder().is_none());
         let Some(group) = self.groups.get_mut(id.index()) else { return };
         group.fallback.handle_role(role, reason, state, now);
+        if !role.is_up() {
+            group.replica.iter_mut().for_each(Replica::release);
+        }
         let mut step = None;
         match role {
             Role::Claiming(_) => group.may_conflict |= is_given_up,
@@ -84,17 +88,17 @@ impl<E: Driven> Node<E> {
                 if matches!(group.lifecycle.progress(), Progress::Starting(_)) {
                     group.failures.handle_failed(self.now);
                 }
-                self.call(Call::Started(id, false));
+                self.defer(id, Call::Started(id, false));
                 self.tell_able(id);
             }
             Step::Failed => {
                 group.failures.handle_failed(self.now);
                 // At once, although the group waits until those that follow it have stopped.
                 self.end_monitors(id);
-                self.call(Call::Failed(id));
+                self.defer(id, Call::Failed(id));
                 self.tell_able(id);
             }
-            Step::Stopped => self.call(Call::Stopped(id, true)),
+            Step::Stopped => self.defer(id, Call::Stopped(id, true)),
             Step::StopFailed => {
                 group.retry = Some(self.now + self.config.retry);
                 self.call(Call::Stopped(id, false));
@@ -140,6 +144,7 @@ impl<E: Driven> Node<E> {
 
     /// Tries a group again whose penalty has ended, or that no other server can take.
     pub(super) fn end_penalty(&mut self, id: GroupId) {
+        let is_needed = self.has_only_good_replica(id);
         let Some(group) = self.groups.get_mut(id.index()) else { return };
         let (me, peers) = (self.engine.config().me, &self.engine.member().peers);
         let could_take = |peer: &NodeId| {
@@ -148,7 +153,7 @@ impl<E: Driven> Node<E> {
         if group.failures.handle_timeout(self.now) {
             self.out.tell(News::PenaltyOver(id));
         } else if group.failures.penalised_until(self.now).is_some()
-            && !group.config.nodes.iter().any(could_take)
+            && (is_needed || !group.config.nodes.iter().any(could_take))
             && group.failures.reprieve(self.now)
         {
             self.out.tell(News::LastResort(id));

@@ -156,6 +156,8 @@ impl<E: Driven> Node<E> {
             Event::Group { group, role, reason } => self.handle_role(group, role, reason),
             Event::Reserve(token) => self.save(Save::Tokens(token)),
             Event::Save(record) => self.save(Save::Record(record)),
+            Event::SaveFloors(revision) => self.save(Save::Floors(revision)),
+            Event::Floors => self.ids().for_each(|id| self.weigh(id)),
             Event::Settings(version) => self.handle_agreed(version),
             Event::Decreed(stamp) => {
                 self.save(Save::AdminState(stamp));
@@ -296,6 +298,7 @@ impl<E: Driven> Node<E> {
     fn review(&mut self) {
         self.continue_apply();
         self.review_agreement();
+        self.ids().for_each(|id| self.tell_report(id));
         self.tell_standings();
         for id in self.ids() {
             self.sweep(id);
@@ -317,6 +320,8 @@ impl<E: Driven> Node<E> {
             return Some(Effect::Exit(Exit::Left(self.reload.restart)));
         } else if self.engine.is_leaving() && is_stuck {
             return Some(Effect::Exit(Exit::Stuck));
+        } else if self.ids().any(|id| self.needs_fencing(id)) {
+            return Some(Effect::Exit(Exit::Unkillable));
         }
         let parts = [
             self.turn.host_due,

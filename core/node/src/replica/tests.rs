@@ -7,17 +7,34 @@ use super::*;
 use crate::election::tests::{BETA, beta};
 
 const INTERVAL: Duration = Duration::from_millis(10_000);
+const TIMED_OUT: i32 = 124;
+const PLAIN: ReplicaConfig = ReplicaConfig {
+    has_score: false,
+    has_follow: true,
+    has_copy: false,
+    has_caught_up: false,
+    is_synchronous: false,
+    floor: None,
+    least_score: 0,
+    monitor_interval: INTERVAL,
+    probe: INTERVAL,
+    lag_limit: INTERVAL,
+};
+const SCORED: ReplicaConfig = ReplicaConfig { has_score: true, ..PLAIN };
 const IDLE: Situation<'_> = Situation {
     role: Role::Idle,
     others: &[],
     is_disabled: false,
     is_left_alone: false,
-    has_score: false,
-    has_follow: true,
+    config: PLAIN,
+    promoted: None,
+    holder: None,
+    wanted: None,
+    is_saved: true,
     now: Instant::ZERO,
 };
 const CANDIDATE: Situation<'_> =
-    Situation { role: Role::Starting(Token(5)), has_score: true, ..IDLE };
+    Situation { role: Role::Starting(Token(5)), config: SCORED, ..IDLE };
 
 /// Demands these tasks and no more, and ends each with its exit status.
 #[track_caller]
@@ -30,11 +47,21 @@ fn play(replica: &mut Replica, situation: &Situation<'_>, tasks: &[(Task, i32)])
             (Task::Monitor, 7) => Outcome::Found(Found::Down),
             (Task::Monitor, 8) => Outcome::Found(Found::Promoted),
             (_, 0) => Outcome::Good,
+            (_, TIMED_OUT) => Outcome::Unanswered,
             _ => Outcome::Bad,
         };
-        replica.handle_ended(outcome, format!("exit status {code}"), situation.now + INTERVAL);
+        replica.handle_ended(
+            outcome,
+            format!("exit status {code}"),
+            &situation.config,
+            situation.now,
+        );
     }
     assert_eq!(replica.poll_task(situation), None);
+}
+
+const fn held(token: u32) -> Situation<'static> {
+    Situation { promoted: Some((Token(token), BETA)), wanted: Some(Token(token)), ..IDLE }
 }
 
 fn running() -> Replica {
@@ -50,6 +77,7 @@ fn judged(replica: &mut Replica, situation: &Situation<'_>, score: &str) -> Verd
     replica.handle_ended(
         score.parse().map_or(Outcome::Bad, Outcome::Score),
         String::new(),
+        &SCORED,
         Instant::ZERO,
     );
     replica.judge(situation, false)
@@ -71,7 +99,11 @@ fn what_does_not_start_is_tried_once_an_interval() {
 fn what_is_promoted_without_its_group_is_demoted_or_else_stopped() {
     let (mut replica, promoted) = (Replica::default(), (Task::Monitor, 8));
     play(&mut replica, &Situation { is_left_alone: true, ..IDLE }, &[promoted]);
-    play(&mut replica, &IDLE, &[(Task::Demote, 0), promoted, (Task::Stop, 1), promoted]);
+    play(
+        &mut replica,
+        &IDLE,
+        &[(Task::Demote, 0), promoted, (Task::Stop, 1), promoted, (Task::Kill, 1), promoted],
+    );
     assert_eq!(replica.role(Role::Idle), ReplicaRole::Demoting);
 }
 
@@ -85,8 +117,7 @@ fn a_disabled_group_has_no_replicas() {
 #[test]
 fn each_promotion_is_followed_once_and_no_longer_than_it_lasts() {
     let mut replica = running();
-    let others = [3, 4].map(|token| [beta(ReplicaRole::Promoted(Token(token)), 0, 0)]);
-    let [first, second] = others.each_ref().map(|others| Situation { others, ..IDLE });
+    let [first, second] = [3, 4].map(held);
     play(&mut replica, &first, &[(Task::Follow, 0)]);
     assert_eq!(replica.poll_task(&second), Some(Task::Follow));
     assert!(!replica.is_in_vain(&second) && replica.is_in_vain(&CANDIDATE));
@@ -111,9 +142,9 @@ fn a_candidate_that_is_behind_yields_unless_it_catches_up() {
 }
 
 #[test]
-fn silence_is_waited_out_and_another_promoted_replica_is_not() {
+fn a_timeout_is_no_consent() {
     for (role, verdict) in [
-        (ReplicaRole::Starting, Verdict::PromoteWithout(BETA)),
+        (ReplicaRole::Starting, Verdict::Yield(Objection::Unanswered(BETA))),
         (ReplicaRole::Demoting, Verdict::Yield(Objection::Promoted(BETA))),
     ] {
         let (mut replica, others) = (running(), &[beta(role, 0, 0)]);
@@ -126,7 +157,38 @@ fn silence_is_waited_out_and_another_promoted_replica_is_not() {
 #[test]
 fn a_score_that_fails_is_known_before_an_election() {
     let mut replica = running();
-    play(&mut replica, &Situation { has_score: true, ..IDLE }, &[(Task::Score, 1)]);
+    play(&mut replica, &Situation { config: SCORED, ..IDLE }, &[(Task::Score, 1)]);
     assert_eq!(replica.failure, Some((Task::Score, "exit status 1".to_owned())));
     assert_eq!(judged(&mut replica, &CANDIDATE, "1"), Verdict::Promote);
+}
+
+#[test]
+fn a_start_that_times_out_is_still_waited_for() {
+    let mut replica = Replica::default();
+    play(&mut replica, &IDLE, &[(Task::Monitor, 7), (Task::Start, TIMED_OUT), (Task::Monitor, 7)]);
+    assert_eq!(replica.role(Role::Idle), ReplicaRole::Starting);
+}
+
+#[test]
+fn a_follow_that_has_failed_bars_the_promotion() {
+    let mut replica = running();
+    play(&mut replica, &held(3), &[(Task::Follow, 1), (Task::Monitor, 0)]);
+    assert_eq!(judged(&mut replica, &CANDIDATE, "1"), Verdict::Unfit);
+}
+
+#[test]
+fn no_stamp_is_on_the_disk_while_data_is_replaced() {
+    let mut replica = running();
+    replica.copy.stamp = Some(Default::default());
+    play(&mut replica, &held(3), &[]);
+    assert!(replica.copy.stamp.is_none() && core::mem::take(&mut replica.copy.is_dirty));
+    play(&mut replica, &Situation { is_saved: false, ..held(3) }, &[]);
+    play(&mut replica, &held(3), &[(Task::Follow, 0)]);
+}
+
+#[test]
+fn a_dead_primary_starts_again_only_when_its_successor_is_promoted() {
+    let (mut replica, now) = (running(), Instant::ZERO + INTERVAL);
+    play(&mut replica, &Situation { promoted: None, now, ..held(3) }, &[(Task::Monitor, 7)]);
+    assert_eq!(replica.poll_task(&Situation { now, ..held(3) }), Some(Task::Start));
 }

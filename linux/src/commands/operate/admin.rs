@@ -5,7 +5,10 @@ use std::path::Path;
 
 use lifesign_core::time::Duration;
 
-use super::{MISMATCH, Outcome, answer, await_outcome, demand_known, place, report};
+use super::{
+    MISMATCH, Outcome, answer, await_outcome, demand_known, is_promoting, place, report,
+    report_after_joins,
+};
 use crate::control::protocol::{Command, Request, Response};
 use crate::control::report::{
     AdminStateReport, GroupReport, GroupRole, PeerKind, PeerReport, PeerState, Report,
@@ -52,7 +55,10 @@ pub fn run_admin_command(
     group: Option<&str>,
     command: &AdminCommand,
 ) -> Result<Outcome, String> {
-    demand_known(&report(control)?, group)?;
+    match command {
+        AdminCommand::Move(_) => drop(report_after_joins(control, group)?),
+        _ => demand_known(&report(control)?, group)?,
+    }
     let start = clock::now();
     let (name, wait) = answer(control, &command.request(group), |response| match response {
         Response::Said { word, wait_ms } => Some((word, Duration::from_millis(wait_ms))),
@@ -106,7 +112,7 @@ fn is_done(command: &AdminCommand, group: Option<&str>, report: &Report) -> bool
         AdminCommand::Enable => group.holder.is_some(),
         AdminCommand::Move(node) => {
             let is_up = *node != report.node || group.role == GroupRole::Holding;
-            group.holder.as_ref() == Some(node) && is_up
+            group.holder.as_ref() == Some(node) && is_up && !is_promoting(group)
         }
     }
 }

@@ -15,7 +15,9 @@ use super::notes::Notes;
 use super::segment::{Entries, ReadError, Segment, restored};
 use crate::control::view::View;
 use crate::settings::Settings;
-use crate::state::recording::entry::{Entry, Keys, WRONG_TAG, Wrote, judgement, judgement_text};
+use crate::state::recording::entry::{
+    Entry, FLOOR_INPUT, Keys, WRONG_TAG, Wrote, judgement, judgement_text,
+};
 use crate::state::recording::pack::Packer;
 use crate::system::log::WallTime;
 
@@ -135,6 +137,11 @@ impl Player {
         match entry {
             Entry::Check(_) => self.engine.check_authority(now),
             Entry::Timeout(_) => self.engine.handle_timeout(now),
+            Entry::Frame { link: FLOOR_INPUT, packed, .. } => {
+                let input =
+                    postcard::from_bytes(packed).map_err(|_| self.unexpected_entry(entry))?;
+                self.engine.handle_floor(input, now);
+            }
             Entry::Frame { link, packed, tag, .. } => {
                 let unpacked = self.packer.unpack(*link, packed);
                 let (link, tag) = (LinkId::new(*link), *tag);

@@ -3,7 +3,7 @@
 use core::fmt;
 
 use lifesign_core::auth::Keyring;
-use lifesign_core::engine::{Agreement, Engine, Supplement};
+use lifesign_core::engine::{Agreement, Engine, FloorSnapshot, Supplement};
 
 use crate::settings::Settings;
 use crate::state::recording::block::{Blocks, FormatError, Kind, Next, Origin};
@@ -57,9 +57,17 @@ fn read_start(said: &[u8], version: u32) -> Option<(Start, Option<Addition>)> {
         1 => whole(said).map(|start| (start, None)),
         2 => whole(said).map(|(start, addition)| (start, Some(addition))),
         _ => {
-            let ((start, addition, steadiness), agreement): ((Start, _, _), _) =
-                if version == 3 { (whole(said)?, Agreement::default()) } else { whole(said)? };
-            let engine = start.engine.with_steadiness(steadiness).with_agreement(agreement);
+            let (((start, addition, steadiness), agreement), floors): (((Start, _, _), _), _) =
+                match version {
+                    3 => ((whole(said)?, Agreement::default()), FloorSnapshot::default()),
+                    4 => (whole(said)?, FloorSnapshot::default()),
+                    _ => whole(said)?,
+                };
+            let engine = start
+                .engine
+                .with_steadiness(steadiness)
+                .with_agreement(agreement)
+                .with_floors(floors);
             Some((Start { engine, ..start }, Some(addition)))
         }
     }

@@ -3,6 +3,7 @@
 
 use serde::{Deserialize, Serialize};
 
+use super::replication::ReplicaReport;
 use super::{CheckReport, GroupReport, PeerReport, ServiceReport};
 use crate::system::text::span;
 
@@ -23,6 +24,8 @@ pub(crate) struct Overview {
     pub(crate) settings_saved: bool,
     /// The witnesses that use a derived key.
     pub(crate) derived_keys: Vec<String>,
+    /// The replicas of the groups with replicated data.
+    pub(crate) replicas: Vec<ReplicaReport>,
 }
 
 /// A file that goes to all servers.
@@ -91,6 +94,11 @@ pub(crate) struct Move {
 impl Overview {
     pub(crate) fn last_move(&self, group: &GroupReport) -> Option<&Move> {
         self.moves.iter().find(|it| it.group == group.name)
+    }
+
+    /// Returns a sentence for each replica of a group.
+    pub(crate) fn replication(&self, group: &GroupReport) -> impl Iterator<Item = String> {
+        self.replicas.iter().filter(|it| it.group == group.name).map(ReplicaReport::sentence)
     }
 
     /// Returns the state of a member in one word.

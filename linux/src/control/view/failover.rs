@@ -15,6 +15,10 @@ impl Prospects for View<'_> {
         all.iter().find(|it| it.node == name).map(|it| (it.ready, it.lost_weight))
     }
 
+    fn is_stale(&self, group: GroupId, server: NodeId) -> bool {
+        self.around.is_stale(group, server)
+    }
+
     fn can_fence(&self, server: NodeId) -> bool {
         self.around.can_fence(server)
     }
@@ -63,6 +67,8 @@ impl View<'_> {
     fn hindrance(&self, id: GroupId, server: NodeId, it: Hindrance, now: Instant) -> String {
         let name = self.settings.name_of(server);
         match it {
+            Hindrance::Stale => format!("the replica on {name} is stale"),
+            Hindrance::NoFloor => format!("{name} would need a voter that keeps no floor"),
             Hindrance::Booting => format!("{name} has just started"),
             Hindrance::Own(obstacle) => format!("{name}: {}", self.explained(id, &obstacle).what),
             Hindrance::Apart(first) => {

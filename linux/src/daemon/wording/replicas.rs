@@ -5,13 +5,16 @@ use lifesign_core::node::NodeId;
 use lifesign_node::alert::Alert;
 use lifesign_node::election::Objection;
 use lifesign_node::replica::{Task, Verdict};
+use lifesign_node::service::Action;
 
-use super::service_name;
+use super::{replication, service_name};
 use crate::daemon::node::Node;
 
 /// Returns why the replica of a group could not be promoted, if it could not.
 pub(in crate::daemon) fn obstacle(id: GroupId, node: &Node) -> Option<String> {
-    let role = node.core.group(id)?.replica()?.obstacle()?;
+    let Some(role) = node.core.group(id)?.replica()?.obstacle() else {
+        return replication::bar(id, node);
+    };
     Some(format!("the replica {} is {} here", name(id, node), role.word()))
 }
 
@@ -20,6 +23,9 @@ pub(super) fn alert(alert: Alert, said: &str, node: &Node) -> Option<String> {
         Alert::ReplicaFailed(group, task) => (group, format!("{} failed: {said}", task.word())),
         Alert::ReplicaPromoted(group) => (group, "is promoted without its group".to_owned()),
         Alert::ReplicaDown(group) => (group, "does not run".to_owned()),
+        Alert::Objection(group, it) => {
+            (group, format!("is not promoted: {}", objection(it, node)?))
+        }
         _ => return None,
     };
     Some(format!("replica {}: {what}", name(group, node)))
@@ -32,7 +38,8 @@ pub(super) fn begun(
     node: &Node,
 ) -> Option<String> {
     // What fails again and again is an alert.
-    if matches!(task, Task::Monitor | Task::Score) || node.core.group(id)?.replica()?.is_failing() {
+    let is_routine = task.action() == Action::Monitor || task == Task::WaitFor;
+    if is_routine || node.core.group(id)?.replica()?.is_failing() {
         return None;
     }
     let name = name(id, node);
@@ -48,25 +55,29 @@ pub(super) fn election(
     verdict: Verdict,
     node: &Node,
 ) -> Option<String> {
-    let server = |server| node.settings.name_of(server);
     let why = match verdict {
         Verdict::Promote => String::new(),
-        Verdict::PromoteWithout(other) | Verdict::Yield(Objection::Unanswered(other)) => {
-            format!(": {} has not said in time how its replica is", server(other))
-        }
-        Verdict::Unfit => ": it does not run, or has no score".to_owned(),
-        Verdict::Yield(Objection::Promoted(other)) => {
-            format!(": it is still promoted on {}; stop it there", server(other))
-        }
-        Verdict::Yield(Objection::Ahead(score, other)) => {
-            format!(": {} has {score}", server(other))
-        }
+        Verdict::Unfit => ": it does not run, has no score, or is stale".to_owned(),
+        Verdict::Yield(it) => format!(": {}", objection(it, node)?),
         _ => return None,
     };
-    let is_elected = matches!(verdict, Verdict::Promote | Verdict::PromoteWithout(_));
-    let verb = if is_elected { "promotes" } else { "does not promote" };
+    let verb = if verdict == Verdict::Promote { "promotes" } else { "does not promote" };
     let own = own.map(|own| format!(" with score {own}")).unwrap_or_default();
     Some(format!("{verb} {}{own}{why}", name(id, node)))
+}
+
+fn objection(objection: Objection, node: &Node) -> Option<String> {
+    let server = |server| node.settings.name_of(server);
+    Some(match objection {
+        Objection::Unanswered(other) => {
+            format!("it waits for {} to say how advanced its replica is", server(other))
+        }
+        Objection::Promoted(other) => {
+            format!("it is still promoted on {}; stop it there", server(other))
+        }
+        Objection::Ahead(score, other) => format!("{} has {score}", server(other)),
+        _ => return None,
+    })
 }
 
 fn name(id: GroupId, node: &Node) -> String {

@@ -1,13 +1,13 @@
 //! The format of a recording on disk, and how damage is recognised.
 //!
-//! # Version 2
+//! # Format
 //!
 //! All numbers are little-endian. A segment is a file of its own:
 //!
 //! | offset | bytes | field |
 //! |---|---|---|
 //! | 0 | 12 | `lifesign-rec` |
-//! | 12 | 4 | version, 3 |
+//! | 12 | 4 | version, 5 |
 //! | 16 | | blocks, without a gap |
 //!
 //! and a block:
@@ -22,7 +22,9 @@
 //!
 //! The first block is the [`Origin`], the second the [`Start`](super::entry::Start), and behind it
 //! in the same block the [`Addition`](super::entry::Addition), which version 1 lacks, and since
-//! version 3 the [`Steadiness`](lifesign_core::steady::Steadiness); then come blocks of
+//! version 3 the [`Steadiness`](lifesign_core::steady::Steadiness), since 4 the
+//! [`Agreement`](lifesign_core::engine::Agreement), and since 5 the
+//! [floors](lifesign_core::engine::FloorSnapshot); then come blocks of
 //! [`Entry`](super::entry::Entry)s, and an end if the daemon has left in good order. What is
 //! written while a machine crashes is torn: it ends before its length says, or in zeros.
 
@@ -35,7 +37,7 @@ use super::entry::check;
 /// The version of recordings that this code writes. It reads this one and all before it.
 ///
 /// It has to grow whenever an entry or the state of the engine is written in another way.
-pub const VERSION: u32 = 4;
+pub const VERSION: u32 = 5;
 
 /// What a file begins with.
 pub const MAGIC: [u8; 12] = *b"lifesign-rec";

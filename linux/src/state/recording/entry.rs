@@ -86,6 +86,10 @@ pub enum Entry<'a> {
     Ready(i64, GroupId, bool),
 }
 
+/// An [`Entry::Frame`] with this link has a [`FloorInput`](lifesign_core::engine::FloorInput) in
+/// place of a frame, since `Entry` is released and can get no variant for it.
+pub(crate) const FLOOR_INPUT: u8 = u8::MAX;
+
 /// What is kept of a frame that the engine wrote.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Wrote {

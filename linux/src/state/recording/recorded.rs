@@ -16,7 +16,7 @@ use lifesign_core::time::Instant;
 use lifesign_node::engine::{Call, Driven, Unrecorded};
 use nix::errno::Errno;
 
-use super::entry::{Entry, Keys, Note, Wrote, judgement};
+use super::entry::{Entry, FLOOR_INPUT, Keys, Note, Wrote, judgement};
 use super::{Health, Recorder, state_notes};
 use crate::settings::Settings;
 
@@ -347,6 +347,12 @@ impl Driven for Recorded {
             Call::Takeover(group) => self.handle_takeover(group, now),
             Call::Leave => self.handle_leave(now),
             Call::Impaired(is_impaired) => self.set_impaired(is_impaired),
+            Call::Floor(input) => {
+                // Numbers always have a form.
+                let packed = &postcard::to_extend(&input, Vec::new()).unwrap_or_default();
+                self.input(now, |after| Entry::Frame { after, link: FLOOR_INPUT, packed, tag: 0 });
+                self.engine.call(call, now);
+            }
             Call::Wish(_) | Call::Recover(_) | _ => self.unrecorded().call(call, now),
         }
     }

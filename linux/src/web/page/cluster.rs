@@ -34,6 +34,7 @@ pub(super) fn write(html: &mut String, report: &Report, overview: &Overview) {
     }
     write_groups(html, report, overview);
     write_services(html, report, overview);
+    write_replicas(html, overview);
     if let Some(next) = &summary.next_failure {
         heading(html, "next", "The next failure");
         let (class, mark, word) = match next.survived {
@@ -104,6 +105,16 @@ fn write_services(html: &mut String, report: &Report, overview: &Overview) {
     }
     if !lines.is_empty() {
         heading(html, "services", "Services and checks");
+        write_list(html, "", &lines);
+        html.push_str("</section>");
+    }
+}
+
+fn write_replicas(html: &mut String, overview: &Overview) {
+    let lines: Vec<String> =
+        overview.replicas.iter().map(|it| format!("{}: {}", it.group, it.sentence())).collect();
+    if !lines.is_empty() {
+        heading(html, "replicas", "Replication");
         write_list(html, "", &lines);
         html.push_str("</section>");
     }

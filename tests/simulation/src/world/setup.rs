@@ -238,6 +238,7 @@ impl Setup {
         check.weight = self.weight;
         let mut replica = ReplicaConfig::default();
         (replica.has_score, replica.has_follow) = (true, true);
+        replica.monitor_interval = service.monitor_interval;
         let group = |(number, engine): (u64, &GroupConfig)| {
             service.program = number.into();
             let mut group = node::GroupConfig::default();

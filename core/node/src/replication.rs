@@ -1,0 +1,164 @@
+//! What servers tell each other of the replicas of groups that have a floor, in notes.
+//!
+//! A note may be late or lost. The stamp in it stays true, and nothing else gives a right that the
+//! voters do not check.
+
+use alloc::collections::BTreeMap;
+use alloc::vec::Vec;
+
+use lifesign_core::engine::Engine;
+use lifesign_core::floor::{GroupName, Mark};
+use lifesign_core::group::Token;
+use lifesign_core::node::{BootId, NodeId};
+use lifesign_core::time::{Duration, Instant};
+use serde::{Deserialize, Serialize};
+
+use crate::config::Fingerprint;
+use crate::stamp::Source;
+
+/// Names one copy of the data for as long as it follows one promotion.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub(crate) struct Ticket {
+    pub(crate) token: Token,
+    pub(crate) boot: BootId,
+    /// How often the replica has begun to follow in that start of its server.
+    pub(crate) count: u32,
+    pub(crate) copy: Fingerprint,
+}
+
+/// How the replica on one server is.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub struct Report {
+    pub(crate) name: GroupName,
+    /// The highest that the server has heard of.
+    pub(crate) floor: Mark,
+    pub(crate) stamp: Option<(Mark, Source)>,
+    pub(crate) is_saved: bool,
+    /// Its data, if it runs and has answered.
+    pub(crate) data: Option<Data>,
+    pub(crate) ticket: Option<Ticket>,
+    /// Whether a command has failed, or it waits for a person.
+    pub(crate) is_failing: bool,
+    pub(crate) primary: Option<PrimaryReport>,
+}
+
+impl Report {
+    /// Returns whether its stamp, valid or void, reaches `floor`.
+    pub(crate) fn reaches(&self, floor: Mark) -> bool {
+        self.stamp.unwrap_or_default().0 >= floor
+    }
+
+    pub(crate) fn score(&self) -> Option<u64> {
+        self.data.map(|data| data.score)
+    }
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub(crate) struct Data {
+    /// Zero without a command for it.
+    pub(crate) score: u64,
+    pub(crate) origin: Option<Fingerprint>,
+    /// Whether it has lost nothing since it was stamped.
+    pub(crate) is_intact: bool,
+}
+
+/// What the holder says once others may follow it.
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub(crate) struct PrimaryReport {
+    pub(crate) token: Token,
+    pub(crate) mark: Mark,
+    pub(crate) score: Option<u64>,
+    /// Whether it is being demoted, or was.
+    pub(crate) is_ending: bool,
+    pub(crate) followers: Vec<FollowerReport>,
+}
+
+/// What the holder says of another replica.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub(crate) struct FollowerReport {
+    /// The place of its server among those of the group.
+    pub(crate) rank: usize,
+    pub(crate) ticket: Option<Ticket>,
+    /// Whether the copy with that ticket gets the holder's mark as its stamp.
+    pub(crate) is_granted: bool,
+    pub(crate) progress: Progress,
+}
+
+/// How a replica keeps up with the promoted one.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Progress {
+    /// In a word.
+    pub state: State,
+    /// For how long it has lacked a write, if that is known.
+    pub lag: Option<Duration>,
+    /// Whether it would be promoted if the holder failed.
+    pub is_current: bool,
+    /// Whether the holder would hand the group over to it.
+    pub may_succeed: bool,
+}
+
+/// The state of replication to one replica.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[non_exhaustive]
+pub enum State {
+    /// It keeps up.
+    Current,
+    /// It has just been told to follow.
+    Joining,
+    /// It follows, and does not keep up.
+    Behind,
+    /// Its `follow` has succeeded, and it is not connected.
+    Detached,
+    /// It does not run, or its `follow` has failed or not ended.
+    NotFollowing,
+    /// Its server is not alive.
+    Absent,
+    /// No command shows that replication works.
+    Unverified,
+    /// Its server runs a release without stamps.
+    Earlier,
+}
+
+/// The last reports of the other servers.
+#[derive(Clone, Debug, Default, Hash)]
+pub(crate) struct Reports(BTreeMap<(NodeId, GroupName), (BootId, Instant, Report)>);
+
+impl Reports {
+    /// Takes in what a living server says, and returns whether it is its first word.
+    pub(crate) fn handle_heard(&mut self, from: NodeId, report: Report, engine: &Engine) -> bool {
+        let Some(session) = engine.member().peers.session(from) else { return false };
+        self.0.retain(|(server, _), (boot, ..)| *server != from || *boot == session.boot);
+        self.0.insert((from, report.name), (session.boot, engine.now(), report)).is_none()
+    }
+
+    /// Returns the last report of a living server, with its age.
+    pub(crate) fn of(
+        &self,
+        server: NodeId,
+        name: GroupName,
+        engine: &Engine,
+    ) -> Option<(&Report, Duration)> {
+        let (boot, at, report) = self.0.get(&(server, name))?;
+        let is_present = engine.member().peers.session(server)?.boot == *boot;
+        is_present.then(|| (report, engine.now().since(*at)))
+    }
+}
+
+/// Another server of a group.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Peer<'r> {
+    pub(crate) server: NodeId,
+    pub(crate) rank: usize,
+    pub(crate) is_alive: bool,
+    pub(crate) is_earlier: bool,
+    pub(crate) report: Option<&'r Report>,
+    /// Whether that report is recent.
+    pub(crate) is_fresh: bool,
+}
+
+impl<'r> Peer<'r> {
+    pub(crate) fn fresh_report(&self) -> Option<&'r Report> {
+        self.report.filter(|_| self.is_fresh)
+    }
+}

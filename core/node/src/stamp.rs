@@ -1,0 +1,51 @@
+//! What a server remembers of its replica. [`lifesign_core::floor`] has the rules.
+
+use lifesign_core::floor::Mark;
+use serde::{Deserialize, Serialize};
+
+use crate::config::Fingerprint;
+
+/// What the command `copy` says of a replica's data. Without one it is the default.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+#[non_exhaustive]
+pub struct Identity {
+    /// Changes whenever data may be gone.
+    pub copy: Fingerprint,
+    /// The database that it is a copy of, unless it has no data.
+    pub origin: Option<Fingerprint>,
+}
+
+impl Identity {
+    /// Returns both parts.
+    #[must_use]
+    pub const fn new(copy: Fingerprint, origin: Option<Fingerprint>) -> Self {
+        Self { copy, origin }
+    }
+}
+
+/// The stamp of a replica, with what it is valid for.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Stamp {
+    pub(crate) mark: Mark,
+    pub(crate) copy: Fingerprint,
+    /// A score that an asynchronous replica has had. With less, it has lost data.
+    pub(crate) score: u64,
+    /// The epoch of the settings. `recover` may leave out the voters that know a higher floor.
+    pub(crate) epoch: u32,
+    pub(crate) source: Source,
+}
+
+/// How a replica has come by its stamp; the later, the better among equal scores.
+#[derive(
+    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
+)]
+pub(crate) enum Source {
+    /// From the group's first promotion, whose floor no quorum is known to have.
+    #[default]
+    Founding,
+    /// From the holder.
+    Granted,
+    /// It was the primary.
+    Promoted,
+}
