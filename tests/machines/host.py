@@ -146,7 +146,7 @@ def make_disk(image, names):
     home.mkdir()
     for name in names:
         shutil.copy(WORK / name, home)
-    run("mke2fs -q -t ext4 -O ^has_journal -d", image / "tree", WORK / "disk", "1G")
+    run("mke2fs -q -t ext4 -d", image / "tree", WORK / "disk", "1G")
 
 
 def start_witness():

@@ -28,22 +28,30 @@ LEFTOVERS = {
 
 
 class Machine:
-    """A server that is starting. What it writes to its disk is gone after its end."""
+    """A server that is starting. What it writes to its disk is gone after its end, unless it has
+    raw `disks` of its own."""
 
-    def __init__(self, image, name, number):
+    def __init__(self, image, name, number, disks=()):
         self.name, self.tap, self.mac = name, f"tap{number}", f"52:54:00:77:00:0{number}"
         run(f"ip tuntap add mode tap {self.tap}")
         run(f"ip link set {self.tap} master lan up")
+        self.image = image
+        # The host's cache stands for the medium: it outlasts a guest's power cut.
+        self.drives = [f"{it},cache=unsafe" for it in disks] or [f"{WORK / 'disk'},snapshot=on"]
+        self.transcript = open(WORK / f"{name}.log", "wb", buffering=0)
+        self.power_on()
+
+    def power_on(self):
+        image, name = self.image, self.name
         # The kernel's check of the timer fails if the host is busy at that moment.
         kernel = ("rw console=ttyS0 quiet net.ifnames=0 mitigations=off no_timer_check "
                   f"cryptomgr.notests modprobe.blacklist=cfg80211 systemd.hostname={name}")
-        self.transcript = open(WORK / f"{name}.log", "wb", buffering=0)
         self.console, far = socket.socketpair()
         self.process = subprocess.Popen([
             "qemu-system-x86_64", "-accel", "tcg", "-cpu", "qemu64,+rdrand", "-m", "512",
             "-nodefaults", "-display", "none", "-serial", f"file:{WORK / name}.kernel",
             "-kernel", image / "vmlinuz", "-initrd", image / "initrd", "-append", kernel,
-            "-drive", f"file={WORK / 'disk'},format=raw,if=virtio,snapshot=on",
+            *(word for it in self.drives for word in ["-drive", f"file={it},format=raw,if=virtio"]),
             "-netdev", f"tap,id=lan,ifname={self.tap},script=no,downscript=no",
             "-device", f"virtio-net-pci,netdev=lan,mac={self.mac},romfile=",
             "-chardev", f"socket,id=console,fd={far.fileno()}",
@@ -55,6 +63,11 @@ class Machine:
         self.output = self.console.makefile("rb")
         # What it is busy with, if anything.
         self.command = "boot"
+
+    def cut_power(self):
+        self.process.kill()
+        self.process.wait()
+        self.command = "off"
 
     def __repr__(self):
         return self.name
@@ -128,9 +141,9 @@ class Machine:
 
 
 @contextlib.contextmanager
-def pair(image):
+def pair(image, disks=lambda name: ()):
     """Boots alpha and beta. If the test fails, shows what lifesign has said on them."""
-    servers = [Machine(image, "alpha", 1), Machine(image, "beta", 2)]
+    servers = [Machine(image, "alpha", 1, disks("alpha")), Machine(image, "beta", 2, disks("beta"))]
     try:
         for server in servers:
             server.wait_until_up()
