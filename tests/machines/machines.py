@@ -156,7 +156,8 @@ def pair(image, disks=lambda name: ()):
                 print(f"--- {server.name}\n{said}", flush=True)
         raise
     finally:
-        (WORK / "disk").unlink()
+        for disk in WORK.glob("*disk"):
+            disk.unlink()
 
 
 def run_on_all(servers, command, status=0):

@@ -128,7 +128,8 @@ fn kill_replica(stem: &Path) {
     let list = List::lock(&with_ending(stem, ".processes"));
     let listed = list.map(|mut list| list.living()).unwrap_or_default();
     let marker = format!("/memfd:{} (deleted)", marker(stem));
-    let is_marked = |process: &Process| process.descriptor(MARKER).is_some_and(|it| it == *marker);
+    let link = format!("fd/{MARKER}");
+    let is_marked = |it: &Process| fs::read_link(it.path(&link)).is_ok_and(|it| it == marker);
     table::kill(|process| listed.contains(process) || is_marked(process), |_, _| true);
 }
 

@@ -35,6 +35,7 @@ mod proposals;
 mod ready;
 mod recipes;
 mod record;
+mod redis;
 mod refusals;
 mod reload;
 mod ring;

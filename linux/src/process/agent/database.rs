@@ -1,7 +1,9 @@
 //! The built-in agents for replicated data. Each command is a process of its own,
 //! `lifesign replica`, and may block.
 
+mod drbd;
 mod postgres;
+mod redis;
 mod request;
 
 use core::error::Error;
@@ -38,5 +40,7 @@ pub(crate) fn run(
 ) -> Result<Reply, Box<dyn Error>> {
     match database {
         Database::Postgres => Ok(postgres::run(operation, request)?),
+        Database::Redis => Ok(redis::run(operation, request)?),
+        Database::Drbd => Ok(drbd::run(operation, request)?),
     }
 }

@@ -25,6 +25,8 @@ pub fn call(action: Action, limit: Duration, interval: Duration) -> Vec<(String,
 
 /// It did what it was asked; the service runs.
 pub const SUCCESS: i32 = 0;
+/// The agent has no such action.
+pub(crate) const UNIMPLEMENTED: i32 = 3;
 /// What the service needs is not on this machine.
 pub(crate) const NOT_INSTALLED: i32 = 5;
 /// The service does not run, and nothing is left of it.

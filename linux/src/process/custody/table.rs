@@ -16,7 +16,7 @@ use crate::system::sys;
 #[derive(Clone, Debug)]
 pub(crate) struct Process {
     pub(super) id: u64,
-    pub(super) name: String,
+    pub(crate) name: String,
     pub(super) parent: u64,
     pub(super) group: u64,
     pub(super) session: u64,
@@ -71,14 +71,19 @@ impl Process {
         Self::read(self.id).as_ref() == Some(self)
     }
 
-    /// Returns what it has open under this number.
-    pub(super) fn descriptor(&self, number: i32) -> Option<PathBuf> {
-        fs::read_link(format!("/proc/{}/fd/{number}", self.id)).ok()
+    /// Returns one of its files in `/proc`.
+    pub(crate) fn path(&self, name: &str) -> PathBuf {
+        format!("/proc/{}/{name}", self.id).into()
     }
 
-    pub(super) fn signal(&self, signal: Signal) {
+    /// Returns what is in one of its folders in `/proc`.
+    pub(crate) fn entries(&self, folder: &str) -> impl Iterator<Item = PathBuf> {
+        fs::read_dir(self.path(folder)).into_iter().flatten().flatten().map(|entry| entry.path())
+    }
+
+    pub(crate) fn signal(&self, signal: Signal) {
         // The open folder stays that of one process, whoever gets its number.
-        if let Ok(folder) = File::open(format!("/proc/{}", self.id))
+        if let Ok(folder) = File::open(self.path(""))
             && self.is_alive()
         {
             let _gone = sys::signal_process(folder.as_fd(), signal);
@@ -87,7 +92,7 @@ impl Process {
 }
 
 /// Returns the roots, and their descendants as far as each child `belongs` to its parent.
-pub(super) fn families(
+pub(crate) fn families(
     is_root: impl Fn(&Process) -> bool,
     belongs: impl Fn(&Process, &Process) -> bool,
 ) -> Vec<Process> {

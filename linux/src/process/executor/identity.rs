@@ -43,11 +43,11 @@ impl Identity {
         }))
     }
 
-    pub(super) const fn ids(&self) -> (Uid, Gid) {
+    pub(crate) const fn ids(&self) -> (Uid, Gid) {
         (Uid::from_raw(self.user), Gid::from_raw(self.group))
     }
 
-    pub(super) fn all_groups(&self) -> Vec<Gid> {
+    pub(crate) fn all_groups(&self) -> Vec<Gid> {
         self.groups.iter().copied().map(Gid::from_raw).collect()
     }
 }

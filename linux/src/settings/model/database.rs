@@ -24,6 +24,8 @@ pub(crate) const ADDRESS: &str = "address";
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(crate) enum Database {
     Postgres,
+    Redis,
+    Drbd,
 }
 
 /// What an agent is asked to do. The words are the keys of a promotable service.
@@ -79,10 +81,26 @@ const POSTGRES: Description = Description {
     limits_ms: [60_000, 2000, 5000, 2000],
 };
 
+const REDIS: Description = Description {
+    parameters: &[(ADDRESS, Form::Address), ("config", Form::Path), ("user", Form::Name)],
+    required: &[],
+    is_synchronous: false,
+    limits_ms: [60_000, 3000, 5000, 2000],
+};
+
+const DRBD: Description = Description {
+    parameters: &[("resource", Form::Name), ("aside", Form::Path)],
+    required: &[("resource", "r0")],
+    is_synchronous: true,
+    limits_ms: [60_000, 3000, 20_000, 2000],
+};
+
 impl Database {
     pub(crate) const fn description(self) -> &'static Description {
         match self {
             Self::Postgres => &POSTGRES,
+            Self::Redis => &REDIS,
+            Self::Drbd => &DRBD,
         }
     }
 

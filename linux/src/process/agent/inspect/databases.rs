@@ -6,6 +6,7 @@ use super::Inspector;
 use super::units::PATIENCE;
 use crate::process::agent::{child, database};
 use crate::settings::Settings;
+use crate::settings::invocation::Invocation;
 use crate::settings::model::database::Operation;
 
 /// The most bytes of an answer.
@@ -21,6 +22,9 @@ impl Inspector {
             let words: Vec<&str> = words.iter().map(String::as_str).collect();
             let mut environment = database::environment(settings, group);
             environment.push(("LIFESIGN_NODE".to_owned(), settings.name_of(me)));
+            // It learns which secrets there are, and not their values.
+            let secrets = Invocation::split(&service.stop).0.secrets;
+            environment.extend(secrets.iter().map(|(name, _)| ((*name).to_owned(), String::new())));
             let text = child::ask(&words, &environment, b"", PATIENCE, MOST_BYTES)
                 .map_or_else(|why| format!("{agent} is not checked: {why}"), |it| it.text);
             let name = format!("{}/{}", group.name, service.name);

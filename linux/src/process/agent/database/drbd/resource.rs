@@ -1,0 +1,154 @@
+//! One resource: the calls of DRBD's tools, and what this agent remembers of it.
+
+use std::fs::{self, File};
+use std::io;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use super::{Error, Link, Status, status};
+use crate::system::persist::{with_ending, write_new};
+
+/// Where DRBD's tools keep their state.
+pub(super) const FOLDER: &str = "/var/lib/drbd";
+/// The generation that `create-md` writes.
+const JUST_CREATED: u64 = 4;
+
+/// Runs a tool and returns its output.
+pub(super) fn run(program: &'static str, arguments: &[&str]) -> Result<String, Error> {
+    let output = Command::new(program).args(arguments).output();
+    let output = output.map_err(|error| Error::NoTool(program, error))?;
+    if output.status.success() {
+        return Ok(String::from_utf8_lossy(&output.stdout).trim().to_owned());
+    }
+    // drbdadm repeats the command that has failed, with the shared secret.
+    let said = String::from_utf8_lossy(&output.stderr);
+    let lines = said.lines().filter(|line| !line.is_empty() && !line.contains("secret"));
+    Err(Error::Tool {
+        call: format!("{program} {}", arguments.join(" ")),
+        code: output.status.code(),
+        said: lines.take(2).collect::<Vec<_>>().join("; "),
+    })
+}
+
+#[derive(Clone, Copy)]
+pub(super) enum Note {
+    /// The ID of this copy.
+    Id,
+    /// What was on the disk when it was last promoted or in sync.
+    Origin,
+}
+
+/// Two of DRBD's generation identifiers.
+pub(super) struct Generation {
+    pub(super) current: u64,
+    /// The last one that the peer has too, if that is not the current one.
+    bitmap: u64,
+}
+
+impl Generation {
+    pub(super) const fn was_alone(&self) -> bool {
+        self.bitmap != 0
+    }
+
+    /// DRBD would take two such disks for a split brain, and mix their blocks.
+    pub(super) const fn was_never_copied(&self) -> bool {
+        self.bitmap == JUST_CREATED
+    }
+}
+
+pub(super) struct Resource<'r> {
+    pub(super) name: &'r str,
+    pub(super) minor: u32,
+}
+
+impl<'r> Resource<'r> {
+    pub(super) fn find(name: &'r str) -> Result<Self, Error> {
+        let minor = run("drbdadm", &["sh-minor", name])?.parse().map_err(|_| Error::Shape)?;
+        Ok(Self { name, minor })
+    }
+
+    pub(super) fn admin(&self, words: &[&str]) -> Result<String, Error> {
+        run("drbdadm", &[words, &[self.name]].concat())
+    }
+
+    pub(super) fn status_if_up(&self) -> Result<Option<Status>, Error> {
+        let path = Path::new(status::FILE);
+        Status::parse(&fs::read_to_string(path).map_err(Error::file(path))?, self.minor)
+    }
+
+    pub(super) fn status(&self) -> Result<Status, Error> {
+        self.status_if_up()?.ok_or(Error::Diskless)
+    }
+
+    /// Does what `drbdadm up` does, except to connect.
+    pub(super) fn attach(&self) -> Result<(), Error> {
+        let steps = ["down", "new-resource", "new-minor", "attach"];
+        steps.iter().try_for_each(|step| self.admin(&[step]).map(drop))
+    }
+
+    /// Without force, the replica would be marked Outdated, and the primary would go on alone.
+    pub(super) fn disconnect(&self) -> Result<(), Error> {
+        if self.status_if_up()?.is_some_and(|status| status.link != Link::StandAlone) {
+            self.admin(&["disconnect", "--force"])?;
+        }
+        Ok(())
+    }
+
+    pub(super) fn generation(&self) -> Result<Generation, Error> {
+        let text = run("drbdsetup", &["get-gi", &self.minor.to_string()])?;
+        // The lowest bit is the role.
+        let mut all = text.split(':').map_while(|it| Some(u64::from_str_radix(it, 16).ok()? & !1));
+        let (current, bitmap) = all.next().zip(all.next()).ok_or(Error::Diskless)?;
+        Ok(Generation { current, bitmap })
+    }
+
+    /// Returns whether DRBD has not written to the disk since `create-md`.
+    pub(super) fn is_new(&self) -> Result<bool, Error> {
+        Ok(self.generation()?.current == JUST_CREATED)
+    }
+
+    pub(super) fn id(&self) -> Result<String, Error> {
+        if let Some(id) = self.recall(Note::Id)?.filter(|id| !id.is_empty()) {
+            return Ok(id);
+        }
+        let random = Path::new("/proc/sys/kernel/random/uuid");
+        let id = fs::read_to_string(random).map_err(Error::file(random))?.trim().to_owned();
+        self.keep(Note::Id, &id).map(|()| id)
+    }
+
+    pub(super) fn recall(&self, note: Note) -> Result<Option<String>, Error> {
+        let path = self.path(note);
+        match fs::read_to_string(&path) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+            read => read.map(Some).map_err(Error::file(&path)),
+        }
+    }
+
+    pub(super) fn keep(&self, note: Note, text: &str) -> Result<(), Error> {
+        if self.recall(note)?.as_deref() == Some(text) {
+            return Ok(());
+        }
+        let path = self.path(note);
+        let new = with_ending(&path, ".new");
+        write_new(&new, text.as_bytes(), 0o600)
+            .and_then(|()| fs::rename(new, &path))
+            .and_then(|()| File::open(FOLDER)?.sync_all())
+            .map_err(Error::file(&path))
+    }
+
+    pub(super) fn forget(&self, note: Note) -> Result<(), Error> {
+        let path = self.path(note);
+        match fs::remove_file(&path) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
+            gone => gone.and_then(|()| File::open(FOLDER)?.sync_all()).map_err(Error::file(&path)),
+        }
+    }
+
+    fn path(&self, note: Note) -> PathBuf {
+        let ending = match note {
+            Note::Id => "id",
+            Note::Origin => "origin",
+        };
+        Path::new(FOLDER).join(format!("lifesign-{}.{ending}", self.name))
+    }
+}

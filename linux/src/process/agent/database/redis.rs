@@ -1,0 +1,95 @@
+//! `lifesign:redis`: asynchronous replication by `REPLICAOF`. Its configuration file is only read.
+//!
+//! A replica that is attached to nobody replicates from port 0 of its own machine.
+
+mod client;
+mod config;
+mod error;
+mod follow;
+mod server;
+mod state;
+
+use std::thread;
+use std::time::{Duration, Instant};
+
+use self::client::Client;
+use self::config::Config;
+use self::error::Error;
+use self::state::State;
+use super::{Operation, Reply, Request, ocf};
+
+const POLL: Duration = Duration::from_millis(20);
+/// How long a replica may take to confirm an offset.
+const CONFIRMATION: Duration = Duration::from_secs(1);
+
+pub(super) fn run(operation: Operation, request: &Request) -> Result<Reply, Error> {
+    let config = match Config::read(request) {
+        Err(error @ Error::NotInstalled(_)) => {
+            return Ok(Reply { code: ocf::NOT_INSTALLED, text: error.to_string() });
+        }
+        Err(error) if operation == Operation::Check => return Ok(Reply::text(error.to_string())),
+        read => read?,
+    };
+    let local = || Client::local(&config, request.deadline(90));
+    match operation {
+        Operation::Check => return Ok(Reply::text(config.advice().join("\n"))),
+        Operation::Monitor => return Ok(monitor(&config, local())),
+        Operation::Score => return Ok(Reply::text(State::ask(&mut local()?)?.score().to_string())),
+        Operation::Copy => return Ok(Reply::text(State::ask(&mut local()?)?.copy())),
+        Operation::CaughtUp => return caught_up(&mut local()?, request),
+        Operation::WaitFor => return Ok(Reply::code(ocf::UNIMPLEMENTED)),
+        Operation::Start => server::start(&config, request)?,
+        Operation::Stop => server::stop(&config, request),
+        Operation::Promote => promote(&config, &mut local()?)?,
+        Operation::Demote => demote(&config, request),
+        Operation::Follow => follow::follow(&config, request)?,
+    }
+    Ok(Reply::DONE)
+}
+
+fn monitor(config: &Config, client: Result<Client, Error>) -> Reply {
+    match client.and_then(|mut client| client.info()) {
+        Ok(info) if info.text("role") == "slave" => Reply::DONE,
+        Ok(_) => Reply::code(ocf::PROMOTED),
+        Err(error) if error.is_nobody_there() && server::processes(config).is_empty() => {
+            Reply::code(ocf::NOT_RUNNING)
+        }
+        Err(error) => Reply { code: ocf::FAILED_PROMOTED, text: error.to_string() },
+    }
+}
+
+fn promote(config: &Config, client: &mut Client) -> Result<(), Error> {
+    server::configure(config, client)?;
+    let state = State::ask(client)?;
+    client.call(&["REPLICAOF", "NO", "ONE"])?;
+    state.mark(client)
+}
+
+/// Its replicas stay connected, and get what is still on its way.
+fn demote(config: &Config, request: &Request) {
+    if Client::local(config, request.deadline(70)).and_then(|mut it| it.detach()).is_err() {
+        server::stop(config, request);
+    }
+}
+
+fn caught_up(client: &mut Client, request: &Request) -> Result<Reply, Error> {
+    let address = request.address_of(&request.replicas()?.concat())?;
+    let written = client.info()?.number("master_repl_offset");
+    // To wait for more replicas than there are makes Redis ask each for its offset at once.
+    client.call(&["WAIT", "1000", "1"])?;
+    let until = Instant::now() + CONFIRMATION;
+    loop {
+        let info = client.info()?;
+        if info.replicas(address).next().is_none() {
+            return Ok(Reply { code: ocf::NOT_RUNNING, text: "it is not connected".to_owned() });
+        }
+        let confirmed = info.replicas(address).flatten().max();
+        if confirmed >= Some(written) {
+            return Ok(Reply::DONE);
+        }
+        if Instant::now() >= until {
+            return Err(Error::Behind(written - confirmed.unwrap_or_default()));
+        }
+        thread::sleep(POLL);
+    }
+}

@@ -1,0 +1,122 @@
+//! A connection to Redis, in version 2 of its protocol.
+
+use std::io::{self, BufRead, BufReader, Read, Write};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr, TcpStream};
+use std::time::{Duration, Instant};
+
+use super::{Config, Error};
+
+/// What a replica follows that is attached to nobody.
+pub(super) const NOBODY: [&str; 2] = ["127.0.0.1", "0"];
+/// The most bytes of one answer.
+const MOST_BYTES: u64 = 1 << 20;
+
+pub(super) struct Client {
+    stream: BufReader<TcpStream>,
+    address: SocketAddr,
+}
+
+impl Client {
+    pub(super) fn local(config: &Config, deadline: Instant) -> Result<Self, Error> {
+        let left = deadline.saturating_duration_since(Instant::now());
+        Self::open(Ipv4Addr::LOCALHOST.into(), config, left.max(Duration::from_millis(1)))
+    }
+
+    /// Each answer has to come within `limit`.
+    pub(super) fn open(host: IpAddr, config: &Config, limit: Duration) -> Result<Self, Error> {
+        let address = SocketAddr::new(host, config.port);
+        let failed = |error| Error::Unreachable(address, error);
+        let stream = TcpStream::connect_timeout(&address, limit).map_err(failed)?;
+        stream.set_read_timeout(Some(limit)).map_err(failed)?;
+        let mut client = Self { stream: BufReader::new(stream), address };
+        if let Some(password) = config.password() {
+            // A Redis that has no password yet accepts any in this form.
+            client.call(&["AUTH", "default", password])?;
+        }
+        Ok(client)
+    }
+
+    /// Returns the strings and numbers of the answer in their order, however they are nested.
+    pub(super) fn call(&mut self, words: &[&str]) -> Result<Vec<String>, Error> {
+        let address = self.address;
+        let failed = |error| Error::Unreachable(address, error);
+        let parts: Vec<_> = words.iter().map(|it| format!("${}\r\n{it}\r\n", it.len())).collect();
+        let request = format!("*{}\r\n{}", words.len(), parts.concat());
+        self.stream.get_mut().write_all(request.as_bytes()).map_err(failed)?;
+        let mut answer = (&mut self.stream).take(MOST_BYTES);
+        let (mut values, mut missing) = (Vec::new(), 1_usize);
+        while missing > 0 {
+            missing -= 1;
+            let mut line = String::new();
+            answer.read_line(&mut line).map_err(failed)?;
+            let (kind, rest) = line.trim_end().split_at_checked(1).unwrap_or_default();
+            match (kind, rest.parse::<usize>()) {
+                ("-", _) => return Err(Error::refused(address, rest)),
+                ("+" | ":", _) => values.push(rest.to_owned()),
+                ("*", Ok(count)) => missing = missing.saturating_add(count),
+                ("$", Ok(len)) if len as u64 <= MOST_BYTES => {
+                    let mut bytes = vec![0; len + 2];
+                    answer.read_exact(&mut bytes).map_err(failed)?;
+                    values.push(String::from_utf8_lossy(&bytes[..len]).into_owned());
+                }
+                ("$" | "*", Err(_)) => {}
+                _ => return Err(failed(io::ErrorKind::UnexpectedEof.into())),
+            }
+        }
+        Ok(values)
+    }
+
+    pub(super) fn info(&mut self) -> Result<Info, Error> {
+        Ok(Info(self.call(&["INFO"])?.concat()))
+    }
+
+    pub(super) fn get(&mut self, name: &str) -> Result<String, Error> {
+        Ok(self.call(&["CONFIG", "GET", name])?.pop().unwrap_or_default())
+    }
+
+    pub(super) fn set(&mut self, name: &str, value: &str) -> Result<(), Error> {
+        self.call(&["CONFIG", "SET", name, value]).map(drop)
+    }
+
+    pub(super) fn detach(&mut self) -> Result<(), Error> {
+        self.set("replica-read-only", "yes")?;
+        self.call(&["REPLICAOF", NOBODY[0], NOBODY[1]]).map(drop)
+    }
+}
+
+/// The answer to `INFO`.
+pub(super) struct Info(pub(super) String);
+
+impl Info {
+    pub(super) fn text(&self, name: &str) -> &str {
+        let mut lines = self.0.lines();
+        lines.find_map(|line| line.strip_prefix(name)?.strip_prefix(':')).unwrap_or_default()
+    }
+
+    pub(super) fn number(&self, name: &str) -> u64 {
+        self.text(name).parse().unwrap_or_default()
+    }
+
+    pub(super) fn is(&self, name: &str) -> bool {
+        self.number(name) != 0
+    }
+
+    pub(super) fn has_keys(&self) -> bool {
+        self.0.lines().any(|line| line.starts_with("db") && line.contains(":keys="))
+    }
+
+    /// Returns the major and the minor version.
+    pub(super) fn version(&self) -> [u32; 2] {
+        let mut parts = self.text("redis_version").split('.');
+        [(); 2].map(|()| parts.next().and_then(|part| part.parse().ok()).unwrap_or_default())
+    }
+
+    /// Returns the offset that each connection from `address` has confirmed, once it has its copy.
+    pub(super) fn replicas(&self, address: IpAddr) -> impl Iterator<Item = Option<u64>> {
+        let start = format!(":ip={address},");
+        self.0.lines().filter(move |line| line.contains(&start)).map(|line| {
+            let offset = line.split(',').find_map(|field| field.strip_prefix("offset="))?;
+            offset.parse().ok().filter(|_| line.contains(",state=online,"))
+        })
+    }
+}

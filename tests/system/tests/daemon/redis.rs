@@ -1,0 +1,167 @@
+//! `lifesign:redis` as its page prints it, on the configuration of Debian's package.
+
+use std::fs;
+use std::path::PathBuf;
+
+use lifesign_system_tests::trial::{self, Setup, Trial};
+use lifesign_tests::needs;
+use nix::sys::signal::{Signal, kill};
+use nix::unistd::Pid;
+
+use crate::PROGRAM;
+
+const PAGE: &str = include_str!("../../../../linux/docs/redis.md");
+const SERVERS: [&str; 2] = ["alpha", "beta"];
+const SERVICE: &str = "10.77.0.100";
+
+fn path(trial: &Trial, server: &str, name: &str) -> PathBuf {
+    trial.cluster().directory().join(format!("of-{server}/{name}"))
+}
+
+/// Runs `body` before any daemon is started. Each server is given some commands before the recipe.
+fn installed(before: [&str; 2], body: impl FnOnce(&mut Trial)) {
+    needs::program("redis-server");
+    needs::program("nft");
+    if !needs::is_bpf_under_test() {
+        needs::skip("a user namespace has no user redis; run `tests/run only redis::` as root");
+    }
+    let page = PAGE.replace("/etc/lifesign/redis", "/etc/redis/password");
+    let blocks: Vec<&str> = page.split("```").skip(1).step_by(2).collect();
+    let service = &blocks[1][blocks[1].find("[[group.service]]").unwrap()..];
+    let setup = Setup::pair().with_guard("stop").with_longest_promise("5s");
+    trial::run(PROGRAM, setup.with_services(service), |trial| {
+        for (name, before) in SERVERS.into_iter().zip(before) {
+            for folder in ["etc", "data", "log"] {
+                fs::create_dir_all(path(trial, name, folder)).unwrap();
+            }
+            fs::copy("/etc/redis/redis.conf", path(trial, name, "etc/redis.conf")).unwrap();
+            fs::write(path(trial, name, "recipe"), format!("{before}{}", blocks[0])).unwrap();
+        }
+        trial.write_script("machine", include_str!("redis/machine.sh"));
+        let wrapper = trial.cluster().directory().join("machine");
+        trial.cluster_mut().set_wrapper(&wrapper);
+        body(trial);
+    });
+}
+
+fn ask(trial: &mut Trial, host: &str, words: &str) -> String {
+    let mut command = needs::command(&format!("redis-cli -h {host} {words}"));
+    command.env("REDISCLI_AUTH", "a long password of your own");
+    let output = trial.cluster_mut().lab_mut().machine("client").within(|| command.output());
+    String::from_utf8(output.unwrap().stdout).unwrap().trim().to_owned()
+}
+
+fn count(trial: &mut Trial) -> String {
+    ask(trial, SERVICE, "incr n")
+}
+
+fn await_good(trial: &Trial) {
+    trial.await_ready();
+    trial.await_that("both are good", |trial| SERVERS.iter().all(|name| trial.is_good(name)));
+}
+
+fn signal_redis(trial: &mut Trial, name: &str, signal: Signal) {
+    for id in trial.cluster_mut().lab_mut().machine(name).process_ids().unwrap() {
+        if fs::read_to_string(format!("/proc/{id}/comm")).is_ok_and(|it| it == "redis-server\n") {
+            let _gone = kill(Pid::from_raw(id), signal);
+        }
+    }
+}
+
+fn cut_replication(trial: &mut Trial) {
+    trial.run_on("beta", "nft add table ip cut");
+    trial.run_on("beta", "nft add chain ip cut in { type filter hook input priority 0 ; }");
+    trial.run_on("beta", "nft add rule ip cut in ip saddr 10.77.0.1 ip protocol tcp drop");
+}
+
+const ONE: &str = "redis-cli set n 1";
+
+#[test]
+fn keys_outlast_a_move_a_hang_and_a_crash() {
+    installed(["", ONE], |trial| {
+        trial.start_all();
+        await_good(trial);
+        assert_eq!(count(trial), "2");
+        assert!(trial.said_on("client", "redis-cli -h 10.77.0.100 get n").starts_with("NOAUTH"));
+        trial.order("alpha", &["takeover", "www"]);
+        assert_eq!(count(trial), "3");
+        assert!(ask(trial, "10.77.0.2", "incr n").starts_with("READONLY"));
+        await_good(trial);
+        signal_redis(trial, "alpha", Signal::SIGSTOP);
+        trial.await_holder("beta");
+        assert_eq!(count(trial), "4");
+        await_good(trial);
+        let mut files = fs::read_dir(path(trial, "alpha", "data")).unwrap().flatten();
+        assert!(files.any(|it| it.file_name().to_string_lossy().starts_with("dump.rdb.aside-")));
+        trial.crash("beta");
+        trial.await_holder("alpha");
+        assert_eq!(count(trial), "5");
+    });
+}
+
+#[test]
+fn a_replica_that_is_cut_off_is_never_good_and_never_promoted() {
+    installed([ONE, ""], |trial| {
+        cut_replication(trial);
+        trial.start_all();
+        trial.await_holder("alpha");
+        trial.await_that("it says why", |trial| trial.has_alert("beta", "is that port open?"));
+        assert!(!trial.is_good("alpha"));
+        assert!(!trial.cluster().ask("beta", &["takeover", "www"]).unwrap().status.success());
+        assert_eq!(count(trial), "2");
+        trial.run_on("beta", "nft delete table ip cut");
+        await_good(trial);
+
+        cut_replication(trial);
+        assert_eq!(count(trial), "3");
+        trial.await_that("it is dropped", |trial| trial.has_alert("beta", "stale"));
+        trial.crash("alpha");
+        trial.run_on("beta", "nft delete table ip cut");
+        trial.await_that("it waits", |trial| trial.ask("beta", &["why"]).contains("--lose-data"));
+        trial.repair("alpha");
+        await_good(trial);
+        assert_eq!(count(trial), "4");
+    });
+}
+
+#[test]
+fn a_primary_that_comes_back_empty_wipes_nothing() {
+    installed([ONE, ""], |trial| {
+        trial.start_all();
+        await_good(trial);
+        trial.stop("beta");
+        trial.crash("alpha");
+        fs::remove_dir_all(path(trial, "alpha", "data")).unwrap();
+        fs::create_dir(path(trial, "alpha", "data")).unwrap();
+        trial.repair("alpha");
+        trial.await_running("alpha");
+        trial.start_again("beta");
+        await_good(trial);
+        assert_eq!(count(trial), "2");
+    });
+}
+
+#[test]
+fn unrelated_keys_are_left_alone() {
+    installed([ONE, "redis-cli set n 7"], |trial| {
+        trial.start_all();
+        trial.await_that("it waits", |trial| trial.ask("alpha", &["why"]).contains("unrelated"));
+        trial.order("alpha", &["takeover", "www", "--lose-data"]);
+        trial.order("beta", &["standby", "www", "--lose-data"]);
+        trial.await_that("it refuses", |trial| trial.has_alert("beta", "keys here are unrelated"));
+        assert_eq!(count(trial), "2");
+        assert_eq!(ask(trial, "10.77.0.2", "get n"), "7");
+    });
+}
+
+#[test]
+fn a_full_disk_ends_a_copy_with_an_alert() {
+    let large = "redis-cli config set rdbcompression no; redis-cli setrange large 1000000 x";
+    installed([large, "mount -t tmpfs -o size=64k small /var/lib/redis"], |trial| {
+        trial.start_all();
+        trial.await_holder("alpha");
+        trial.await_that("it says why", |trial| trial.has_alert("beta", "/var/lib/redis full?"));
+        assert!(!trial.is_good("alpha"));
+        assert_eq!(count(trial), "1");
+    });
+}
