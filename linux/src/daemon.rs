@@ -53,6 +53,7 @@ mod overview;
 mod preflight;
 mod processes;
 mod programs;
+mod progress;
 mod reachability;
 mod recovery;
 mod reload;

@@ -13,7 +13,7 @@
 pub mod agent;
 pub(crate) mod custody;
 pub mod executor;
-mod output;
+pub(crate) mod output;
 pub mod probe;
 pub mod supervisor;
 pub mod watchdog;

@@ -14,6 +14,7 @@ use super::jobs::Work;
 use super::loading::Order;
 use super::node::Node;
 use super::node_config::{CHECK_GRACE, fingerprint};
+use super::progress;
 use crate::process::agent::convention::Convention;
 use crate::process::agent::fence::{self, fences_of};
 use crate::process::agent::{self, Action, Call, database, promotable, unit};
@@ -49,6 +50,10 @@ pub(super) fn work(job: Job, service: Option<&Service>, node: &Node) -> Option<W
             let mut command = promotable::command(service, task, &call)?;
             let servers: Vec<_> = servers.iter().map(|it| node.settings.name_of(it)).collect();
             command.environment.extend(promotable::about(task, &servers));
+            if task == Task::Follow && service.database().is_some() {
+                let file = progress::path(&node.settings, id).display().to_string();
+                command.environment.push((database::PROGRESS.to_owned(), file));
+            }
             Some(command)
         }
         Job::Fence(_, server, _, order) => agent(server, order.means)?.command(

@@ -2,6 +2,7 @@
 
 use std::os::fd::{AsFd, BorrowedFd};
 
+use lifesign_core::group::GroupId;
 use lifesign_core::time::Duration;
 use lifesign_node::effect::{self, JobId, Save};
 
@@ -44,6 +45,8 @@ pub(super) enum Job {
     WriteFile,
     /// Look up the names of witnesses.
     LookUp,
+    /// Read how far a `follow` has come.
+    Progress(GroupId),
 }
 
 /// What the executor does for a job.

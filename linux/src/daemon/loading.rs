@@ -18,8 +18,8 @@ use serde::{Deserialize, Serialize};
 use super::companions::clients::{Users, find_users};
 use super::link_trial::LinkTrial;
 use super::options::{self, Options, StartError, refused};
-use super::preflight;
 use super::stop_time::longest_end;
+use super::{preflight, progress};
 use crate::net::link::LinkSpec;
 use crate::net::texts::{FileId, id_of};
 use crate::process::agent::inspect::Lack;
@@ -58,6 +58,8 @@ pub(super) enum Order {
     Keys(KeyOrder),
     /// Try a check, which has nothing to do with a file; [`read_answer`] reads what comes of it.
     Try(Try),
+    /// Read how far a `follow` has come.
+    Progress(PathBuf),
 }
 
 /// Why a file is loaded.
@@ -134,6 +136,7 @@ pub(super) type Outcome = Result<Loaded, String>;
 pub(super) fn work(order: &[u8]) -> Vec<u8> {
     let outcome = match postcard::from_bytes(order) {
         Ok(Order::Try(attempt)) => return written(&attempt.run()),
+        Ok(Order::Progress(path)) => return progress::read(&path),
         Ok(Order::Keys(order)) => return written(&order.read()),
         Ok(Order::Install(path, text)) => return written(&install(&path, text.as_bytes())),
         Ok(Order::Restore(path, file)) => return written(&restore(&path, file)),

@@ -65,6 +65,9 @@ impl Daemon {
                 (Job::LoadGiven, Reply::Worked { part, .. }) => self.handle_given_loaded(&part),
                 (Job::WriteFile, Reply::Worked { part, .. }) => self.handle_file_written(&part),
                 (Job::LookUp, Reply::Worked { part, .. }) => self.handle_looked_up(&part),
+                (Job::Progress(group), Reply::Worked { part, .. }) => {
+                    node.progress.handle_read(group, &part);
+                }
                 (Job::Node(id, _), Reply::Worked { part, .. }) => {
                     let (is_good, said) = read_answer(&part);
                     let outcome = if is_good { Outcome::Good } else { Outcome::Bad };

@@ -25,6 +25,7 @@ use super::options::{Options, StartError, choose_node, failed, failed_call, load
 use super::outset::{Outset, recall};
 use super::overview::Elsewhere;
 use super::processes::{Processes, Sockets, clean_up, start_supervisor};
+use super::progress::Progress;
 use super::reachability::Reachability;
 use super::single_instance::SingleInstance;
 use super::texts::Texts;
@@ -167,7 +168,17 @@ fn prepare(
         reachability,
         operators: Operators::new(control, &settings),
         companions,
-        node: Node { journal, settings, id: me, core, witness_keys, started: now, now, scheduling },
+        node: Node {
+            journal,
+            progress: Progress::default(),
+            settings,
+            id: me,
+            core,
+            witness_keys,
+            started: now,
+            now,
+            scheduling,
+        },
         wake_ups,
         reload: Reload::new(options.clone(), file),
         instance,

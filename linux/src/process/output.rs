@@ -4,7 +4,7 @@ use crate::system::text::is_steering;
 
 /// Returns `output` without the escape sequences of ECMA-48, such as colours, and without control
 /// characters other than tab and line feed. A carriage return ends a line.
-pub(super) fn plain(output: &str) -> String {
+pub(crate) fn plain(output: &str) -> String {
     let (mut text, mut rest) = (String::new(), output.chars().peekable());
     while let Some(character) = rest.next() {
         match character {

@@ -140,3 +140,55 @@ pub(super) fn check_nodes(
         taken.push(own);
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use lifesign_core::group::Guard;
+
+    use super::*;
+    use crate::settings::Settings;
+    use crate::settings::tests::EXAMPLE;
+
+    fn read(cluster: &str, group: &str, keys: &str) -> Result<Settings, String> {
+        let text = format!(
+            "{cluster}[[group]]\nname = 'db'\naddresses = ['10.77.0.222/24@eth0']\n{group}\n\
+             [[group.service]]\nname = 'db'\nagent = 'lifesign:postgres'\n{keys}"
+        );
+        Settings::parse("test.toml", &text).map_err(|all| all.summary())
+    }
+
+    #[test]
+    fn an_address_comes_from_the_link_unless_it_is_given() {
+        let keys = "promotable = true\nsecrets = { A = '/a' }\nparameters.address.beta = 'fd00::2'";
+        let settings = read(EXAMPLE, "", keys).unwrap();
+        let group = settings.groups.last().unwrap();
+        let (database, parameters) = group.promotable().unwrap().database().unwrap();
+        assert_eq!((database, group.guard), (Database::Postgres, Guard::Stop));
+        let of = |node| address(parameters, &settings.links, node).unwrap().to_string();
+        assert_eq!(
+            settings.members().take(2).map(of).collect::<Vec<_>>(),
+            ["10.77.0.1", "fd00::2"]
+        );
+    }
+
+    #[test]
+    fn a_mistake_is_one_clear_line() {
+        let pair = "version = 1\ncluster = 'a'\nkey_file = '/key'\n[[node]]\nname = 'a'\n\
+                    [[node]]\nname = 'b'\n[[link]]\nname = 'l'\n";
+        let ether = format!("{pair}kind = 'ether'\nadapter = 'eth0'\n");
+        let serial = format!("{pair}kind = 'serial'\ndevice = '/dev/ttyS0'\n");
+        for (cluster, group, keys, part) in [
+            (EXAMPLE, "guard = 'address'", "", "could be promoted twice"),
+            (EXAMPLE, "", "promotable = false", "is always promotable"),
+            (EXAMPLE, "", "score = ['/a']", "`score` does not belong"),
+            (EXAMPLE, "", "parameters.clustre = 'a'", "unknown parameter `clustre`"),
+            (EXAMPLE, "", "parameters.cluster = '../a'", "`cluster`"),
+            (EXAMPLE, "", "parameters.address = '10.0.0.1'", "that only beta has"),
+            (&ether, "", "", "needs an IP address"),
+            (&serial, "", "", "not serial"),
+        ] {
+            let said = read(cluster, group, keys).unwrap_err();
+            assert!(said.contains(part) && !said.contains('\n'), "{keys}: {said}");
+        }
+    }
+}

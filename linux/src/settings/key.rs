@@ -26,7 +26,7 @@ use lifesign_core::auth::{KEY_LEN, Key, KeyId, Keyring, KeyringError, MAX_KEYS};
 use lifesign_core::node::NodeId;
 use toml::de::{DeTable, DeValue};
 
-pub(crate) use self::derived::{ServerKeys, of_witness};
+pub(crate) use self::derived::{ServerKeys, hmac, of_witness};
 use crate::settings::Settings;
 use crate::settings::authkeys::Authkeys;
 use crate::settings::witness::place_of_witness;

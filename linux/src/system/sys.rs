@@ -56,6 +56,15 @@ pub(crate) fn end_with_starter(command: &mut Command) {
     }
 }
 
+/// Makes `command` start in a session of its own, as a daemon.
+pub(crate) fn start_in_session(command: &mut Command) {
+    let detach = || Ok(nix::unistd::setsid().map(drop)?);
+    // SAFETY: between fork and exec the closure makes one system call.
+    unsafe {
+        command.pre_exec(detach);
+    }
+}
+
 /// Makes `command` start with no signal blocked and none ignored, whatever its starter does.
 ///
 /// A program inherits both. One that is started with SIGTERM blocked cannot be stopped in good

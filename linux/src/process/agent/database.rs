@@ -8,7 +8,7 @@ mod request;
 
 use core::error::Error;
 
-pub(crate) use self::request::{Request, environment};
+pub(crate) use self::request::{PROGRESS, Request, environment};
 use super::ocf;
 use crate::settings::model::database::{Database, Operation};
 

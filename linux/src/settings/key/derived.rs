@@ -72,7 +72,7 @@ impl KeyFile {
         let mut keys: Vec<_> = self.keys.iter().collect();
         keys.sort_by_key(|(id, ..)| *id != self.sign);
         let label = format!("lifesign password {purpose}");
-        keys.iter().map(|(_, secret, _)| hex(&derive(secret, &label))).collect()
+        keys.iter().map(|(_, secret, _)| hex(&hmac(secret, &label))).collect()
     }
 
     /// Returns the witness for which a key of this file was derived, if one was.
@@ -97,10 +97,11 @@ fn witnesses() -> impl Iterator<Item = NodeId> {
 }
 
 fn hash(secret: &[u8], witness: NodeId) -> [u8; KEY_LEN] {
-    derive(secret, &format!("lifesign witness {}", place_of_witness(witness)))
+    hmac(secret, &format!("lifesign witness {}", place_of_witness(witness)))
 }
 
-fn derive(secret: &[u8], label: &str) -> [u8; KEY_LEN] {
+/// Returns HMAC-SHA256 with a secret of at most 64 bytes.
+pub(crate) fn hmac(secret: &[u8], label: &str) -> [u8; KEY_LEN] {
     // HMAC pads a short key with zeros, and one of a whole block cannot have a wrong length.
     let block: [u8; 64] = std::array::from_fn(|at| secret.get(at).copied().unwrap_or(0));
     let mut mac = <Hmac<Sha256> as KeyInit>::new(&block.into());

@@ -75,6 +75,7 @@ const POSTGRES: Description = Description {
         ("version", Form::Name),
         ("config", Form::Path),
         ("programs", Form::Path),
+        ("user", Form::Name),
     ],
     required: &[],
     is_synchronous: true,

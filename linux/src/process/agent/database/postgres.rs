@@ -1,9 +1,112 @@
-//! `lifesign:postgres`.
+//! `lifesign:postgres`: synchronous streaming replication of PostgreSQL 15 or later.
+//!
+//! | file | what it is |
+//! |---|---|
+//! | `config` | reading `postgresql.conf` |
+//! | `files` | durable changes of files |
+//! | `instance` | where programs, data and our own files are, and who owns them |
+//! | `data` | what a data directory says of itself |
+//! | `overlay` | the settings that the server gets from us |
+//! | `processes` | finding and ending the server's processes |
+//! | `server` | `start`, `stop`, `demote` and `monitor` |
+//! | `session` | SQL through `psql` |
+//! | `access` | the role and the rules that admit the other servers |
+//! | `primary` | `promote`, `wait_for` and `caught_up` |
+//! | `source` | the primary, as a standby sees it |
+//! | `history` | timelines, and where two of them part |
+//! | `follow` | the choice between streaming, a rewind and a new copy |
+//! | `replace` | the latter two, and setting data aside |
+//! | `check` | what `lifesign check` says |
 
-use std::io;
+mod access;
+mod check;
+mod config;
+mod data;
+mod error;
+mod files;
+mod follow;
+mod history;
+mod instance;
+mod overlay;
+mod primary;
+mod processes;
+mod replace;
+mod server;
+mod session;
+mod source;
 
-use super::{Operation, Reply, Request};
+use std::thread::sleep;
+use std::time::{Duration, Instant};
 
-pub(super) fn run(_: Operation, _: &Request) -> io::Result<Reply> {
-    Err(io::ErrorKind::Unsupported.into())
+use self::data::Control;
+use self::error::{Error, Result};
+use self::instance::Instance;
+use self::session::Session;
+use super::{Operation, Reply, Request, ocf};
+
+pub(super) fn run(operation: Operation, request: &Request) -> Result<Reply> {
+    // Only root can read the keys.
+    let passwords = request.passwords("postgres").map_err(Error::from);
+    let instance = match Instance::find(request) {
+        Ok(instance) => instance,
+        Err(error) if processes::is_any_managed()? => return Err(error),
+        Err(error) => {
+            return match operation {
+                Operation::Monitor => Ok(Reply::code(ocf::NOT_RUNNING)),
+                Operation::Stop | Operation::Demote => Ok(Reply::DONE),
+                _ => Err(error),
+            };
+        }
+    };
+    if matches!(operation, Operation::Start | Operation::Demote) {
+        instance.make_directories();
+    }
+    instance.become_owner()?;
+    match operation {
+        Operation::Start => server::start(&instance, request)?,
+        Operation::Stop => server::stop(&instance, request)?,
+        Operation::Demote => server::demote(&instance, request)?,
+        Operation::Promote => primary::promote(&instance, request)?,
+        Operation::Follow => follow::follow(&instance, request, &passwords?)?,
+        Operation::WaitFor => return primary::wait_for(&instance, request, passwords),
+        Operation::CaughtUp => return primary::caught_up(&instance, request),
+        Operation::Monitor => return server::monitor(&instance, request),
+        Operation::Score => return Ok(Reply::text(score(&instance, request)?.to_string())),
+        Operation::Copy => return data::identity(&instance).map(Reply::text),
+        Operation::Check => return check::check(&instance, request).map(Reply::text),
+    }
+    Ok(Reply::DONE)
+}
+
+/// Returns the end of the WAL that is on disk.
+fn score(instance: &Instance, request: &Request) -> Result<u64> {
+    const POSITION: &str = "SELECT CASE WHEN pg_is_in_recovery() \
+        THEN greatest(pg_last_wal_receive_lsn(), pg_last_wal_replay_lsn()) \
+        ELSE pg_current_wal_flush_lsn() END - '0/0'";
+    if data::is_vacant(instance) || data::is_pristine(instance)? {
+        return Ok(0);
+    }
+    if server::await_ready(instance, request.deadline(60))? {
+        return Session::local(instance)?.value(POSITION);
+    }
+    // A standby that lacks a full list of running transactions takes no queries, however long it
+    // waits. It can be promoted all the same.
+    let control = Control::read(instance)?;
+    if control.is_standby() { control.position() } else { Err(Error::Recovering) }
+}
+
+/// Returns whether `is_so` has said yes by the deadline.
+fn poll(deadline: Instant, mut is_so: impl FnMut() -> Result<bool>) -> Result<bool> {
+    let began = Instant::now();
+    while !is_so()? {
+        if Instant::now() >= deadline {
+            return Ok(false);
+        }
+        sleep((began.elapsed() / 8).clamp(Duration::from_millis(4), Duration::from_millis(100)));
+    }
+    Ok(true)
+}
+
+fn in_seconds(seconds: u64) -> Instant {
+    Instant::now() + Duration::from_secs(seconds)
 }

@@ -5,9 +5,11 @@
 
 use core::fmt;
 use core::net::IpAddr;
+use std::env;
+use std::fs::File;
+use std::os::unix::fs::{FileExt, OpenOptionsExt};
 use std::path::Path;
 use std::time::{Duration, Instant};
-use std::{env, fs};
 
 use crate::settings::database::address;
 use crate::settings::key::{KeyError, KeyFile};
@@ -17,6 +19,8 @@ use crate::settings::{Group, Service, Settings};
 const SERVERS: &str = "LIFESIGN_SERVERS";
 const ADDRESSES: &str = "LIFESIGN_ADDRESSES";
 const KEY_FILE: &str = "LIFESIGN_KEY_FILE";
+/// Names the file whose first line says how far `follow` has come.
+pub(crate) const PROGRESS: &str = "LIFESIGN_PROGRESS";
 
 /// Returns the variables that describe the cluster to the built-in agent of `group`.
 pub(crate) fn environment(settings: &Settings, group: &Group) -> Vec<(String, String)> {
@@ -42,11 +46,16 @@ pub(crate) struct Request {
     /// The name of this server.
     pub(super) node: String,
     began: Instant,
+    /// Opened before an agent gives up root.
+    progress: Option<File>,
 }
 
 impl Request {
     pub(crate) fn new(parameters: Vec<String>) -> Result<Self, RequestError> {
-        Ok(Self { parameters, node: variable("LIFESIGN_NODE")?, began: Instant::now() })
+        let mut options = File::options();
+        options.write(true).create(true).truncate(true).custom_flags(libc::O_NOFOLLOW);
+        let progress = env::var_os(PROGRESS).and_then(|path| options.open(path).ok());
+        Ok(Self { parameters, node: variable("LIFESIGN_NODE")?, began: Instant::now(), progress })
     }
 
     /// Returns the value of a parameter on this server.
@@ -98,8 +107,8 @@ impl Request {
 
     /// Shows in `lifesign status` how far `follow` has come.
     pub(super) fn progress(&self, line: &str) {
-        if let Some(path) = env::var_os("LIFESIGN_PROGRESS") {
-            let _only_for_people = fs::write(path, format!("{line}\n"));
+        if let Some(file) = &self.progress {
+            let _only_for_people = file.write_all_at(format!("{line}\n").as_bytes(), 0);
         }
     }
 }

@@ -1,0 +1,113 @@
+//! Timelines, and where the histories of two servers part.
+
+use super::error::{Error, Result, parse};
+use super::files;
+use super::instance::Instance;
+
+/// Each timeline with the position at which it begins, oldest first.
+#[derive(Debug)]
+pub(super) struct History(Vec<(u32, u64)>);
+
+/// What a standby needs, if timelines of the same number and beginning are the same. They may not
+/// be: two servers that are promoted without seeing each other choose the same number.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Need {
+    Stream,
+    /// Back to this position.
+    Rewind(u64),
+    Copy,
+}
+
+impl History {
+    /// Returns that of the newest timeline here, which is the one that a standby follows.
+    pub(super) fn local(instance: &Instance) -> Result<Self> {
+        let paths = files::entries(&instance.data.join("pg_wal"))?;
+        let newest = paths.iter().rev().find_map(|path| {
+            Some((u32::from_str_radix(files::name(path).strip_suffix(".history")?, 16).ok()?, path))
+        });
+        match newest {
+            Some((timeline, path)) => Self::parse(timeline, &files::text(path)?),
+            None => Self::parse(1, ""),
+        }
+    }
+
+    /// Reads the history file of `timeline`. Each line has an ancestor, and where that ends.
+    pub(super) fn parse(timeline: u32, text: &str) -> Result<Self> {
+        let (mut all, mut begin) = (Vec::new(), 0);
+        for mut words in text.lines().map(str::split_whitespace) {
+            if let Some(ancestor) = words.next().filter(|word| !word.starts_with('#')) {
+                all.push((parse(ancestor)?, begin));
+                begin = position(words.next().unwrap_or_default())?;
+            }
+        }
+        all.push((timeline, begin));
+        Ok(Self(all))
+    }
+
+    pub(super) fn timeline(&self) -> u32 {
+        self.0.last().map_or(1, |(timeline, _)| *timeline)
+    }
+
+    /// Returns what a standby whose WAL reaches to `end` needs to follow `source`.
+    pub(super) fn need(&self, end: u64, source: &Self) -> Need {
+        let common = self.0.iter().zip(&source.0).take_while(|(own, other)| own == other).count();
+        let (own, other) = (&self.0[common..], &source.0[common..]);
+        let fork = own.iter().chain(other).map(|(_, begin)| *begin).min().unwrap_or(u64::MAX);
+        let has_clash = own.iter().any(|own| other.iter().any(|other| own.0 == other.0));
+        if end <= fork && own.is_empty() {
+            Need::Stream
+        } else if end > fork && common > 0 && !has_clash {
+            Need::Rewind(fork)
+        } else {
+            Need::Copy
+        }
+    }
+
+    /// Returns the file with the WAL just before `end`, and how many of its bytes come before that.
+    /// The first file of a timeline begins with a copy of its parent's last.
+    pub(super) fn segment(&self, end: u64, size: u64) -> (String, u64) {
+        let number = end.saturating_sub(1) / size;
+        let timeline = self.0.iter().rfind(|it| it.1 / size <= number).map_or(1, |it| it.0);
+        let begin = number * size;
+        let (high, low) = (begin >> 32, (begin & 0xffff_ffff) / size);
+        (format!("pg_wal/{timeline:08X}{high:08X}{low:08X}"), end - begin)
+    }
+}
+
+/// Reads a position such as `16/B374D848`.
+pub(super) fn position(said: &str) -> Result<u64> {
+    let half = |text| u32::from_str_radix(text, 16).ok().map(u64::from);
+    let read = said.split_once('/').and_then(|(high, low)| Some(half(high)? << 32 | half(low)?));
+    read.ok_or_else(|| Error::Unexpected { said: said.to_owned() })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_standby_on_the_way_of_its_source_streams() {
+        let source = History::parse(4, "1\t0/100\twhy\n\n# note\n3\t0/300\twhy\n").unwrap();
+        for (timeline, text, end, need) in [
+            (1, "", 0x100, Need::Stream),
+            (1, "", 0x101, Need::Rewind(0x100)),
+            (3, "1 0/100", 0x200, Need::Stream),
+            (3, "1 0/100", 0x400, Need::Rewind(0x300)),
+            (2, "1 0/80", 0x90, Need::Rewind(0x80)),
+            (2, "1 0/80", 0x70, Need::Copy),
+            (3, "1 0/110", 0x200, Need::Copy),
+            (4, "1 0/100\n3 0/300", 0x900, Need::Stream),
+        ] {
+            let own = History::parse(timeline, text).unwrap();
+            assert_eq!(own.need(end, &source), need, "{own:?} to {end:x}");
+        }
+    }
+
+    #[test]
+    fn a_position_is_in_the_file_of_the_newest_timeline_that_has_it() {
+        let history = History::parse(10, "1 2/3000100").unwrap();
+        let segment = |end| history.segment(position(end).unwrap(), 1 << 24);
+        assert_eq!(segment("2/3000000"), ("pg_wal/000000010000000200000002".into(), 1 << 24));
+        assert_eq!(segment("2/3000080"), ("pg_wal/0000000A0000000200000003".into(), 0x80));
+    }
+}

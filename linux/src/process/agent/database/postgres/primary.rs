@@ -1,0 +1,147 @@
+//! `promote`, `wait_for` and `caught_up`.
+
+use std::time::Instant;
+
+use super::data::{self, Control};
+use super::error::{Error, Result};
+use super::instance::Instance;
+use super::overlay::{self, Mode, standby_name};
+use super::processes::{self, Postmaster};
+use super::server::{self, PROMOTED, WAITING};
+use super::session::Session;
+use super::{Reply, Request, access, files, in_seconds, ocf, poll};
+
+/// A transaction that writes WAL, and leaves nothing.
+const WRITE: &str = "SELECT lo_unlink(lo_create(0))";
+
+fn check_managed(instance: &Instance) -> Result<()> {
+    if data::is_vacant(instance) {
+        return Err(Error::Vacant(instance.data.clone()));
+    }
+    let is_managed = Postmaster::find(instance).ok_or(Error::Down)?.is_managed(instance);
+    if is_managed { Ok(()) } else { Err(Error::Foreign) }
+}
+
+/// PostgreSQL stops receiving, and replays all that it has received before it takes writes.
+pub(super) fn promote(instance: &Instance, request: &Request) -> Result<()> {
+    check_managed(instance)?;
+    let deadline = request.deadline(95);
+    server::await_ready(instance, request.deadline(10))?;
+    files::write(&instance.own.join(PROMOTED), "")?;
+    if !Control::read(instance)?.is_primary() {
+        instance.run("pg_ctl", &["promote", "--no-wait"])?;
+    }
+    server::await_ready(instance, deadline)?;
+    let mut session = Session::local(instance)?;
+    let patience = in_seconds(1);
+    let is_promoted = poll(deadline, || {
+        // Readers can hold the replay up.
+        if Instant::now() > patience {
+            session.ask(
+                "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE pg_is_in_recovery() \
+                 AND backend_type = 'client backend' AND application_name <> 'lifesign'",
+            )?;
+        }
+        session.is("NOT pg_is_in_recovery()")
+    })?;
+    if is_promoted { server::keep_standby(instance) } else { Err(Error::Recovering) }
+}
+
+pub(super) fn wait_for(
+    instance: &Instance,
+    request: &Request,
+    passwords: Result<Vec<String>>,
+) -> Result<Reply> {
+    check_managed(instance)?;
+    let (nodes, deadline) = (request.replicas()?, request.deadline(90));
+    let (mode, note) = (Mode::WaitFor(&nodes), instance.own.join(WAITING));
+    if !instance.own.join(PROMOTED).exists() {
+        // It has been closed since its start, so what has not reloaded yet acknowledges nothing.
+        overlay::write(instance, mode)?;
+        return processes::reload(instance).map(|()| Reply::DONE);
+    }
+    let before = files::text(&note).unwrap_or_default();
+    let before: Vec<String> = before.split_whitespace().map(str::to_owned).collect();
+    // Waiting writers may have taken every connection, so they are released without one.
+    let is_fewer = nodes.iter().all(|node| before.contains(node));
+    if is_fewer {
+        files::write(&note, nodes.join(" "))?;
+        if overlay::write(instance, mode)? {
+            processes::reload(instance)?;
+        }
+    }
+    let mut session = Session::local(instance)?;
+    if nodes != before || !has_read(&mut session, mode)? {
+        files::remove(&note)?;
+        // With the same nodes as before, somebody else has changed the setting.
+        let is_stricter = !is_fewer || nodes == before && !nodes.is_empty();
+        let closed = if is_stricter { close(instance, &mut session, request) } else { Ok(()) };
+        open(instance, &mut session, &nodes, deadline)?;
+        closed?;
+        files::write(&note, nodes.join(" "))?;
+    }
+    // A primary can serve without this, and `follow` fails on those that it keeps out.
+    let admitted = passwords.and_then(|it| access::admit(instance, request, &mut session, &it));
+    Ok(admitted.map_or_else(|error| Reply::text(error.to_string()), |()| Reply::DONE))
+}
+
+fn has_read(session: &mut Session, mode: Mode<'_>) -> Result<bool> {
+    Ok(session.ask("SHOW synchronous_standby_names")? == mode.standby_names())
+}
+
+/// Lets no commit be acknowledged, and sees that this is so.
+///
+/// A reload takes effect process by process. Commits do not wait until the checkpointer has read
+/// it, which no view shows, and each WAL sender releases them by the list that it has read. From
+/// here on a process that is late errs on the safe side.
+fn close(instance: &Instance, session: &mut Session, request: &Request) -> Result<()> {
+    let mut probe = Session::local(instance)?;
+    let pid: u32 = probe.value("SET synchronous_commit = on; SELECT pg_backend_pid()")?;
+    overlay::write(instance, Mode::Closed)?;
+    processes::reload(instance)?;
+    let row = format!("pg_stat_activity WHERE pid = {pid}");
+    let is_closed = poll(request.deadline(70), || {
+        if session.has(&format!("{row} AND state = 'idle'"))? {
+            probe.send(WRITE);
+        }
+        Ok(has_read(session, Mode::Closed)?
+            && !session.has("pg_stat_replication WHERE sync_priority > 0")?
+            && session.has(&format!("{row} AND wait_event = 'SyncRep'"))?)
+    })?;
+    if is_closed { Ok(()) } else { Err(Error::NotInForce) }
+}
+
+/// Lets the commits be acknowledged that `nodes` have.
+fn open(instance: &Instance, session: &mut Session, nodes: &[String], end: Instant) -> Result<()> {
+    let mode = Mode::WaitFor(nodes);
+    overlay::write(instance, mode)?;
+    processes::reload(instance)?;
+    if !poll(end, || has_read(session, mode))? {
+        return Err(Error::NotInForce);
+    }
+    // A WAL sender releases commits only when its standby answers.
+    if !nodes.is_empty() {
+        session.ask(WRITE)?;
+    }
+    Ok(())
+}
+
+pub(super) fn caught_up(instance: &Instance, request: &Request) -> Result<Reply> {
+    let mut session = Session::local(instance)?;
+    let goal: u64 = session.value("SELECT pg_current_wal_flush_lsn() - '0/0'")?;
+    for node in request.replicas()? {
+        let sender = format!(
+            "pg_stat_replication WHERE application_name = '{}' AND usename = '{}'",
+            standby_name(&node),
+            access::ROLE
+        );
+        if !session.has(&sender)? {
+            return Ok(Reply { code: ocf::NOT_RUNNING, text: format!("{node} is not connected") });
+        }
+        let has_all = format!("{sender} AND state = 'streaming' AND flush_lsn - '0/0' >= {goal}");
+        if !poll(in_seconds(1).min(request.deadline(80)), || session.has(&has_all))? {
+            return Err(Error::Behind(node));
+        }
+    }
+    Ok(Reply::DONE)
+}

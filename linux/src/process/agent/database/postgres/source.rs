@@ -1,0 +1,149 @@
+//! The primary, as a standby sees it.
+
+use std::fs::File;
+use std::io::Read;
+use std::net::{SocketAddr, TcpStream};
+use std::path::PathBuf;
+use std::process::Command;
+use std::time::Duration;
+
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use sha2::{Digest, Sha256};
+
+use super::access::ROLE;
+use super::config::quoted;
+use super::error::{Error, Result, parse};
+use super::history::History;
+use super::instance::Instance;
+use super::overlay::standby_name;
+use super::session::Session;
+use super::{Request, files};
+
+/// A connection whose other end has gone ends by itself.
+const TIMEOUTS: &str = "connect_timeout=10 keepalives_idle=5 keepalives_interval=2 \
+    keepalives_count=5 tcp_user_timeout=15000";
+
+#[derive(Debug)]
+pub(super) struct Source {
+    pub(super) node: String,
+    /// The connection string, without the password.
+    pub(super) connection: String,
+    password: String,
+    pub(super) session: Session,
+}
+
+/// A tablespace outside of the data directory.
+#[derive(Debug)]
+pub(super) struct Tablespace {
+    pub(super) oid: u32,
+    pub(super) size: u64,
+    pub(super) location: PathBuf,
+}
+
+impl Source {
+    pub(super) fn connect(
+        instance: &Instance,
+        request: &Request,
+        passwords: &[String],
+    ) -> Result<Self> {
+        let node = request.promoted()?;
+        let (ip, port) = (request.address_of(&node)?, instance.port());
+        let address = SocketAddr::new(ip, port);
+        if let Err(error) = TcpStream::connect_timeout(&address, Duration::from_secs(3)) {
+            return Err(Error::Closed { node, address, error });
+        }
+        let connection = format!("host={ip} port={port} user={ROLE} dbname=postgres {TIMEOUTS}");
+        let mut said = String::new();
+        for password in passwords.iter().cloned() {
+            let mut psql = instance.tool("psql");
+            psql.env("PGPASSWORD", &password).args(["-d", &connection]);
+            let mut session = Session::open(psql, "")?;
+            match session.is("pg_is_in_recovery()") {
+                Ok(false) => return Ok(Self { node, connection, password, session }),
+                Ok(true) => return Err(Error::NotPrimary(node)),
+                Err(Error::Tool { said: why, .. }) => said = why,
+                Err(error) => return Err(error),
+            }
+        }
+        Err(Error::Refused { node, said })
+    }
+
+    /// Returns a program of PostgreSQL that has the password.
+    pub(super) fn tool(&self, instance: &Instance, name: &str) -> Command {
+        let mut command = instance.tool(name);
+        command.env("PGPASSWORD", &self.password);
+        command
+    }
+
+    /// Saves the password for the WAL receiver, and returns its `primary_conninfo`.
+    pub(super) fn for_receiver(&self, instance: &Instance, request: &Request) -> Result<String> {
+        let file = instance.own.join("password");
+        files::write(&file, format!("*:*:*:{ROLE}:{}\n", self.password))?;
+        Ok(format!(
+            "{} application_name={} passfile={} options=--wal_sender_timeout=10s",
+            self.connection,
+            standby_name(&request.node),
+            quoted(&file.to_string_lossy())
+        ))
+    }
+
+    pub(super) fn version(&mut self) -> Result<u32> {
+        Ok(self.session.value::<u32>("SHOW server_version_num")? / 10_000)
+    }
+
+    pub(super) fn system(&mut self) -> Result<u64> {
+        let signed = self.session.value("SELECT system_identifier FROM pg_control_system()");
+        signed.map(i64::cast_unsigned)
+    }
+
+    pub(super) fn position(&mut self) -> Result<u64> {
+        self.session.value("SELECT pg_current_wal_flush_lsn() - '0/0'")
+    }
+
+    pub(super) fn segment_size(&mut self) -> Result<u64> {
+        self.session.value("SELECT bytes_per_wal_segment FROM pg_control_init()")
+    }
+
+    pub(super) fn history(&mut self) -> Result<History> {
+        let timeline: u32 = (self.session).value(
+            "SELECT ('x' || left(pg_walfile_name(pg_current_wal_lsn()), 8))::bit(32)::int",
+        )?;
+        let file = format!("pg_read_binary_file('pg_wal/{timeline:08X}.history')");
+        History::parse(timeline, &self.session.ask(&format!("SELECT encode({file}, 'escape')"))?)
+    }
+
+    /// Returns whether both still have the segment of WAL before `end`, with the same bytes.
+    pub(super) fn shares_wal(&mut self, instance: &Instance, end: u64) -> Result<bool> {
+        let size = self.segment_size()?;
+        let (name, len) = History::local(instance)?.segment(end, size);
+        let mut own = Vec::new();
+        let file = File::open(instance.data.join(name));
+        if file.and_then(|file| file.take(len).read_to_end(&mut own)).is_err() {
+            return Ok(false);
+        }
+        let (name, _) = self.history()?.segment(end, size);
+        let hash = format!("sha256(pg_read_binary_file('{name}', 0, {len}, true))");
+        let own = STANDARD.encode(Sha256::digest(own));
+        self.session.is(&format!("encode({hash}, 'base64') = '{own}'"))
+    }
+
+    /// Returns the bytes of the tables in its data directory.
+    pub(super) fn size(&mut self) -> Result<u64> {
+        self.session
+            .value("SELECT pg_tablespace_size('pg_default') + pg_tablespace_size('pg_global')")
+    }
+
+    pub(super) fn tablespaces(&mut self) -> Result<Vec<Tablespace>> {
+        let rows = self.session.ask(
+            "SELECT oid, pg_tablespace_size(oid), pg_tablespace_location(oid) FROM pg_tablespace \
+             WHERE pg_tablespace_location(oid) LIKE '/%'",
+        )?;
+        let read = |row: &str| {
+            let mut columns = row.splitn(3, '|');
+            let mut next = || columns.next().unwrap_or_default();
+            Ok(Tablespace { oid: parse(next())?, size: parse(next())?, location: next().into() })
+        };
+        rows.lines().map(read).collect()
+    }
+}
