@@ -5,6 +5,7 @@
 //! [`name_server`] runs the name servers that they tell. [`rig`] runs the dongle's real firmware in
 //! QEMU. At a [`bridge`] of the kernel, which learns where machines are, addresses are tried
 //! without daemons, by a process that is a [`holder`] of them or by the test itself.
+//! [`postgres`] gives the servers of a trial a database.
 //!
 //! A test enters a [`sandbox`]: it runs once more in namespaces of its own. Nothing is left of one
 //! that is [`doomed`]. What tests measure by the way becomes [`figures`]. [`fuzz`] hands any bytes
@@ -19,6 +20,7 @@ pub mod fuzz;
 pub mod holder;
 pub mod name_server;
 pub mod pico;
+pub mod postgres;
 pub mod rig;
 pub mod rounds;
 pub mod sandbox;

@@ -13,6 +13,7 @@ mod import;
 mod laboratory;
 mod mac;
 mod names;
+mod postgres;
 mod rounds;
 
 /// The program that is tried.

@@ -4,8 +4,6 @@
 //! each row that was acknowledged is there in the end, once and in order, and PostgreSQL has never
 //! run on two machines.
 
-#[path = "database/client.rs"]
-mod client;
 #[path = "database/watch.rs"]
 mod watch;
 
@@ -16,11 +14,11 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::process::Command;
 
+use lifesign_system_tests::postgres::client::{self, Connection, Writer};
 use lifesign_system_tests::trial::{self, Setup, Trial, pause};
 use lifesign_tests::needs;
 use nix::sys::signal::Signal;
 
-use self::client::{Connection, Writer};
 use self::watch::Watch;
 
 use crate::PROGRAM;

@@ -4,10 +4,12 @@
 //! begin with none of their names are for `lifesign`.
 #![allow(clippy::print_stdout, clippy::print_stderr, reason = "a program for the terminal")]
 
+mod accidents;
 mod changes;
 mod compare;
 mod dongle_figures;
 mod fuzz;
+mod patroni;
 mod proxies;
 mod record_cost;
 mod rounds;
@@ -32,10 +34,12 @@ struct Tool {
     run: fn(&[String]) -> Outcome,
 }
 
-const TOOLS: [Tool; 11] = [
+const TOOLS: [Tool; 13] = [
     rounds::TOOL,
     compare::TOOL,
     compare::bare::TOOL,
+    accidents::TOOL,
+    patroni::TOOL,
     scale::TOOL,
     record_cost::TOOL,
     dongle_figures::TOOL,

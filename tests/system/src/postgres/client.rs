@@ -5,6 +5,8 @@
 //! what follows them and themselves, and the rest. No number is ever sent twice: of a row without
 //! an answer nobody knows whether it is there.
 
+#![expect(clippy::missing_errors_doc, reason = "each is that of the connection or the server")]
+
 use std::io::{self, Read, Write};
 use std::net::{SocketAddr, TcpStream};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -15,15 +17,18 @@ use std::time::Duration;
 use lifesign::system::clock;
 
 /// The service address.
-const ADDRESS: &str = "10.77.0.100";
+pub const ADDRESS: &str = "10.77.0.100";
+
+/// The field of an error by which a standby refuses a write.
+const READ_ONLY: &str = "C25006";
 
 /// How long to wait for a server to answer.
 const LIMIT: Duration = Duration::from_secs(1);
 /// How long to wait for a connection before the next is tried.
 const CONNECT_LIMIT: Duration = Duration::from_millis(100);
 
-fn connect(port: u16) -> io::Result<TcpStream> {
-    let address = SocketAddr::new(ADDRESS.parse().map_err(io::Error::other)?, port);
+fn connect(address: &str, port: u16) -> io::Result<TcpStream> {
+    let address = SocketAddr::new(address.parse().map_err(io::Error::other)?, port);
     let stream = TcpStream::connect_timeout(&address, CONNECT_LIMIT)?;
     stream.set_read_timeout(Some(LIMIT))?;
     stream.set_nodelay(true)?;
@@ -31,8 +36,8 @@ fn connect(port: u16) -> io::Result<TcpStream> {
 }
 
 /// Returns what nginx answers.
-pub(crate) fn page() -> io::Result<String> {
-    let mut stream = connect(80)?;
+pub fn page() -> io::Result<String> {
+    let mut stream = connect(ADDRESS, 80)?;
     stream.write_all(b"GET / HTTP/1.0\r\n\r\n")?;
     let mut text = String::new();
     stream.read_to_string(&mut text)?;
@@ -40,14 +45,20 @@ pub(crate) fn page() -> io::Result<String> {
 }
 
 /// A connection to the database.
-pub(crate) struct Connection {
+#[derive(Debug)]
+pub struct Connection {
     stream: TcpStream,
 }
 
 impl Connection {
     /// Connects as the database's owner.
-    pub(crate) fn open() -> io::Result<Self> {
-        let mut stream = connect(5432)?;
+    pub fn open() -> io::Result<Self> {
+        Self::open_at(ADDRESS)
+    }
+
+    /// Does the same at another address.
+    pub fn open_at(address: &str) -> io::Result<Self> {
+        let mut stream = connect(address, 5432)?;
         let mut told = 196_608_u32.to_be_bytes().to_vec();
         told.extend(b"user\0postgres\0database\0postgres\0\0");
         send(&mut stream, None, &told)?;
@@ -57,7 +68,7 @@ impl Connection {
     }
 
     /// Does `statement` and returns the first column of each row.
-    pub(crate) fn ask(&mut self, statement: &str) -> io::Result<Vec<String>> {
+    pub fn ask(&mut self, statement: &str) -> io::Result<Vec<String>> {
         send(&mut self.stream, Some(b'Q'), format!("{statement}\0").as_bytes())?;
         self.answer()
     }
@@ -98,15 +109,16 @@ fn send(stream: &mut TcpStream, kind: Option<u8>, body: &[u8]) -> io::Result<()>
 
 /// A row that the database has acknowledged.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Acknowledged {
+pub struct Acknowledged {
     /// Its number.
-    pub(crate) number: u64,
+    pub number: u64,
     /// When the answer came, in microseconds of boot time.
-    pub(crate) at_us: u64,
+    pub at_us: u64,
 }
 
 /// A client that writes until it is dropped.
-pub(crate) struct Writer {
+#[derive(Debug)]
+pub struct Writer {
     acknowledged: Arc<Mutex<Vec<Acknowledged>>>,
     stop: Arc<AtomicBool>,
     thread: Option<JoinHandle<()>>,
@@ -114,29 +126,39 @@ pub(crate) struct Writer {
 
 impl Writer {
     /// Starts writing, in the calling thread's network.
-    pub(crate) fn start() -> Self {
+    #[must_use]
+    pub fn start() -> Self {
+        Self::start_at(ADDRESS, 0)
+    }
+
+    /// Does the same at another address, with the numbers above `number`.
+    #[must_use]
+    pub fn start_at(address: &str, number: u64) -> Self {
+        let address = address.to_owned();
         let acknowledged = Arc::new(Mutex::new(Vec::new()));
         let stop = Arc::new(AtomicBool::new(false));
         let (kept, ended) = (Arc::clone(&acknowledged), Arc::clone(&stop));
-        let thread = std::thread::spawn(move || write_rows(&kept, &ended));
+        let thread = std::thread::spawn(move || write_rows(&address, number, &kept, &ended));
         Self { acknowledged, stop, thread: Some(thread) }
     }
 
     /// Returns what has been acknowledged so far.
-    pub(crate) fn acknowledged(&self) -> Vec<Acknowledged> {
+    #[must_use]
+    pub fn acknowledged(&self) -> Vec<Acknowledged> {
         self.acknowledged.lock().expect("no panic in the client").clone()
     }
 
     /// Returns the longest time between two acknowledgments of which the later came after
     /// `from_us`, in milliseconds.
-    pub(crate) fn longest_outage_ms(&self, from_us: u64) -> u64 {
+    #[must_use]
+    pub fn longest_outage_ms(&self, from_us: u64) -> u64 {
         let times: Vec<u64> = self.acknowledged().iter().map(|row| row.at_us).collect();
         let late = times.windows(2).filter(|pair| pair[1] > from_us);
         late.map(|pair| (pair[1] - pair[0]) / 1_000).max().unwrap_or_default()
     }
 
     /// Stops writing; what was being written has been answered, or never is.
-    pub(crate) fn end(&mut self) {
+    pub fn end(&mut self) {
         self.stop.store(true, Ordering::Relaxed);
         if let Some(thread) = self.thread.take() {
             thread.join().expect("no panic in the client");
@@ -150,12 +172,16 @@ impl Drop for Writer {
     }
 }
 
-fn write_rows(acknowledged: &Mutex<Vec<Acknowledged>>, stop: &AtomicBool) {
+fn write_rows(
+    address: &str,
+    mut number: u64,
+    acknowledged: &Mutex<Vec<Acknowledged>>,
+    stop: &AtomicBool,
+) {
     let mut connection = None;
-    let mut number = 0;
     while !stop.load(Ordering::Relaxed) {
         let Some(open) = &mut connection else {
-            connection = Connection::open().ok();
+            connection = Connection::open_at(address).ok();
             if connection.is_none() {
                 std::thread::sleep(Duration::from_millis(5));
             }
@@ -167,6 +193,10 @@ fn write_rows(acknowledged: &Mutex<Vec<Acknowledged>>, stop: &AtomicBool) {
                 let at_us = clock::now().as_micros();
                 let mut kept = acknowledged.lock().expect("no panic in the test");
                 kept.push(Acknowledged { number, at_us });
+            }
+            // A standby may be promoted at any moment.
+            Err(error) if error.to_string().contains(READ_ONLY) => {
+                std::thread::sleep(Duration::from_millis(20));
             }
             Err(_) => connection = None,
         }

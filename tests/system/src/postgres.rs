@@ -1,0 +1,272 @@
+//! Servers with Debian's PostgreSQL, set up as the manual prints it.
+//!
+//! Each has a disk of its own in memory, so a crash loses no page cache. This needs the machine's
+//! own root, because PostgreSQL runs as its user. What cannot be done panics.
+
+#![expect(clippy::missing_panics_doc, reason = "a panic is how a test fails")]
+
+pub mod accidents;
+pub mod client;
+
+use std::collections::BTreeSet;
+use std::fs::{self, File};
+use std::path::PathBuf;
+use std::process::Command;
+use std::time::{Duration, Instant};
+
+use lifesign::lab::machine::Process;
+use lifesign_tests::needs;
+use nix::mount::{MntFlags, MsFlags, mount, umount2};
+use nix::sys::signal::{Signal, kill};
+use nix::unistd::Pid;
+
+use self::client::{Connection, Writer};
+use crate::sandbox;
+use crate::trial::{Setup, Trial, pause};
+
+const PAGE: &str = include_str!("../../../linux/docs/postgres.md");
+/// How long anything may take that must come.
+const PATIENCE: Duration = Duration::from_secs(120);
+/// Spans that a machine keeps which is busy with databases.
+pub const PATIENT: &str = "dead = \"2s\"\npromise = \"2400ms\"\nsettle = \"4s\"\n";
+/// The rule of `pg_hba.conf` for the client.
+pub const CLIENT_RULE: &str = "host postgres postgres 10.77.0.50/32 trust";
+/// Makes the table that a [`Writer`] fills.
+pub const TABLE: &str = "CREATE TABLE IF NOT EXISTS rows (number bigint)";
+
+/// Returns the first block in `language` after a heading of the manual's page.
+#[must_use]
+pub fn printed(heading: &str, language: &str) -> &'static str {
+    let (_, section) = PAGE.split_once(&format!("# {heading}\n")).expect("the heading");
+    let (_, rest) = section.split_once(&format!("```{language}\n")).expect("a block");
+    rest.split_once("```").expect("its end").0
+}
+
+/// The servers, with a client.
+#[derive(Debug)]
+pub struct Site {
+    /// Their daemons and network.
+    pub trial: Trial,
+    /// Their names.
+    pub nodes: Vec<&'static str>,
+    /// The major version that is installed.
+    pub version: String,
+    program: String,
+    writers: Vec<Writer>,
+}
+
+impl Site {
+    /// Builds two servers with a quorum server, or three, with the manual's settings and `spans`.
+    /// Nothing is installed or started yet.
+    #[must_use]
+    pub fn build(program: &str, servers: usize, spans: &str) -> Self {
+        let path = needs::program("/usr/lib/postgresql/*/bin/postgres");
+        let version = path.iter().nth(4).expect("a version").to_string_lossy().into_owned();
+        sandbox::unshare_mounts();
+        let setup = if servers == 2 { Setup::pair() } else { Setup::three() };
+        let mut trial = Trial::build(program, setup.with_spans(spans).with_longest_promise("5s"));
+        let text = fs::read_to_string(trial.settings()).expect("the settings");
+        let (cluster, _) = text.split_once("[[group]]").expect("a group");
+        trial.write("lifesign.toml", &format!("{cluster}{}", printed("Setting it up", "toml")));
+        trial.write_script("machine", include_str!("postgres/machine.sh"));
+        let wrapper = trial.cluster().directory().join("machine");
+        trial.cluster_mut().set_wrapper(&wrapper);
+        let nodes = ["alpha", "beta", "gamma"][..servers].to_vec();
+        let mut site =
+            Self { trial, nodes, version, program: program.to_owned(), writers: Vec::new() };
+        for node in site.nodes.clone() {
+            let disk = site.disk(node);
+            fs::create_dir(&disk).expect("a folder");
+            mount(Some("disk"), &disk, Some("tmpfs"), MsFlags::empty(), Some("")).expect("a disk");
+            for name in ["run/postgresql", "etc", "log", "lib"] {
+                fs::create_dir_all(disk.join(name)).expect("a folder");
+            }
+            site.shell(node, "chown postgres: /run/postgresql /etc/postgresql /var/lib/postgresql");
+        }
+        site
+    }
+
+    /// Plays the manual's commands on each server, and admits the client.
+    pub fn install(&mut self) {
+        // This is what the package does when it is installed.
+        let package = "pg_createcluster 15 main --start";
+        let recipe = printed("Setting it up", "sh").replace("apt install postgresql", package);
+        for node in self.nodes.clone() {
+            self.shell(node, &recipe);
+            self.shell(node, &format!("echo {CLIENT_RULE} >> /etc/postgresql/15/main/pg_hba.conf"));
+        }
+    }
+
+    /// Starts the daemons, and a client that writes to the service address. Returns the primary.
+    pub fn begin(&mut self) -> &'static str {
+        self.trial.start_all();
+        let primary = self.await_good();
+        self.sql(primary, TABLE);
+        self.write_to(client::ADDRESS);
+        self.await_rows();
+        primary
+    }
+
+    /// Returns where the files of a server are for this process.
+    #[must_use]
+    pub fn disk(&self, node: &str) -> PathBuf {
+        self.trial.cluster().directory().join(format!("disk-{node}"))
+    }
+
+    /// Returns a script as a command for a server. It names the version as the manual does.
+    #[must_use]
+    pub fn command(&self, node: &str, script: &str) -> Command {
+        let script = script.replace("postgresql/15", &format!("postgresql/{}", self.version));
+        let script = script.replace(" 15 main", &format!(" {} main", self.version));
+        let mut command = Command::new(self.trial.cluster().directory().join("machine"));
+        command.env("MACHINE", node).env("LC_ALL", "C").args(["sh", "-ec", &script]);
+        command
+    }
+
+    /// Runs a script on a server, and returns what it wrote.
+    pub fn shell(&mut self, node: &str, script: &str) -> String {
+        let path = self.trial.cluster().directory().join("said");
+        let (mut command, file) =
+            (self.command(node, script), File::create(&path).expect("a file"));
+        command.stdout(file.try_clone().expect("a file")).stderr(file);
+        let machine = self.trial.cluster_mut().lab_mut().machine(node);
+        let process: Process =
+            machine.boot().and_then(|()| machine.start(command)).expect("a shell");
+        let status = process.wait(PATIENCE).expect("its end");
+        let said = fs::read_to_string(path).expect("its output");
+        assert!(status.is_some_and(|it| it.success()), "{script} on {node}: {said}");
+        said.trim().to_owned()
+    }
+
+    /// Runs statements on a server, and returns the rows.
+    pub fn sql(&mut self, node: &str, sql: &str) -> String {
+        let psql = "runuser -u postgres -- psql -XAtq -v ON_ERROR_STOP=1";
+        self.shell(node, &format!("{psql} <<'END'\n{sql}\nEND"))
+    }
+
+    /// Returns the address of a server.
+    #[must_use]
+    pub fn address(&self, node: &str) -> String {
+        format!("10.77.0.{}", self.nodes.iter().position(|it| *it == node).expect("a node") + 1)
+    }
+
+    /// Returns the first server that is not `node`.
+    #[must_use]
+    pub fn other(&self, node: &str) -> &'static str {
+        self.nodes.iter().find(|it| **it != node).expect("another server")
+    }
+
+    /// Drops the replication between `node` and the others, or lets it pass again.
+    pub fn block(&mut self, node: &str, is_blocked: bool) {
+        let rule = "add rule ip lag in ip saddr 10.77.0.1-10.77.0.3 tcp";
+        let mut rules = "add table ip lag ; flush table ip lag".to_owned();
+        if is_blocked {
+            rules += " ; add chain ip lag in { type filter hook input priority 0 ; }";
+            rules += &format!(" ; {rule} sport 5432 drop ; {rule} dport 5432 drop");
+        }
+        self.trial.run_on(node, &format!("nft {rules}"));
+    }
+
+    /// Sends a signal to the processes of a machine whose command line has `part`.
+    pub fn signal(&mut self, node: &str, part: &str, signal: Signal) {
+        for id in self.trial.cluster_mut().lab_mut().machine(node).process_ids().expect("processes")
+        {
+            if fs::read_to_string(format!("/proc/{id}/cmdline")).is_ok_and(|it| it.contains(part)) {
+                let _ended = kill(Pid::from_raw(id), signal);
+            }
+        }
+    }
+
+    /// Sends a signal to every process of a server's PostgreSQL.
+    pub fn signal_database(&mut self, node: &str, signal: Signal) {
+        self.signal(node, "bin/postgres", signal);
+        self.signal(node, "postgres: ", signal);
+    }
+
+    /// Waits until `condition` holds.
+    pub fn await_that(&mut self, what: &str, mut condition: impl FnMut(&mut Self) -> bool) {
+        let begun = Instant::now();
+        while !condition(self) {
+            assert!(begun.elapsed() < PATIENCE, "waited for: {what}");
+            pause(100);
+        }
+    }
+
+    /// Returns the server that holds the group, if all say GOOD.
+    #[must_use]
+    pub fn good_primary(&self) -> Option<&'static str> {
+        let holder = self.trial.holder(0)?;
+        let is_good = self.nodes.iter().all(|node| self.trial.is_good(node));
+        self.nodes.iter().copied().find(|node| is_good && *node == holder)
+    }
+
+    /// Waits until all servers say GOOD, and returns the primary.
+    pub fn await_good(&mut self) -> &'static str {
+        let mut primary = None;
+        self.await_that("all say GOOD", |site| {
+            primary = site.good_primary();
+            primary.is_some()
+        });
+        primary.expect("a primary")
+    }
+
+    /// Starts one more client that writes rows.
+    pub fn write_to(&mut self, address: &str) {
+        let first = (self.writers.len() as u64) << 32;
+        let client = self.trial.cluster_mut().lab_mut().machine("client");
+        self.writers
+            .push(client.within(|| Ok(Writer::start_at(address, first))).expect("a client"));
+    }
+
+    /// Returns the rows that have been acknowledged to any client.
+    #[must_use]
+    pub fn acknowledged(&self) -> Vec<client::Acknowledged> {
+        self.writers.iter().flat_map(Writer::acknowledged).collect()
+    }
+
+    /// Waits until some more rows have been acknowledged.
+    pub fn await_rows(&mut self) {
+        let goal = self.acknowledged().len() + 20;
+        self.await_that("rows are acknowledged", |site| site.acknowledged().len() >= goal);
+    }
+
+    /// Returns the acknowledged rows that the primary at `address` lacks.
+    pub fn lost_at(&mut self, address: &str) -> BTreeSet<u64> {
+        let mut lost: BTreeSet<u64> = self.acknowledged().iter().map(|row| row.number).collect();
+        self.await_that("the rows are read", |site| {
+            let client = site.trial.cluster_mut().lab_mut().machine("client");
+            let read = client.within(|| {
+                Connection::open_at(address)?.ask("BEGIN READ WRITE; SELECT number FROM rows; END")
+            });
+            for row in read.iter().flatten() {
+                lost.remove(&row.parse().expect("a number"));
+            }
+            read.is_ok()
+        });
+        lost
+    }
+
+    /// Demands that rows are written, and that none is lost.
+    pub fn audit(&mut self) {
+        self.await_rows();
+        let lost = self.lost_at(client::ADDRESS);
+        assert!(lost.is_empty(), "{} acknowledged rows are lost: {lost:?}", lost.len());
+        self.trial.expect_one_holder_at_most();
+    }
+}
+
+impl Drop for Site {
+    #[expect(clippy::print_stderr, reason = "whoever looks for the reason needs the logs")]
+    fn drop(&mut self) {
+        for node in &self.nodes {
+            if std::thread::panicking() {
+                let path = format!("log/postgresql-{}-main.log", self.version);
+                let log = fs::read_to_string(self.disk(node).join(path)).unwrap_or_default();
+                let lines: Vec<_> = log.lines().filter(|it| !it.contains("postgres@")).collect();
+                let last = lines[lines.len().saturating_sub(60)..].join("\n");
+                eprintln!("--- PostgreSQL on {node}\n{last}");
+            }
+            let _left = umount2(&self.disk(node), MntFlags::MNT_DETACH);
+        }
+    }
+}

@@ -1,0 +1,105 @@
+//! `lifesign:postgres` under real daemons, on the defaults of Debian's package.
+
+#[path = "postgres/agent.rs"]
+mod agent;
+
+use lifesign_system_tests::postgres::{PATIENT, Site, TABLE, accidents, client, printed};
+use lifesign_system_tests::sandbox;
+use lifesign_tests::needs;
+use nix::sys::signal::Signal;
+
+use crate::PROGRAM;
+
+/// Runs `body` with servers on which the manual's commands have been given.
+fn installed(servers: usize, body: impl FnOnce(&mut Site)) {
+    if !needs::is_bpf_under_test() {
+        needs::skip("PostgreSQL needs the machine's users; set LIFESIGN_TEST_ENFORCER=bpf as root");
+    }
+    let Some(_) = sandbox::enter() else { return };
+    let mut site = Site::build(PROGRAM, servers, PATIENT);
+    site.install();
+    body(&mut site);
+}
+
+fn await_holder(site: &mut Site, node: &str) {
+    site.await_that("the group has moved", |it| it.trial.holder(0).as_deref() == Some(node));
+}
+
+#[test]
+fn the_recipe_makes_a_pair_that_bears_a_move_a_crash_and_a_hung_primary() {
+    installed(2, |site| {
+        assert!(printed("Setting it up", "toml").lines().count() <= 10);
+        let first = site.begin();
+        let second = site.other(first);
+        assert_eq!(site.sql(first, "SELECT sync_state FROM pg_stat_replication"), "sync");
+        site.trial.order(second, &["takeover", "db"]);
+        assert_eq!(site.await_good(), second);
+        site.trial.crash(second);
+        site.audit();
+        site.trial.repair(second);
+        assert_eq!(site.await_good(), first);
+        site.signal_database(first, Signal::SIGSTOP);
+        await_holder(site, second);
+        site.audit();
+    });
+}
+
+#[test]
+fn a_running_database_is_copied_to_two_servers_and_all_show_the_progress() {
+    installed(3, |site| {
+        site.shell("gamma", "pg_ctlcluster 15 main start");
+        site.sql("gamma", &format!("{TABLE}; INSERT INTO rows VALUES (0)"));
+        site.trial
+            .run_on("gamma", "tc qdisc add dev eth0 root tbf rate 8mbit burst 64k latency 20ms");
+        site.trial.start_all();
+        for node in site.nodes.clone() {
+            site.await_that("the copy is shown", |site| {
+                site.trial.ask(node, &["status"]).contains("copying from gamma, ")
+            });
+        }
+        site.trial.run_on("gamma", "tc qdisc del dev eth0 root");
+        site.trial.crash("beta");
+        site.trial.repair("beta");
+        assert_eq!(site.await_good(), "gamma");
+        site.write_to(client::ADDRESS);
+        site.await_rows();
+        site.trial.crash("gamma");
+        site.audit();
+        assert_eq!(site.sql("beta", "SELECT min(number) FROM rows"), "0");
+    });
+}
+
+#[test]
+fn the_audit_finds_what_a_forced_takeover_loses_and_the_manual_gets_it_back() {
+    installed(2, |site| {
+        let current = site.begin();
+        let stale = site.other(current);
+        site.trial.crash(stale);
+        site.await_rows();
+        site.trial.crash(current);
+        site.trial.repair(stale);
+        site.await_that("why names the way out", |site| {
+            site.trial.ask(stale, &["why", "db"]).contains("--lose-data")
+        });
+        assert_eq!(site.trial.holder(0), None);
+        site.trial.order(stale, &["takeover", "db", "--lose-data"]);
+        let lost = site.lost_at(client::ADDRESS);
+        assert!(!lost.is_empty());
+        site.trial.repair(current);
+        site.await_that("the loser asks", |site| site.trial.has_alert(current, "--lose-data"));
+        site.trial.order(current, &["standby", "db", "--lose-data"]);
+        assert_eq!(site.await_good(), stale);
+        site.shell(current, printed("Data that is set aside", "sh"));
+        let sql =
+            format!("\\c - - - 5433\nSELECT count(*) FROM rows WHERE number = ANY('{lost:?}')");
+        assert_eq!(site.sql(current, &sql), lost.len().to_string());
+    });
+}
+
+#[test]
+fn accidents_that_overlap_lose_no_row() {
+    installed(2, |site| {
+        site.begin();
+        accidents::play(site, 1, 8, &|line| println!("{line}"));
+    });
+}

@@ -1,0 +1,253 @@
+//! The agent's commands without a daemon, in orders that accidents rarely bring about.
+
+use std::fs;
+
+use lifesign_system_tests::postgres::{Site, TABLE};
+use nix::mount::{MsFlags, mount};
+use nix::sys::signal::Signal;
+
+use super::installed;
+use crate::PROGRAM;
+
+const DATA: &str = "/var/lib/postgresql/15/main";
+const CONFIG: &str = "/etc/postgresql/15/main";
+const ALONE: &str = "SET synchronous_commit = local";
+
+/// Runs an action that is about the server `about`. Returns its exit status and its output.
+fn attempt(site: &mut Site, node: &str, action: &str, about: &str) -> (u8, String) {
+    let key = site.trial.cluster().directory().join("key");
+    let limit = if matches!(action, "wait_for" | "score") { 10_000 } else { 60_000 };
+    let script = format!(
+        "set +e; LIFESIGN_NODE={node} LIFESIGN_PROMOTED={about} LIFESIGN_REPLICAS={about} \
+         LIFESIGN_SERVERS='alpha=10.77.0.1 beta=10.77.0.2' LIFESIGN_KEY_FILE={key:?} \
+         OCF_RESKEY_CRM_meta_timeout={limit} {PROGRAM:?} replica postgres {action}; echo :$?"
+    );
+    let said = site.shell(node, &script);
+    let (text, status) = said.rsplit_once(':').unwrap();
+    (status.parse().unwrap(), text.trim().to_owned())
+}
+
+fn run(site: &mut Site, node: &str, action: &str) -> String {
+    let (status, said) = attempt(site, node, action, site.other(node));
+    assert_eq!(status, 0, "{action} on {node}: {said}");
+    said
+}
+
+fn expect_refusal(site: &mut Site, node: &str, action: &str, part: &str) {
+    let (status, said) = attempt(site, node, action, site.other(node));
+    assert!(status == 1 && said.contains(part) && !said.contains('\n'), "{status}: {said}");
+}
+
+fn promote(site: &mut Site, node: &str) {
+    run(site, node, "wait_for");
+    run(site, node, "promote");
+    assert_eq!(attempt(site, node, "wait_for", ""), (0, String::new()));
+}
+
+/// Starts both, and promotes alpha.
+fn begin(site: &mut Site) {
+    run(site, "alpha", "start");
+    run(site, "beta", "start");
+    promote(site, "alpha");
+    site.sql("alpha", TABLE);
+}
+
+fn rows(site: &mut Site, node: &str) -> String {
+    site.sql(node, "SELECT string_agg(number::text, ' ' ORDER BY number) FROM rows")
+}
+
+fn reboot(site: &mut Site, node: &str) {
+    site.trial.crash(node);
+    site.trial.lab().set_cables(node, true);
+    assert_eq!(attempt(site, node, "monitor", "").0, 7);
+    run(site, node, "start");
+}
+
+fn resize(site: &Site, node: &str, size: &str) {
+    let option = format!("size={size}");
+    mount(Some("disk"), &site.disk(node), Some("tmpfs"), MsFlags::MS_REMOUNT, Some(&*option))
+        .unwrap();
+}
+
+#[test]
+fn what_cannot_be_copied_is_said_in_one_line_and_left_as_it_is() {
+    installed(2, |site| {
+        begin(site);
+        let before = run(site, "beta", "copy");
+        site.block("beta", true);
+        expect_refusal(site, "beta", "follow", "cannot reach alpha at 10.77.0.1:5432");
+        site.block("beta", false);
+        site.shell(
+            "beta",
+            "cp -rs /usr/lib/postgresql/15/bin /run/99; cd /run/99; rm pg_controldata
+             printf '#!/bin/sh\\necho PostgreSQL 99.1' >pg_controldata; chmod 755 pg_controldata",
+        );
+        expect_refusal(site, "beta", "follow programs=/run/99", "and this server 99");
+        expect_refusal(site, "beta", "start programs=/run/99", "the same major version");
+        resize(site, "beta", "60m");
+        expect_refusal(site, "beta", "follow", "no space for a copy");
+        // The estimate does not know of this file, so the disk fills up during the copy.
+        resize(site, "beta", "120m");
+        site.shell("alpha", &format!("truncate -s 100M {DATA}/ballast"));
+        expect_refusal(site, "beta", "follow", "No space left on device");
+        site.shell("beta", &format!("test ! -e {DATA}.lifesign/new"));
+        assert_eq!(run(site, "beta", "copy"), before);
+
+        promote(site, "beta");
+        site.sql("beta", &format!("{TABLE}; INSERT INTO rows VALUES (7)"));
+        run(site, "beta", "demote");
+        expect_refusal(site, "beta", "follow", "is unrelated to the database on alpha");
+        assert!(run(site, "beta", "score") != "0" && rows(site, "beta") == "7");
+        site.shell("beta", &format!("mv {DATA} {DATA}.mine"));
+        run(site, "beta", "follow");
+        assert_eq!(rows(site, "beta"), "");
+    });
+}
+
+#[test]
+fn check_says_what_would_go_wrong() {
+    installed(2, |site| {
+        let check = format!("{PROGRAM:?} check {:?}", site.trial.settings());
+        let said = site.shell("beta", &check);
+        assert!(!said.contains("db/postgres:"), "{said}");
+        for (change, part) in [
+            ("echo auto >start.conf", "the init system starts PostgreSQL too"),
+            ("echo FSync off >conf.d/a.conf", "overrides fsync"),
+            ("echo listen_addresses=localhost >conf.d/a.conf", "lacks 10.77.0.2"),
+            ("echo wal_level=minimal >conf.d/a.conf", "wal_level is minimal"),
+            ("rm postgresql.conf", "install the package postgresql"),
+        ] {
+            let said = site.shell("beta", &format!("cd {CONFIG}; {change}; {check}"));
+            assert!(said.contains(part), "{change}: {said}");
+        }
+    });
+}
+
+#[test]
+fn wait_for_succeeds_only_when_commits_really_wait() {
+    installed(2, |site| {
+        begin(site);
+        assert_eq!(attempt(site, "alpha", "caught_up", "beta").0, 7);
+        run(site, "beta", "follow");
+        site.signal("alpha", "checkpointer", Signal::SIGSTOP);
+        expect_refusal(site, "alpha", "wait_for", "has not taken effect");
+        site.signal("alpha", "checkpointer", Signal::SIGCONT);
+        site.sql("alpha", "ALTER SYSTEM SET synchronous_standby_names = ''");
+        run(site, "alpha", "wait_for");
+        site.block("beta", true);
+        site.write_to("10.77.0.1");
+        site.await_that("a commit waits", |site| {
+            site.sql("alpha", "SELECT query FROM pg_stat_activity WHERE wait_event = 'SyncRep'")
+                .contains("INSERT")
+        });
+        assert_ne!(attempt(site, "alpha", "caught_up", "beta").0, 0);
+        site.shell("alpha", &format!("echo \"a slip's\" >{CONFIG}/conf.d/a.conf"));
+        assert_eq!(attempt(site, "alpha", "monitor", "").0, 8);
+        site.signal("alpha", "bin/postgres", Signal::SIGKILL);
+        run(site, "alpha", "stop");
+        assert_eq!(attempt(site, "alpha", "monitor", "").0, 7);
+        assert!(site.acknowledged().is_empty());
+    });
+}
+
+#[test]
+fn a_history_that_differs_is_noticed_under_the_same_timeline() {
+    installed(2, |site| {
+        begin(site);
+        run(site, "beta", "follow");
+        run(site, "alpha", "demote");
+        let before = run(site, "beta", "copy");
+        for (node, values) in [("beta", "(9)"), ("alpha", "(1), (2), (3)")] {
+            promote(site, node);
+            site.sql(node, &format!("INSERT INTO rows VALUES {values}; CHECKPOINT"));
+        }
+        reboot(site, "beta");
+        assert_eq!(run(site, "beta", "copy"), before);
+        run(site, "beta", "follow");
+        assert_ne!(run(site, "beta", "copy"), before);
+        assert_eq!(rows(site, "beta"), "1 2 3");
+    });
+}
+
+#[test]
+fn an_old_primary_is_rewound_after_a_change_of_the_key() {
+    installed(2, |site| {
+        site.shell("alpha", &format!("echo max_connections=120 >{CONFIG}/conf.d/a.conf"));
+        begin(site);
+        run(site, "beta", "follow");
+        site.trial.write("key", lifesign_system_tests::trial::OTHER_KEY);
+        expect_refusal(site, "beta", "follow", "password authentication failed");
+        site.sql("alpha", "CHECKPOINT");
+        run(site, "alpha", "wait_for");
+        run(site, "beta", "follow");
+        promote(site, "beta");
+        site.sql("alpha", &format!("{ALONE}; INSERT INTO rows VALUES (9)"));
+        site.sql("beta", "INSERT INTO rows VALUES (1)");
+        reboot(site, "alpha");
+        let before = run(site, "alpha", "copy");
+        run(site, "alpha", "follow");
+        assert_ne!(run(site, "alpha", "copy"), before);
+        assert_eq!(rows(site, "alpha"), "1");
+        site.shell("alpha", &format!("grep pg_rewind {DATA}/backup_label.old"));
+        site.shell("alpha", &format!("test -f {DATA}.lifesign/aside/global/pg_control"));
+    });
+}
+
+#[test]
+fn tablespaces_and_disks_of_their_own_are_copied_and_set_aside() {
+    installed(2, |site| {
+        let data = site.disk("beta").join(format!("lib/{}/main", site.version));
+        fs::rename(&data, data.with_file_name("old")).unwrap();
+        fs::create_dir(&data).unwrap();
+        mount(Some("disk"), &data, Some("tmpfs"), MsFlags::empty(), Some("")).unwrap();
+        site.shell(
+            "beta",
+            &format!("cd {DATA}; mv ../old/pg_wal ..; cp -a ../old/. .; ln -s ../pg_wal"),
+        );
+        begin(site);
+        let place = "/var/lib/postgresql/a=b c";
+        site.shell("alpha", &format!("install -d -o postgres '{place}'"));
+        site.sql("alpha", &format!("CREATE TABLESPACE more LOCATION '{place}'"));
+        site.sql("alpha", "ALTER TABLE rows SET TABLESPACE more; INSERT INTO rows VALUES (1)");
+        run(site, "beta", "follow");
+        promote(site, "beta");
+        site.sql("beta", "INSERT INTO rows VALUES (9); CHECKPOINT");
+        run(site, "beta", "demote");
+        run(site, "beta", "follow");
+        assert_eq!(rows(site, "beta"), "1");
+        // As a power cut leaves it while the data is moved aside, and while the new is moved in.
+        for state in ["rm -r aside; mkdir aside; mv ../main/base aside; >moving", ">incomplete"] {
+            run(site, "beta", "stop");
+            site.shell("beta", &format!("cd {DATA}.lifesign; {state}; chown -R postgres ."));
+            run(site, "beta", "start");
+            assert_eq!(run(site, "beta", "monitor") + &run(site, "beta", "score"), "0");
+            expect_refusal(site, "beta", "copy", "no complete copy");
+            run(site, "beta", "follow");
+            assert_eq!(rows(site, "beta"), "1");
+            site.shell("beta", &format!("test -L {DATA}/pg_wal"));
+            site.shell(
+                "beta",
+                &format!("cd {DATA}.lifesign/aside; ls base/1 pg_wal/0* pg_tblspc/*/PG_*"),
+            );
+        }
+    });
+}
+
+#[test]
+fn a_primary_that_crashed_amid_many_savepoints_is_promoted_again() {
+    installed(2, |site| {
+        begin(site);
+        let open = "SAVEPOINT s; INSERT INTO rows VALUES (9); ".repeat(100);
+        let crash = format!("\\! /usr/lib/postgresql/15/bin/pg_ctl stop -m immediate -D {DATA}");
+        site.sql(
+            "alpha",
+            &format!("INSERT INTO rows VALUES (1); BEGIN; {open}CHECKPOINT;\n{crash}"),
+        );
+        run(site, "alpha", "demote");
+        run(site, "alpha", "copy");
+        assert_ne!(run(site, "alpha", "score"), "0");
+        assert!(site.shell("alpha", "pg_isready || true").contains("rejecting"));
+        promote(site, "alpha");
+        assert_eq!(rows(site, "alpha"), "1");
+    });
+}
