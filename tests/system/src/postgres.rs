@@ -193,8 +193,7 @@ impl Site {
     }
 
     /// Returns the server that holds the group, if all say GOOD.
-    #[must_use]
-    pub fn good_primary(&self) -> Option<&'static str> {
+    fn good_primary(&self) -> Option<&'static str> {
         let holder = self.trial.holder(0)?;
         let is_good = self.nodes.iter().all(|node| self.trial.is_good(node));
         self.nodes.iter().copied().find(|node| is_good && *node == holder)

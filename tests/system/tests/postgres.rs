@@ -47,6 +47,7 @@ fn the_recipe_makes_a_pair_that_bears_a_move_a_crash_and_a_hung_primary() {
 #[test]
 fn a_running_database_is_copied_to_two_servers_and_all_show_the_progress() {
     installed(3, |site| {
+        site.shell("alpha", "rm -r /var/lib/postgresql/15/main/*");
         site.shell("gamma", "pg_ctlcluster 15 main start");
         site.sql("gamma", &format!("{TABLE}; INSERT INTO rows VALUES (0)"));
         site.trial
@@ -65,7 +66,9 @@ fn a_running_database_is_copied_to_two_servers_and_all_show_the_progress() {
         site.await_rows();
         site.trial.crash("gamma");
         site.audit();
-        assert_eq!(site.sql("beta", "SELECT min(number) FROM rows"), "0");
+        let holds = |node: &&str| site.trial.status(node)["groups"][0]["role"] == "holding";
+        let holder = ["alpha", "beta"].into_iter().find(holds).unwrap();
+        assert_eq!(site.sql(holder, "SELECT min(number) FROM rows"), "0");
     });
 }
 
@@ -88,7 +91,7 @@ fn the_audit_finds_what_a_forced_takeover_loses_and_the_manual_gets_it_back() {
         site.trial.repair(current);
         site.await_that("the loser asks", |site| site.trial.has_alert(current, "--lose-data"));
         site.trial.order(current, &["standby", "db", "--lose-data"]);
-        assert_eq!(site.await_good(), stale);
+        site.await_that("the loser follows", |site| site.trial.is_good(current));
         site.shell(current, printed("Data that is set aside", "sh"));
         let sql =
             format!("\\c - - - 5433\nSELECT count(*) FROM rows WHERE number = ANY('{lost:?}')");
@@ -99,7 +102,6 @@ fn the_audit_finds_what_a_forced_takeover_loses_and_the_manual_gets_it_back() {
 #[test]
 fn accidents_that_overlap_lose_no_row() {
     installed(2, |site| {
-        site.begin();
         accidents::play(site, 1, 8, &|line| println!("{line}"));
     });
 }

@@ -22,6 +22,7 @@ enum Accident {
     Lag(&'static str),
     Restart(&'static str),
     KillDaemon(&'static str),
+    Database(&'static str, Signal),
     MoveTo(&'static str),
 }
 
@@ -34,9 +35,13 @@ struct Play<'s> {
     tell: &'s dyn Fn(&str),
 }
 
-/// Plays `count` accidents on a site that has begun. After every few, all is mended, and the
+/// Starts the daemons and plays `count` accidents. After every few, all is mended, and the
 /// cluster has to become GOOD by itself with every acknowledged row.
 pub fn play(site: &mut Site, seed: u64, count: u64, tell: &dyn Fn(&str)) {
+    // By default a failure is an alert for ten minutes, and a group gives up after a few.
+    let group = "[[group]]\nmoves = 1000\nfailure_window = \"10s\"";
+    let _path = site.trial.write_changed("lifesign.toml", "[[group]]", group);
+    site.begin();
     let mut members = site.nodes.clone();
     for node in &members {
         site.write_to(&site.address(node));
@@ -75,6 +80,8 @@ impl Play<'_> {
             Accident::Lag(node),
             Accident::Restart(node),
             Accident::KillDaemon(node),
+            Accident::Database(node, Signal::SIGKILL),
+            Accident::Database(node, Signal::SIGSTOP),
             Accident::MoveTo(node),
         ])
     }
@@ -91,6 +98,7 @@ impl Play<'_> {
                 command.stdout(Stdio::null()).stderr(Stdio::null());
                 return drop(trial.cluster_mut().lab_mut().machine(node).start(command));
             }
+            Accident::Database(node, signal) => return self.site.signal_database(node, signal),
             Accident::PowerLoss => {
                 return self
                     .members
@@ -149,12 +157,24 @@ impl Play<'_> {
         self.site.await_that("all say GOOD, and rows are written", |site| {
             restart_daemons(site);
             let rows = site.acknowledged().len();
-            goal = site.good_primary().map(|_| goal.unwrap_or(rows + 100));
+            goal = site
+                .nodes
+                .iter()
+                .all(|node| is_healed(site, node))
+                .then(|| goal.unwrap_or(rows + 100));
             goal.is_some_and(|goal| rows >= goal)
         });
         self.site.audit();
-        (self.tell)(&format!("GOOD, {} rows, 0 lost", self.site.acknowledged().len()));
+        (self.tell)(&format!("healed, {} rows, 0 lost", self.site.acknowledged().len()));
     }
+}
+
+/// Returns whether a server says GOOD, but for the alert that stays after many absences of a peer.
+fn is_healed(site: &Site, node: &str) -> bool {
+    let said = site.trial.ask(node, &["status"]);
+    let alerts: Vec<&str> = said.lines().filter(|line| line.starts_with("ALERT")).collect();
+    said.starts_with("GOOD")
+        || !alerts.is_empty() && alerts.iter().all(|alert| alert.contains("comes and goes"))
 }
 
 /// Does what the init systems would.

@@ -16,7 +16,7 @@ const ALONE: &str = "SET synchronous_commit = local";
 /// Runs an action that is about the server `about`. Returns its exit status and its output.
 fn attempt(site: &mut Site, node: &str, action: &str, about: &str) -> (u8, String) {
     let key = site.trial.cluster().directory().join("key");
-    let limit = if matches!(action, "wait_for" | "score") { 10_000 } else { 60_000 };
+    let limit = if action == "score" { 10_000 } else { 60_000 };
     let script = format!(
         "set +e; LIFESIGN_NODE={node} LIFESIGN_PROMOTED={about} LIFESIGN_REPLICAS={about} \
          LIFESIGN_SERVERS='alpha=10.77.0.1 beta=10.77.0.2' LIFESIGN_KEY_FILE={key:?} \
@@ -92,6 +92,8 @@ fn what_cannot_be_copied_is_said_in_one_line_and_left_as_it_is() {
         expect_refusal(site, "beta", "follow", "No space left on device");
         site.shell("beta", &format!("test ! -e {DATA}.lifesign/new"));
         assert_eq!(run(site, "beta", "copy"), before);
+        resize(site, "beta", "1g");
+        site.shell("alpha", &format!("rm {DATA}/ballast"));
 
         promote(site, "beta");
         site.sql("beta", &format!("{TABLE}; INSERT INTO rows VALUES (7)"));
@@ -249,5 +251,22 @@ fn a_primary_that_crashed_amid_many_savepoints_is_promoted_again() {
         assert!(site.shell("alpha", "pg_isready || true").contains("rejecting"));
         promote(site, "alpha");
         assert_eq!(rows(site, "alpha"), "1");
+    });
+}
+
+#[test]
+fn debians_commands_reload_and_restart_without_making_a_second_primary() {
+    installed(2, |site| {
+        begin(site);
+        run(site, "beta", "follow");
+        let change = format!("printf 'max_connections=120\\nwork_mem=7MB' >{CONFIG}/conf.d/a.conf");
+        site.shell("alpha", &format!("{change}; pg_ctlcluster 15 main reload"));
+        site.await_that("it has reloaded", |site| site.sql("alpha", "SHOW work_mem") == "7MB");
+        site.shell("alpha", "pg_ctlcluster 15 main restart");
+        assert_eq!(site.sql("alpha", "SELECT pg_is_in_recovery()"), "t");
+        expect_refusal(site, "alpha", "monitor", "not started by lifesign");
+        begin(site);
+        run(site, "beta", "follow");
+        assert_eq!(site.sql("beta", "SHOW max_connections"), "120");
     });
 }

@@ -78,13 +78,15 @@ pub(super) fn run(operation: Operation, request: &Request) -> Result<Reply> {
     Ok(Reply::DONE)
 }
 
-/// Returns the end of the WAL that is on disk.
+/// Returns the end of the WAL that is on disk. A pristine database beats only none at all.
 fn score(instance: &Instance, request: &Request) -> Result<u64> {
     const POSITION: &str = "SELECT CASE WHEN pg_is_in_recovery() \
         THEN greatest(pg_last_wal_receive_lsn(), pg_last_wal_replay_lsn()) \
         ELSE pg_current_wal_flush_lsn() END - '0/0'";
-    if data::is_vacant(instance) || data::is_pristine(instance)? {
+    if data::is_vacant(instance) {
         return Ok(0);
+    } else if data::is_pristine(instance)? {
+        return Ok(1);
     }
     if server::await_ready(instance, request.deadline(60))? {
         return Session::local(instance)?.value(POSITION);

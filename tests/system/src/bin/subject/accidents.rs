@@ -31,7 +31,6 @@ fn play(words: &[String]) -> Outcome {
     let begun = std::time::Instant::now();
     let mut site = Site::build(&std::env::current_exe()?.to_string_lossy(), servers, "");
     site.install();
-    site.begin();
     let tell = |line: &str| println!("[{:6.1} s] {line}", begun.elapsed().as_secs_f64());
     accidents::play(&mut site, seed, count, &tell);
     let rows = site.acknowledged().len();

@@ -55,8 +55,12 @@ impl Control {
 
 /// Returns whether there is nothing that a server could run on.
 pub(super) fn is_vacant(instance: &Instance) -> bool {
-    [MOVING, INCOMPLETE].iter().any(|name| instance.own.join(name).exists())
+    is_half_replaced(instance)
         || files::entries(&instance.data).is_ok_and(|entries| entries.is_empty())
+}
+
+fn is_half_replaced(instance: &Instance) -> bool {
+    [MOVING, INCOMPLETE].iter().any(|name| instance.own.join(name).exists())
 }
 
 /// Returns whether nothing has been created in it since `initdb`, and it was never promoted.
@@ -105,8 +109,11 @@ pub(super) fn check_usable(instance: &Instance) -> Result<()> {
 /// PostgreSQL changes its control file in place. So another file means that somebody has restored
 /// or initialised the directory.
 pub(super) fn identity(instance: &Instance) -> Result<String> {
-    if is_vacant(instance) {
+    if is_half_replaced(instance) {
         return Err(Error::Vacant(instance.data.clone()));
+    } else if is_vacant(instance) {
+        // The first promotion waits for an answer from every server.
+        return Ok("empty".to_owned());
     }
     if !instance.own.join(COPY).exists() {
         renew_identity(instance)?;

@@ -12,6 +12,7 @@ use super::source::Source;
 use super::{Request, files, in_seconds, poll, processes, replace, server};
 
 const REPLAYED: &str = "SELECT pg_last_wal_replay_lsn() - '0/0'";
+/// The replay pauses until a restart if the primary has more `max_connections` or the like.
 const IS_PAUSED: &str = "pg_is_wal_replay_paused()";
 
 pub(super) fn follow(instance: &Instance, request: &Request, passwords: &[String]) -> Result<()> {
@@ -42,7 +43,7 @@ pub(super) fn follow(instance: &Instance, request: &Request, passwords: &[String
         }
         files::remove(&instance.own.join(INCOMPLETE))?;
     }
-    await_stream(instance, request, &mut source)
+    await_stream(instance, request, &receiver, source.position()?)
 }
 
 /// Fails if the data here must not be replaced. Returns whether it stems from the same `initdb`.
@@ -91,13 +92,8 @@ fn judge(instance: &Instance, request: &Request, source: &mut Source) -> Result<
     let mut session = Session::local(instance)?;
     while !poll(in_seconds(1), || session.has(IS_AT_END))? {
         request.progress("replaying its WAL");
-        // The replay pauses if the primary has more max_connections, until a restart. A receiver
-        // that hangs needs one too.
         if session.is(IS_PAUSED)? || !poll(in_seconds(5), || is_detached(&mut session))? {
-            processes::end(instance, [5, 6, 16].map(in_seconds))?;
-            server::launch(instance, Mode::Closed)?;
-            await_queries(instance, request)?;
-            session = Session::local(instance)?;
+            session = restart(instance, request, Mode::Closed)?;
         }
     }
     let end = session.value(REPLAYED)?;
@@ -108,18 +104,27 @@ fn judge(instance: &Instance, request: &Request, source: &mut Source) -> Result<
     })
 }
 
+fn restart(instance: &Instance, request: &Request, mode: Mode<'_>) -> Result<Session> {
+    processes::end(instance, [5, 6, 16].map(in_seconds))?;
+    server::launch(instance, mode)?;
+    await_queries(instance, request)?;
+    Session::local(instance)
+}
+
 fn is_detached(session: &mut Session) -> Result<bool> {
     Ok(session.ask("SHOW primary_conninfo")?.is_empty() && !session.has("pg_stat_wal_receiver")?)
 }
 
-/// Waits until the standby streams, and has replayed what the source has now.
-fn await_stream(instance: &Instance, request: &Request, source: &mut Source) -> Result<()> {
-    let goal = source.position()?;
+/// Waits until the standby streams, and has replayed the WAL up to `goal`.
+fn await_stream(instance: &Instance, request: &Request, receiver: &str, goal: u64) -> Result<()> {
     let mut session = Session::local(instance)?;
     let mut replayed: u64 = 0;
     loop {
         let before = replayed;
         let is_done = poll(in_seconds(10), || {
+            if session.is(IS_PAUSED)? {
+                session = restart(instance, request, Mode::Follow(receiver))?;
+            }
             replayed = session.value(REPLAYED)?;
             let left = goal.saturating_sub(replayed);
             request.progress(&format!("catching up, {} MiB left", left.div_ceil(1 << 20)));
@@ -128,7 +133,7 @@ fn await_stream(instance: &Instance, request: &Request, source: &mut Source) -> 
         if is_done {
             return Ok(());
         }
-        if replayed == before || session.is(IS_PAUSED)? {
+        if replayed == before {
             return Err(Error::NotStreaming { said: server::last_complaint(instance) });
         }
     }

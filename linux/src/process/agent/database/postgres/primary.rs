@@ -100,7 +100,7 @@ fn close(instance: &Instance, session: &mut Session, request: &Request) -> Resul
     overlay::write(instance, Mode::Closed)?;
     processes::reload(instance)?;
     let row = format!("pg_stat_activity WHERE pid = {pid}");
-    let is_closed = poll(request.deadline(70), || {
+    let is_closed = poll(in_seconds(5).min(request.deadline(70)), || {
         if session.has(&format!("{row} AND state = 'idle'"))? {
             probe.send(WRITE);
         }
