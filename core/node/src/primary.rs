@@ -23,6 +23,9 @@ use crate::input::Outcome;
 use crate::replica::{Found, Task};
 use crate::replication::{Peer, PrimaryReport, Report, Ticket};
 
+/// For how many intervals a demoted primary waits until the others have its last score.
+const CLOSING_PROBES: u64 = 3;
+
 /// What surrounds a primary.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Surroundings<'s> {
@@ -239,7 +242,7 @@ impl Primary {
         if is_closing || !config.has_caught_up {
             self.compare_scores(it, around);
         }
-        let limit = if is_closing { config.probe } else { config.lag_limit };
+        let limit = if is_closing { config.probe.times(CLOSING_PROBES) } else { config.lag_limit };
         let is_lost = it.stage == Stage::In
             && (it.ticket != ticket || it.is_detached && !is_closing || it.lag(now) >= limit);
         it.suspect = it.suspect.or(Some(now)).filter(|_| is_lost);

@@ -265,8 +265,10 @@ impl Replica {
             return Some((Task::Monitor, None));
         }
         // The successor may still be attached, and would copy a database that starts empty.
-        let is_replaced =
-            self.has_begun && situation.wanted.is_some() && situation.promoted.is_none();
+        let is_replaced = self.has_begun
+            && situation.config.floor.is_some()
+            && situation.wanted.is_some()
+            && situation.promoted.is_none();
         let remedies: &[Task] = match self.found? {
             Found::Unpromoted if !situation.is_disabled => {
                 return self.follow(situation).or_else(|| Some((self.question(situation)?, None)));
@@ -420,6 +422,9 @@ impl Replica {
             self.has_begun = true;
             self.failure.take_if(|it| !matches!(it.0, Task::Follow | Task::Score | Task::Copy));
         } else {
+            // Its start has succeeded, and it has died at once.
+            self.has_begun |=
+                found == Found::Down && self.tried == [Task::Start] && !self.is_failing();
             self.copy.forget();
         }
         !matches!(found, Found::Failed | Found::FailedPromoted)

@@ -247,6 +247,10 @@ impl Service {
 
     fn handle_good(&mut self, action: Action, said: String) {
         self.has_answered |= matches!(action, Action::Look | Action::Monitor);
+        // A stop that is repeated for the sake of another service needs no more force.
+        if action == Action::Verify {
+            self.stops = 0;
+        }
         self.state = match action {
             Action::Stop | Action::Verify => return self.state = State::Stopped,
             Action::Monitor => State::Started(said),

@@ -178,7 +178,8 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
         self.floors.all.iter().find(|it| it.group == group)
     }
 
-    /// Returns the living voters that keep floors, and have not said that they have that of `group`.
+    /// Returns the living voters that keep floors, and have not said that they have that of
+    /// `group`.
     #[must_use]
     pub fn voters_below_floor(&self, group: GroupId) -> NodeSet {
         let level = self.floor(group).map(|it| it.answers.level).unwrap_or_default();
@@ -374,7 +375,7 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
         let (group, is_changing) = (state.group, self.member.change.next().is_some());
         let (is_asked, purpose) = match state.raised {
             Some((_, is_confirmed)) if self.has_authority(group) => {
-                let is_done = is_confirmed && state.answers.level.covers(self.member.peers.alive());
+                let is_done = is_confirmed && self.voters_below_floor(group).is_empty();
                 (!is_done, Purpose::Announcement)
             }
             _ => (matches!(self.group(group)?.role, Role::Claiming(_)), Purpose::Question),

@@ -16,7 +16,11 @@ const EACH: std::time::Duration = std::time::Duration::from_millis(20);
 /// Why the daemon at `control` would refuse that.
 pub(crate) fn risk(control: &Path, gone: &[String]) -> Result<String, String> {
     order(control, Order::Recover { gone: gone.to_vec(), dry_run: true })?;
-    let (report, _) = report_with_overview(control)?;
+    let (report, overview) = report_with_overview(control)?;
+    let replicas = match overview.replicas.is_empty() {
+        true => "",
+        false => "\nA replicated group then waits for `lifesign takeover GROUP --lose-data`.",
+    };
     let (me, names) = (&report.node, list(&gone.iter().map(String::as_str).collect::<Vec<_>>()));
     let what = if report.settings.known { "the settings that it has" } else { "its own file" };
     let (without, who) = match gone {
@@ -27,7 +31,8 @@ pub(crate) fn risk(control: &Path, gone: &[String]) -> Result<String, String> {
         "{me} will put {what} into force without a vote{without}.\n\
          {who}, and cannot hear {me}, there may be two holders: both answer for the addresses, and \
          both write to the data.\n\
-         Writes and changes of the settings that have not reached the survivors are lost."
+         Writes and changes of the settings that have not reached the survivors are lost.\
+         {replicas}"
     ))
 }
 

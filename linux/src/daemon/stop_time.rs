@@ -4,7 +4,7 @@ use lifesign_core::time::Duration;
 
 use super::companions::clients::PATIENCE;
 use crate::process::executor::GRACE;
-use crate::settings::Settings;
+use crate::settings::{Service, Settings};
 
 /// How long a node that has left waits for its last notices.
 pub(super) const LAST_DELIVERIES: Duration = Duration::from_millis(2000);
@@ -15,7 +15,12 @@ const ALL_ELSE: Duration = Duration::from_millis(10_000);
 /// lets it, one after the other, as the supervisor of a killed daemon stops them.
 pub(super) fn longest_end(settings: &Settings) -> Duration {
     let services = settings.groups.iter().flat_map(|group| &group.services);
-    let limits = services.map(|service| service.stop_limit + GRACE.times(4));
+    // After a demotion, the other replicas have to reach the last score.
+    let closing = |it: &Service| {
+        it.replica.as_ref().map(|_| it.monitor_limit + it.replication().limits.lag + it.start_limit)
+    };
+    let limits =
+        services.map(|it| it.stop_limit + GRACE.times(4) + closing(it).unwrap_or_default());
     limits
         .fold(settings.timing.offer + longest_end_of_clients(settings) + ALL_ELSE, |sum, limit| {
             sum + limit

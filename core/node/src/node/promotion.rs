@@ -205,9 +205,10 @@ impl<E: Driven> Node<E> {
 
     pub(super) fn tell_deferred(&mut self, id: GroupId) {
         let Some(call) = self.group(id).and_then(|group| group.deferred) else { return };
+        let lag_limit = self.replica(id).map(|(_, config)| config.lag_limit).unwrap_or_default();
         let waits = |primary: &Primary| match primary.phase {
             Phase::Demoted => true,
-            Phase::Closing => !self.is_late(id, primary.since),
+            Phase::Closing => !self.is_late(id, primary.since + lag_limit),
             // If another service fails right after the promotion, nobody could take the group.
             Phase::Serving => {
                 !self.is_late(id, primary.since)

@@ -47,7 +47,7 @@ fn play(replica: &mut Replica, situation: &Situation<'_>, tasks: &[(Task, i32)])
             (Task::Monitor, 7) => Outcome::Found(Found::Down),
             (Task::Monitor, 8) => Outcome::Found(Found::Promoted),
             (_, 0) => Outcome::Good,
-            (_, TIMED_OUT) => Outcome::Unanswered,
+            (_, &TIMED_OUT) => Outcome::Unanswered,
             _ => Outcome::Bad,
         };
         replica.handle_ended(
@@ -189,6 +189,11 @@ fn no_stamp_is_on_the_disk_while_data_is_replaced() {
 #[test]
 fn a_dead_primary_starts_again_only_when_its_successor_is_promoted() {
     let (mut replica, now) = (running(), Instant::ZERO + INTERVAL);
-    play(&mut replica, &Situation { promoted: None, now, ..held(3) }, &[(Task::Monitor, 7)]);
-    assert_eq!(replica.poll_task(&Situation { now, ..held(3) }), Some(Task::Start));
+    let config = ReplicaConfig { floor: Some(1.into()), ..PLAIN };
+    play(
+        &mut replica,
+        &Situation { promoted: None, config, now, ..held(3) },
+        &[(Task::Monitor, 7)],
+    );
+    assert_eq!(replica.poll_task(&Situation { config, now, ..held(3) }), Some(Task::Start));
 }
