@@ -5,6 +5,8 @@
 //! Each host runs the real node, witness or firmware, with a clock, a disk and numbers for the
 //! others of its own. The time goes in steps of a millisecond.
 
+pub mod accidents;
+pub mod database;
 pub mod files;
 mod member;
 mod operator;
@@ -17,6 +19,7 @@ use lifesign_core::group::Guard;
 use lifesign_core::node::BootId;
 use lifesign_node::effect::Note;
 
+use self::database::{Ledger, Mode};
 use self::files::Settings;
 pub use self::member::{Disk, Member};
 use self::operator::Operator;
@@ -71,6 +74,8 @@ pub struct World {
     pub latest: Version,
     /// Which settings each epoch has.
     epochs: BTreeMap<u32, Settings>,
+    /// What the client of the database knows.
+    pub ledger: Ledger,
 }
 
 const LONGEST_DELAY: usize = 64;
@@ -95,7 +100,16 @@ impl World {
             operator: None,
             latest: Version { epoch: 0, digest: Settings::of(file).digest() },
             epochs: [(0, Settings::of(file))].into(),
+            ledger: Ledger::default(),
         }
+    }
+
+    /// Returns the same with a replicated [`database`].
+    #[must_use]
+    pub fn replicated(seed: u64, file: usize, guard: Guard, mode: Mode) -> Self {
+        let mut world = Self::new(seed, file, guard);
+        world.hosts.iter_mut().for_each(|host| host.mode = Some(mode));
+        world
     }
 
     /// Ends a host's process, and starts it again after `pause`.
@@ -107,6 +121,11 @@ impl World {
     pub fn part(&mut self, side: u64) {
         let is_in = |host: usize| side >> host & 1 == 1;
         self.cut = std::array::from_fn(|a| std::array::from_fn(|b| is_in(a) != is_in(b)));
+    }
+
+    /// Cuts the network between two hosts.
+    pub const fn cut_between(&mut self, one: usize, other: usize) {
+        (self.cut[one][other], self.cut[other][one]) = (true, true);
     }
 
     /// Lets so many milliseconds pass.
@@ -140,6 +159,7 @@ impl World {
                 self.send((host, to), sent);
             }
         }
+        self.hosts[0].mode.map_or(Ok(()), |mode| self.run_databases(mode))?;
         self.judge()
     }
 

@@ -10,23 +10,23 @@ use lifesign_core::group::Guard;
 use lifesign_tests::change::{Tally, World, play};
 
 /// The files by their places in the list.
-const TWO_AND_WITNESS: usize = 0;
-const THREE: usize = 1;
+pub(crate) const TWO_AND_WITNESS: usize = 0;
+pub(crate) const THREE: usize = 1;
 const FOUR_AND_WITNESS: usize = 4;
 const FIRST_LEFT: usize = 5;
 const SECOND_REPLACED: usize = 7;
-const ONE: usize = 9;
+pub(crate) const ONE: usize = 9;
 const ADDRESS_MOVES: usize = 10;
-const GROUP_LEFT: usize = 12;
+pub(crate) const GROUP_LEFT: usize = 12;
 const LONGER_PROMISES: usize = 13;
-const WITNESS_MOVED: usize = 15;
-const TWO_AND_DONGLE: usize = 17;
+pub(crate) const WITNESS_MOVED: usize = 15;
+pub(crate) const TWO_AND_DONGLE: usize = 17;
 const SERVICES_MOVE: usize = 18;
 const SLOW: usize = 20;
 const SLOW_AND_DONGLE: usize = 21;
 
 /// So long that a host does not come back by itself.
-const FOR_EVER: u64 = 1 << 40;
+pub(crate) const FOR_EVER: u64 = 1 << 40;
 
 /// Plays seeds until so many changes have come into force, and returns what has happened.
 fn play_until(changes: u64, first: u64) -> Tally {
@@ -71,7 +71,7 @@ fn changing(before: usize, after: usize) -> World {
     world
 }
 
-fn reload_all(world: &mut World, file: usize) {
+pub(crate) fn reload_all(world: &mut World, file: usize) {
     (0..4).for_each(|server| world.hosts[server].reload(file));
 }
 

@@ -5,6 +5,7 @@
 mod beyond;
 mod changes;
 mod corpus;
+mod data;
 mod exhaustive;
 mod mechanisms;
 mod needs;

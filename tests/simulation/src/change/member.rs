@@ -2,20 +2,24 @@
 
 mod dongle;
 mod orders;
+mod replica;
 mod seen;
 mod server;
 mod witness;
 
 use lifesign_core::auth::{Key, Keyring};
 use lifesign_core::change::{Record, Version};
+use lifesign_core::floor::{GroupName, Mark};
 use lifesign_core::group::{Guard, Token};
 use lifesign_core::node::BootId;
 use lifesign_core::time::{Duration, Instant};
+use lifesign_node::stamp::Stamp;
 use lifesign_node::witness_keys::derived_id;
 
 use self::dongle::Dongle;
 use self::server::Server;
 use self::witness::QuorumServer;
+use super::database::{Database, Mode};
 use super::files::{STOP_TIME, Settings, witness_id};
 use super::{DONGLE, GROUPS, Parcel, SERVERS};
 use crate::random::Random;
@@ -47,6 +51,9 @@ pub struct Disk {
     /// The settings that the server ran with, and others that it has known lately.
     texts: Vec<Settings>,
     flash: Option<Box<Flash>>,
+    /// The floors of a server or a quorum server.
+    pub floors: Vec<(GroupName, Mark)>,
+    stamps: Vec<(GroupName, Stamp)>,
 }
 
 /// One host.
@@ -82,6 +89,13 @@ pub struct Member {
     leases: [(Instant, u8); GROUPS],
     /// The services that run for each group.
     running: [u8; GROUPS],
+    pub(super) mode: Option<Mode>,
+    /// Its replica, if the first service is promotable.
+    pub database: Database,
+    /// Whether it keeps floors, unless it is a dongle.
+    pub keeps_floors: bool,
+    /// How much longer than other writes those of floors and stamps take on a server.
+    pub floor_latency: u64,
 }
 
 impl Member {
@@ -110,6 +124,10 @@ impl Member {
             paused: 0,
             leases: [(Instant::ZERO, 0); GROUPS],
             running: [0; GROUPS],
+            mode: None,
+            database: Database::default(),
+            keeps_floors: true,
+            floor_latency: 0,
         }
     }
 
@@ -156,13 +174,15 @@ impl Member {
     pub(super) fn end(&mut self, until: u64) {
         (self.process, self.off, self.paused) = (None, self.off.max(until), 0);
         (self.leases, self.running) = ([(Instant::ZERO, 0); GROUPS], [0; GROUPS]);
+        self.database.lose_power();
     }
 
     /// Lets a millisecond pass: the clock goes on, a watchdog resets, a process starts.
     pub(super) fn pass(&mut self, now: u64, random: &mut Random) {
         self.clock += self.rate;
         let limit = |at: usize| self.leases[at].0 + Duration::from_millis(STOP_TIME);
-        let is_overdue = |at: usize| self.running[at] != 0 && self.now() >= limit(at);
+        let runs = |at: usize| self.running[at] != 0 || at == 0 && self.database.is_promoted;
+        let is_overdue = |at: usize| runs(at) && self.now() >= limit(at);
         if self.guard == Guard::Stop && (0..GROUPS).any(is_overdue) {
             self.end(now + 20);
         }
@@ -187,6 +207,7 @@ impl Member {
             Process::Dongle(dongle) => self.run_dongle(dongle, arrived, &mut sent),
         }
         self.process = (time >= self.off).then_some(process);
+        self.feed_for_replica();
         sent
     }
 }

@@ -85,7 +85,9 @@ impl Layer {
     const fn tests(self) -> &'static [&'static str] {
         match self {
             Self::Units | Self::Node | Self::Firmware | Self::Dongle => &[],
-            Self::Scenarios => &["scenarios::", "rules::", "wires::", "places::", "changes::"],
+            Self::Scenarios => {
+                &["scenarios::", "rules::", "wires::", "places::", "changes::", "data::"]
+            }
             Self::Swarm => &["simulation::"],
             Self::Exhaustive => &["exhaustive::"],
             Self::Shell => super::SHELL_TESTS,

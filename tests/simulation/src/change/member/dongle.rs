@@ -89,7 +89,9 @@ impl Member {
         let reserved = member.map(|it| it.voter.saved()).unwrap_or_default();
         let (saved, disk) =
             ((record, reserved, Duration::from_millis(store.wait_ms().into())), &mut self.disk);
-        if saved != (disk.record, disk.reserved, disk.longest) {
+        let floors = member.map(|it| it.floors().all()).unwrap_or_default();
+        if saved != (disk.record, disk.reserved, disk.longest) || floors != disk.floors {
+            disk.floors = floors.to_vec();
             (disk.record, disk.reserved, disk.longest) = saved;
             disk.flash = Some(Box::new(store.medium().clone()));
         }

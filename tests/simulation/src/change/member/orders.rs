@@ -1,8 +1,11 @@
 //! What a person does on a server.
 
 use lifesign_core::engine::{Engine, RecoveryRefusal};
-use lifesign_node::apply;
+use lifesign_core::group::GroupId;
+use lifesign_core::time::Instant;
+use lifesign_node::engine::Unrecorded;
 use lifesign_node::input::Input;
+use lifesign_node::{Node, apply};
 
 use super::server::Server;
 use super::{Member, Process};
@@ -10,7 +13,7 @@ use crate::change::files::Settings;
 use crate::world::keyring;
 
 impl Member {
-    fn server(&mut self) -> Option<&mut Server> {
+    pub(super) fn server(&mut self) -> Option<&mut Server> {
         let Some(Process::Server(server)) = &mut self.process else { return None };
         Some(server)
     }
@@ -34,7 +37,21 @@ impl Member {
         })
     }
 
-    /// Calls that off, and returns whether it was in time.
+    /// Gives the node an order about the first group, if it runs.
+    pub fn order<T>(
+        &mut self,
+        order: impl FnOnce(&mut Node<Unrecorded>, GroupId, Instant) -> T,
+    ) -> Option<T> {
+        let now = self.now();
+        Some(order(&mut self.server()?.node, GroupId::new(0)?, now))
+    }
+
+    /// Has the process leave in good order, and start again.
+    pub fn leave(&mut self) {
+        self.server().into_iter().for_each(|server| server.later(0, Input::Leave));
+    }
+
+    /// Calls an `apply` off, and returns whether it was in time.
     pub fn call_off(&mut self) -> bool {
         let now = self.now();
         self.server().is_some_and(|server| server.node.call_off_apply(now))
@@ -65,14 +82,14 @@ impl Member {
     pub(in crate::change) fn remember(&mut self) {
         let Some(server) = self.server() else { return };
         let engine = server.node.engine_mut().get_mut();
-        let parts = (&*engine, engine.supplement(), engine.agreement());
+        let parts = (&*engine, engine.supplement(), engine.agreement(), engine.floor_snapshot());
         let bytes = postcard::to_extend(&parts, Vec::new()).expect("a state can be written");
-        let (read, supplement, agreement): (Engine, _, _) =
+        let (read, supplement, agreement, floors): (Engine, _, _, _) =
             postcard::from_bytes(&bytes).expect("a state can be read");
         let read = read.with_keyring(keyring()).and_then(|read| read.with_supplement(supplement));
         let read = read.expect("the parts of a state fit together").with_lapses(true);
         let read = read.with_steadiness(engine.member().steadiness()).with_agreement(agreement);
-        let read = read.with_impaired(engine.is_impaired());
+        let read = read.with_impaired(engine.is_impaired()).with_floors(floors);
         assert!(read == *engine, "{read:#?} instead of {engine:#?}");
         *engine = read;
     }

@@ -35,6 +35,7 @@ impl Member {
 
     pub(in crate::change) fn runs(&self, service: usize) -> bool {
         self.running.iter().any(|services| services >> service & 1 == 1)
+            || service == 0 && self.database.is_promoted
     }
 
     fn change(&self) -> Option<&Change> {
@@ -69,7 +70,9 @@ impl Member {
             let role = |id| (engine.group(id).map(|state| state.role()), engine.obstacle(id));
             let roles: Vec<_> = GroupId::all().take(GROUPS).map(role).collect();
             let alive: Vec<u8> = engine.member().peers.alive().iter().map(NodeId::number).collect();
-            format!("runs with {}, hears {alive:?}, {roles:?}", engine.config().digest)
+            let bars: Vec<_> = GroupId::all().filter_map(|id| node.bar(id)).collect();
+            let (digest, alerts) = (engine.config().digest, node.alerts());
+            format!("runs with {digest}, hears {alive:?}, {roles:?} {bars:?} {alerts:?}")
         });
         let change =
             self.change().map(|it| (it.version(), it.latest(), it.has_accepted(), it.is_new()));

@@ -22,7 +22,9 @@ use lifesign_node::sweep::Finding;
 use lifesign_node::witness_keys::{Arrival, Room, WitnessKeys};
 use lifesign_node::{Node, Start, Wake};
 
-use super::{Member, derived_keys};
+use super::replica::{MarkWrite, replicate};
+use super::{Disk, Member, derived_keys};
+use crate::change::database::Mode;
 use crate::change::files::{Numbers, Settings, name, witness_id};
 use crate::change::{DONGLE, GROUPS, Parcel, SERVERS, Sent};
 use crate::world::keyring;
@@ -37,7 +39,7 @@ pub(super) struct Server {
     host: usize,
     guard: Guard,
     keys: WitnessKeys,
-    numbers: Numbers,
+    pub(super) numbers: Numbers,
     /// What it runs with, what the node has beside that, and what it has known lately.
     pub(super) in_force: Settings,
     offered: Option<Settings>,
@@ -52,6 +54,7 @@ pub(super) struct Server {
     replies: Vec<(u64, Input)>,
     stops: Vec<(u64, usize, u8)>,
     writes: VecDeque<(u64, Record, Vec<Settings>, LastRead)>,
+    pub(super) marks: VecDeque<MarkWrite>,
 }
 
 /// The plain digest of a file, and the epoch in which it was read first.
@@ -189,19 +192,20 @@ impl Member {
             engine.agree_from_first_meeting(terms, disk.record.is_some());
             engine.set_names(Names::new(name(self.host), numbers.names(self.host)));
             engine.allow_steady(true);
+
             keys.set_keys(vec![(witness_id(), derived_keys())]);
         }
-        let (plain, services) =
-            (u32::from_le_bytes(Settings::of(disk.file).digest()), in_force.text().services);
-        let config = config(&engine, services, (self.host, &numbers));
-        // Nothing outlives a process here.
-        let mut sweep = FirstSweep::new(&config, engine.config().me, disk.reserved);
-        while sweep.poll_command(now).is_some() {
-            sweep.handle(Finding::Down);
+        if self.keeps_floors {
+            engine.keep_floors(disk.floors.clone());
         }
-        let mut start = Start::new(sweep.finish().expect("nothing runs"));
-        let epoch = disk.record.map_or(0, |record| record.version.epoch);
-        start.last_read = if disk.read.0 == plain { disk.read } else { (plain, epoch) };
+        let services = in_force.text().services;
+        let config = config(
+            &engine,
+            services,
+            (self.host, &numbers),
+            self.mode.zip(Some(self.keeps_floors)),
+        );
+        let start = disk.start(&config, &engine);
         let mut server = Box::new(Server {
             node: Node::new(Unrecorded::new(engine), config, start),
             host: self.host,
@@ -217,6 +221,7 @@ impl Member {
             replies: Vec::new(),
             stops: Vec::new(),
             writes: VecDeque::new(),
+            marks: VecDeque::new(),
         });
         server.propose(now);
         server
@@ -246,6 +251,7 @@ impl Member {
                     let boot = server.node.engine().member().sequence.boot();
                     server.tell_servers(&Sent::Note(boot, note), sent);
                 }
+                effect if self.carry_out_for_replica(server, &effect, time) => {}
                 Effect::Run(id, job) => self.run_job(server, (id, job), sent, time),
                 Effect::Sleep(_) => break,
                 Effect::Exit(_) => {
@@ -263,6 +269,7 @@ impl Member {
 
     /// Ends the writes and stops that are due.
     fn finish_work(&mut self, server: &mut Server, time: u64) {
+        self.finish_marks(server, time);
         let count = server.writes.iter().take_while(|write| write.0 <= time).count();
         for (_, record, texts, read) in server.writes.drain(..count) {
             (self.disk.record, self.disk.texts, self.disk.read) = (Some(record), texts, read);
@@ -394,9 +401,31 @@ impl Member {
                 server.services[at] = services[at];
             }
         }
-        let config = config(server.node.engine(), server.services, (self.host, &server.numbers));
+        let config = config(
+            server.node.engine(),
+            server.services,
+            (self.host, &server.numbers),
+            self.mode.zip(Some(self.keeps_floors)),
+        );
         server.node.handle(Input::Config(config), self.now());
         Input::WaitsForGroup(server.services != services)
+    }
+}
+
+impl Disk {
+    /// Returns what a node begins with.
+    fn start(&self, config: &Config, engine: &Engine) -> Start {
+        let plain = u32::from_le_bytes(Settings::of(self.file).digest());
+        // Nothing outlives a process here.
+        let mut sweep = FirstSweep::new(config, engine.config().me, self.reserved);
+        while sweep.poll_command(engine.now()).is_some() {
+            sweep.handle(Finding::Down);
+        }
+        let mut start = Start::new(sweep.finish().expect("nothing runs"));
+        let epoch = self.record.map_or(0, |record| record.version.epoch);
+        start.last_read = if self.read.0 == plain { self.read } else { (plain, epoch) };
+        start.stamps.clone_from(&self.stamps);
+        start
     }
 }
 
@@ -406,7 +435,12 @@ fn each(bits: u8) -> impl Iterator<Item = u8> {
 }
 
 /// Returns what the node of a host knows of the configuration of its engine.
-fn config(engine: &Engine, services: [u8; GROUPS], (me, numbers): (usize, &Numbers)) -> Config {
+fn config(
+    engine: &Engine,
+    services: [u8; GROUPS],
+    (me, numbers): (usize, &Numbers),
+    mode: Option<(Mode, bool)>,
+) -> Config {
     let service = |bit: u8| {
         let mut service = ServiceConfig::default();
         (service.name, service.program) = (u64::from(bit).into(), u64::from(bit).into());
@@ -424,6 +458,7 @@ fn config(engine: &Engine, services: [u8; GROUPS], (me, numbers): (usize, &Numbe
     fence.devices.push(FenceDevice { manner: FenceMethod::Reboot, level: 1, limit, tells: false });
     (config.groups, config.fences, config.has_file) =
         (groups.collect(), vec![fence; SERVERS], true);
+    mode.into_iter().for_each(|(mode, floor)| replicate(&mut config.groups[0], mode, floor));
     let is_later = |server: &NodeId| numbers.host(*server) > me;
     config.outranked = engine.config().quorum.nodes().iter().filter(is_later).collect();
     config

@@ -1,6 +1,7 @@
 //! The process of a quorum server. The first one has the cluster's key, the second a derived one.
 
 use lifesign_core::change::Record;
+use lifesign_core::floor::Floors;
 use lifesign_core::frame::{LinkClass, MAX_FRAME_LEN};
 use lifesign_core::node::{BootId, LinkId};
 use lifesign_core::time::Duration;
@@ -17,6 +18,7 @@ pub(super) struct QuorumServer {
     /// What is being written, and until when.
     record: Option<(u64, Record)>,
     longest: Option<(u64, Duration)>,
+    floors: Option<(u64, Floors<GROUPS>)>,
 }
 
 impl Member {
@@ -44,12 +46,15 @@ impl Member {
             witness.allow_steady();
             witness.learn_from_cluster(self.limit, self.disk.longest);
         }
-        Box::new(QuorumServer { witness, record: None, longest: None })
+        if self.keeps_floors {
+            witness.keep_floors(self.disk.floors.clone());
+        }
+        Box::new(QuorumServer { witness, record: None, longest: None, floors: None })
     }
 
     pub(super) fn run_witness(
         &mut self,
-        QuorumServer { witness, record, longest }: &mut QuorumServer,
+        QuorumServer { witness, record, longest, floors }: &mut QuorumServer,
         arrived: Vec<Parcel>,
         sent: &mut Vec<Parcel>,
         time: u64,
@@ -63,6 +68,10 @@ impl Member {
             self.disk.longest = longest;
             witness.handle_saved_longest(longest, now);
         }
+        if let Some((_, floors)) = floors.take_if(|(due, _)| time >= *due) {
+            self.disk.floors = floors.all().to_vec();
+            floors.unsaved().into_iter().for_each(|it| witness.handle_saved_floors(it, now));
+        }
         for (_, parcel) in arrived {
             let Sent::Frame(bytes) = parcel else { panic!("a witness gets {parcel:?}") };
             _ = witness.handle_frame(link, &bytes, now);
@@ -74,6 +83,9 @@ impl Member {
         }
         *record = record.or_else(|| Some((time + self.latency, witness.poll_record()?)));
         *longest = longest.or_else(|| Some((time + self.latency, witness.poll_longest()?)));
+        if floors.is_none() && witness.member().floors().unsaved().is_some() {
+            *floors = Some((time + self.latency, witness.member().floors().clone()));
+        }
         let mut buffer = [0; MAX_FRAME_LEN];
         while let Some(len) = witness.poll_broadcast(now, &mut buffer) {
             sent.extend((0..SERVERS).map(|to| (to, Sent::Frame(buffer[..len].to_vec()))));

@@ -1,0 +1,110 @@
+//! A replicated database among accidents that overlap, and changes of its members.
+
+use lifesign_core::group::Guard;
+
+use super::database::Mode;
+use super::{DONGLE, HOSTS, SERVERS, WITNESS, World};
+use crate::random::Random;
+
+/// The files that differ in nothing but their members.
+const FILES: [usize; 12] = [0, 0, 1, 3, 4, 5, 6, 7, 9, 15, 17, 17];
+
+/// Plays one seed, and returns how many promotions there were.
+///
+/// # Errors
+/// What an oracle has found.
+pub fn play(seed: u64) -> Result<u64, String> {
+    let mut random = Random::new(seed);
+    let mode =
+        random.pick(&[Mode::Synchronous, Mode::Synchronous, Mode::Asynchronous, Mode::Scored]);
+    let (file, guard) = (random.pick(&FILES), random.pick(&[Guard::Stop, Guard::Fence]));
+    let mut world = World::replicated(random.bits(), file, guard, mode);
+    world.pass(300)?;
+    (world.loss, world.delay) = (random.pick(&[0, 0, 10]), random.pick(&[1, 1, 4]));
+    let (has_changes, loss) = (random.chance(30), random.below(90));
+    for round in 0..30 {
+        let server = random.pick(world.in_force().text().servers);
+        match random.below(8) {
+            0 if has_changes => {
+                let file = random.pick(&FILES);
+                (0..SERVERS).for_each(|server| world.hosts[server].reload(file));
+            }
+            _ if round == loss && !has_changes => lose(&mut world, server, &mut random),
+            _ => befall(&mut world, server, &mut random),
+        }
+        let longest = random.pick(&[10, 60, 400]);
+        world.pass(random.below(longest))?;
+    }
+    // Only the loss or the removal of a server may leave nobody with all data.
+    repair(&mut world, has_changes || loss < 30).map(|()| world.ledger.promotions)
+}
+
+fn befall(world: &mut World, server: usize, random: &mut Random) {
+    let (any, span) = (random.pick(&[server, server, WITNESS, DONGLE]), random.below(400));
+    let host = &mut world.hosts[server];
+    match random.below(16) {
+        0 | 1 => world.restart(any, span),
+        2 => (0..HOSTS).for_each(|host| world.restart(host, random.below(300))),
+        3 | 4 => world.part(random.below(1 << HOSTS)),
+        5 => world.hosts[any].pause(world.now + span / 4),
+        6 => host.database.is_stalled = true,
+        7 => host.database.crash(),
+        8 => _ = host.order(|node, id, now| node.order_takeover(Some(id), now)),
+        9 => host.leave(),
+        10 => (host.latency, host.database.delay) = (random.below(12), random.below(7)),
+        11 => host.database.refuses = true,
+        _ => heal(world),
+    }
+}
+
+/// Loses the state of a member, the data of a server, or both.
+fn lose(world: &mut World, server: usize, random: &mut Random) {
+    let (settings, what) = (world.in_force(), random.below(4));
+    if settings.text().servers.len() == 1 {
+        return;
+    }
+    let host = settings.text().witness.filter(|_| what == 0).unwrap_or(server);
+    if what < 3 {
+        world.hosts[host].lose_disk(settings.file, world.now + 20);
+    }
+    if what > 1 {
+        world.hosts[host].database.wipe();
+    }
+}
+
+fn heal(world: &mut World) {
+    world.part(0);
+    for database in world.hosts.iter_mut().map(|host| &mut host.database) {
+        (database.is_stalled, database.refuses, database.delay) = (false, false, 0);
+    }
+}
+
+/// Ends all accidents, after which all must be GOOD, and that must be true.
+fn repair(world: &mut World, may_need_person: bool) -> Result<(), String> {
+    (world.loss, world.delay) = (0, 1);
+    heal(world);
+    world.hosts.iter_mut().for_each(|host| host.repair(world.now));
+    for round in 0..60 {
+        world.pass(100)?;
+        let servers = world.in_force().text().servers;
+        if servers.iter().all(|server| world.hosts[*server].says_good()) {
+            let rows = world.ledger.rows();
+            world.pass(10)?;
+            let has_all = |server: &usize| world.hosts[*server].database.rows() >= rows;
+            if world.ledger.rows() > rows && servers.iter().all(has_all) {
+                return Ok(());
+            }
+        } else if may_need_person && round >= 20 && round % 10 == 0 {
+            world.ledger.is_waived = true;
+            for server in servers {
+                if !world.hosts[*server].is_settled(world.latest) {
+                    let file = world.in_force().file;
+                    world.hosts[*server].reload(file);
+                }
+                world.hosts[*server].order(|node, id, now| node.order_discard(id, now));
+            }
+            world.hosts[servers[0]].order(|node, id, now| node.order_lossy_takeover(id, now));
+        }
+    }
+    Err(format!("not GOOD {}", world.told()))
+}

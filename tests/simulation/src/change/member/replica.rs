@@ -1,0 +1,101 @@
+//! What a server does for its [database](crate::change::database): commands, stamps and floors.
+
+use lifesign_core::floor::{GroupName, Mark};
+use lifesign_core::group::GroupId;
+use lifesign_core::time::Duration;
+use lifesign_node::config::GroupConfig;
+use lifesign_node::effect::{Effect, Job, JobId, Save};
+use lifesign_node::input::{Input, Outcome, Said};
+use lifesign_node::replica::Task;
+use lifesign_node::service::Action;
+use lifesign_node::stamp::Stamp;
+
+use super::Member;
+use super::server::Server;
+use crate::change::database::{Command, Mode};
+
+/// Floors or stamps on their way to the disk.
+#[derive(Debug)]
+pub(super) struct MarkWrite {
+    due: u64,
+    save: Save,
+    floors: Vec<(GroupName, Mark)>,
+    stamps: Vec<(GroupName, Stamp)>,
+}
+
+/// Makes the service of a group promotable.
+pub(super) fn replicate(group: &mut GroupConfig, mode: Mode, has_floor: bool) {
+    let (service, mut config) = (&mut group.services[0], mode.config());
+    config.floor.take_if(|_| !has_floor);
+    (service.has_monitor, service.monitor_interval) = (true, config.monitor_interval);
+    (service.start_limit, group.replica) = (Duration::from_millis(80), Some(config));
+}
+
+impl Member {
+    /// Returns whether an effect was one for the replica.
+    pub(super) fn carry_out_for_replica(
+        &mut self,
+        server: &mut Server,
+        effect: &Effect,
+        time: u64,
+    ) -> bool {
+        match *effect {
+            _ if self.mode.is_none() => return false,
+            Effect::Run(id, Job::Replica(_, task, servers)) => {
+                let hosts = servers.iter().fold(0, |all, it| all | 1 << server.numbers.host(it));
+                self.database.begin(id, Command::Task(task, hosts), time);
+            }
+            Effect::Run(id, Job::Service(it, _)) if it.group.index() == 0 => {
+                let command = match it.action {
+                    Action::Start => Command::Promote,
+                    Action::Stop => Command::Task(it.force.unwrap_or(Task::Demote), 0),
+                    _ => Command::Watch,
+                };
+                self.database.begin(
+                    id,
+                    command,
+                    time + if it.action == Action::Stop { self.stop } else { 0 },
+                );
+            }
+            Effect::Cancel(id) if self.database.cancel(id) => {
+                server.later(0, Input::Ended(id, Outcome::Cancelled, Said::default()));
+            }
+            Effect::Save(save @ (Save::Floors(_) | Save::Stamps)) => {
+                let floors = server.node.engine().member().floors().all().to_vec();
+                let due = time + self.latency + self.floor_latency;
+                server.marks.push_back(MarkWrite {
+                    due,
+                    save,
+                    floors,
+                    stamps: server.node.stamps(),
+                });
+            }
+            _ => return false,
+        }
+        true
+    }
+
+    pub(super) fn finish_marks(&mut self, server: &mut Server, time: u64) {
+        while server.marks.front().is_some_and(|write| write.due <= time)
+            && let Some(MarkWrite { save, floors, stamps, .. }) = server.marks.pop_front()
+        {
+            match save {
+                Save::Stamps => self.disk.stamps = stamps,
+                _ => self.disk.floors = floors,
+            }
+            server.later(0, Input::Saved(save, Ok(())));
+        }
+    }
+
+    /// A replica is promoted before there is a lease, by whose end the watchdog goes.
+    pub(super) fn feed_for_replica(&mut self) {
+        let node = self.node().filter(|_| self.mode.is_some() && self.leases[0].1 == 0);
+        let end = node.and_then(|node| node.engine().authority_end(GroupId::new(0)?));
+        self.leases[0].0 = end.unwrap_or(self.leases[0].0);
+    }
+
+    pub(in crate::change) fn end_job(&mut self, id: JobId, outcome: Outcome) {
+        let ended = Input::Ended(id, outcome, Said::default());
+        self.server().into_iter().for_each(|server| server.later(0, ended.clone()));
+    }
+}

@@ -1,0 +1,392 @@
+//! No acknowledged write is lost: a replicated database with real nodes, witnesses and firmware.
+
+use lifesign_core::group::{GroupId, Guard};
+use lifesign_core::node::NodeSet;
+use lifesign_node::Refusal;
+use lifesign_node::alert::Alert;
+use lifesign_node::succession::Bar;
+use lifesign_tests::change::database::{LAG_LIMIT, Mode};
+use lifesign_tests::change::{DONGLE, SECOND_WITNESS, WITNESS, World, accidents};
+
+use crate::changes::{
+    FOR_EVER, GROUP_LEFT, ONE, THREE, TWO_AND_DONGLE, TWO_AND_WITNESS, WITNESS_MOVED, reload_all,
+};
+
+const DB: GroupId = GroupId::new(0).unwrap();
+const MODES: [Mode; 3] = [Mode::Synchronous, Mode::Asynchronous, Mode::Scored];
+/// Long enough for any failover, in milliseconds.
+const LONG: u64 = 500;
+
+#[track_caller]
+fn live(world: &mut World, millis: u64) {
+    if let Err(wrong) = world.pass(millis) {
+        panic!("{wrong}");
+    }
+}
+
+/// Lets a cluster live on, after which this server must acknowledge writes, or none.
+#[track_caller]
+fn expect(world: &mut World, server: Option<usize>) {
+    live(world, LONG);
+    let rows = world.ledger.rows();
+    live(world, 10);
+    let found = (world.answering(0).pop(), world.ledger.rows() > rows);
+    assert_eq!(found, (server, server.is_some()), "{}", world.told());
+}
+
+/// Returns a cluster whose first server is promoted, and whose others are current.
+fn running(file: usize, guard: Guard, mode: Mode) -> World {
+    let mut world = World::replicated(7, file, guard, mode);
+    live(&mut world, 250);
+    let is_whole = world.hosts[0].node().unwrap().alerts().is_empty();
+    assert!(world.answering(0) == [0] && is_whole, "{}", world.told());
+    world
+}
+
+fn pair(mode: Mode) -> World {
+    running(TWO_AND_WITNESS, Guard::Stop, mode)
+}
+
+/// Has the first server go on without the second, and die.
+fn leave_stale(world: &mut World) {
+    world.restart(1, FOR_EVER);
+    expect(world, Some(0));
+    world.restart(0, FOR_EVER);
+    world.hosts[1].repair(0);
+}
+
+fn play_seeds(seeds: std::ops::Range<u64>) {
+    let only = std::env::var("LIFESIGN_SEED").ok().and_then(|text| text.parse().ok());
+    let (seeds, mut promotions) = (only.map_or(seeds, |seed| seed..seed + 1), 0);
+    for seed in seeds.clone() {
+        promotions += accidents::play(seed).unwrap_or_else(|wrong| panic!("seed {seed}: {wrong}"));
+    }
+    assert!(promotions > 3 * (seeds.end - seeds.start - 1), "only {promotions} promotions");
+}
+
+#[test]
+fn no_acknowledged_write_is_lost_in_accidents_that_overlap() {
+    play_seeds(0..60);
+}
+
+#[test]
+fn many_more_accidents() {
+    play_seeds(1000..1600);
+}
+
+#[test]
+fn writes_go_on_when_any_one_machine_dies() {
+    for (file, third) in [(TWO_AND_WITNESS, WITNESS), (TWO_AND_DONGLE, DONGLE), (THREE, 2)] {
+        for (mode, dead) in MODES.into_iter().flat_map(|mode| [0, 1, third].map(|it| (mode, it))) {
+            let world = &mut running(file, Guard::Stop, mode);
+            world.restart(dead, FOR_EVER);
+            expect(world, Some((dead == 0).into()));
+        }
+    }
+}
+
+#[test]
+fn a_stale_replica_waits_for_the_current_one_through_a_loss_of_power() {
+    for (file, witness) in [(TWO_AND_WITNESS, WITNESS), (TWO_AND_DONGLE, DONGLE)] {
+        for mode in MODES {
+            let world = &mut running(file, Guard::Stop, mode);
+            leave_stale(world);
+            world.restart(witness, 5);
+            expect(world, None);
+            assert_eq!(world.hosts[1].node().unwrap().bar(DB), Some(Bar::Stale(NodeSet::first(1))));
+            world.hosts[0].repair(0);
+            expect(world, Some(0));
+            assert!(world.ledger.lost == 0 && world.hosts[1].says_good(), "{}", world.told());
+        }
+    }
+}
+
+#[test]
+fn a_stale_replica_fences_nobody() {
+    let world = &mut running(TWO_AND_WITNESS, Guard::Fence, Mode::Synchronous);
+    leave_stale(world);
+    for _ in 0..LONG {
+        live(world, 1);
+        let attempts = world.hosts[1].node().unwrap().fencing().attempts();
+        assert!(attempts.iter().all(|attempt| attempt.group != DB), "{attempts:?}");
+    }
+}
+
+#[test]
+fn a_witness_that_has_lost_its_disk_vouches_for_nobody() {
+    let world = &mut pair(Mode::Synchronous);
+    leave_stale(world);
+    world.hosts[WITNESS].disk.floors.clear();
+    world.restart(WITNESS, 5);
+    expect(world, None);
+    world.hosts[0].repair(0);
+    expect(world, Some(0));
+    world.restart(0, FOR_EVER);
+    expect(world, Some(1));
+}
+
+/// The replica is cut off, and power fails at each moment of what follows.
+#[test]
+fn the_primary_goes_on_alone_only_when_a_quorum_remembers_that() {
+    for (slow, moment) in
+        [0, WITNESS].into_iter().flat_map(|it| (8..60).step_by(3).map(move |at| (it, at)))
+    {
+        let world = &mut pair(Mode::Synchronous);
+        world.hosts[slow].latency = 15;
+        world.part(0b10);
+        live(world, moment);
+        world.restart(0, 200);
+        world.restart(WITNESS, 0);
+        world.part(0);
+        live(world, LONG);
+        assert!(world.is_served(), "{moment}: {}", world.told());
+    }
+}
+
+/// Its replication stalls at each moment of its return, and the primary dies a little later.
+#[test]
+fn a_replica_is_stamped_only_when_it_has_all_and_is_waited_for() {
+    for (moment, later) in (0..60).step_by(2).flat_map(|at| [(at, 3), (at, 12)]) {
+        let world = &mut pair(Mode::Synchronous);
+        world.hosts[1].database.is_stalled = true;
+        live(world, 2 * LAG_LIMIT);
+        (world.hosts[1].database.is_stalled, world.hosts[1].database.delay) = (false, 3);
+        live(world, moment / 2);
+        world.hosts[1].database.is_stalled = true;
+        live(world, later);
+        world.restart(0, FOR_EVER);
+        live(world, 150);
+    }
+}
+
+#[test]
+fn a_new_primary_acknowledges_nothing_before_its_floor_is_saved() {
+    for moment in (20..80).step_by(2) {
+        let world = &mut pair(Mode::Synchronous);
+        world.restart(0, FOR_EVER);
+        live(world, moment);
+        world.restart(1, FOR_EVER);
+        world.hosts[0].repair(0);
+        live(world, 200);
+    }
+}
+
+#[test]
+fn a_replica_that_has_lost_its_data_has_lost_its_stamp() {
+    for mode in MODES {
+        let world = &mut pair(mode);
+        live(world, LONG);
+        world.restart(0, FOR_EVER);
+        live(world, 25);
+        world.hosts[1].database.wipe_unseen();
+        expect(world, None);
+        world.hosts[0].repair(0);
+        expect(world, Some(0));
+    }
+}
+
+#[test]
+fn an_empty_primary_does_not_overwrite_a_stale_replica() {
+    for mode in MODES {
+        let world = &mut pair(mode);
+        leave_stale(world);
+        world.hosts[0].database.wipe();
+        world.hosts[0].repair(0);
+        expect(world, None);
+    }
+}
+
+#[test]
+fn a_primary_that_dies_does_not_take_the_right_of_its_replica_along() {
+    for (mode, moment) in MODES.into_iter().flat_map(|mode| [0, 3, 6, 9].map(|at| (mode, at))) {
+        let world = &mut pair(mode);
+        live(world, moment);
+        world.hosts[0].database.crash();
+        world.hosts[0].database.refuses = true;
+        expect(world, Some(1));
+    }
+}
+
+#[test]
+fn an_orderly_stop_loses_nothing_however_short_the_lag() {
+    for (mode, lag) in MODES.into_iter().flat_map(|mode| [2, 15, 200].map(|lag| (mode, lag))) {
+        let world = &mut pair(mode);
+        world.hosts[1].database.is_stalled = true;
+        live(world, lag);
+        world.hosts[0].leave();
+        while world.hosts[0].node().is_some() {
+            live(world, 1);
+        }
+        world.restart(0, 200);
+        live(world, LONG);
+        assert!(world.is_served() && world.ledger.lost == 0, "{lag}: {}", world.told());
+    }
+}
+
+#[test]
+fn broken_replication_is_not_good_and_moves_nothing() {
+    for mode in MODES {
+        let world = &mut pair(mode);
+        world.hosts[1].database.is_stalled = true;
+        expect(world, Some(0));
+        assert!(!world.hosts[0].says_good() && !world.hosts[1].says_good());
+        let takeover = |world: &mut World| {
+            world.hosts[1].order(|it, id, now| it.order_takeover(Some(id), now))
+        };
+        assert_eq!(takeover(world), Some(Err(Refusal::NotCaughtUp)));
+        world.hosts[0].order(|node, _, now| node.order_standby(None, now));
+        expect(world, Some(0));
+        assert_eq!(world.ledger.promotions, 1);
+        world.hosts[1].database.is_stalled = false;
+        expect(world, Some(1));
+        assert_eq!(world.ledger.lost, 0);
+    }
+}
+
+#[test]
+fn an_asynchronous_replica_that_lags_is_left_behind() {
+    for mode in [Mode::Asynchronous, Mode::Scored] {
+        let world = &mut pair(mode);
+        world.hosts[1].database.is_stalled = true;
+        live(world, LONG);
+        world.restart(0, FOR_EVER);
+        expect(world, None);
+    }
+}
+
+#[test]
+fn only_a_person_gives_writes_up_and_has_them_overwritten() {
+    for mode in MODES {
+        let world = &mut pair(mode);
+        leave_stale(world);
+        expect(world, None);
+        let rows = world.hosts[0].database.rows();
+        world.ledger.is_waived = true;
+        assert_eq!(
+            world.hosts[1].order(|it, id, now| it.order_lossy_takeover(id, now)),
+            Some(Ok(false))
+        );
+        expect(world, Some(1));
+        world.hosts[0].repair(0);
+        expect(world, Some(1));
+        assert!(world.hosts[0].node().unwrap().alerts().contains(&(Alert::Overruled(DB), "")));
+        assert_eq!(world.hosts[0].database.rows(), rows);
+        assert_eq!(world.hosts[0].order(|it, id, now| it.order_discard(id, now)), Some(Ok(())));
+        expect(world, Some(1));
+        assert!(world.hosts[0].says_good(), "{}", world.told());
+    }
+}
+
+#[test]
+fn recover_promotes_no_replica_that_may_be_stale() {
+    let world = &mut pair(Mode::Synchronous);
+    leave_stale(world);
+    world.restart(WITNESS, FOR_EVER);
+    expect(world, None);
+    assert_eq!(world.hosts[1].recover(1 | 1 << WITNESS), Ok(()));
+    expect(world, None);
+    world.ledger.is_waived = true;
+    world.hosts[1].order(|node, id, now| node.order_lossy_takeover(id, now));
+    expect(world, Some(1));
+}
+
+#[test]
+fn the_floor_moves_with_the_witness() {
+    let world = &mut pair(Mode::Synchronous);
+    reload_all(world, WITNESS_MOVED);
+    expect(world, Some(0));
+    world.restart(WITNESS, FOR_EVER);
+    leave_stale(world);
+    world.restart(SECOND_WITNESS, 5);
+    expect(world, None);
+    world.restart(1, FOR_EVER);
+    world.hosts[0].repair(0);
+    expect(world, Some(0));
+}
+
+/// The stale server becomes the only voter, and cannot save the floor before it restarts.
+#[test]
+fn a_change_ends_only_when_the_next_voters_have_the_floor() {
+    let world = &mut pair(Mode::Synchronous);
+    world.restart(0, FOR_EVER);
+    expect(world, Some(1));
+    world.restart(1, FOR_EVER);
+    world.hosts[0].repair(0);
+    world.hosts[0].floor_latency = FOR_EVER;
+    expect(world, None);
+    world.hosts[0].reload(ONE);
+    expect(world, None);
+    world.hosts[0].floor_latency = 0;
+    world.restart(0, 2);
+    expect(world, None);
+    assert_eq!(world.latest.epoch, 1, "{}", world.told());
+}
+
+#[test]
+fn the_first_start_waits_for_all_servers() {
+    let world = &mut World::replicated(7, THREE, Guard::Stop, Mode::Synchronous);
+    world.restart(2, FOR_EVER);
+    expect(world, None);
+    world.hosts[2].repair(0);
+    live(world, LONG);
+    assert!(world.hosts[0].says_good(), "{}", world.told());
+}
+
+#[test]
+fn a_witness_without_floors_is_named_and_serves_only_asynchronous_replicas() {
+    for mode in MODES {
+        let world = &mut pair(mode);
+        world.hosts[WITNESS].keeps_floors = false;
+        world.restart(WITNESS, 2);
+        expect(world, Some(0));
+        let alerts = world.hosts[1].node().unwrap().alerts();
+        assert!(matches!(alerts[..], [(Alert::NoFloor(..), _)]), "{alerts:?}");
+        world.restart(0, FOR_EVER);
+        expect(world, (mode != Mode::Synchronous).then_some(1));
+    }
+}
+
+#[test]
+fn a_pair_is_upgraded_one_server_after_the_other_and_fails_over_meanwhile() {
+    let world = &mut World::replicated(7, TWO_AND_WITNESS, Guard::Stop, Mode::Scored);
+    (0..2).for_each(|server| world.hosts[server].keeps_floors = false);
+    expect(world, Some(0));
+    for (server, away) in [(1, 2), (0, FOR_EVER)] {
+        world.hosts[server].keeps_floors = true;
+        world.restart(server, away);
+        expect(world, Some(1 - server));
+    }
+    world.hosts[0].repair(0);
+    expect(world, Some(1));
+    assert_eq!(world.hosts[0].node().unwrap().alerts(), []);
+}
+
+#[test]
+fn a_primary_that_cannot_be_killed_is_fenced() {
+    let world = &mut running(TWO_AND_WITNESS, Guard::Fence, Mode::Synchronous);
+    world.hosts[0].database.is_hung = true;
+    world.hosts[0].database.refuses = true;
+    expect(world, Some(1));
+}
+
+#[test]
+fn a_witness_leaves_a_stale_server_for_one_that_claims() {
+    let world = &mut running(GROUP_LEFT, Guard::Stop, Mode::Synchronous);
+    leave_stale(world);
+    expect(world, None);
+    world.cut_between(0, 1);
+    world.hosts[0].repair(0);
+    expect(world, Some(0));
+}
+
+/// Its demotion takes so long that the other server holds the group and dies meanwhile.
+#[test]
+fn a_holder_that_has_lost_its_authority_makes_no_more_marks() {
+    let world = &mut running(GROUP_LEFT, Guard::Address, Mode::Scored);
+    world.hosts[0].stop = 700;
+    world.part(0b01);
+    expect(world, Some(1));
+    world.restart(1, FOR_EVER);
+    world.part(0);
+    expect(world, None);
+}
