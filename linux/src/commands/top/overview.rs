@@ -92,6 +92,7 @@ fn add_groups(
         lines.extend(
             servers.map(|(server, states)| Line::from(&*format!("    on {server}: {states}"))),
         );
+        lines.extend(overview.replication(group).map(|it| Line::from(&*format!("    {it}"))));
     }
 }
 

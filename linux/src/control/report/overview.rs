@@ -142,7 +142,7 @@ impl Move {
 #[cfg(test)]
 impl Overview {
     /// Returns an overview with something of each kind, and what a display has to say of it.
-    pub(crate) fn example() -> (Self, [&'static str; 3]) {
+    pub(crate) fn example() -> (Self, [&'static str; 4]) {
         let overview = serde_json::json!({
             "elsewhere": [{
                 "node": "beta", "group": "www", "checks": [],
@@ -152,10 +152,14 @@ impl Overview {
                 "group": "www", "from": "beta", "to": "alpha", "ago_ms": 9, "why": "fire",
             }],
             "killed": ["beta"],
+            "replicas": [{
+                "group": "www", "node": "beta", "role": "unpromoted", "promoted": false,
+                "joining": false, "lag_ms": 2000, "failover": "loses-recent",
+            }],
         });
         (
             serde_json::from_value(overview).unwrap(),
-            ["on beta: service db: stopping", "fire", "killed"],
+            ["on beta: service db: stopping", "fire", "killed", "beta unpromoted, lag 2"],
         )
     }
 }

@@ -2,8 +2,9 @@
 
 mod promtool;
 
-use super::render;
+use super::{render, render_with};
 use crate::control::protocol::Picture;
+use crate::control::report::overview::Overview;
 use crate::control::report::tests::{good, held, peer};
 use crate::control::report::witness::{ClusterReport, LivePromise, WitnessReport, WitnessedNode};
 use crate::control::report::{
@@ -211,4 +212,15 @@ fn a_quorum_server_tells_whom_it_hears_and_to_whom_it_promises() {
     ] {
         assert_eq!(value(&text, series), Some(expected), "{series}: {text}");
     }
+}
+
+#[test]
+fn a_replica_has_role_lag_and_what_a_failover_would_lose() {
+    let text = render_with(&Picture::Report(Box::new(report())), &Overview::example().0);
+    let values = ["promoted", "lag_seconds", "current", "lossless"].map(|name| {
+        let value =
+            of_alpha(&text, &format!("lifesign_replica_{name}"), ",group=\"www\",replica=\"beta\"");
+        value.and_then(|value| value.parse::<f64>().ok())
+    });
+    assert_eq!(values, [0.0, 2.0, 1.0, 0.0].map(Some), "{text}");
 }

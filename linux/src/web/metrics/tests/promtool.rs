@@ -9,9 +9,10 @@ use std::{env, fs, process};
 use lifesign_test_runner::needs;
 use serde_json::Value;
 
-use super::{quorum_server, rendered, report};
+use super::{quorum_server, report};
 use crate::control::protocol::Picture;
-use crate::web::metrics::render;
+use crate::control::report::Overview;
+use crate::web::metrics::{render, render_with};
 
 /// Everything that has to be escaped.
 const AWKWARD: &str = "a \"quoted\\name\"\nin two lines";
@@ -84,7 +85,10 @@ fn in_older_format(text: &str) -> String {
 fn expositions() -> [String; 2] {
     let mut report = report();
     AWKWARD.clone_into(&mut report.groups[0].name);
-    [rendered(report), render(&Picture::Witness(Box::new(quorum_server())))]
+    [
+        render_with(&Picture::Report(Box::new(report)), &Overview::example().0),
+        render(&Picture::Witness(Box::new(quorum_server()))),
+    ]
 }
 
 /// Returns the names of all samples.
