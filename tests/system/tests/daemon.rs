@@ -13,6 +13,7 @@ mod ether;
 mod failures;
 mod fence;
 mod fence_agents;
+mod floor;
 mod foretold;
 mod gateway;
 mod impaired;

@@ -7,21 +7,24 @@ use lifesign_tests::needs;
 
 use crate::PROGRAM;
 
+pub(super) const PAGE: &str = include_str!("../../../../linux/docs/replicas.md");
 const SERVERS: [&str; 3] = ["alpha", "beta", "gamma"];
 
-fn read(trial: &Trial, name: &str) -> String {
+pub(super) fn read(trial: &Trial, name: &str) -> String {
     fs::read_to_string(trial.cluster().directory().join(name)).unwrap_or_default()
+}
+
+/// Returns the service with commands that the page prints, with shorter limits.
+pub(super) fn service_of_page() -> String {
+    let service = PAGE[PAGE.find("[[group.service]]").unwrap()..].split("```").next().unwrap();
+    let service = service.replace("/usr/local/sbin/db", "DIRECTORY/replica");
+    format!("moves = 1000\n{service}monitor_interval = \"300ms\"\nstop_limit = \"1s\"\n")
 }
 
 /// Runs `body` with three servers, of which alpha has the promoted replica.
 fn replicated(body: impl FnOnce(&mut Trial)) {
     needs::program("ip");
-    let commands = ["start", "stop", "monitor", "promote", "demote", "follow", "score"];
-    let service = format!(
-        "moves = 1000\n[[group.service]]\nname = \"db\"\npromotable = true\n\
-         monitor_interval = \"300ms\"\nstop_limit = \"1s\"\n{}",
-        commands.map(|key| format!("{key} = [\"DIRECTORY/replica\"]\n")).concat()
-    );
+    let service = service_of_page();
     let setup = Setup::three().with_timing("offer = \"500ms\"").with_guard("stop");
     trial::run(PROGRAM, setup.with_services(&service), |trial| {
         trial.write_script("replica", include_str!("promoted/replica.sh"));
@@ -40,15 +43,15 @@ fn await_followed(trial: &Trial) -> String {
         SERVERS.iter().all(|name| {
             let [role, follows] =
                 ["role", "follows"].map(|it| read(trial, &format!("{name}.{it}")));
-            let shown = trial.status(name)["groups"][0]["standings"].to_string();
+            let shown = trial.status(name)["overview"]["replicas"].to_string();
             let is_right = if *name == holder { role == "8\n" } else { follows == holder };
-            is_right && trial.is_complete(name) && shown.matches("unpromoted").count() == 2
+            is_right && trial.is_complete(name) && shown.matches("loses-recent").count() == 2
         })
     });
     holder
 }
 
-fn crash(trial: &mut Trial, name: &str) {
+pub(super) fn crash(trial: &mut Trial, name: &str) {
     trial.crash(name);
     trial.write(&format!("{name}.role"), "7\n");
 }

@@ -13,7 +13,7 @@ const RECOVERY: &str = include_str!("../../../../linux/docs/recovery.md");
 const OPERATIONS: &str = include_str!("../../../../linux/docs/operations.md");
 
 /// Returns the blocks of commands from a heading on.
-fn blocks<'p>(page: &'p str, heading: &str) -> Vec<&'p str> {
+pub(super) fn blocks<'p>(page: &'p str, heading: &str) -> Vec<&'p str> {
     let (_, rest) = page.split_once(&format!("# {heading}\n")).unwrap();
     rest.split("```\n").skip(1).step_by(2).collect()
 }

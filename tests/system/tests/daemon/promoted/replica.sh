@@ -16,6 +16,9 @@ promote)
     echo 8 >"$me.role"
     ;;
 demote) [ "$role" = 8 ] && ! [ -e stubborn ] && sleep 0.1 && echo 0 >"$me.role" ;;
-follow) printf %s "$LIFESIGN_PROMOTED" >"$me.follows" ;;
+follow)
+    ! [ -e copying ] || { echo "$me" >>copying && sleep 60; }
+    printf %s "$LIFESIGN_PROMOTED" >"$me.follows"
+    ;;
 score) cat "$me.score" || echo 1 ;;
 esac

@@ -1,0 +1,149 @@
+//! Stale replicas with real daemons, a real quorum server and their disks. The settings and the
+//! commands are those of the page on replicas.
+
+use std::fs;
+
+use lifesign::state::recording;
+use lifesign_system_tests::trial::{self, Setup, Trial, WITNESS};
+use lifesign_tests::needs;
+use serde_json::Value;
+
+use super::promoted::{PAGE, crash, read, service_of_page};
+use super::recipes::blocks;
+use crate::PROGRAM;
+
+/// Runs `body` with a pair whose promoted replica is on alpha. `more` goes behind its service.
+fn pair(more: &str, body: impl FnOnce(&mut Trial)) {
+    needs::program("ip");
+    let services = format!("{}lag_limit = \"3s\"\n{more}", service_of_page());
+    let setup =
+        Setup::pair().with_guard("stop").with_longest_promise("4s").with_services(&services);
+    trial::run(PROGRAM, setup, |trial| {
+        let settings =
+            trial.write_changed("lifesign.toml", "quorum = [", "record = \"8MiB\"\nquorum = [");
+        trial.write_script("replica", include_str!("promoted/replica.sh"));
+        trial.write("alpha.score", "2\n");
+        trial.start_all_with(&settings);
+        trial.await_holder("alpha");
+        catch_up(trial, "beta", 2);
+        body(trial);
+        assert_eq!(read(trial, "wrong"), "");
+    });
+}
+
+fn catch_up(trial: &Trial, name: &str, score: u64) {
+    trial.write(&format!("{name}.score"), &format!("{score}\n"));
+    trial.await_that("both say GOOD", |trial| trial.is_good("alpha") && trial.is_good("beta"));
+}
+
+/// Returns what `name` says of the replica on beta.
+fn of_beta(trial: &Trial, name: &str) -> Value {
+    trial.status(name)["overview"]["replicas"][1].clone()
+}
+
+fn await_why(trial: &Trial, name: &str, part: &str) {
+    trial.await_that(part, |trial| {
+        trial
+            .ask(name, &["why", "www"])
+            .split_whitespace()
+            .collect::<Vec<_>>()
+            .join(" ")
+            .contains(part)
+    });
+}
+
+fn play(trial: &Trial, block: &str) {
+    for line in block.replace(" db ", " www ").lines() {
+        let (command, on) = line.split_once("# on ").unwrap();
+        trial.order(on, &command.split_whitespace().skip(1).collect::<Vec<_>>());
+    }
+}
+
+#[test]
+fn a_stale_replica_waits_until_a_person_gives_the_data_up() {
+    pair("", |trial| {
+        let floors = |trial: &Trial| {
+            let files = fs::read_dir(trial.cluster().directory().join(WITNESS)).unwrap();
+            let mut paths = files.map(|file| file.unwrap().path());
+            fs::read(paths.find(|path| path.extension().is_some_and(|it| it == "floors"))?).ok()
+        };
+        let before = floors(trial);
+        crash(trial, "beta");
+        trial.await_that("the floor is raised", |trial| floors(trial) != before);
+        crash(trial, "alpha");
+        trial.crash(WITNESS);
+        trial.repair(WITNESS);
+        trial.repair("beta");
+        await_why(trial, "beta", "acknowledged writes, so the group waits for alpha");
+        await_why(trial, "beta", "`lifesign takeover www --lose-data`");
+        assert!(trial.ask("beta", &["takeover", "www"]).contains("is stale"));
+        assert_eq!(read(trial, "beta.role"), "0\n");
+
+        let recipes = blocks(PAGE, "If the current replica is lost for good");
+        trial
+            .await_that("the witness votes", |trial| trial.peer("beta", WITNESS)["waits"] == false);
+        play(trial, recipes[0]);
+        trial.await_holder("beta");
+        trial.repair("alpha");
+        trial.await_that("alpha keeps its data", |trial| trial.has_alert("alpha", "--lose-data"));
+        assert_eq!(read(trial, "alpha.follows"), "");
+        play(trial, recipes[1]);
+        trial.await_that("alpha is taken in", |trial| trial.is_good("alpha"));
+
+        trial.stop("beta");
+        trial.await_holder("alpha");
+        let recorded = recording::directory(&trial.cluster().directory().join("beta"), "beta");
+        let replay = trial.run_program(&["replay", recorded.to_str().unwrap()]);
+        assert!(
+            String::from_utf8_lossy(&replay.stdout).contains(": all as recorded"),
+            "{replay:?}"
+        );
+    });
+}
+
+#[test]
+fn lag_is_shown_on_both_servers_and_no_move_is_begun() {
+    pair("", |trial| {
+        assert_eq!(of_beta(trial, "beta")["failover"], "loses-recent");
+        trial.write("alpha.score", "9\n");
+        for name in ["alpha", "beta"] {
+            trial
+                .await_that("beta is stale", |trial| of_beta(trial, name)["failover"] == "refused");
+            assert!(of_beta(trial, name)["lag_ms"].as_u64() >= Some(3000) && !trial.is_good(name));
+            let refused = trial.cluster().ask(name, &["move", "www", "beta"]).unwrap();
+            assert!(
+                !refused.status.success() && format!("{refused:?}").contains("has not caught up")
+            );
+        }
+        assert!(!trial.cluster().journal("alpha").contains("stops www"));
+        catch_up(trial, "beta", 9);
+        for name in ["beta", "alpha"] {
+            trial.order("alpha", &["move", "www", name]);
+            assert_eq!(read(trial, &format!("{name}.role")), "8\n");
+        }
+    });
+}
+
+#[test]
+fn a_follow_outlasts_start_limit_and_bars_its_replica_until_it_ends() {
+    pair("start_limit = \"3s\"\n", |trial| {
+        trial.write("copying", "");
+        trial.write("beta.role", "7\n");
+        trial.await_that("beta copies", |trial| read(trial, "copying") == "beta\n");
+        trial.expect_throughout(5000, "it goes on", |trial| read(trial, "copying") == "beta\n");
+        crash(trial, "alpha");
+        await_why(trial, "beta", "has not completed its follow, so the group waits for alpha");
+        assert_eq!(read(trial, "beta.role"), "0\n");
+    });
+}
+
+#[test]
+fn a_group_returns_whose_other_service_fails_after_the_promotion() {
+    let application = "[[group.service]]\nname = \"app\"\nstop = [\"/bin/true\"]\nstop_limit = \"1s\"\n\
+        start = [\"/bin/sh\", \"-c\", \"test $LIFESIGN_NODE = alpha\"]\n";
+    pair(application, |trial| {
+        let _failed = trial.ask("beta", &["takeover", "www"]);
+        assert!(trial.cluster().journal("beta").contains("promotes www/db"));
+        trial.await_holder("alpha");
+    });
+}
