@@ -73,13 +73,12 @@ fn contents<T: Value>(entries: &[(GroupName, T)]) -> String {
 mod tests {
     use std::fs;
 
-    use lifesign_tests::scratch::Scratch;
-
     use super::*;
+    use crate::settings::tests::Folder;
 
     fn loads<T: Value>(line: &str) {
-        let folder = Scratch::new(T::KIND);
-        let files = FloorFiles::new(folder.path(), "alpha");
+        let folder = Folder::new(T::KIND);
+        let files = FloorFiles::new(&folder.path, "alpha");
         assert!(files.load::<T>().unwrap().is_empty());
         let text = checked(&format!("lifesign {}, version 1\n0000002a {line}\n", T::KIND));
         fs::write(files.path::<T>(), &text).unwrap();

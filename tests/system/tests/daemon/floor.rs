@@ -139,8 +139,8 @@ fn a_follow_outlasts_start_limit_and_bars_its_replica_until_it_ends() {
 
 #[test]
 fn a_group_returns_whose_other_service_fails_after_the_promotion() {
-    let application = "[[group.service]]\nname = \"app\"\nstop = [\"/bin/true\"]\nstop_limit = \"1s\"\n\
-        start = [\"/bin/sh\", \"-c\", \"test $LIFESIGN_NODE = alpha\"]\n";
+    let application = "[[group.service]]\nname = \"app\"\nstop = [\"/bin/true\"]\n\
+        stop_limit = \"1s\"\nstart = [\"/bin/sh\", \"-c\", \"test $LIFESIGN_NODE = alpha\"]\n";
     pair(application, |trial| {
         let _failed = trial.ask("beta", &["takeover", "www"]);
         assert!(trial.cluster().journal("beta").contains("promotes www/db"));

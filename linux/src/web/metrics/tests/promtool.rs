@@ -11,7 +11,7 @@ use serde_json::Value;
 
 use super::{quorum_server, report};
 use crate::control::protocol::Picture;
-use crate::control::report::Overview;
+use crate::control::report::overview::Overview;
 use crate::web::metrics::{render, render_with};
 
 /// Everything that has to be escaped.
