@@ -399,3 +399,34 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
         self.config.quorum.is_met_by(voters) && self.member.change.next().is_none_or(by_next)
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::engine::frames::tests::server;
+
+    /// Between the answer and the promise, a holder may have raised the floor.
+    #[test]
+    fn a_floor_counts_only_in_the_frame_with_the_promise() {
+        let (now, group) = (Instant::from_micros(1_000_000), GroupId::at(0).unwrap());
+        let (name, mark) = (GroupName::from(7), Mark::default());
+        let replicated =
+            Replicated { name, is_strict: true, right: Right::Stamp(mark), ..Default::default() };
+        let answer = [Entry { name, floor: Some(mark), purpose: Purpose::Answer }];
+        let mut engine = server(0, 1, now);
+        engine.keep_floors([]);
+        engine.set_replicated(group, Some(replicated));
+        let mut is_known_after = |entries: &[Entry], promised| {
+            for from in [NodeId::new(1).unwrap(), NodeId::witness(0).unwrap()] {
+                let accepted = Accepted::Newest;
+                let frame = AcceptedFrame { from, accepted, promised: false, decree: None };
+                engine.with(group, |state| state.support.record(from, now));
+                engine.record_floors(frame, entries, promised);
+            }
+            engine.floor_obstacle(group).is_none()
+        };
+        assert!(!is_known_after(&answer, GroupSet::EMPTY));
+        assert!(!is_known_after(&[], GroupSet::EMPTY.with(group)));
+        assert!(is_known_after(&answer, GroupSet::EMPTY.with(group)));
+    }
+}

@@ -128,6 +128,11 @@ impl World {
         (self.cut[one][other], self.cut[other][one]) = (true, true);
     }
 
+    /// Loses all that a host sends. It still hears the others.
+    pub const fn mute(&mut self, host: usize) {
+        self.cut[host] = [true; HOSTS];
+    }
+
     /// Lets so many milliseconds pass.
     ///
     /// # Errors

@@ -384,9 +384,44 @@ fn a_witness_leaves_a_stale_server_for_one_that_claims() {
 fn a_holder_that_has_lost_its_authority_makes_no_more_marks() {
     let world = &mut running(GROUP_LEFT, Guard::Address, Mode::Scored);
     world.hosts[0].stop = 700;
-    world.part(0b01);
+    world.mute(0);
     expect(world, Some(1));
     world.restart(1, FOR_EVER);
     world.part(0);
     expect(world, None);
+}
+
+/// The witness is still answering the claim, with the old floor, when the new one is raised.
+#[test]
+fn an_answer_with_an_earlier_floor_confirms_nothing() {
+    for latency in 0..6 {
+        let world = &mut pair(Mode::Synchronous);
+        (world.hosts[1].floor_latency, world.hosts[WITNESS].latency) = (latency, FOR_EVER);
+        world.restart(0, FOR_EVER);
+        expect(world, None);
+        assert!(world.ledger.promotions > 1, "{}", world.told());
+    }
+}
+
+#[test]
+fn a_primary_that_cannot_save_its_stamp_does_not_make_itself_stale() {
+    let world = &mut pair(Mode::Synchronous);
+    world.hosts[0].cannot_stamp = true;
+    world.restart(1, FOR_EVER);
+    live(world, LONG);
+    world.restart(0, 5);
+    world.hosts[0].cannot_stamp = false;
+    expect(world, Some(0));
+}
+
+#[test]
+fn nothing_is_demoted_for_a_replica_that_lags_and_is_not_stale_yet() {
+    for mode in [Mode::Asynchronous, Mode::Scored] {
+        let world = &mut pair(mode);
+        world.hosts[1].database.is_stalled = true;
+        live(world, LAG_LIMIT - 10);
+        world.hosts[0].order(|node, _, now| node.order_standby(None, now));
+        expect(world, Some(0));
+        assert_eq!(world.ledger.promotions, 1);
+    }
 }

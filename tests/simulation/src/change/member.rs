@@ -96,6 +96,8 @@ pub struct Member {
     pub keeps_floors: bool,
     /// How much longer than other writes those of floors and stamps take on a server.
     pub floor_latency: u64,
+    /// Whether the writes of stamps fail.
+    pub cannot_stamp: bool,
 }
 
 impl Member {
@@ -128,6 +130,7 @@ impl Member {
             database: Database::default(),
             keeps_floors: true,
             floor_latency: 0,
+            cannot_stamp: false,
         }
     }
 

@@ -144,6 +144,16 @@ pub const SET: &[Kill] = &[
         Layer::Scenarios,
         "changes::mistakes::a_file_that_comes_by_a_restart_is_a_proposal_from_the_first_meeting",
     ),
+    kill(
+        "alone-before-the-floor",
+        Layer::Scenarios,
+        "data::the_primary_goes_on_alone_only_when_a_quorum_remembers_that",
+    ),
+    kill(
+        "blank-voter-counts",
+        Layer::Scenarios,
+        "data::a_witness_that_has_lost_its_disk_vouches_for_nobody",
+    ),
     kill("freshness-unchecked", Layer::Scenarios, "rules::frames_that_were_held_back_are_not_life"),
     kill(
         "half-is-have",

@@ -6,6 +6,7 @@ mod change;
 mod connection;
 mod dongle;
 mod fence;
+mod floor;
 mod frame;
 mod lease;
 mod mac;
@@ -25,13 +26,13 @@ use super::Mutant;
 /// Returns all mutants, in the order in which the rules are met: from the bytes of a frame to the
 /// end of authority, to the operator's word, and from there to the dongle, to services, to the
 /// watchdog, to clients, to what leads them, to the kernel lease, to hardware addresses, to
-/// networks, to changes of the settings, to replicas, to the node, and to trust.
+/// networks, to changes of the settings, to replicas and their floors, to the node, and to trust.
 pub fn all() -> impl Iterator<Item = &'static Mutant> {
     KINDS.into_iter().flatten()
 }
 
 /// The mutants of each kind of rule.
-pub(super) const KINDS: [&[Mutant]; 19] = [
+pub(super) const KINDS: [&[Mutant]; 20] = [
     frame::MUTANTS,
     voter::MUTANTS,
     authority::MUTANTS,
@@ -49,6 +50,7 @@ pub(super) const KINDS: [&[Mutant]; 19] = [
     change::MUTANTS,
     agreement::MUTANTS,
     replica::MUTANTS,
+    floor::MUTANTS,
     node::MUTANTS,
     trust::MUTANTS,
 ];

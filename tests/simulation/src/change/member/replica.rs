@@ -60,6 +60,9 @@ impl Member {
             Effect::Cancel(id) if self.database.cancel(id) => {
                 server.later(0, Input::Ended(id, Outcome::Cancelled, Said::default()));
             }
+            Effect::Save(Save::Stamps) if self.cannot_stamp => {
+                server.later(0, Input::Saved(Save::Stamps, Err("the disk is full".to_owned())));
+            }
             Effect::Save(save @ (Save::Floors(_) | Save::Stamps)) => {
                 let floors = server.node.engine().member().floors().all().to_vec();
                 let due = time + self.latency + self.floor_latency;

@@ -458,7 +458,10 @@ fn config(
     fence.devices.push(FenceDevice { manner: FenceMethod::Reboot, level: 1, limit, tells: false });
     (config.groups, config.fences, config.has_file) =
         (groups.collect(), vec![fence; SERVERS], true);
-    mode.into_iter().for_each(|(mode, floor)| replicate(&mut config.groups[0], mode, floor));
+    if let Some((mode, has_floor)) = mode {
+        replicate(&mut config.groups[0], mode, has_floor);
+        config.retry = Duration::from_millis(10);
+    }
     let is_later = |server: &NodeId| numbers.host(*server) > me;
     config.outranked = engine.config().quorum.nodes().iter().filter(is_later).collect();
     config

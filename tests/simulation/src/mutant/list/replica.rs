@@ -39,4 +39,56 @@ pub(super) const MUTANTS: &[Mutant] = &[
             replace: "score.token <= token",
         }],
     ),
+    caught(
+        "standby-does-not-object",
+        "A living replica that is ahead objects, willing or not.",
+        &[Change {
+            file: "core/node/src/election.rs",
+            find: "theirs > own",
+            replace: "theirs > own && standing.is_willing",
+        }],
+    ),
+    caught(
+        "timeout-is-consent",
+        "A replica that does not answer in time has not agreed to a promotion.",
+        &[Change {
+            file: "core/node/src/replica.rs",
+            find: "Some(Objection::Unanswered(_)) if is_forced",
+            replace: "Some(Objection::Unanswered(_)) if is_forced || is_late",
+        }],
+    ),
+    caught(
+        "promoted-while-unfollowed",
+        "Nobody is promoted whose `follow` has failed or not ended.",
+        &[
+            Change {
+                file: "core/node/src/replica.rs",
+                find: "self.copy.is_unfollowed && !is_forced",
+                replace: "false",
+            },
+            Change {
+                file: "core/node/src/node/replicas.rs",
+                find: "replica.copy.is_unfollowed && replica.forced.is_none()",
+                replace: "false",
+            },
+        ],
+    ),
+    caught(
+        "handed-to-a-replica-behind",
+        "A group is handed over only to a replica that has caught up.",
+        &[Change {
+            file: "core/src/engine/floors.rs",
+            find: "it.replicated.successors.contains(server)",
+            replace: "it.replicated.successors.with(server).contains(server)",
+        }],
+    ),
+    caught(
+        "hung-primary-not-fenced",
+        "A primary that cannot be killed is fenced.",
+        &[Change {
+            file: "core/node/src/node/promotion.rs",
+            find: "it.stops >= MEANS_TO_STOP",
+            replace: "it.stops == u32::MAX",
+        }],
+    ),
 ];
