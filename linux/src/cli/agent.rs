@@ -1,4 +1,4 @@
-//! `lifesign agent`, `replica`, `stop-unit`, `in-turn` and `run-as`: what the daemon's executor runs.
+//! `lifesign agent`, `replica`, `stop-unit`, `in-turn` and `run-as`: what the executor runs.
 
 use std::env;
 use std::process::ExitCode;

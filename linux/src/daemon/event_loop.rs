@@ -300,7 +300,7 @@ impl Daemon {
         if now.has_reached((self.last_look + LOOK.scaled(1, 2)).next_tick(LOOK)) {
             self.last_look = now;
             self.look(now);
-            self.node.progress.look(&mut self.jobs, &self.node.settings, now);
+            self.node.journal.progress.look(&mut self.jobs, &self.node.settings, now);
         }
         self.companions.clients.handle_timeout(&mut self.node, &mut self.jobs, now);
         self.companions.connections.handle_timeout(answering, &mut self.node, &mut self.jobs, now);

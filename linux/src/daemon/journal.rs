@@ -12,6 +12,7 @@ use std::fmt;
 use lifesign_core::time::{Duration, Instant};
 
 use super::alert::Alert;
+use super::progress::Progress;
 use crate::control::notice::Notice;
 use crate::system::clock;
 use crate::system::log::{Level, Logger, WallTime};
@@ -26,6 +27,7 @@ const MINUTE: Duration = Duration::from_millis(60_000);
 /// The journal of a node.
 #[derive(Debug)]
 pub(super) struct Journal {
+    pub(super) progress: Progress,
     logger: Logger,
     /// The names of the node and its cluster, which stand in every notice.
     origin: (String, String),
@@ -74,8 +76,9 @@ impl Raised {
 
 impl Journal {
     /// Returns the empty journal of `node` in `cluster`.
-    pub(super) const fn new(logger: Logger, node: String, cluster: String) -> Self {
+    pub(super) fn new(logger: Logger, node: String, cluster: String) -> Self {
         Self {
+            progress: Progress::default(),
             logger,
             origin: (node, cluster),
             decisions: VecDeque::new(),

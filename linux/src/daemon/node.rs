@@ -9,7 +9,6 @@ use lifesign_node::witness_keys::WitnessKeys;
 
 use super::alert::Alert;
 use super::journal::Journal;
-use super::progress::Progress;
 use crate::settings::Settings;
 use crate::state::recording::Recorded;
 use crate::system::realtime::Obtained;
@@ -24,7 +23,6 @@ pub(super) struct Node {
     pub(super) core: Box<lifesign_node::Node<Recorded>>,
     pub(super) witness_keys: WitnessKeys,
     pub(super) journal: Journal,
-    pub(super) progress: Progress,
     /// When the daemon has started.
     pub(super) started: Instant,
     /// When this turn has begun.

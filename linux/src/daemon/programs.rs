@@ -66,7 +66,7 @@ impl Daemon {
                 (Job::WriteFile, Reply::Worked { part, .. }) => self.handle_file_written(&part),
                 (Job::LookUp, Reply::Worked { part, .. }) => self.handle_looked_up(&part),
                 (Job::Progress(group), Reply::Worked { part, .. }) => {
-                    node.progress.handle_read(group, &part);
+                    node.journal.progress.handle_read(group, &part);
                 }
                 (Job::Node(id, _), Reply::Worked { part, .. }) => {
                     let (is_good, said) = read_answer(&part);

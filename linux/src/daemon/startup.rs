@@ -25,7 +25,6 @@ use super::options::{Options, StartError, choose_node, failed, failed_call, load
 use super::outset::{Outset, recall};
 use super::overview::Elsewhere;
 use super::processes::{Processes, Sockets, clean_up, start_supervisor};
-use super::progress::Progress;
 use super::reachability::Reachability;
 use super::single_instance::SingleInstance;
 use super::texts::Texts;
@@ -155,7 +154,6 @@ fn prepare(
         engine
     });
     let scheduling = enter_real_time(core.engine(), &executor.logger);
-    let wake_ups = WakeUps::new(signals).map_err(failed_call("wait for events"))?;
     let journal = Journal::new(executor.logger, settings.name_of(me), settings.cluster.clone());
     let mut daemon = Daemon {
         jobs,
@@ -168,18 +166,8 @@ fn prepare(
         reachability,
         operators: Operators::new(control, &settings),
         companions,
-        node: Node {
-            journal,
-            progress: Progress::default(),
-            settings,
-            id: me,
-            core,
-            witness_keys,
-            started: now,
-            now,
-            scheduling,
-        },
-        wake_ups,
+        node: Node { journal, settings, id: me, core, witness_keys, started: now, now, scheduling },
+        wake_ups: WakeUps::new(signals).map_err(failed_call("wait for events"))?,
         reload: Reload::new(options.clone(), file),
         instance,
         last_look: Instant::ZERO,

@@ -180,7 +180,8 @@ pub(super) fn service_states(id: GroupId, node: &Node) -> Vec<String> {
         _ => "stopped".to_owned(),
     });
     let replica = group.replica().map(|replica| replica.role(state.role()).word().to_owned());
-    let progress = node.progress.line(id).map(|line| format!(" ({line})")).unwrap_or_default();
+    let progress =
+        node.journal.progress.line(id).map(|line| format!(" ({line})")).unwrap_or_default();
     let replica = replica.map(|role| role + &progress);
     replica.clone().into_iter().chain(words.skip(usize::from(replica.is_some()))).collect()
 }

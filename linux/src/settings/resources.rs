@@ -35,17 +35,16 @@ pub(super) struct Basis<'b> {
 /// Reads the groups.
 pub(super) fn read(
     top: &mut Table<'_>,
-    basis: &Basis<'_>,
+    &Basis { cluster, members, base, timing, watchdog }: &Basis<'_>,
     networks: &mut [Network],
     mistakes: &mut Mistakes,
 ) -> Vec<Group> {
-    let Basis { cluster, members, base, timing, watchdog } = *basis;
     let (mut names, mut taken, mut instances) = (Names::new("group"), Vec::new(), Vec::new());
     let (mut groups, mut places, mut macs) = (Vec::new(), Vec::new(), Vec::new());
     let mut routing = routing::Reader::for_any_machine();
     for mut table in group_tables(top, mistakes) {
         let name = names.read(&mut table, mistakes);
-        let guard = table.parsed("guard", mistakes, guard_of).map(Spanned::into_inner);
+        let guard = table.parsed("guard", mistakes, guard_of);
         let has_address = table.value("addresses").is_some_and(|value| !is_empty(value));
         let addresses = read_addresses(&mut table, members, &mut taken, mistakes);
         let callers = Callers::read(&mut table, &addresses, mistakes);
@@ -59,7 +58,7 @@ pub(super) fn read(
         let moves = read_moves(&mut table, &place, prefer.len(), mistakes);
         let services = service::read(&mut table, &name, members, &mut instances, mistakes);
         replica::check_group(&table, &services, place.follows(), (members, &prefer), mistakes);
-        let guard = guard.unwrap_or_else(|| default_guard(&services));
+        let guard = guard.map_or_else(|| default_guard(&services), Spanned::into_inner);
         let ready = ready::read(&mut table, place.follows(), members, mistakes);
         own::check(&services, &addresses, members, &prefer, mistakes);
         check_content(&table, guard, has_address, table.has("service"), mistakes);
