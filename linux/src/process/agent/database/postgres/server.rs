@@ -48,9 +48,7 @@ pub(super) fn demote(instance: &Instance, request: &Request) -> Result<()> {
     if instance.data.join("backup_label").exists() {
         data::renew_identity(instance)?;
     }
-    launch(instance, Mode::Closed)?;
-    // The address goes next. A client whose connection has not been accepted yet would never hear.
-    await_ready(instance, request.deadline(30)).map(drop)
+    launch(instance, Mode::Closed)
 }
 
 /// Ends a standby, with time for a clean shutdown.
