@@ -26,7 +26,8 @@ fn pair(has_agent: bool, body: impl FnOnce(&mut Trial, [&str; 2])) {
     let own = ["start", "stop", "monitor", "promote", "demote", "follow"];
     let own = own.map(|key| format!("{key} = ['DIRECTORY/resource.d/own/db']\n")).concat();
     let service = format!(
-        "[[group.service]]\nname = 'db'\npromotable = true\nmonitor_interval = '300ms'\n{}",
+        "[[group.service]]\nname = 'db'\npromotable = true\nmonitor_interval = '300ms'\n\
+         caught_up = ['/bin/true']\n{}",
         if has_agent { "agent = 'ocf:own:db'\n" } else { &own }
     );
     let setup = Setup::pair().with_guard("stop").with_longest_promise("10s");

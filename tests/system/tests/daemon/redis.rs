@@ -60,6 +60,24 @@ fn await_good(trial: &Trial) {
     trial.await_that("both are good", |trial| SERVERS.iter().all(|name| trial.is_good(name)));
 }
 
+/// Waits until both servers say this of a failover to `name`.
+fn await_failover(trial: &Trial, name: &str, verdict: &str) {
+    for server in SERVERS {
+        trial.await_that(verdict, |trial| {
+            let status = trial.status(server);
+            let mut replicas = status["overview"]["replicas"].as_array().into_iter().flatten();
+            replicas.any(|it| it["node"] == name && it["failover"] == verdict)
+        });
+    }
+}
+
+/// Returns how often alpha has stored its score.
+fn marks(trial: &Trial) -> usize {
+    let files = fs::read_dir(path(trial, "alpha", "data/appendonlydir")).unwrap().flatten();
+    let texts = files.filter_map(|file| fs::read_to_string(file.path()).ok());
+    texts.map(|text| text.matches("lifesign_").count()).sum()
+}
+
 fn signal_redis(trial: &mut Trial, name: &str, signal: Signal) {
     for id in trial.cluster_mut().lab_mut().machine(name).process_ids().unwrap() {
         if fs::read_to_string(format!("/proc/{id}/comm")).is_ok_and(|it| it == "redis-server\n") {
@@ -90,7 +108,7 @@ fn keys_outlast_a_move_a_hang_and_a_crash() {
         signal_redis(trial, "alpha", Signal::SIGSTOP);
         trial.await_holder("beta");
         assert_eq!(count(trial), "4");
-        await_good(trial);
+        await_failover(trial, "alpha", "loses-recent");
         let mut files = fs::read_dir(path(trial, "alpha", "data")).unwrap().flatten();
         assert!(files.any(|it| it.file_name().to_string_lossy().starts_with("dump.rdb.aside-")));
         trial.crash("beta");
@@ -114,7 +132,9 @@ fn a_replica_that_is_cut_off_is_never_good_and_never_promoted() {
 
         cut_replication(trial);
         assert_eq!(count(trial), "3");
-        trial.await_that("it is dropped", |trial| trial.has_alert("beta", "stale"));
+        let before = marks(trial);
+        await_failover(trial, "beta", "refused");
+        trial.await_that("alpha has saved that it is ahead", |trial| marks(trial) > before);
         trial.crash("alpha");
         trial.run_on("beta", "nft delete table ip cut");
         trial.await_that("it waits", |trial| trial.ask("beta", &["why"]).contains("--lose-data"));
@@ -130,13 +150,16 @@ fn a_primary_that_comes_back_empty_wipes_nothing() {
         trial.start_all();
         await_good(trial);
         trial.stop("beta");
+        trial.await_that("it is dropped", |trial| trial.has_alert("alpha", "beta is absent"));
         trial.crash("alpha");
         fs::remove_dir_all(path(trial, "alpha", "data")).unwrap();
         fs::create_dir(path(trial, "alpha", "data")).unwrap();
         trial.repair("alpha");
         trial.await_running("alpha");
         trial.start_again("beta");
-        await_good(trial);
+        trial
+            .await_that("it gives way", |trial| trial.has_alert("alpha", "is behind that on beta"));
+        trial.order("beta", &["takeover", "www", "--lose-data"]);
         assert_eq!(count(trial), "2");
     });
 }
@@ -147,7 +170,6 @@ fn unrelated_keys_are_left_alone() {
         trial.start_all();
         trial.await_that("it waits", |trial| trial.ask("alpha", &["why"]).contains("unrelated"));
         trial.order("alpha", &["takeover", "www", "--lose-data"]);
-        trial.order("beta", &["standby", "www", "--lose-data"]);
         trial.await_that("it refuses", |trial| trial.has_alert("beta", "keys here are unrelated"));
         assert_eq!(count(trial), "2");
         assert_eq!(ask(trial, "10.77.0.2", "get n"), "7");

@@ -39,7 +39,7 @@ pub(super) fn run(operation: Operation, request: &Request) -> Result<Reply, Erro
         Operation::CaughtUp => return caught_up(&mut local()?, request),
         Operation::WaitFor => return Ok(Reply::code(ocf::UNIMPLEMENTED)),
         Operation::Start => server::start(&config, request)?,
-        Operation::Stop => server::stop(&config, request),
+        Operation::Stop => server::stop(&config, request.deadline(75)),
         Operation::Promote => promote(&config, &mut local()?)?,
         Operation::Demote => demote(&config, request),
         Operation::Follow => follow::follow(&config, request)?,
@@ -50,12 +50,24 @@ pub(super) fn run(operation: Operation, request: &Request) -> Result<Reply, Erro
 fn monitor(config: &Config, client: Result<Client, Error>) -> Reply {
     match client.and_then(|mut client| client.info()) {
         Ok(info) if info.text("role") == "slave" => Reply::DONE,
-        Ok(_) => Reply::code(ocf::PROMOTED),
+        Ok(info) => {
+            if !info.are_replicas_heard() {
+                let _next_time = store_score(config);
+            }
+            Reply::code(ocf::PROMOTED)
+        }
         Err(error) if error.is_nobody_there() && server::processes(config).is_empty() => {
             Reply::code(ocf::NOT_RUNNING)
         }
         Err(error) => Reply { code: ocf::FAILED_PROMOTED, text: error.to_string() },
     }
+}
+
+/// Lets a primary that goes on alone show after a restart that it is ahead.
+fn store_score(config: &Config) -> Result<(), Error> {
+    let mut client = Client::local(config, Instant::now() + CONFIRMATION / 2)?;
+    let state = State::ask(&mut client)?;
+    if state.is_marked() { state.mark(&mut client) } else { Ok(()) }
 }
 
 fn promote(config: &Config, client: &mut Client) -> Result<(), Error> {
@@ -67,8 +79,8 @@ fn promote(config: &Config, client: &mut Client) -> Result<(), Error> {
 
 /// Its replicas stay connected, and get what is still on its way.
 fn demote(config: &Config, request: &Request) {
-    if Client::local(config, request.deadline(70)).and_then(|mut it| it.detach()).is_err() {
-        server::stop(config, request);
+    if Client::local(config, request.deadline(50)).and_then(|mut it| it.detach()).is_err() {
+        server::stop(config, request.deadline(50));
     }
 }
 

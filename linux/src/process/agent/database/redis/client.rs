@@ -105,6 +105,12 @@ impl Info {
         self.0.lines().any(|line| line.starts_with("db") && line.contains(":keys="))
     }
 
+    /// Returns whether there are replicas, and all have been heard of in the last two seconds.
+    pub(super) fn are_replicas_heard(&self) -> bool {
+        let mut lags = self.0.lines().filter_map(|line| line.split_once(",lag="));
+        self.is("connected_slaves") && lags.all(|(_, lag)| ["0", "1"].contains(&lag))
+    }
+
     /// Returns the major and the minor version.
     pub(super) fn version(&self) -> [u32; 2] {
         let mut parts = self.text("redis_version").split('.');

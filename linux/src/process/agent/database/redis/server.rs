@@ -97,9 +97,9 @@ pub(super) fn configure(config: &Config, client: &mut Client) -> Result<(), Erro
     client.set("repl-backlog-ttl", "0")
 }
 
-/// Lets Redis save and end, and kills it if the limit does not allow that.
-pub(super) fn stop(config: &Config, request: &Request) {
-    let (running, deadline) = (processes(config), request.deadline(80));
+/// Lets Redis save and end, and kills it at the `deadline`.
+pub(super) fn stop(config: &Config, deadline: Instant) {
+    let running = processes(config);
     // A signal makes it wait for replicas that lag, and a command needs the right password.
     let _no_answer =
         Client::local(config, deadline).and_then(|mut it| it.call(&["SHUTDOWN", "NOW"]));
