@@ -93,7 +93,7 @@ const DRBD: Description = Description {
     parameters: &[("resource", Form::Name), ("aside", Form::Path)],
     required: &[("resource", "r0")],
     is_synchronous: true,
-    limits_ms: [60_000, 3000, 20_000, 2000],
+    limits_ms: [60_000, 5000, 20_000, 2000],
 };
 
 impl Database {

@@ -112,16 +112,27 @@ fn promote(resource: &Resource<'_>, status: &Status, request: &Request) -> Resul
     }
     options::check_file(resource.name, request)?;
     resource.disconnect()?;
-    resource.keep(Note::Id, &copy_id(resource, &resource.status()?)?)?;
+    let status = resource.status()?;
+    resource.keep(Note::Id, &copy_id(resource, &status)?)?;
     resource.keep(Note::Origin, &backing::origin(resource)?)?;
-    // DRBD cannot know that the peer has nothing newer. lifesign does.
-    resource.admin(&["primary", "--force"]).map(drop)
+    if status.disk != Disk::Sound {
+        return resource.admin(&["primary", "--force"]).map(drop);
+    }
+    // lifesign knows that the peer has nothing newer. With `--force`, a disk that was alone before
+    // would forget which generation the peer has, and later see a split brain.
+    resource.set_fencing("dont-care")?;
+    let promoted = resource.admin(&["primary"]);
+    promoted.and(resource.set_fencing(options::FENCING))
 }
 
 fn wait_for(resource: &Resource<'_>, status: &Status, request: &Request) -> Result<(), Error> {
     let waiting = &Path::new("/run").join(format!("lifesign-drbd-{}.waiting", resource.name));
     if !request.replicas()?.is_empty() {
-        options::check_kernel(resource.name)?;
+        match options::check_kernel(resource.name) {
+            // A promotion was interrupted.
+            Err(Error::NoFencing) => resource.set_fencing(options::FENCING)?,
+            checked => checked?,
+        }
         return fs::write(waiting, "").map_err(Error::file(waiting));
     }
     // A peer that is dropped may still count as connected. One that is on its way back stays.

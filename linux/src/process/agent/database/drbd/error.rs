@@ -62,8 +62,8 @@ impl fmt::Display for Error {
             Self::Inconsistent => out.write_str("the disk is inconsistent until its resync ends"),
             Self::Behind(kib) => write!(out, "it is {kib} KiB behind"),
             Self::Unrelated => out.write_str(
-                "the data here is unrelated to the primary's; to drop it, take DRBD down, run \
-                 `wipefs -a` on its disk, and `drbdadm create-md`",
+                "the data here is unrelated to the primary's; to drop it, stop lifesign and DRBD, \
+                 run `wipefs -a` on its disk, and `drbdadm create-md`",
             ),
             Self::Refused => out.write_str(
                 "DRBD refuses its peer: unrelated data, a smaller disk or other options; see `dmesg`",

@@ -5,6 +5,7 @@ use std::path::Path;
 use super::resource::{Resource, run};
 use super::{Error, Request, status};
 
+pub(super) const FENCING: &str = "resource-and-stonith";
 const ENABLED: &str = "/etc/systemd/system/multi-user.target.wants/drbd.service";
 /// Options with their only safe value, which is DRBD's default. A handler has none.
 const DEFAULTS: [(&str, &str); 10] = [
@@ -40,11 +41,13 @@ fn check(text: &str) -> Result<(), Error> {
         })
     };
     let differs = |name, safe: &str| values(name).any(|value| !value.eq_ignore_ascii_case(safe));
-    if values("fencing").next().is_none() || differs("fencing", "resource-and-stonith") {
+    if let Some((name, _)) = DEFAULTS.into_iter().find(|(name, safe)| differs(name, safe)) {
+        return Err(Error::Unsafe(name));
+    }
+    if values("fencing").next().is_none() || differs("fencing", FENCING) {
         return Err(Error::NoFencing);
     }
-    let wrong = DEFAULTS.into_iter().find(|(name, safe)| differs(name, safe));
-    wrong.map_or(Ok(()), |(name, _)| Err(Error::Unsafe(name)))
+    Ok(())
 }
 
 pub(super) fn advice(name: &str, request: &Request) -> Vec<String> {

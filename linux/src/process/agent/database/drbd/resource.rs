@@ -94,6 +94,11 @@ impl<'r> Resource<'r> {
         Ok(())
     }
 
+    pub(super) fn set_fencing(&self, policy: &str) -> Result<(), Error> {
+        let option = format!("--fencing={policy}");
+        run("drbdsetup", &["disk-options", &self.minor.to_string(), &option]).map(drop)
+    }
+
     pub(super) fn generation(&self) -> Result<Generation, Error> {
         let text = run("drbdsetup", &["get-gi", &self.minor.to_string()])?;
         // The lowest bit is the role.
