@@ -64,7 +64,8 @@ fn await_good(trial: &Trial) {
 fn await_failover(trial: &Trial, name: &str, verdict: &str) {
     for server in SERVERS {
         trial.await_that(verdict, |trial| {
-            let status = trial.status(server);
+            let said = trial.ask(server, &["status", "--json"]);
+            let status: serde_json::Value = serde_json::from_str(&said).unwrap_or_default();
             let mut replicas = status["overview"]["replicas"].as_array().into_iter().flatten();
             replicas.any(|it| it["node"] == name && it["failover"] == verdict)
         });
@@ -139,7 +140,8 @@ fn a_replica_that_is_cut_off_is_never_good_and_never_promoted() {
         trial.run_on("beta", "nft delete table ip cut");
         trial.await_that("it waits", |trial| trial.ask("beta", &["why"]).contains("--lose-data"));
         trial.repair("alpha");
-        await_good(trial);
+        trial.await_holder("alpha");
+        await_failover(trial, "beta", "loses-recent");
         assert_eq!(count(trial), "4");
     });
 }
@@ -157,8 +159,10 @@ fn a_primary_that_comes_back_empty_wipes_nothing() {
         trial.repair("alpha");
         trial.await_running("alpha");
         trial.start_again("beta");
-        trial
-            .await_that("it gives way", |trial| trial.has_alert("alpha", "is behind that on beta"));
+        trial.await_that("it gives way", |trial| {
+            trial.status("alpha").to_string().contains("is behind that on beta")
+        });
+        trial.await_that("it waits", |trial| trial.has_alert("beta", "here is stale"));
         trial.order("beta", &["takeover", "www", "--lose-data"]);
         assert_eq!(count(trial), "2");
     });
@@ -168,7 +172,7 @@ fn a_primary_that_comes_back_empty_wipes_nothing() {
 fn unrelated_keys_are_left_alone() {
     installed([ONE, "redis-cli set n 7"], |trial| {
         trial.start_all();
-        trial.await_that("it waits", |trial| trial.ask("alpha", &["why"]).contains("unrelated"));
+        trial.await_that("it waits", |trial| trial.has_alert("alpha", "unrelated databases"));
         trial.order("alpha", &["takeover", "www", "--lose-data"]);
         trial.await_that("it refuses", |trial| trial.has_alert("beta", "keys here are unrelated"));
         assert_eq!(count(trial), "2");
