@@ -66,7 +66,7 @@ impl fmt::Display for Error {
                  run `wipefs -a` on its disk, and `drbdadm create-md`",
             ),
             Self::Refused => out.write_str(
-                "DRBD refuses its peer: unrelated data, a smaller disk or other options; see `dmesg`",
+                "DRBD refuses its peer: unrelated data, a smaller disk, other options? See `dmesg`",
             ),
             Self::Unreachable => {
                 out.write_str("DRBD does not connect to the primary; is its port open? See `dmesg`")
