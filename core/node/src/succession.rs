@@ -32,9 +32,12 @@ pub(crate) fn right(own: &Report, peers: &[Peer<'_>], is_synchronous: bool) -> R
     let (mark, source) = own.stamp.unwrap_or_default();
     let is_founding = |it: &Report| it.stamp.unwrap_or_default().1 == Source::Founding;
     let is_founded = !is_founding(own) || reports().any(|(_, it)| !is_founding(it));
+    let all = reports().map(|(_, it)| it).chain([own]);
+    let best_stale = all.filter(|it| !it.reaches(floor)).filter_map(Report::score).max();
     // Of asynchronous replicas that have all lost something, the best is as good as promised.
     let is_eligible = |it: &Report| {
-        let is_void = is_synchronous && it.data.is_some_and(|data| !data.is_intact);
+        let is_void = it.data.is_some_and(|data| !data.is_intact)
+            && (is_synchronous || it.score() < best_stale);
         it.reaches(floor) && !(is_founded && (is_founding(it) || is_void))
     };
     let servers = |is_meant: &dyn Fn(&Peer<'_>) -> bool| -> NodeSet {

@@ -419,8 +419,8 @@ pub(super) struct MoveArgs {
     pub(super) at: ControlArgs,
     /// Name of the group [default: all groups]
     pub(super) group: Option<String>,
-    /// Give up acknowledged writes: `takeover` promotes a stale replica, and `standby` then lets the
-    /// one that was passed over be overwritten
+    /// Give up acknowledged writes: `takeover` promotes a stale replica, and `standby` then lets
+    /// the one that was passed over be overwritten
     #[arg(long, requires = "group")]
     pub(super) lose_data: bool,
 }

@@ -193,6 +193,9 @@ fn an_empty_primary_does_not_overwrite_a_stale_replica() {
         world.hosts[0].database.wipe();
         world.hosts[0].repair(0);
         expect(world, None);
+        for host in &world.hosts[..2] {
+            assert_eq!(host.node().unwrap().bar(DB), Some(Bar::Stale(NodeSet::EMPTY)));
+        }
     }
 }
 

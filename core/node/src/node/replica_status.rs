@@ -21,6 +21,15 @@ impl<E: Driven> Node<E> {
         report.followers.iter().find(|it| it.rank == rank).map(|it| it.progress)
     }
 
+    /// Returns whether the replica of a server has just been told to follow.
+    #[must_use]
+    pub fn is_joining(&self, id: GroupId, server: NodeId) -> bool {
+        let own = self.replica(id).filter(|_| server == self.me() && !self.is_stamping(id));
+        let is_busy = own.is_some_and(|(it, _)| it.is_busy() && !it.is_failing());
+        (is_busy && self.bar(id).is_some())
+            || self.progress(id, server).is_some_and(|it| it.state == State::Joining)
+    }
+
     /// Returns why the replica of a group is not promoted here although it runs.
     #[must_use]
     pub fn bar(&self, id: GroupId) -> Option<Bar> {

@@ -136,9 +136,9 @@ pub(super) fn news(news: &News, node: &Node) -> Option<String> {
     })
 }
 
-/// Returns the replicas of all groups that have a floor.
+/// Returns the replicas of all groups.
 pub(in crate::daemon) fn reports(node: &Node) -> Vec<ReplicaReport> {
-    let groups = node.settings.groups().filter(|(id, _)| node.engine().floor(*id).is_some());
+    let groups = node.settings.groups().filter(|(_, group)| group.promotable().is_some());
     groups
         .flat_map(|(id, group)| group.prefer.iter().map(move |it| report(id, *it, node)))
         .collect()
@@ -163,7 +163,7 @@ fn report(id: GroupId, server: NodeId, node: &Node) -> ReplicaReport {
         node: node.settings.name_of(server),
         role: role.map_or("absent", ReplicaRole::word).to_owned(),
         promoted: matches!(role, Some(ReplicaRole::Promoted(_))),
-        joining: progress.is_some_and(|progress| progress.state == State::Joining),
+        joining: node.core.is_joining(id, server),
         lag_ms: progress.and_then(|progress| progress.lag).map(|lag| lag.as_millis()),
         failover: holder.filter(|holder| *holder != server).map(|_| failover),
     }
