@@ -102,7 +102,7 @@ impl<
                 (Write::Wait(wait), _) => store.write(&[Value::Wait(wait)], erase),
             };
             self.handle_saved(saved.is_ok(), now);
-            if saved.is_ok() && matches!(write, Write::Offer(_)) {
+            if let (Ok(()), Write::Offer(_)) = (saved, write) {
                 self.load_floors(store);
             }
         }
