@@ -8,7 +8,7 @@ use lifesign_system_tests::trial::{self, Setup, Trial, WITNESS};
 use lifesign_tests::needs;
 use serde_json::Value;
 
-use super::promoted::{PAGE, crash, read, service_of_page};
+use super::promoted::{PAGE, crash, read, replicas, service_of_page};
 use super::recipes::blocks;
 use crate::PROGRAM;
 
@@ -38,7 +38,7 @@ fn catch_up(trial: &Trial, name: &str, score: u64) {
 
 /// Returns what `name` says of the replica on beta.
 fn of_beta(trial: &Trial, name: &str) -> Value {
-    trial.status(name)["overview"]["replicas"][1].clone()
+    replicas(trial, name)[1].clone()
 }
 
 fn await_why(trial: &Trial, name: &str, part: &str) {
@@ -63,7 +63,7 @@ fn play(trial: &Trial, block: &str) {
 fn a_stale_replica_waits_until_a_person_gives_the_data_up() {
     pair("", |trial| {
         let floors = |trial: &Trial| {
-            let files = fs::read_dir(trial.cluster().directory().join(WITNESS)).unwrap();
+            let files = fs::read_dir(trial.cluster().directory()).unwrap();
             let mut paths = files.map(|file| file.unwrap().path());
             fs::read(paths.find(|path| path.extension().is_some_and(|it| it == "floors"))?).ok()
         };

@@ -4,6 +4,7 @@ use std::fs;
 
 use lifesign_system_tests::trial::{self, Setup, Trial};
 use lifesign_tests::needs;
+use serde_json::Value;
 
 use crate::PROGRAM;
 
@@ -12,6 +13,12 @@ const SERVERS: [&str; 3] = ["alpha", "beta", "gamma"];
 
 pub(super) fn read(trial: &Trial, name: &str) -> String {
     fs::read_to_string(trial.cluster().directory().join(name)).unwrap_or_default()
+}
+
+/// Returns what `name` says of all replicas.
+pub(super) fn replicas(trial: &Trial, name: &str) -> Value {
+    let status = serde_json::from_str::<Value>(&trial.ask(name, &["status", "--json"]));
+    status.unwrap_or_default()["overview"]["replicas"].clone()
 }
 
 /// Returns the service with commands that the page prints, with shorter limits.
@@ -43,9 +50,9 @@ fn await_followed(trial: &Trial) -> String {
         SERVERS.iter().all(|name| {
             let [role, follows] =
                 ["role", "follows"].map(|it| read(trial, &format!("{name}.{it}")));
-            let shown = trial.status(name)["overview"]["replicas"].to_string();
+            let shown = || replicas(trial, name).to_string();
             let is_right = if *name == holder { role == "8\n" } else { follows == holder };
-            is_right && trial.is_complete(name) && shown.matches("loses-recent").count() == 2
+            is_right && trial.is_complete(name) && shown().matches("loses-recent").count() == 2
         })
     });
     holder
@@ -167,6 +174,7 @@ fn redis_keeps_its_keys_through_a_move_and_a_crash() {
         assert_eq!(count(trial), "2\n");
         await_said(trial, first, "redis-cli get n", "2\n");
         assert!(trial.said_on(first, "redis-cli incr n").starts_with("READONLY"));
+        trial.await_that("the follow has ended", |trial| trial.is_good(first));
         trial.crash(second);
         trial.await_holder(first);
         assert_eq!(count(trial), "3\n");
@@ -188,6 +196,7 @@ fn a_firewall_knows_the_connections_of_the_one_before_it() {
         let foreign = format!("conntrackd -C {place}/of-{second}/config -e");
         await_said(trial, second, &foreign, "sport=4711");
         assert!(!trial.run_on(second, "conntrack -L").contains("sport=4711 "));
+        trial.await_that("the follow has ended", |trial| trial.is_good(second));
         trial.crash(first);
         trial.await_holder(second);
         assert!(trial.run_on(second, "conntrack -L").contains("sport=4711 "));
