@@ -337,7 +337,7 @@ impl Primary {
                 self.is_doubted |= !is_well;
             }
             Question::CaughtUp(ticket) => {
-                self.handle_caught_up((ticket, began), outcome, config, now)
+                self.handle_caught_up((ticket, began), outcome, config, now);
             }
         }
     }

@@ -13,7 +13,7 @@ impl Daemon {
         if let Some(text) = wording::news(&news, &self.node) {
             match news {
                 News::LossAccepted(group) => {
-                    self.node.alert_event(Alert::LossAccepted(group), text)
+                    self.node.alert_event(Alert::LossAccepted(group), text);
                 }
                 _ => self.node.decided(text),
             }

@@ -122,7 +122,8 @@ fn promote(resource: &Resource<'_>, status: &Status, request: &Request) -> Resul
     // would forget which generation the peer has, and later see a split brain.
     resource.set_fencing("dont-care")?;
     let promoted = resource.admin(&["primary"]);
-    promoted.and(resource.set_fencing(options::FENCING))
+    let restored = resource.set_fencing(options::FENCING);
+    promoted.and(restored)
 }
 
 fn wait_for(resource: &Resource<'_>, status: &Status, request: &Request) -> Result<(), Error> {
