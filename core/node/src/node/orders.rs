@@ -10,6 +10,7 @@ use super::Node;
 use crate::effect::News;
 use crate::engine::{Call, Driven};
 use crate::outlook;
+use crate::replica::Task;
 
 /// For how long a person's consent to a loss of data holds, beyond the wait for promises.
 const FORCE_LIMIT: Duration = Duration::from_millis(60_000);
@@ -116,12 +117,20 @@ impl<E: Driven> Node<E> {
         if let Some(holder) = outlook::holder(&self.engine, id).filter(|_| !is_electing) {
             return Err(Refusal::Held(holder));
         }
-        self.replica(id)
-            .and_then(|(it, config)| it.copy.data(&config))
-            .ok_or(Refusal::NoReplica)?;
+        let (replica, config) = self.replica(id).ok_or(Refusal::NoReplica)?;
+        let is_unmeasured = replica.copy.data(&config).is_none();
+        // A follow ends with its holder, and the replica is then asked anew.
+        let will_answer =
+            replica.is_busy() && replica.failure.as_ref().is_none_or(|it| it.0 == Task::Follow);
+        if is_unmeasured && !will_answer {
+            return Err(Refusal::NoReplica);
+        }
         let promise = self.engine.config().timing.longest_promise;
         self.set_forced(id, Some(self.now + promise + FORCE_LIMIT));
-        self.order_takeover(Some(id), now).inspect_err(|_| self.set_forced(id, None))
+        match self.order_takeover(Some(id), now) {
+            Err(Refusal::Obstacle(_)) if is_unmeasured => Ok(true),
+            result => result.inspect_err(|_| self.set_forced(id, None)),
+        }
     }
 
     /// Lets the replica of a group follow although it has writes that were given up.

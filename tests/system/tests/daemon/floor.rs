@@ -41,6 +41,13 @@ fn of_beta(trial: &Trial, name: &str) -> Value {
     replicas(trial, name)[1].clone()
 }
 
+/// Returns what the quorum server has saved.
+pub(super) fn floors(trial: &Trial) -> Option<Vec<u8>> {
+    let files = fs::read_dir(trial.cluster().directory()).unwrap();
+    let mut paths = files.map(|file| file.unwrap().path());
+    fs::read(paths.find(|path| path.extension().is_some_and(|it| it == "floors"))?).ok()
+}
+
 fn await_why(trial: &Trial, name: &str, part: &str) {
     trial.await_that(part, |trial| {
         trial
@@ -62,11 +69,6 @@ fn play(trial: &Trial, block: &str) {
 #[test]
 fn a_stale_replica_waits_until_a_person_gives_the_data_up() {
     pair("", |trial| {
-        let floors = |trial: &Trial| {
-            let files = fs::read_dir(trial.cluster().directory()).unwrap();
-            let mut paths = files.map(|file| file.unwrap().path());
-            fs::read(paths.find(|path| path.extension().is_some_and(|it| it == "floors"))?).ok()
-        };
         let before = floors(trial);
         crash(trial, "beta");
         trial.await_that("the floor is raised", |trial| floors(trial) != before);
@@ -145,5 +147,18 @@ fn a_group_returns_whose_other_service_fails_after_the_promotion() {
         let _failed = trial.ask("beta", &["takeover", "www"]);
         assert!(trial.cluster().journal("beta").contains("promotes www/db"));
         trial.await_holder("alpha");
+    });
+}
+
+#[test]
+fn data_can_be_given_up_while_a_follow_is_being_ended() {
+    pair("", |trial| {
+        trial.write("copying", "");
+        trial.write("beta.role", "7\n");
+        trial.await_that("beta copies", |trial| read(trial, "copying") == "beta\n");
+        trial.stop("alpha");
+        trial.await_that("nobody holds", |it| it.status("beta")["groups"][0]["holder"].is_null());
+        trial.order("beta", &["takeover", "www", "--lose-data"]);
+        assert_eq!(read(trial, "beta.role"), "8\n");
     });
 }

@@ -8,6 +8,7 @@ use lifesign_tests::needs;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
+use super::floor::floors;
 use crate::PROGRAM;
 
 const PAGE: &str = include_str!("../../../../linux/docs/redis.md");
@@ -151,17 +152,16 @@ fn a_primary_that_comes_back_empty_wipes_nothing() {
     installed([ONE, ""], |trial| {
         trial.start_all();
         await_good(trial);
+        let before = floors(trial);
         trial.stop("beta");
-        trial.await_that("it is dropped", |trial| trial.has_alert("alpha", "beta is absent"));
+        trial.await_that("it is dropped", |trial| floors(trial) != before);
         trial.crash("alpha");
         fs::remove_dir_all(path(trial, "alpha", "data")).unwrap();
         fs::create_dir(path(trial, "alpha", "data")).unwrap();
         trial.repair("alpha");
         trial.await_running("alpha");
         trial.start_again("beta");
-        trial.await_that("it gives way", |trial| {
-            trial.status("alpha").to_string().contains("is behind that on beta")
-        });
+        trial.await_that("it gives way", |trial| trial.has_alert("alpha", "--lose-data"));
         trial.await_that("it waits", |trial| trial.has_alert("beta", "here is stale"));
         trial.order("beta", &["takeover", "www", "--lose-data"]);
         assert_eq!(count(trial), "2");
