@@ -93,7 +93,7 @@ mod tests {
     fn a_negative_or_deleted_promotion_score_is_a_veto() {
         let folder = Folder::new("veto");
         install(&folder.path, "alpha").unwrap();
-        let run = |node: &str, line: &str| {
+        let call = |node: &str, line: &str| {
             // Another thread's child may still have the script open, which forbids to execute it.
             let mut shell = Command::new("/bin/sh");
             shell.current_dir(&folder.path).env("LIFESIGN_NODE", node);
@@ -110,10 +110,10 @@ mod tests {
             ("crm_attribute --name=master-db --update=-1", false),
             ("crm_attribute --promotion --update 7", true),
         ] {
-            run("alpha", line);
-            assert_eq!(run("alpha", "unless_vetoed true").status.success(), is_allowed, "{line}");
-            assert!(run("beta", "unless_vetoed true").status.success(), "{line}");
+            call("alpha", line);
+            assert_eq!(call("alpha", "unless_vetoed true").status.success(), is_allowed, "{line}");
+            assert!(call("beta", "unless_vetoed true").status.success(), "{line}");
         }
-        assert_eq!(run("alpha", "crm_master -G --quiet").stdout, b"7\n");
+        assert_eq!(call("alpha", "crm_master -G --quiet").stdout, b"7\n");
     }
 }

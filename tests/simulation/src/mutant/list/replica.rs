@@ -91,4 +91,13 @@ pub(super) const MUTANTS: &[Mutant] = &[
             replace: "it.stops == u32::MAX",
         }],
     ),
+    caught(
+        "veto-ignored",
+        "A replica is not promoted while its agent forbids that.",
+        &[Change {
+            file: "linux/src/process/agent/pacemaker.sh",
+            find: "case $score in -* | deleted)",
+            replace: "case $score in deleted)",
+        }],
+    ),
 ];
