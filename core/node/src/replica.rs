@@ -177,6 +177,9 @@ pub struct Replica {
     pub(crate) primary: Option<Primary>,
     /// Until when a person wants it promoted, whatever it lacks.
     pub(crate) forced: Option<Instant>,
+    /// Until when this server wants idle replicas to follow anew, and whether this one has done so.
+    pub(crate) proof_wanted: Option<Instant>,
+    has_proved: bool,
     /// What the others were told last, and when.
     pub(crate) reported: Option<(Report, Instant)>,
     /// When it is looked at next.
@@ -314,6 +317,15 @@ impl Replica {
         if !self.rests(token, now) {
             self.copy.followed = None;
         }
+    }
+
+    /// Has an idle replica follow anew, once for each request. Nothing else shows that it is
+    /// connected.
+    pub(crate) const fn prove(&mut self, is_wanted: bool, is_idle: bool) {
+        if is_wanted && is_idle && !self.has_proved {
+            (self.copy.followed, self.told) = (None, None);
+        }
+        self.has_proved = is_wanted && (self.has_proved || is_idle);
     }
 
     /// Returns whether it follows the promotion with this token.

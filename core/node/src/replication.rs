@@ -39,6 +39,8 @@ pub struct Report {
     pub(crate) ticket: Option<Ticket>,
     /// Whether a command has failed, or it waits for a person.
     pub(crate) is_failing: bool,
+    /// Whether a move is about to be ordered there, so that idle replicas should follow anew.
+    pub(crate) wants_proof: bool,
     pub(crate) primary: Option<PrimaryReport>,
 }
 
@@ -81,6 +83,8 @@ pub(crate) struct FollowerReport {
     pub(crate) ticket: Option<Ticket>,
     /// Whether the copy with that ticket gets the holder's mark as its stamp.
     pub(crate) is_granted: bool,
+    /// Whether its score stands still, and the holder cannot tell if anything is written.
+    pub(crate) is_idle: bool,
     pub(crate) progress: Progress,
 }
 

@@ -11,6 +11,7 @@ use lifesign_core::time::{Duration, Instant};
 use crate::control::client::{ask, ask_status, give_order};
 use crate::control::protocol::{Command, Order, Picture, Request, Response};
 use crate::control::report::overview::Overview;
+use crate::control::report::replication::Failover;
 use crate::control::report::{GroupReport, GroupRole, Report};
 use crate::system::clock;
 use crate::system::text::{span, unknown};
@@ -129,15 +130,22 @@ pub(crate) fn lose_data(control: &Path, group: &str, to: Move) -> Result<Outcome
     await_move(control, &before, (Some(group), to), (start, until))
 }
 
-/// Returns a report once no replica of `group` is just being taken in, as after each move.
+/// Returns a report once no replica of `group` is just being taken in, as after each move. Those
+/// whose lag is unknown are first asked to show that they are connected.
 fn report_after_joins(control: &Path, group: Option<&str>) -> Result<Report, String> {
-    let until = clock::now() + LIMIT.times(2);
+    let (until, mut has_asked) = (clock::now() + LIMIT.times(2), false);
     loop {
-        let (report, overview) = report_with_overview(control)?;
+        let (report, mut overview) = report_with_overview(control)?;
         demand_known(&report, group)?;
-        let mut replicas =
-            overview.replicas.iter().filter(|it| group.is_none_or(|name| it.group == name));
-        if !replicas.any(|it| it.joining) || clock::now().has_reached(until) {
+        overview.replicas.retain(|it| group.is_none_or(|name| it.group == name));
+        let is_first = !has_asked;
+        let unknown = overview.replicas.iter().filter(|it| it.failover == Some(Failover::Unknown));
+        for replica in unknown.filter(|_| is_first) {
+            order(control, Order::ProveReplicas { group: replica.group.clone() })?;
+            has_asked = true;
+        }
+        let waits = (is_first && has_asked) || overview.replicas.iter().any(|it| it.joining);
+        if !waits || clock::now().has_reached(until) {
             return Ok(report);
         }
         std::thread::sleep(std::time::Duration::from_micros(EACH.as_micros()));

@@ -150,6 +150,8 @@ pub(crate) enum Order {
     PromoteStale { group: String },
     /// Let the replica of a group follow, although it has writes that the holder lacks.
     DiscardData { group: String },
+    /// Have the replicas of a group show that they are connected, if their lag is unknown.
+    ProveReplicas { group: String },
 }
 
 /// What a daemon can be asked to do.

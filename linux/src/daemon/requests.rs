@@ -31,6 +31,7 @@ impl Daemon {
                 Order::Recover { gone, dry_run } => self.recover(&gone, dry_run),
                 Order::PromoteStale { group } => self.with_group(&group, Self::promote_stale),
                 Order::DiscardData { group } => self.with_group(&group, Self::discard_data),
+                Order::ProveReplicas { group } => self.with_group(&group, Self::prove_replicas),
             };
             self.operators.control.answer(connection, &response, now);
         }
@@ -156,6 +157,11 @@ impl Daemon {
             self.node.decided(self.view().takeover_text(Some(id)) + ", whatever data that loses");
         }
         self.answer_takeover(result, Some(id))
+    }
+
+    fn prove_replicas(&mut self, id: GroupId) -> Response {
+        self.node.core.order_proof(id, self.node.now);
+        Response::Accepted { wait_ms: 0 }
     }
 
     fn discard_data(&mut self, id: GroupId) -> Response {

@@ -9,16 +9,28 @@ use super::Node;
 use crate::alert::Alert;
 use crate::engine::Driven;
 use crate::outlook::holder;
-use crate::replication::{PrimaryReport, Progress, Report, State};
+use crate::replication::{FollowerReport, PrimaryReport, Progress, Report, State};
 use crate::succession::Bar;
 
 impl<E: Driven> Node<E> {
     /// Returns how the replica of a server keeps up, if the holder of its group says so.
     #[must_use]
     pub fn progress(&self, id: GroupId, server: NodeId) -> Option<Progress> {
+        self.follower(id, server).map(|it| it.progress)
+    }
+
+    pub(super) fn follower(&self, id: GroupId, server: NodeId) -> Option<FollowerReport> {
         let rank = self.group(id)?.config.nodes.iter().position(|it| *it == server)?;
-        let report = self.serving_report(id)?;
-        report.followers.iter().find(|it| it.rank == rank).map(|it| it.progress)
+        self.serving_report(id)?.followers.into_iter().find(|it| it.rank == rank)
+    }
+
+    /// Returns whether this server waits for the replica of `server` to follow anew.
+    pub(super) fn owes_proof(&self, id: GroupId, server: NodeId) -> bool {
+        let is_open = |it: FollowerReport| {
+            it.progress.state != State::Absent && (it.is_idle || !it.progress.is_current)
+        };
+        self.replica(id).is_some_and(|(it, _)| it.proof_wanted.is_some())
+            && self.follower(id, server).is_some_and(is_open)
     }
 
     /// Returns whether the replica of a server has just been told to follow.
@@ -27,6 +39,7 @@ impl<E: Driven> Node<E> {
         let own = self.replica(id).filter(|_| server == self.me() && !self.is_stamping(id));
         let is_busy = own.is_some_and(|(it, _)| it.is_busy() && !it.is_failing());
         (is_busy && self.bar(id).is_some())
+            || self.owes_proof(id, server)
             || self.progress(id, server).is_some_and(|it| it.state == State::Joining)
     }
 

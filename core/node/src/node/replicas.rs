@@ -86,6 +86,7 @@ impl<E: Driven> Node<E> {
             return;
         }
         self.heed_holder(id);
+        self.tend_proof(id);
         self.begin_task(id);
         self.lead(id);
         if self.group(id).is_some_and(|it| it.lifecycle.progress() == Progress::Acquiring) {
@@ -167,6 +168,19 @@ impl<E: Driven> Node<E> {
         }
     }
 
+    /// Answers and ends [requests for proof](Self::order_proof).
+    fn tend_proof(&mut self, id: GroupId) {
+        let (peers, now) = (self.peers(id), self.now);
+        let is_wanted = peers.iter().filter_map(Peer::fresh_report).any(|it| it.wants_proof);
+
+        let mut servers = peers.iter().map(|peer| peer.server).chain([self.me()]);
+        let is_open = servers.any(|server| self.owes_proof(id, server));
+        let is_idle = self.follower(id, self.me()).is_some_and(|it| it.is_idle);
+        let Some(replica) = self.replica_mut(id) else { return };
+        replica.proof_wanted.take_if(|until| !is_open || now.has_reached(*until));
+        replica.prove(is_wanted || replica.proof_wanted.is_some(), is_idle);
+    }
+
     /// Returns the other server that holds a group by its frames, and its token.
     fn other_holder(&self, id: GroupId) -> Option<(Token, NodeId)> {
         let wants = self.engine.member().peers.sessions().map(|it| (it.0, it.1.body.want(id)));
@@ -239,6 +253,7 @@ impl<E: Driven> Node<E> {
             data: replica.copy.data(&config).filter(|_| replica.obstacle().is_none()),
             ticket: replica.copy.ticket(&config, self.engine.member().sequence.boot()),
             is_failing: replica.is_failing() || self.is_overruled(id),
+            wants_proof: replica.proof_wanted.is_some(),
             primary: self.primary_report(id),
         })
     }

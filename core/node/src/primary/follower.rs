@@ -95,6 +95,8 @@ impl Follower {
                 || is_current && (config.is_synchronous || state != State::Behind),
         };
         let is_granted = self.stage == Stage::In;
-        FollowerReport { rank: peer.rank, ticket: self.ticket, is_granted, progress }
+        let is_idle =
+            is_blind && config.has_score && now.since(self.score.1) >= config.probe.times(2);
+        FollowerReport { rank: peer.rank, ticket: self.ticket, is_granted, is_idle, progress }
     }
 }

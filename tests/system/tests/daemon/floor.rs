@@ -162,3 +162,22 @@ fn data_can_be_given_up_while_a_follow_is_being_ended() {
         assert_eq!(read(trial, "beta.role"), "8\n");
     });
 }
+
+/// The primary's score is frozen, so a replica that is cut off looks like one with nothing to do.
+#[test]
+fn with_unknown_lag_a_move_depends_on_another_follow() {
+    pair("", |trial| {
+        let await_doubt = |trial: &Trial, name| {
+            trial.await_that("lag is unknown", |it| it.has_alert(name, "nothing shows that"));
+        };
+        trial.write("beta.score", "5\n");
+        await_doubt(trial, "alpha");
+        trial.write("cut", "");
+        assert!(trial.ask("alpha", &["move", "www", "beta"]).contains("has not caught up"));
+        assert!(!trial.cluster().journal("alpha").contains("stops www"));
+        fs::remove_file(trial.cluster().directory().join("cut")).unwrap();
+        await_doubt(trial, "beta");
+        trial.order("beta", &["takeover", "www"]);
+        assert_eq!(read(trial, "beta.role"), "8\n");
+    });
+}

@@ -17,6 +17,7 @@ promote)
     ;;
 demote) [ "$role" = 8 ] && ! [ -e stubborn ] && sleep 0.1 && echo 0 >"$me.role" ;;
 follow)
+    ! [ -e cut ] || exit 1
     ! [ -e copying ] || { echo "$me" >>copying && sleep 60; }
     printf %s "$LIFESIGN_PROMOTED" >"$me.follows"
     ;;
