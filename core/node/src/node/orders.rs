@@ -134,8 +134,8 @@ impl<E: Driven> Node<E> {
         let (replica, config) = self.replica(id).ok_or(Refusal::NoReplica)?;
         let is_unmeasured = replica.copy.data(&config).is_none();
         // A follow ends with its holder, and the replica is then asked anew.
-        let will_answer =
-            replica.is_busy() && replica.failure.as_ref().is_none_or(|it| it.0 == Task::Follow);
+        let will_answer = replica.obstacle().is_none()
+            && replica.failure.as_ref().is_none_or(|it| it.0 == Task::Follow);
         if is_unmeasured && !will_answer {
             return Err(Refusal::NoReplica);
         }

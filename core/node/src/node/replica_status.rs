@@ -37,8 +37,10 @@ impl<E: Driven> Node<E> {
     #[must_use]
     pub fn is_joining(&self, id: GroupId, server: NodeId) -> bool {
         let own = self.replica(id).filter(|_| server == self.me() && !self.is_stamping(id));
-        let is_busy = own.is_some_and(|(it, _)| it.is_busy() && !it.is_failing());
-        (is_busy && self.bar(id).is_some())
+        let is_following = own.is_some_and(|(it, _)| it.obstacle().is_none() && !it.is_failing())
+            && holder(&self.engine, id).is_some_and(|holder| holder != server)
+            && matches!(self.bar(id), Some(Bar::Unfollowed | Bar::Unmeasured));
+        is_following
             || self.owes_proof(id, server)
             || self.progress(id, server).is_some_and(|it| it.state == State::Joining)
     }
