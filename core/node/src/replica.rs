@@ -252,6 +252,7 @@ impl Replica {
             self.score = Some(Score { token, value: None });
             return None;
         }
+        self.behind.take_if(|(score, _)| score.token != token);
         let is_time = self.behind.is_none_or(|(_, again)| situation.now.has_reached(again));
         is_time.then_some((Task::Score, Some(token)))
     }
