@@ -12,7 +12,8 @@
 //!   floor, and only then stops waiting.
 //! - **F6** To take one in, it waits for it, sees it catch up, and only then sends it the stamp.
 //! - **F7** A stamp is for one copy of the data, and void for any other.
-//! - **F8** A voter without a floor counts in no claim until a holder has told it one.
+//! - **F8** A voter without a floor counts in no claim until a holder has told it one, or, in a
+//!   change of the settings, a server that has just heard it from a quorum.
 //!
 //! *Safety.* A replica had all writes when it was stamped (F3, F6), and has lost none since (F7). A
 //! write that it lacks was acknowledged by a primary that did not wait for it. That one began by
@@ -85,7 +86,7 @@ impl From<GroupName> for u32 {
 pub(crate) enum Purpose {
     Answer,
     Question,
-    /// A question of the holder, which knows that there is no higher floor.
+    /// A question of a server which knows that there is no higher floor.
     Announcement,
 }
 

@@ -269,6 +269,8 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
         for state in &mut self.floors.all {
             if accepted == Accepted::Opened {
                 state.answers.forget(from);
+                // It may have lost its disk, with a floor above those that were told so far.
+                state.answers.accepting.1 = NodeSet::EMPTY;
             }
             let entry = entries.iter().find(|it| it.name == state.replicated.name);
             let Some(&Entry { floor, .. }) = entry else { continue };
@@ -334,26 +336,40 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
             .is_none_or(|it| !it.is_leading || it.replicated.successors.contains(server))
     }
 
-    /// Returns those of the voters that have `accepted` a change which cannot mislead a claimant
-    /// after it: of each floor they have the highest or none.
+    /// Returns those of the voters that have `accepted` a change which have all floors.
     pub(super) fn with_all_floors(&self, accepted: NodeSet) -> NodeSet {
-        let (me, quorum) = (NodeSet::EMPTY.with(self.config.me), &self.config.quorum);
+        let (floors, earlier) = (&self.member.floors, self.member.without_floors(self.now));
         self.floors.all.iter().fold(accepted, |voters, state| {
-            let Answers { mut blank, mut level, accepting: (change, answered), .. } = state.answers;
-            match self.member.floors.get(state.replicated.name) {
-                None => blank = blank.union(me),
-                Some(_) if self.member.floors.unsaved().is_none() => level = level.union(me),
-                Some(_) => {}
-            }
-            let is_this_change = change == self.member.change.next();
-            let answered = if is_this_change { answered.union(me) } else { me };
-            let (answered, earlier) =
-                (answered.intersection(accepted), self.member.without_floors(self.now));
-            let is_highest =
-                quorum.is_met_by(answered.difference(blank).union(self.excused(state)));
-            let harmless = if is_highest { blank.union(level) } else { blank };
+            let is_level =
+                floors.unsaved().is_none() && floors.get(state.replicated.name).is_some();
+            let (answered, level) = (self.answered_in_change(state), state.answers.level);
+            let all_answered = self.config.quorum.is_met_by(answered.union(earlier));
+            let harmless = match self.is_settled_in_change(state) {
+                _ if state.highest == Mark::default() && all_answered => answered,
+                true if is_level => level.with(self.config.me),
+                true => level,
+                false => NodeSet::EMPTY,
+            };
             voters.intersection(harmless.intersection(answered).union(earlier))
         })
+    }
+
+    /// Returns the living voters that have answered after they had accepted the present change.
+    fn answered_in_change(&self, state: &GroupFloor) -> NodeSet {
+        let (change, answered) = state.answers.accepting;
+        let answered = if change == self.member.change.next() { answered } else { NodeSet::EMPTY };
+        let living = answered.intersection(self.member.peers.alive()).with(self.config.me);
+        living.intersection(self.member.accepted())
+    }
+
+    /// Returns whether a quorum of those has told a floor. A higher one then counts only when the
+    /// next voters have it too, so that they can begin with this one.
+    fn is_settled_in_change(&self, state: &GroupFloor) -> bool {
+        let mut voters = self.answered_in_change(state).difference(state.answers.blank);
+        if self.member.floors.get(state.replicated.name).is_none() {
+            voters.remove(self.config.me);
+        }
+        self.config.quorum.is_met_by(voters.union(self.excused(state)))
     }
 
     /// Returns what the frame with this number says of floors.
@@ -378,6 +394,7 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
                 let is_done = is_confirmed && self.voters_below_floor(group).is_empty();
                 (!is_done, Purpose::Announcement)
             }
+            _ if is_changing && self.is_settled_in_change(state) => (true, Purpose::Announcement),
             _ => (matches!(self.group(group)?.role, Role::Claiming(_)), Purpose::Question),
         };
         (is_asked || is_changing).then_some((state.replicated.name, purpose))

@@ -13,7 +13,7 @@ use lifesign_tests::change::{Tally, World, play};
 pub(crate) const TWO_AND_WITNESS: usize = 0;
 pub(crate) const THREE: usize = 1;
 const FOUR_AND_WITNESS: usize = 4;
-const FIRST_LEFT: usize = 5;
+pub(crate) const FIRST_LEFT: usize = 5;
 const SECOND_REPLACED: usize = 7;
 pub(crate) const ONE: usize = 9;
 const ADDRESS_MOVES: usize = 10;

@@ -9,7 +9,8 @@ use lifesign_tests::change::database::{LAG_LIMIT, Mode};
 use lifesign_tests::change::{DONGLE, SECOND_WITNESS, WITNESS, World, accidents};
 
 use crate::changes::{
-    FOR_EVER, GROUP_LEFT, ONE, THREE, TWO_AND_DONGLE, TWO_AND_WITNESS, WITNESS_MOVED, reload_all,
+    FIRST_LEFT, FOR_EVER, GROUP_LEFT, ONE, THREE, TWO_AND_DONGLE, TWO_AND_WITNESS, WITNESS_MOVED,
+    reload_all,
 };
 
 const DB: GroupId = GroupId::new(0).unwrap();
@@ -427,4 +428,18 @@ fn nothing_is_demoted_for_a_replica_that_lags_and_is_not_stale_yet() {
         expect(world, Some(0));
         assert_eq!(world.ledger.promotions, 1);
     }
+}
+
+#[test]
+fn servers_that_replace_the_only_one_do_not_begin_with_no_data() {
+    let world = &mut running(ONE, Guard::Stop, Mode::Synchronous);
+    reload_all(world, FIRST_LEFT);
+    live(world, LONG);
+    (0..3).for_each(|server| world.restart(server, 5));
+    expect(world, None);
+    assert_eq!(world.latest.epoch, 1);
+    reload_all(world, ONE);
+    live(world, LONG);
+    world.hosts[0].order(|node, id, now| node.order_lossy_takeover(id, now));
+    expect(world, Some(0));
 }

@@ -21,7 +21,9 @@ pub fn play(seed: u64) -> Result<u64, String> {
     let mut world = World::replicated(random.bits(), file, guard, mode);
     world.pass(300)?;
     (world.loss, world.delay) = (random.pick(&[0, 0, 10]), random.pick(&[1, 1, 4]));
-    let (has_changes, loss) = (random.chance(30), random.below(90));
+    // Servers that have never met the only one would form a cluster of their own.
+    let has_changes = random.chance(30) && world.in_force().text().servers.len() > 1;
+    let loss = random.below(90);
     for round in 0..30 {
         let server = random.pick(world.in_force().text().servers);
         match random.below(8) {

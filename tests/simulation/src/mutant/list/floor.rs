@@ -154,7 +154,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
     ),
     caught(
         "floor-from-a-claimant",
-        "F8: Only a holder gives a voter its first floor.",
+        "F8: No claimant gives a voter its first floor.",
         &[Change {
             file: "core/src/floor.rs",
             find: "purpose == Purpose::Announcement",
