@@ -363,6 +363,8 @@ impl Copied {
         command
             .current_dir(&self.copy)
             .env("LIFESIGN_CHANGES", "600")
+            // Without optimisation, the copies of engines take more than the default of 2 MiB.
+            .env("RUST_MIN_STACK", (8_usize << 20).to_string())
             .envs([("LIFESIGN_SEEDS", self.seeds.to_string()), ("RUST_BACKTRACE", "0".into())])
             .env_remove("LIFESIGN_SEED")
             .env("TMPDIR", place)
