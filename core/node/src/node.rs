@@ -8,6 +8,7 @@ mod group;
 mod leases;
 mod orders;
 mod promotion;
+mod proof;
 mod replica_status;
 mod replicas;
 mod saving;

@@ -39,7 +39,7 @@ pub struct Report {
     pub(crate) ticket: Option<Ticket>,
     /// Whether a command has failed, or it waits for a person.
     pub(crate) is_failing: bool,
-    /// Whether a move is about to be ordered there, so that idle replicas should follow anew.
+    /// Whether a move is about to begin, so that idle replicas should follow anew.
     pub(crate) wants_proof: bool,
     pub(crate) primary: Option<PrimaryReport>,
 }

@@ -53,6 +53,8 @@ pub struct Replicated {
     pub right: Right,
     /// The servers to which this one may hand the group over.
     pub successors: NodeSet,
+    /// Those of them that may be cut off unnoticed. They get the group only if they ask for it.
+    pub unproved: NodeSet,
 }
 
 /// What the caller tells an engine about floors.
@@ -334,6 +336,14 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
     pub(super) fn may_succeed(&self, group: GroupId, server: NodeId) -> bool {
         self.floor(group)
             .is_none_or(|it| !it.is_leading || it.replicated.successors.contains(server))
+    }
+
+    /// Returns the servers to which `group` is not offered. A holder that cannot go on serving has
+    /// nothing to lose by trying.
+    pub(super) fn unproved(&self, group: GroupId) -> NodeSet {
+        let serves = || !self.leaving && self.group(group).is_some_and(|it| it.able && !it.unready);
+        let state = self.floor(group).filter(|_| serves());
+        state.map(|it| it.replicated.unproved).unwrap_or_default()
     }
 
     /// Returns those of the voters that have `accepted` a change which have all floors.

@@ -3,7 +3,7 @@
 use super::Engine;
 use crate::frame::Phase;
 use crate::group::{Failback, GroupId, Reason, Role, Token};
-use crate::node::NodeId;
+use crate::node::{NodeId, NodeSet};
 use crate::promise::Supported;
 use crate::time::Instant;
 
@@ -134,29 +134,45 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
         let suits = |node: &NodeId| {
             wants(node, Phase::Claiming) && (!returns || rank(*node) < rank(self.config.me))
         };
-        asking.or_else(|| self.takers(group).filter(|_| offered).find(suits))
+        asking.or_else(|| offered.then(|| self.proved_takers(group))?.iter().find(suits))
+    }
+
+    fn proved_takers(&self, group: GroupId) -> NodeSet {
+        self.takers(group).collect::<NodeSet>().difference(self.unproved(group))
+    }
+
+    /// Returns whether this node would offer `group` to `server` now, if that were not unproved.
+    #[must_use]
+    pub fn awaits_proof(&self, group: GroupId, server: NodeId) -> bool {
+        self.unproved(group).contains(server)
+            && self.maintenance_end(group).is_none()
+            && self.takers(group).any(|taker| taker == server)
+            && self.reason_to_offer(group, NodeSet::EMPTY.with(server)).is_some()
     }
 
     pub(super) fn consider_offer(&mut self, group: GroupId, token: Token) {
-        let Some((standby, able, retry)) =
-            self.group(group).map(|state| (state.is_standby(), state.able, state.retry))
-        else {
-            return;
-        };
-        let anybody = self.takers(group).next().is_some();
-        let reason = match self.failback(group) {
+        match self.reason_to_offer(group, self.proved_takers(group)) {
+            Some(Reason::Unready) => self.offer_as_unready(group, token),
+            Some(reason) => {
+                let until = self.now + self.config.timing.offer;
+                self.set_role(group, Role::Holding { token, offered_until: Some(until) }, reason);
+            }
+            None => {}
+        }
+    }
+
+    fn reason_to_offer(&self, group: GroupId, takers: NodeSet) -> Option<Reason> {
+        let (state, anybody) = (self.group(group)?, !takers.is_empty());
+        match self.failback(group, takers) {
             // A follower cannot leave while its leader stays.
-            _ if self.leader(group).is_some() => return,
-            _ if self.leaving => Reason::Leaving,
-            _ if anybody && self.is_unready(group) => return self.offer_as_unready(group, token),
-            _ if !self.now.has_reached(retry) => return,
-            _ if (self.is_standby() || standby) && anybody => Reason::Standby,
-            _ if !able && anybody => Reason::Unable,
-            Some(node) => Reason::Failback(node),
-            None => return,
-        };
-        let until = self.now + self.config.timing.offer;
-        self.set_role(group, Role::Holding { token, offered_until: Some(until) }, reason);
+            _ if self.leader(group).is_some() => None,
+            _ if self.leaving => Some(Reason::Leaving),
+            _ if anybody && self.is_unready(group) => Some(Reason::Unready),
+            _ if !self.now.has_reached(state.retry) => None,
+            _ if (self.is_standby() || state.is_standby()) && anybody => Some(Reason::Standby),
+            _ if !state.able && anybody => Some(Reason::Unable),
+            better => better.map(Reason::Failback),
+        }
     }
 
     fn end_offer(&mut self, group: GroupId, token: Token) {
@@ -171,7 +187,7 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
     }
 
     /// Returns the better placed node to which the group should return now.
-    fn failback(&self, group: GroupId) -> Option<NodeId> {
+    fn failback(&self, group: GroupId, takers: NodeSet) -> Option<NodeId> {
         let settings = self.settings(group)?;
         let Failback::After(hold_off) = settings.failback else {
             return None;
@@ -185,7 +201,7 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
                 is_back && self.now.since(session.since) >= hold_off
             })
         };
-        let better = self.takers(group).filter(|node| settings.rank(*node) < mine && steady(node));
+        let better = takers.iter().filter(|node| settings.rank(*node) < mine && steady(node));
         better.min_by_key(|node| settings.rank(*node))
     }
 }

@@ -1,7 +1,8 @@
 //! No acknowledged write is lost: a replicated database with real nodes, witnesses and firmware.
 
-use lifesign_core::group::{GroupId, Guard};
+use lifesign_core::group::{Failback, GroupId, Guard};
 use lifesign_core::node::NodeSet;
+use lifesign_core::time::Duration;
 use lifesign_node::Refusal;
 use lifesign_node::alert::Alert;
 use lifesign_node::succession::Bar;
@@ -442,4 +443,24 @@ fn servers_that_replace_the_only_one_do_not_begin_with_no_data() {
     live(world, LONG);
     world.hosts[0].order(|node, id, now| node.order_lossy_takeover(id, now));
     expect(world, Some(0));
+}
+
+#[test]
+fn with_unknown_lag_a_failback_depends_on_another_follow() {
+    for is_cut_off in [true, false] {
+        let world = &mut World::replicated(7, TWO_AND_WITNESS, Guard::Stop, Mode::Scored);
+        world.hosts[1].failback = Failback::After(Duration::from_millis(LONG + 100));
+        world.hosts[1].database.has_frozen_score = true;
+        expect(world, Some(0));
+        world.restart(0, FOR_EVER);
+        expect(world, Some(1));
+        world.hosts[0].repair(0);
+        expect(world, Some(1));
+        let database = &mut world.hosts[0].database;
+        (database.is_stalled, database.cannot_follow) = (is_cut_off, is_cut_off);
+        world.ledger.is_idle = !is_cut_off;
+        live(world, LONG);
+        let expected = if is_cut_off { (vec![1], 2) } else { (vec![0], 3) };
+        assert_eq!((world.answering(0), world.ledger.promotions), expected, "{}", world.told());
+    }
 }

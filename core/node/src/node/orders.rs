@@ -11,7 +11,6 @@ use crate::effect::News;
 use crate::engine::{Call, Driven};
 use crate::outlook;
 use crate::replica::Task;
-use crate::replication::FollowerReport;
 
 /// For how long a person's consent to a loss of data holds, beyond the wait for promises.
 const FORCE_LIMIT: Duration = Duration::from_millis(60_000);
@@ -105,19 +104,6 @@ impl<E: Driven> Node<E> {
         match unclaimed.and_then(|id| self.engine.obstacle(id)) {
             Some(obstacle) => Err(Refusal::Obstacle(obstacle)),
             None => Ok(self.groups.iter().any(|group| group.is_asked_for)),
-        }
-    }
-
-    /// Prepares a move of a group whose holder cannot measure lag: replicas whose score stands
-    /// still follow anew. One that is cut off becomes stale by that, and the move is refused.
-    pub fn order_proof(&mut self, id: GroupId, now: Instant) {
-        self.begin_input(now);
-        let mut servers = self.group(id).into_iter().flat_map(|group| &group.config.nodes);
-        let is_doubted = |it: FollowerReport| it.is_idle && it.progress.is_current;
-        let has_doubts = servers.any(|it| self.follower(id, *it).is_some_and(is_doubted));
-        let until = self.replica(id).map(|(_, config)| self.now + config.lag_limit.times(2));
-        if let Some(replica) = self.replica_mut(id).filter(|_| has_doubts) {
-            replica.proof_wanted = until;
         }
     }
 

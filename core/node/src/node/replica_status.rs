@@ -24,15 +24,6 @@ impl<E: Driven> Node<E> {
         self.serving_report(id)?.followers.into_iter().find(|it| it.rank == rank)
     }
 
-    /// Returns whether this server waits for the replica of `server` to follow anew.
-    pub(super) fn owes_proof(&self, id: GroupId, server: NodeId) -> bool {
-        let is_open = |it: FollowerReport| {
-            it.progress.state != State::Absent && (it.is_idle || !it.progress.is_current)
-        };
-        self.replica(id).is_some_and(|(it, _)| it.proof_wanted.is_some())
-            && self.follower(id, server).is_some_and(is_open)
-    }
-
     /// Returns whether the replica of a server has just been told to follow.
     #[must_use]
     pub fn is_joining(&self, id: GroupId, server: NodeId) -> bool {

@@ -168,19 +168,6 @@ impl<E: Driven> Node<E> {
         }
     }
 
-    /// Answers and ends [requests for proof](Self::order_proof).
-    fn tend_proof(&mut self, id: GroupId) {
-        let (peers, now) = (self.peers(id), self.now);
-        let is_wanted = peers.iter().filter_map(Peer::fresh_report).any(|it| it.wants_proof);
-
-        let mut servers = peers.iter().map(|peer| peer.server).chain([self.me()]);
-        let is_open = servers.any(|server| self.owes_proof(id, server));
-        let is_idle = self.follower(id, self.me()).is_some_and(|it| it.is_idle);
-        let Some(replica) = self.replica_mut(id) else { return };
-        replica.proof_wanted.take_if(|until| !is_open || now.has_reached(*until));
-        replica.prove(is_wanted || replica.proof_wanted.is_some(), is_idle);
-    }
-
     /// Returns the other server that holds a group by its frames, and its token.
     fn other_holder(&self, id: GroupId) -> Option<(Token, NodeId)> {
         let wants = self.engine.member().peers.sessions().map(|it| (it.0, it.1.body.want(id)));
@@ -234,6 +221,7 @@ impl<E: Driven> Node<E> {
             let mut it = Replicated::default();
             (it.name, it.is_strict) = (config.floor?, config.is_synchronous);
             (it.right, it.successors) = (self.right(id).unwrap_or_default(), self.successors(id));
+            it.unproved = it.successors.iter().filter(|it| self.is_unproved(id, *it)).collect();
             Some(it)
         });
         if self.engine.floor(id).map(|floor| floor.replicated()) != replicated {

@@ -95,8 +95,10 @@ impl Follower {
                 || is_current && (config.is_synchronous || state != State::Behind),
         };
         let is_granted = self.stage == Stage::In;
-        let is_idle =
-            is_blind && config.has_score && now.since(self.score.1) >= config.probe.times(2);
+        let is_idle = is_blind
+            && config.has_score
+            && !peer.is_earlier
+            && now.since(self.score.1) >= config.probe.times(2);
         FollowerReport { rank: peer.rank, ticket: self.ticket, is_granted, is_idle, progress }
     }
 }

@@ -68,6 +68,10 @@ pub struct Database {
     pub is_stalled: bool,
     /// How many milliseconds writes need to come here.
     pub delay: u64,
+    /// Whether its score is zero while it is promoted.
+    pub has_frozen_score: bool,
+    /// Whether its `follow` fails.
+    pub cannot_follow: bool,
     /// Whether its `promote` fails.
     pub refuses: bool,
     /// Whether all commands fail until its machine is reset.
@@ -131,6 +135,7 @@ impl Database {
             Task::Stop | Task::Kill => self.crash(),
             Task::Demote => self.is_promoted = false,
             _ if !self.runs => return Outcome::Bad,
+            Task::Score if self.is_promoted && self.has_frozen_score => return Outcome::Score(0),
             Task::Score => return Outcome::Score(self.log.len() as u64),
             Task::Copy => return Outcome::Copy(Identity::new(self.copy.into(), None)),
             _ => self.waits = hosts,
@@ -147,6 +152,8 @@ pub struct Ledger {
     pub lost: usize,
     /// Whether a person has accepted any loss at the next promotion.
     pub is_waived: bool,
+    /// Whether it writes nothing.
+    pub is_idle: bool,
     /// How many promotions there were.
     pub promotions: u64,
 }
@@ -171,7 +178,7 @@ impl World {
                 self.hosts[host].end_job(id, outcome);
             }
             self.replicate(host);
-            if self.hosts[host].database.is_promoted {
+            if self.hosts[host].database.is_promoted && !self.ledger.is_idle {
                 self.write(host, mode)?;
             }
         }
@@ -204,7 +211,7 @@ impl World {
     /// A replica that has diverged begins a new copy.
     fn follow(&mut self, host: usize, source: usize) -> bool {
         let (own, theirs) = (&self.hosts[host].database, &self.hosts[source].database);
-        if !own.runs || !theirs.runs || self.cut[source][host] {
+        if !own.runs || own.cannot_follow || !theirs.runs || self.cut[source][host] {
             return false;
         } else if !theirs.has_all_of(&own.log) {
             self.hosts[host].database.wipe_unseen();

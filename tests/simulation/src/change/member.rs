@@ -10,7 +10,7 @@ mod witness;
 use lifesign_core::auth::{Key, Keyring};
 use lifesign_core::change::{Record, Version};
 use lifesign_core::floor::{GroupName, Mark};
-use lifesign_core::group::{Guard, Token};
+use lifesign_core::group::{Failback, Guard, Token};
 use lifesign_core::node::BootId;
 use lifesign_core::time::{Duration, Instant};
 use lifesign_node::stamp::Stamp;
@@ -98,6 +98,8 @@ pub struct Member {
     pub floor_latency: u64,
     /// Whether the writes of stamps fail.
     pub cannot_stamp: bool,
+    /// That of the first group, until the settings change.
+    pub failback: Failback,
 }
 
 impl Member {
@@ -131,6 +133,7 @@ impl Member {
             keeps_floors: true,
             floor_latency: 0,
             cannot_stamp: false,
+            failback: Failback::Off,
         }
     }
 

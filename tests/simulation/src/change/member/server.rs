@@ -175,7 +175,8 @@ impl Member {
                 .or_else(|| disk.texts.first())
         });
         let in_force = remembered.copied().unwrap_or_else(|| Settings::of(disk.file));
-        let candidate = in_force.candidate(self.guard, self.host, &mut numbers);
+        let mut candidate = in_force.candidate(self.guard, self.host, &mut numbers);
+        candidate.config.groups[0].failback = self.failback;
         let mut engine = Engine::new(candidate.config, keyring(), boot, disk.reserved, now);
         engine.handle_earlier_promises(disk.longest, now);
         engine.handle_absent_groups(candidate.absent);

@@ -100,4 +100,13 @@ pub(super) const MUTANTS: &[Mutant] = &[
             replace: "case $score in deleted)",
         }],
     ),
+    caught(
+        "offered-without-proof",
+        "With unknown lag, a group is offered only to a replica that has shown its connection.",
+        &[Change {
+            file: "core/node/src/node/replicas.rs",
+            find: "self.is_unproved(id, *it)",
+            replace: "self.is_unproved(id, *it) && false",
+        }],
+    ),
 ];
