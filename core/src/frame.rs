@@ -25,10 +25,10 @@
 //! [`Flags::SPEAKS_2`]. After the body come a [`SettingsMessage`] and an [`AdminMessage`], which is
 //! optional in postcard's way. A server may add its heartbeat interval and dead time, in
 //! microseconds, and its [`Bindings`](crate::change::Bindings). After that, or after a zero in its
-//! place, any member may add a list of [floors](crate::floor). Readers ignore what stands between
-//! that and the tag, so there is room for more. The sender is known by its name, and others by
-//! their starts: the numbers in the frame are those that the sender uses, and receivers may have
-//! others.
+//! place, any member may add a list of [floors](crate::floor), and a server an [attachment].
+//! Readers ignore what stands between that and the tag, so there is room for more. The sender is
+//! known by its name, and others by their starts: the numbers in the frame are those that the
+//! sender uses, and receivers may have others.
 //!
 //! # Lengths
 //!
@@ -40,6 +40,7 @@
 //! The tag is checked before the body is read. Whatever the bytes, decoding returns without panic
 //! and changes nothing.
 
+pub mod attachment;
 mod body;
 mod extension;
 mod header;

@@ -30,6 +30,7 @@
 //! | [`replica`], [`election`] | what is done with a replica, and which one is promoted |
 //! | [`stamp`], [`succession`] | whether a replica has all data, and for whom its group waits |
 //! | `primary`, [`replication`] | which replicas the holder waits for and stamps |
+//! | `serial_notes` | which note on replicas a frame carries if all links are serial |
 //! | [`fencing`], [`reset_line`] | by what a server is fenced, and whether that has worked |
 //! | [`watchdog`] | until when the machine is fed |
 //! | [`reload`], [`apply`] | the steps by which a changed configuration becomes active |
@@ -62,6 +63,7 @@ pub mod reload;
 pub mod replica;
 pub mod replication;
 pub mod reset_line;
+mod serial_notes;
 pub mod service;
 pub mod stamp;
 pub mod standing;

@@ -37,7 +37,7 @@ use self::turn::Turn;
 pub use self::turn::Wake;
 use crate::apply::Application;
 use crate::config::Config;
-use crate::effect::{Effects, Job, JobId, Note};
+use crate::effect::{Effect, Effects, Job, JobId, Note};
 use crate::engine::{Call, Driven};
 use crate::fencing::Fencing;
 use crate::first_sweep::Swept;
@@ -45,6 +45,7 @@ use crate::input::{Input, Outcome, Said};
 use crate::interface::Interfaces;
 use crate::reload::Reload;
 use crate::replication::Reports;
+use crate::serial_notes::{self, SerialNotes};
 use crate::stamp::Stamp;
 use crate::standing::Standings;
 use crate::watchdog::{Device, Limit};
@@ -94,6 +95,7 @@ pub struct Node<E> {
     groups: Vec<Group>,
     standings: Standings,
     reports: Reports,
+    serial_notes: SerialNotes,
     interfaces: Interfaces,
     fencing: Fencing,
     saving: Saving,
@@ -128,6 +130,7 @@ impl<E: Driven> Node<E> {
             groups: Vec::new(),
             standings: Standings::default(),
             reports: Reports::default(),
+            serial_notes: SerialNotes::default(),
             fencing: Fencing::new(boot, start.tested_lines),
             saving: Saving::default(),
             reload: Reload {
@@ -173,6 +176,14 @@ impl<E: Driven> Node<E> {
             }
             Ok(AcceptedFrame { from, accepted: Accepted::Opened, .. }) => self.killed.remove(from),
             _ => {}
+        }
+        if self.has_serial_notes()
+            && let Ok(AcceptedFrame { from, accepted: Accepted::Opened | Accepted::Newest, .. }) =
+                heard
+            && !from.is_witness()
+            && let Some(note) = serial_notes::read(bytes, &self.engine)
+        {
+            self.handle(Input::Note(from, note), now);
         }
         heard
     }
@@ -299,6 +310,18 @@ impl<E: Driven> Node<E> {
         self.config = config;
         self.ids().for_each(|id| self.assess(id));
         self.allow_unsaved_tokens();
+    }
+
+    fn has_serial_notes(&self) -> bool {
+        !self.engine.has_network() && self.ids().any(|id| self.engine.floor(id).is_some())
+    }
+
+    fn send_note(&mut self, note: Note) {
+        if self.has_serial_notes() {
+            self.serial_notes.push(note);
+        } else {
+            self.out.push(Effect::Note(note));
+        }
     }
 
     fn handle_note(&mut self, from: NodeId, note: Note) {

@@ -137,7 +137,6 @@ pub enum Verdict {
     Wait,
     /// It is promoted.
     Promote,
-
     /// It does not run, does not say how advanced it is, or is stale.
     Unfit,
     /// It leaves the group to another server.

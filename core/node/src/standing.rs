@@ -2,7 +2,7 @@
 //! says which server should have a group, and never whether one may.
 //!
 //! A server says all of it whenever something changes, and again after a while. What is not
-//! repeated is forgotten, so nothing is known of a server that is heard on a serial line alone.
+//! repeated is forgotten, so nothing is known of a server whose network links are down.
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;

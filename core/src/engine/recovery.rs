@@ -83,7 +83,7 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
         self.member.change.version().epoch.saturating_sub(epoch) >= LEAP
     }
 
-    /// Returns whether notes can come from other servers.
+    /// Returns whether there is a link that is not serial.
     #[must_use]
     pub fn has_network(&self) -> bool {
         self.config.links.iter().any(|class| *class != LinkClass::Serial)

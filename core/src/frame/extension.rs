@@ -29,16 +29,18 @@ impl Tail {
         ends.find(|longer| *longer > end).unwrap_or(end)
     }
 
-    pub(super) fn read(&mut self, bytes: &[u8]) {
-        let rest = match (bytes, take(bytes)) {
+    /// Returns what follows it.
+    pub(super) fn read<'b>(&mut self, bytes: &'b [u8]) -> &'b [u8] {
+        let mut rest = match (bytes, take(bytes)) {
             ([NO_EXTENSION, rest @ ..], _) => rest,
             (_, Ok((extension, rest))) => {
                 self.extension = Some(extension);
                 rest
             }
-            (_, Err(_)) => return,
+            (_, Err(_)) => return &[],
         };
-        self.floors = take(rest).map(|(floors, _)| floors).unwrap_or_default();
+        (self.floors, rest) = take(rest).unwrap_or_default();
+        rest
     }
 }
 

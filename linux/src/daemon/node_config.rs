@@ -31,6 +31,8 @@ const STEP_LEN: usize = 100;
 /// The least time between two steps of a reset.
 const LEAST_STEP_INTERVAL: Duration = Duration::from_millis(50);
 
+/// How many frames the notes on one replica take.
+const FRAMES_PER_REPLICA: u64 = 3;
 /// How often lag is measured, unless `lag_limit` is short.
 const LONGEST_PROBE: Duration = Duration::from_millis(1000);
 
@@ -53,8 +55,8 @@ pub(super) fn config(settings: &Settings, me: NodeId, has_file: bool) -> Config 
     let own_name = settings.name_of(me);
     let later = settings.members().filter(|(_, name)| own_name.as_str() < *name);
     let mut config = Config::default();
-    let has_network = settings.links().any(|(_, link)| link.serial().is_none());
-    config.groups = settings.groups_in_use().iter().map(|it| group(it, has_network)).collect();
+    let note_interval = note_interval(settings);
+    config.groups = settings.groups_in_use().iter().map(|it| group(it, note_interval)).collect();
     config.retry = RETRY;
     config.granularity = settings.timing.heartbeat;
     config.requires_watchdog = settings.watchdog.as_ref().is_some_and(|it| it.required);
@@ -72,7 +74,16 @@ pub(super) fn fingerprint(part: &impl Serialize) -> Fingerprint {
     u64::from_le_bytes(std::array::from_fn(|at| hash[at])).into()
 }
 
-fn group(group: &Group, has_network: bool) -> GroupConfig {
+/// Returns how often each replica can be heard of. On serial links, notes take turns in frames.
+fn note_interval(settings: &Settings) -> Duration {
+    if settings.links().any(|(_, link)| link.serial().is_none()) {
+        return Duration::ZERO;
+    }
+    let replicas = settings.groups().filter_map(|(_, group)| group.promotable()).count();
+    settings.timing.heartbeat.times(FRAMES_PER_REPLICA * replicas as u64)
+}
+
+fn group(group: &Group, note_interval: Duration) -> GroupConfig {
     let mut config = GroupConfig::default();
     config.nodes = group.prefer.to_vec();
     config.guard = group.guard;
@@ -84,11 +95,11 @@ fn group(group: &Group, has_network: bool) -> GroupConfig {
     config.watchdog = group.watchdog.then(|| group.stop_time());
     config.services = group.services.iter().map(|it| service(it, &group.name)).collect();
     config.checks = group.ready.iter().map(check).collect();
-    config.replica = replica(group, has_network);
+    config.replica = replica(group, note_interval);
     config
 }
 
-fn replica(group: &Group, has_network: bool) -> Option<ReplicaConfig> {
+fn replica(group: &Group, note_interval: Duration) -> Option<ReplicaConfig> {
     let service = group.promotable()?;
     let (Replica { follow, score, .. }, mut config) =
         (service.replica.as_ref()?, ReplicaConfig::default());
@@ -100,11 +111,12 @@ fn replica(group: &Group, has_network: bool) -> Option<ReplicaConfig> {
     // A firewall whose table of connections is stale is still better than none.
     let has_data = group.guard != Guard::Address || config.has_score || config.has_caught_up;
     let name = first_word(&format!("floor {} {}", group.name, service.name));
-    config.floor = (has_data && has_network).then(|| name.into());
+    config.floor = has_data.then(|| name.into());
     // The offset of Redis stays zero until a replica has connected, whatever is written.
     config.least_score = score.iter().flatten().any(|word| word.contains("repl_offset")).into();
-    (config.monitor_interval, config.lag_limit) = (service.monitor_interval, limits.lag);
-    config.probe = limits.lag.scaled(1, 5).clamp(LONGEST_PROBE.scaled(1, 10), LONGEST_PROBE);
+    let probe = limits.lag.scaled(1, 5).clamp(LONGEST_PROBE.scaled(1, 10), LONGEST_PROBE);
+    (config.monitor_interval, config.probe) = (service.monitor_interval, probe.max(note_interval));
+    config.lag_limit = limits.lag.max(note_interval.times(5));
     Some(config)
 }
 

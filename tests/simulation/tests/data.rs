@@ -49,6 +49,13 @@ fn pair(mode: Mode) -> World {
     running(TWO_AND_WITNESS, Guard::Stop, mode)
 }
 
+/// Returns a pair that is just being installed, and whose only link is a dongle.
+fn serial_pair() -> World {
+    let mut world = World::replicated(7, TWO_AND_DONGLE, Guard::Stop, Mode::Scored);
+    world.hosts.iter_mut().for_each(|host| host.has_network = false);
+    world
+}
+
 /// Has the first server go on without the second, and die.
 fn leave_stale(world: &mut World) {
     world.restart(1, FOR_EVER);
@@ -353,7 +360,14 @@ fn a_witness_without_floors_is_named_and_serves_only_asynchronous_replicas() {
 
 #[test]
 fn a_pair_is_upgraded_one_server_after_the_other_and_fails_over_meanwhile() {
-    let world = &mut World::replicated(7, TWO_AND_WITNESS, Guard::Stop, Mode::Scored);
+    upgrade(&mut World::replicated(7, TWO_AND_WITNESS, Guard::Stop, Mode::Scored));
+    // There the earlier release has told nobody to follow.
+    let world = &mut serial_pair();
+    world.ledger.is_waived = true;
+    upgrade(world);
+}
+
+fn upgrade(world: &mut World) {
     (0..2).for_each(|server| world.hosts[server].keeps_floors = false);
     expect(world, Some(0));
     for (server, away) in [(1, 2), (0, FOR_EVER)] {
@@ -463,4 +477,22 @@ fn with_unknown_lag_a_failback_depends_on_another_follow() {
         let expected = if is_cut_off { (vec![1], 2) } else { (vec![0], 3) };
         assert_eq!((world.answering(0), world.ledger.promotions), expected, "{}", world.told());
     }
+}
+
+#[test]
+fn the_floor_holds_with_serial_links_alone() {
+    let world = &mut serial_pair();
+    expect(world, Some(0));
+    leave_stale(world);
+    expect(world, None);
+    world.hosts[0].repair(0);
+    // Servers review their own health once a second.
+    live(world, 1000);
+    expect(world, Some(0));
+    assert!(world.hosts[1].says_good(), "{}", world.told());
+    world.hosts[1].order(|node, id, now| node.order_takeover(Some(id), now));
+    expect(world, Some(1));
+    assert!(world.ledger.lost == 0 && !world.hosts[1].node().unwrap().engine().has_network());
+    world.restart(1, FOR_EVER);
+    expect(world, Some(0));
 }

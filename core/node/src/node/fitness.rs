@@ -9,11 +9,9 @@ use lifesign_core::node::NodeId;
 
 use super::{Group, Node};
 use crate::damping::Health;
-use crate::effect::{Effect, News};
+use crate::effect::News;
 use crate::engine::{Call, Driven};
-
 use crate::lifecycle::Progress;
-
 use crate::standing::{Standing, Unready};
 use crate::watchdog::Device;
 
@@ -176,7 +174,7 @@ impl<E: Driven> Node<E> {
     pub(super) fn tell_standings(&mut self) {
         let own = self.ids().filter_map(|id| self.standing(id)).collect();
         if let Some(note) = self.standings.set_own(own, &self.engine, self.now) {
-            self.out.push(Effect::Note(note));
+            self.send_note(note);
         }
     }
 

@@ -2,7 +2,7 @@
 
 use alloc::vec::Vec;
 
-use lifesign_core::group::{GroupId, Guard};
+use lifesign_core::group::GroupId;
 use lifesign_core::node::{NodeId, NodeSet};
 
 use super::Node;
@@ -102,9 +102,6 @@ impl<E: Driven> Node<E> {
         let waits = is_barred && !self.is_booting() && holder(&self.engine, id).is_none();
         all.extend(waits.then_some(Alert::Barred(id)));
         if config.floor.is_none() {
-            let has_data = config.has_score || group.config.guard != Guard::Address;
-            let is_mute = has_data && !self.engine.has_network();
-            all.extend(is_mute.then_some(Alert::ReplicationUnknown(id)));
             return all;
         }
         let earlier = self.engine.member().without_floors(self.now);

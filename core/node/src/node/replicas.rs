@@ -12,7 +12,7 @@ use lifesign_core::node::{NodeId, NodeSet};
 
 use super::Node;
 use crate::config::{GroupConfig, ReplicaConfig};
-use crate::effect::{Effect, Job, News, Note, Save};
+use crate::effect::{Job, News, Note, Save};
 use crate::engine::{Call, Driven};
 use crate::input::{Outcome, Said};
 use crate::lifecycle::Progress;
@@ -147,7 +147,9 @@ impl<E: Driven> Node<E> {
             let own = holder.followers.iter().find(|it| ticket.is_some() && it.ticket == ticket);
             Some((holder.token, holder.mark, *own?))
         });
-        let follows = self.other_holder(id).is_some_and(|(token, _)| replica.follows(token));
+        let follows = self
+            .other_holder(id)
+            .is_some_and(|(token, holder)| replica.follows(token) || self.is_mute(holder));
         let unstamped = (follows && !self.is_stamping(id)).then(|| floor.highest());
         let is_valid =
             replica.copy.stamp.is_some_and(|it| !self.engine.is_recovered_since(it.epoch));
@@ -261,7 +263,7 @@ impl<E: Driven> Node<E> {
         for server in changed.iter().filter(|_| report.primary.is_some()) {
             self.out.tell(News::Current(id, server, new.contains(server)));
         }
-        self.out.push(Effect::Note(Note::Replica(Box::new(report.clone()))));
+        self.send_note(Note::Replica(Box::new(report.clone())));
         if let Some(replica) = self.replica_mut(id) {
             replica.reported = Some((report, now));
         }
@@ -294,26 +296,33 @@ impl<E: Driven> Node<E> {
         };
         let needs_score = config.floor.is_some() && config.compares_scores();
         let of = |server: &NodeId| {
-            self.engine.member().peers.session(*server)?;
+            self.engine.member().peers.session(*server).filter(|_| !self.is_mute(*server))?;
             let report = peers.iter().find(|it| it.server == *server).and_then(|it| it.report);
             let standing = known.iter().find(|it| it.0 == *server).map_or(unknown, |it| it.1);
             let is_stale = report.is_some_and(|it| !it.reaches(floor));
             let counts = match standing.replica? {
                 ReplicaRole::Unpromoted | ReplicaRole::Starting => !is_stale,
                 // That it does not hold the group is in its frames.
-                _ => (needs_score && !is_stale) || self.is_on_network(*server),
+                _ => (needs_score && !is_stale) || self.can_send_notes(*server),
             };
             counts.then_some((*server, standing))
         };
         group.config.nodes.iter().filter_map(of).collect()
     }
 
-    /// Returns whether notes of a server can arrive.
-    fn is_on_network(&self, server: NodeId) -> bool {
+    /// Returns whether a server never sends notes: earlier releases have none on serial links.
+    fn is_mute(&self, server: NodeId) -> bool {
+        !self.engine.has_network() && self.engine.member().without_floors(self.now).contains(server)
+    }
+
+    /// Returns whether notes of a server can arrive now.
+    fn can_send_notes(&self, server: NodeId) -> bool {
         let (config, peer) = (self.engine.config(), self.engine.member().peers.get(server));
         let links = peer.map(|it| it.heard_on(config.timing.dead, self.now)).unwrap_or_default();
         let is_serial = |at: usize| config.links.get(at) == Some(&LinkClass::Serial);
-        links.is_empty() || links.iter().any(|link| !is_serial(link.index()))
+        self.has_serial_notes()
+            || links.is_empty()
+            || links.iter().any(|link| !is_serial(link.index()))
     }
 
     pub(super) fn situation<'s>(

@@ -288,7 +288,10 @@ impl<E: Driven> Node<E> {
         let Some(transmit) = self.engine.poll_transmit(date, buffer) else {
             return (if self.turn.is_full { Phase::Report } else { Phase::Sleep }, None);
         };
-        let (link, len) = (transmit.link, transmit.len);
+        let (link, mut len) = (transmit.link, transmit.len);
+        if self.has_serial_notes() {
+            len = self.serial_notes.attach(buffer, len, &self.engine);
+        }
         let is_for_witnesses = self.engine.is_for_witnesses(link);
         (Phase::Send(Some(date)), Some(Effect::Send { link, len, is_for_witnesses }))
     }

@@ -73,26 +73,22 @@ pub(super) fn warnings(settings: &Settings) -> Vec<String> {
     warnings.extend(idle_pings(settings));
     warnings.extend(networks(settings));
     warnings.extend(shared_adapters(settings));
-    warnings.extend(settings.groups.iter().filter_map(|group| uncompared(settings, group)));
+    warnings.extend(settings.groups.iter().filter_map(uncompared));
     warnings
 }
 
 /// Returns a warning if nothing tells whether a replica of `group` is behind.
-fn uncompared(settings: &Settings, group: &Group) -> Option<String> {
+fn uncompared(group: &Group) -> Option<String> {
     let service = group.promotable().filter(|_| group.prefer.len() > 1)?;
     let can_tell = service.replica.as_ref()?.score.is_some()
         || service.replication().commands.caught_up.is_some();
-    let why = if settings.links.iter().all(|link| link.serial().is_some()) {
-        "replicas are not compared over serial links; add a link on the network"
-    } else if !can_tell && group.guard != Guard::Address {
-        "nothing tells how far it has come; add `score` or `caught_up`"
-    } else {
-        return None;
-    };
-    Some(format!(
-        "{}/{}: a replica that lacks data can be promoted: {why}",
-        group.name, service.name
-    ))
+    (!can_tell && group.guard != Guard::Address).then(|| {
+        format!(
+            "{}/{}: a replica that lacks data can be promoted: nothing tells how far it has come; \
+             add `score` or `caught_up`",
+            group.name, service.name
+        )
+    })
 }
 
 /// Returns what a host's firewall notices of the enforcer nftables, if that is chosen.

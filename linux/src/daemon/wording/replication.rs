@@ -52,14 +52,7 @@ pub(super) fn alert(alert: Alert, node: &Node) -> Option<String> {
     let name = |server| node.settings.name_of(server);
     let (id, what) = match alert {
         Alert::Replication(id, server, state) => (id, trouble(&name(server), state)),
-        Alert::ReplicationUnknown(id) if node.engine().has_network() => {
-            (id, "the holder has not said how it is".to_owned())
-        }
-        Alert::ReplicationUnknown(id) => (
-            id,
-            "a stale replica can be promoted, since all links are serial; add a UDP link"
-                .to_owned(),
-        ),
+        Alert::ReplicationUnknown(id) => (id, "the holder has not said how it is".to_owned()),
         Alert::Overruled(id) => (
             id,
             format!(

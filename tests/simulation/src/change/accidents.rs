@@ -19,10 +19,12 @@ pub fn play(seed: u64) -> Result<u64, String> {
         random.pick(&[Mode::Synchronous, Mode::Synchronous, Mode::Asynchronous, Mode::Scored]);
     let (file, guard) = (random.pick(&FILES), random.pick(&[Guard::Stop, Guard::Fence]));
     let mut world = World::replicated(random.bits(), file, guard, mode);
+    let has_network = world.in_force().text().witness != Some(DONGLE) || seed.is_multiple_of(2);
+    world.hosts.iter_mut().for_each(|host| host.has_network = has_network);
     world.pass(300)?;
     (world.loss, world.delay) = (random.pick(&[0, 0, 10]), random.pick(&[1, 1, 4]));
     // Servers that have never met the only one would form a cluster of their own.
-    let has_changes = random.chance(30) && world.in_force().text().servers.len() > 1;
+    let has_changes = random.chance(30) && has_network && world.in_force().text().servers.len() > 1;
     let loss = random.below(90);
     for round in 0..30 {
         let server = random.pick(world.in_force().text().servers);

@@ -100,6 +100,8 @@ pub struct Member {
     pub cannot_stamp: bool,
     /// That of the first group, until the settings change.
     pub failback: Failback,
+    /// Whether it has a link to other servers besides the dongle, likewise.
+    pub has_network: bool,
 }
 
 impl Member {
@@ -134,6 +136,7 @@ impl Member {
             floor_latency: 0,
             cannot_stamp: false,
             failback: Failback::Off,
+            has_network: true,
         }
     }
 

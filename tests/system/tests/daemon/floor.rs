@@ -181,3 +181,36 @@ fn with_unknown_lag_a_move_depends_on_another_follow() {
         assert_eq!(read(trial, "beta.role"), "8\n");
     });
 }
+
+#[test]
+fn a_dongle_as_the_only_link_carries_stamps_and_keeps_the_floor() {
+    let setup = Setup::with_dongle(&["alpha", "beta"]).with_guard("stop");
+    trial::run(PROGRAM, setup.with_services(&service_of_page()), |trial| {
+        let text = fs::read_to_string(trial.settings()).unwrap();
+        let network = &text[text.find("[[link]]").unwrap()..text.rfind("[[link]]").unwrap()];
+        fs::write(trial.settings(), text.replace(network, "")).unwrap();
+        trial.write_script("replica", include_str!("promoted/replica.sh"));
+        trial.write("alpha.score", "2\n");
+        let _dongle = trial.start_dongle();
+        trial.start_all();
+        trial.await_holder("alpha");
+        let await_beta = |trial: &Trial, verdict| {
+            trial.await_that(verdict, |trial| of_beta(trial, "beta")["failover"] == verdict);
+        };
+        trial.write("beta.score", "2\n");
+        await_beta(trial, "loses-recent");
+        trial.write("alpha.score", "9\n");
+        await_beta(trial, "refused");
+        trial.stop("alpha");
+        crash(trial, "beta");
+        trial.repair("beta");
+        await_why(trial, "beta", "acknowledged writes, so the group waits for alpha");
+        trial.start_again("alpha");
+        trial.await_holder("alpha");
+        trial.write("beta.score", "9\n");
+        await_beta(trial, "loses-recent");
+        crash(trial, "alpha");
+        trial.await_holder("beta");
+        assert_eq!(read(trial, "wrong"), "");
+    });
+}

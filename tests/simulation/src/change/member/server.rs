@@ -5,7 +5,7 @@ use std::collections::VecDeque;
 use lifesign_core::change::Record;
 use lifesign_core::engine::Engine;
 use lifesign_core::fence::{AgentAnswer, FenceDevice, FenceMethod};
-use lifesign_core::frame::MAX_FRAME_LEN;
+use lifesign_core::frame::{LinkClass, MAX_FRAME_LEN};
 use lifesign_core::group::Guard;
 use lifesign_core::member::Names;
 use lifesign_core::node::{BootId, LinkId, NodeId};
@@ -148,7 +148,8 @@ impl Server {
     }
 
     fn tell_servers(&self, what: &Sent, sent: &mut Vec<Parcel>) {
-        sent.extend((0..SERVERS).filter(|to| *to != self.host).map(|to| (to, what.clone())));
+        let others = (0..SERVERS).filter(|to| *to != self.host && self.node.engine().has_network());
+        sent.extend(others.map(|to| (to, what.clone())));
     }
 
     /// Gets the text of a configuration that it has heard of and does not know.
@@ -166,17 +167,14 @@ impl Server {
 }
 
 impl Member {
-    pub(super) fn start_server(&mut self, boot: BootId) -> Box<Server> {
-        let (now, disk, mut numbers) = (self.now(), &mut self.disk, Numbers::default());
-        let remembered = disk.record.and_then(|record| {
-            disk.texts
-                .iter()
-                .find(|it| it.digest() == record.version.digest)
-                .or_else(|| disk.texts.first())
-        });
-        let in_force = remembered.copied().unwrap_or_else(|| Settings::of(disk.file));
+    pub(super) fn start_server(&self, boot: BootId) -> Box<Server> {
+        let (now, disk, mut numbers) = (self.now(), &self.disk, Numbers::default());
+        let in_force = disk.in_force();
         let mut candidate = in_force.candidate(self.guard, self.host, &mut numbers);
         candidate.config.groups[0].failback = self.failback;
+        if !self.has_network {
+            candidate.config.links.fill(LinkClass::Serial);
+        }
         let mut engine = Engine::new(candidate.config, keyring(), boot, disk.reserved, now);
         engine.handle_earlier_promises(disk.longest, now);
         engine.handle_absent_groups(candidate.absent);
@@ -414,6 +412,15 @@ impl Member {
 }
 
 impl Disk {
+    /// Returns the settings that a server begins with.
+    fn in_force(&self) -> Settings {
+        let remembered = self.record.and_then(|record| {
+            let text = self.texts.iter().find(|it| it.digest() == record.version.digest);
+            text.or_else(|| self.texts.first())
+        });
+        remembered.copied().unwrap_or_else(|| Settings::of(self.file))
+    }
+
     /// Returns what a node begins with.
     fn start(&self, config: &Config, engine: &Engine) -> Start {
         let plain = u32::from_le_bytes(Settings::of(self.file).digest());
