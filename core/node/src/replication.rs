@@ -62,6 +62,7 @@ pub(crate) struct Data {
     pub(crate) origin: Option<Fingerprint>,
     /// Whether it has lost nothing since it was stamped.
     pub(crate) is_intact: bool,
+    pub(crate) needs_comparison: bool,
 }
 
 /// What the holder says once others may follow it.

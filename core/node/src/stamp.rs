@@ -13,13 +13,15 @@ pub struct Identity {
     pub copy: Fingerprint,
     /// The database that it is a copy of, unless it has no data.
     pub origin: Option<Fingerprint>,
+    /// Whether only the scores of the other current replicas can show that it has all writes.
+    pub needs_comparison: bool,
 }
 
 impl Identity {
-    /// Returns both parts.
+    /// Returns one that needs no comparison.
     #[must_use]
     pub const fn new(copy: Fingerprint, origin: Option<Fingerprint>) -> Self {
-        Self { copy, origin }
+        Self { copy, origin, needs_comparison: false }
     }
 }
 

@@ -16,9 +16,9 @@ pub enum Bar {
     Unfollowed,
     /// It may lack writes that one of these servers has. If there is none, no replica has all.
     Stale(NodeSet),
-    /// It has no valid stamp, and has yet to be compared with the replicas of these servers.
+    /// No stamp settles it, and it has yet to be compared with the replicas of these servers.
     Uncompared(NodeSet),
-    /// It has no valid stamp, and the replica of this server is more advanced.
+    /// No stamp settles it, and the replica of this server is more advanced.
     Behind(NodeId),
     /// The replica of this server is of another database.
     Unrelated(NodeId),
@@ -46,7 +46,9 @@ pub(crate) fn right(own: &Report, peers: &[Peer<'_>], is_synchronous: bool) -> R
     if !is_eligible(own) {
         return Err(Bar::Stale(servers(&|peer| peer.report.is_none_or(is_eligible))));
     } else if is_founded && data.is_intact {
-        return Ok(Right::Stamp(mark));
+        let mut rivals =
+            peers.iter().filter(|it| data.needs_comparison && it.report.is_none_or(is_eligible));
+        return rivals.find_map(|it| objection(it, own)).map_or(Ok(Right::Stamp(mark)), Err);
     }
     // Servers of earlier releases say their scores in the election.
     let silent =
@@ -65,4 +67,13 @@ pub(crate) fn right(own: &Report, peers: &[Peer<'_>], is_synchronous: bool) -> R
         }
     }
     Ok(if is_founded { Right::Stamp(mark) } else { Right::Founding(mark) })
+}
+
+/// Compares two replicas that may both be current.
+fn objection(rival: &Peer<'_>, own: &Report) -> Option<Bar> {
+    let merit = |it: &Report| Some((it.score()?, it.stamp?.1));
+    match rival.fresh_report().and_then(merit) {
+        None => Some(Bar::Uncompared(NodeSet::EMPTY.with(rival.server))),
+        theirs => (theirs > merit(own)).then_some(Bar::Behind(rival.server)),
+    }
 }

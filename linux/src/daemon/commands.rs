@@ -173,8 +173,10 @@ fn judge_task(task: Task, (ended, output): End<'_>) -> (Outcome, String) {
         }
         (Task::Copy, _) => {
             let last = output.trim().lines().last().unwrap_or_default();
-            let mut words = last.split_whitespace().map(|word| fingerprint(&word));
-            let identity = words.next().map(|copy| Identity::new(copy, words.next()));
+            let doubted = last.strip_suffix(database::NEEDS_COMPARISON);
+            let mut words = doubted.unwrap_or(last).split_whitespace().map(|it| fingerprint(&it));
+            let mut identity = words.next().map(|copy| Identity::new(copy, words.next()));
+            identity.iter_mut().for_each(|it| it.needs_comparison = doubted.is_some());
             return (identity.map_or(Outcome::Bad, Outcome::Copy), "no id".to_owned());
         }
         _ => Outcome::Good,

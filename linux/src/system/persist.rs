@@ -21,7 +21,8 @@ pub fn persist(path: &Path, contents: &[u8]) -> Result<(), String> {
     write_beside(path, contents).map_err(|error| format!("write {}: {error}", path.display()))
 }
 
-fn write_beside(path: &Path, contents: &[u8]) -> io::Result<()> {
+/// Does what [`persist`] does, and returns the error of the system.
+pub(crate) fn write_beside(path: &Path, contents: &[u8]) -> io::Result<()> {
     let invalid = |reason| io::Error::new(io::ErrorKind::InvalidInput, reason);
     let name = path.file_name().ok_or_else(|| invalid("no file named"))?;
     let directory = path.parent().ok_or_else(|| invalid("no directory named"))?;

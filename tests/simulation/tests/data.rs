@@ -496,3 +496,22 @@ fn the_floor_holds_with_serial_links_alone() {
     world.restart(1, FOR_EVER);
     expect(world, Some(0));
 }
+
+/// As with DRBD, a disk has refused the last writes, and power has failed before anybody knew.
+#[test]
+fn replicas_that_need_a_comparison_wait_for_each_other() {
+    for (short, first) in [(0, 0), (0, 1), (1, 0), (1, 1)] {
+        let world = &mut pair(Mode::Synchronous);
+        for server in 0..2 {
+            world.restart(server, FOR_EVER);
+            world.hosts[server].database.needs_comparison = true;
+        }
+        world.hosts[short].database.lose_rows(5);
+        world.hosts[first].repair(0);
+        expect(world, None);
+        world.hosts[1 - first].repair(0);
+        expect(world, Some(1 - short));
+        world.restart(1 - short, FOR_EVER);
+        expect(world, Some(short));
+    }
+}

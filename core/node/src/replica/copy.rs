@@ -32,10 +32,10 @@ impl DataCopy {
 
     /// Returns how the data is, if the commands have said so.
     pub(crate) fn data(&self, config: &ReplicaConfig) -> Option<Data> {
-        let Identity { copy, origin } = self.identity(config)?;
+        let Identity { copy, origin, needs_comparison } = self.identity(config)?;
         let score = if config.has_score { self.score? } else { 0 };
         let is_intact = self.stamp.is_some_and(|stamp| stamp.copy == copy && score >= stamp.score);
-        Some(Data { score, origin, is_intact })
+        Some(Data { score, origin, is_intact, needs_comparison })
     }
 
     pub(crate) fn ticket(&self, config: &ReplicaConfig, boot: BootId) -> Option<Ticket> {
@@ -89,6 +89,7 @@ impl DataCopy {
         if let Some(Identity { copy, .. }) = self.identity(config).filter(|_| is_new) {
             let score = self.score.filter(|_| !config.is_synchronous).unwrap_or_default();
             self.stamp = Some(Stamp { mark, copy, score, epoch, source });
+            self.identity.iter_mut().for_each(|identity| identity.needs_comparison = false);
             self.is_dirty = true;
         }
     }

@@ -76,6 +76,8 @@ pub struct Database {
     pub refuses: bool,
     /// Whether all commands fail until its machine is reset.
     pub is_hung: bool,
+    /// Whether `copy` says so.
+    pub needs_comparison: bool,
     /// What runs: until when, and the length of the log when it began.
     commands: Vec<(JobId, Command, u64, usize)>,
 }
@@ -97,6 +99,11 @@ impl Database {
     pub fn wipe_unseen(&mut self) {
         self.wipe();
         self.runs = true;
+    }
+
+    /// Loses the last writes, and nothing shows that.
+    pub fn lose_rows(&mut self, count: usize) {
+        self.log.truncate(self.rows() - count);
     }
 
     /// Returns how many writes it has.
@@ -137,7 +144,11 @@ impl Database {
             _ if !self.runs => return Outcome::Bad,
             Task::Score if self.is_promoted && self.has_frozen_score => return Outcome::Score(0),
             Task::Score => return Outcome::Score(self.log.len() as u64),
-            Task::Copy => return Outcome::Copy(Identity::new(self.copy.into(), None)),
+            Task::Copy => {
+                let mut identity = Identity::new(self.copy.into(), None);
+                identity.needs_comparison = self.needs_comparison;
+                return Outcome::Copy(identity);
+            }
             _ => self.waits = hosts,
         }
         Outcome::Good
@@ -216,7 +227,8 @@ impl World {
         } else if !theirs.has_all_of(&own.log) {
             self.hosts[host].database.wipe_unseen();
         }
-        self.hosts[host].database.source = Some(source);
+        let own = &mut self.hosts[host].database;
+        (own.source, own.needs_comparison) = (Some(source), false);
         true
     }
 

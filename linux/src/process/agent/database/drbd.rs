@@ -4,7 +4,9 @@
 //! fence-peer handler, so only the peer's return or a `wait_for` without it ends that.
 //!
 //! DRBD goes on by itself in two cases: after `drbdadm disconnect` the peer's disk is Outdated, and
-//! after an I/O error it is Diskless. Both give that copy another ID.
+//! after an I/O error it is Diskless. Both give that copy another ID. But DRBD acknowledges a write
+//! that one disk has refused before any program learns of it, and power may fail in between. So a
+//! disk that was paired when its machine went down is promoted only after a comparison.
 
 mod backing;
 mod error;
@@ -15,13 +17,13 @@ mod status;
 mod users;
 
 use std::path::Path;
+use std::thread;
 use std::time::{Duration, Instant};
-use std::{fs, thread};
 
 use self::error::Error;
 use self::resource::{Note, Resource};
 use self::status::{Disk, Link, Status};
-use super::{Operation, Reply, Request, ocf};
+use super::{NEEDS_COMPARISON, Operation, Reply, Request, ocf};
 
 const POLL: Duration = Duration::from_millis(200);
 
@@ -48,7 +50,8 @@ pub(super) fn run(operation: Operation, request: &Request) -> Result<Reply, Erro
         }
         (Operation::Copy, Some(status)) => {
             let (id, origin) = (copy_id(resource, &status)?, backing::origin(resource)?);
-            return Ok(Reply::text(format!("{id} {origin}").trim_end().to_owned()));
+            let doubt = if resource.went_down_paired()? { NEEDS_COMPARISON } else { "" };
+            return Ok(Reply::text(format!("{id} {origin}{doubt}").trim_end().to_owned()));
         }
         (Operation::CaughtUp, Some(status)) => return caught_up(&status),
         (Operation::WaitFor, Some(status)) => wait_for(resource, &status, request)?,
@@ -127,22 +130,22 @@ fn promote(resource: &Resource<'_>, status: &Status, request: &Request) -> Resul
 }
 
 fn wait_for(resource: &Resource<'_>, status: &Status, request: &Request) -> Result<(), Error> {
-    let waiting = &Path::new("/run").join(format!("lifesign-drbd-{}.waiting", resource.name));
     if !request.replicas()?.is_empty() {
         match options::check_kernel(resource.name) {
             // A promotion was interrupted.
             Err(Error::NoFencing) => resource.set_fencing(options::FENCING)?,
             checked => checked?,
         }
-        return fs::write(waiting, "").map_err(Error::file(waiting));
+        return resource.pair();
     }
+    notice_failed_disk(resource, status)?;
     // A peer that is dropped may still count as connected. One that is on its way back stays.
-    if waiting.exists() || status.is_frozen() {
+    if resource.recall(Note::Paired)?.is_some() || status.is_frozen() {
         resource.disconnect()?;
+        resource.unpair()?;
         if resource.status()?.is_frozen() {
             resource.admin(&["resume-io"])?;
         }
-        let _absent = fs::remove_file(waiting);
     }
     // The writers are released even if the replication network is down: `follow` reports that.
     if status.is_primary && resource.status()?.link == Link::StandAlone {
@@ -173,6 +176,7 @@ fn demote(resource: &Resource<'_>, status: &Status, request: &Request) -> Result
         thread::sleep(POLL);
     }
     resource.disconnect()?;
+    let _compared_later = resource.unpair();
     if resource.status_if_up()?.is_none_or(|status| status.is_frozen()) {
         resource.admin(&["down"])?;
     }

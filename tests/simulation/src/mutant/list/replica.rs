@@ -109,4 +109,13 @@ pub(super) const MUTANTS: &[Mutant] = &[
             replace: "self.is_unproved(id, *it) && false",
         }],
     ),
+    caught(
+        "promoted-without-comparison",
+        "A replica that may have missed writes without a trace waits for the other current ones.",
+        &[Change {
+            file: "core/node/src/succession.rs",
+            find: "data.needs_comparison &&",
+            replace: "false &&",
+        }],
+    ),
 ];

@@ -14,6 +14,7 @@ pub(super) fn follow(
     request: &Request,
 ) -> Result<(), Error> {
     options::check_file(resource.name, request)?;
+    resource.pair()?;
     if !status.is_connected() {
         resource.disconnect()?;
         let discard = must_discard(resource, request)?.then_some("--discard-my-data");

@@ -5,8 +5,8 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use super::{Error, Link, Status, status};
-use crate::system::persist::{with_ending, write_new};
+use super::{Disk, Error, Link, Status, status};
+use crate::system::persist::write_beside;
 
 /// Where DRBD's tools keep their state.
 pub(super) const FOLDER: &str = "/var/lib/drbd";
@@ -30,12 +30,19 @@ pub(super) fn run(program: &'static str, arguments: &[&str]) -> Result<String, E
     })
 }
 
+fn kernel_id(name: &str) -> Result<String, Error> {
+    let path = Path::new("/proc/sys/kernel/random").join(name);
+    Ok(fs::read_to_string(&path).map_err(Error::file(&path))?.trim().to_owned())
+}
+
 #[derive(Clone, Copy)]
 pub(super) enum Note {
     /// The ID of this copy.
     Id,
     /// What was on the disk when it was last promoted or in sync.
     Origin,
+    /// The ID of the boot in which the peer's disk may take writes in place of this one.
+    Paired,
 }
 
 /// Two of DRBD's generation identifiers.
@@ -116,9 +123,25 @@ impl<'r> Resource<'r> {
         if let Some(id) = self.recall(Note::Id)?.filter(|id| !id.is_empty()) {
             return Ok(id);
         }
-        let random = Path::new("/proc/sys/kernel/random/uuid");
-        let id = fs::read_to_string(random).map_err(Error::file(random))?.trim().to_owned();
+        let id = kernel_id("uuid")?;
         self.keep(Note::Id, &id).map(|()| id)
+    }
+
+    pub(super) fn pair(&self) -> Result<(), Error> {
+        self.keep(Note::Paired, &kernel_id("boot_id")?)
+    }
+
+    /// Notes that a disk which is disconnected now has worked for as long as it was paired.
+    pub(super) fn unpair(&self) -> Result<(), Error> {
+        if self.status()?.disk == Disk::Missing || self.went_down_paired()? {
+            return Ok(());
+        }
+        self.forget(Note::Paired)
+    }
+
+    pub(super) fn went_down_paired(&self) -> Result<bool, Error> {
+        let boot = kernel_id("boot_id")?;
+        Ok(self.recall(Note::Paired)?.is_some_and(|paired| paired != boot))
     }
 
     pub(super) fn recall(&self, note: Note) -> Result<Option<String>, Error> {
@@ -134,11 +157,7 @@ impl<'r> Resource<'r> {
             return Ok(());
         }
         let path = self.path(note);
-        let new = with_ending(&path, ".new");
-        write_new(&new, text.as_bytes(), 0o600)
-            .and_then(|()| fs::rename(new, &path))
-            .and_then(|()| File::open(FOLDER)?.sync_all())
-            .map_err(Error::file(&path))
+        write_beside(&path, text.as_bytes()).map_err(Error::file(&path))
     }
 
     pub(super) fn forget(&self, note: Note) -> Result<(), Error> {
@@ -153,6 +172,7 @@ impl<'r> Resource<'r> {
         let ending = match note {
             Note::Id => "id",
             Note::Origin => "origin",
+            Note::Paired => "paired",
         };
         Path::new(FOLDER).join(format!("lifesign-{}.{ending}", self.name))
     }
