@@ -1,6 +1,6 @@
 //! What the node has to know of the settings.
 
-use lifesign_core::group::{Failback, Guard};
+use lifesign_core::group::Failback;
 use lifesign_core::node::NodeId;
 use lifesign_core::time::Duration;
 use lifesign_node::config::{
@@ -108,10 +108,8 @@ fn replica(group: &Group, note_interval: Duration) -> Option<ReplicaConfig> {
     (config.has_copy, config.has_caught_up) =
         (commands.copy.is_some(), commands.caught_up.is_some());
     config.is_synchronous = commands.wait_for.is_some();
-    // A firewall whose table of connections is stale is still better than none.
-    let has_data = group.guard != Guard::Address || config.has_score || config.has_caught_up;
     let name = first_word(&format!("floor {} {}", group.name, service.name));
-    config.floor = has_data.then(|| name.into());
+    config.floor = group.has_data().then(|| name.into());
     // The offset of Redis stays zero until a replica has connected, whatever is written.
     config.least_score = score.iter().flatten().any(|word| word.contains("repl_offset")).into();
     let probe = limits.lag.scaled(1, 5).clamp(LONGEST_PROBE.scaled(1, 10), LONGEST_PROBE);

@@ -117,20 +117,20 @@ pub(super) fn check_group(
 #[cfg(test)]
 mod tests {
     use crate::settings::tests::EXAMPLE;
-    use crate::settings::{Service, Settings};
+    use crate::settings::{Group, Settings};
 
     const GUARD: &str = "guard = \"stop\"";
     const OWN: &str = "promotable = true\nstart = [\"/up\"]\nstop = [\"/down\"]\n\
         monitor = [\"/role\"]\npromote = [\"/promote\"]\ndemote = [\"/demote\"]\n";
     const REDIS: &str = "promotable = true\nagent = \"ocf:heartbeat:redis\"\n";
 
-    fn read(group: &str, keys: &str) -> Result<Service, String> {
+    fn read(group: &str, keys: &str) -> Result<Group, String> {
         let text = format!(
             "{EXAMPLE}[[group]]\nname = \"db\"\naddresses = [\"10.77.0.222/24\"]\n{group}\n\
              [[group.service]]\nname = \"db\"\n{keys}"
         );
         let mut settings = Settings::parse("test.toml", &text).map_err(|all| all.summary())?;
-        Ok(settings.groups.pop().unwrap().services.remove(0))
+        Ok(settings.groups.pop().unwrap())
     }
 
     #[test]
@@ -139,11 +139,19 @@ mod tests {
             (OWN, ["/promote", "/demote", "/up", "/down"]),
             (REDIS, ["promote", "demote", "start", "stop"]),
         ] {
-            let service = read(GUARD, keys).unwrap();
+            let service = read(GUARD, keys).unwrap().services.remove(0);
             let replica = service.replica.unwrap();
             let commands = [service.start, service.stop, replica.start, replica.stop];
             assert_eq!(commands.map(|mut words| words.pop().unwrap()), expected);
         }
+    }
+
+    #[test]
+    fn what_follows_a_primary_has_data_under_any_guard() {
+        let has_data = |keys: &str| read("guard = \"address\"", keys).unwrap().has_data();
+        assert!(has_data(REDIS) && has_data(&format!("{OWN}follow = [\"/a\"]")));
+        assert!(!has_data(OWN) && !has_data(&REDIS.replace("redis", "conntrackd")));
+        assert!(read(GUARD, OWN).unwrap().has_data());
     }
 
     #[test]

@@ -82,7 +82,7 @@ fn uncompared(group: &Group) -> Option<String> {
     let service = group.promotable().filter(|_| group.prefer.len() > 1)?;
     let can_tell = service.replica.as_ref()?.score.is_some()
         || service.replication().commands.caught_up.is_some();
-    (!can_tell && group.guard != Guard::Address).then(|| {
+    (!can_tell && group.has_data()).then(|| {
         format!(
             "{}/{}: a replica that lacks data can be promoted: nothing tells how far it has come; \
              add `score` or `caught_up`",

@@ -379,3 +379,16 @@ fn a_health_check_that_asks_the_service_address_gets_a_warning() {
         assert!(!is_warned(check), "{check}");
     }
 }
+
+#[test]
+fn replicas_that_cannot_be_compared_get_a_warning() {
+    let is_warned = |keys: &str| {
+        let head = &EXAMPLE[..EXAMPLE.find("start = ").unwrap()];
+        let text = format!("{head}promotable = true\n{keys}");
+        let warnings = advice::warnings(&Settings::parse("test.toml", &text).unwrap());
+        warnings.iter().any(|it| it.contains("a replica that lacks data can be promoted"))
+    };
+    assert!(is_warned("agent = 'ocf:heartbeat:redis'"));
+    assert!(!is_warned("agent = 'ocf:heartbeat:redis'\nscore = ['/a']"));
+    assert!(!is_warned("agent = 'ocf:heartbeat:conntrackd'"));
+}

@@ -4,11 +4,13 @@
 //! They are the last two entries of the service's environment, under names that no variable can
 //! have. So they are copied and compared with the service.
 
+use lifesign_core::group::Guard;
 use lifesign_core::time::Duration;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-use super::Service;
+use super::agent::Kind;
+use super::{Group, Service};
 
 const COMMANDS: &str = "=commands";
 const LIMITS: &str = "=limits";
@@ -38,6 +40,24 @@ impl Default for Limits {
 pub(crate) struct Replication {
     pub(crate) commands: Commands,
     pub(crate) limits: Limits,
+}
+
+impl Group {
+    /// Returns whether a stale replica must not be promoted. A firewall whose table of connections
+    /// is stale is still better than none.
+    pub(crate) fn has_data(&self) -> bool {
+        let Some(service @ Service { replica: Some(replica), .. }) = self.promotable() else {
+            return false;
+        };
+        let may_overwrite = match service.agent.as_ref().map(|agent| &agent.kind) {
+            Some(Kind::Ocf { name, .. }) => name != "conntrackd",
+            _ => replica.follow.is_some(),
+        };
+        self.guard != Guard::Address
+            || may_overwrite
+            || replica.score.is_some()
+            || service.replication().commands.caught_up.is_some()
+    }
 }
 
 impl Service {
