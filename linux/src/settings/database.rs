@@ -14,8 +14,8 @@ use super::model::replication::{Commands, Replication};
 use super::table::{Misfit, Table, parsed_of};
 use super::{Link, Service, agent, own, replica, value};
 
-/// The keys whose work the agent does.
-const COMMANDS: [&str; 10] = [
+/// The keys of all commands of a service. The agent does their work.
+pub(super) const COMMANDS: [&str; 10] = [
     "start",
     "stop",
     "monitor",

@@ -7,24 +7,12 @@ use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 
 use super::{URLS, names_secret, private_parts, starred};
+use crate::settings::database::COMMANDS;
 
 /// The tables that name programs.
 const PROGRAMS: [&str; 5] = ["service", "ready", "notify", "client", "fence"];
 /// Their arrays and tables that no program is told.
 const HARMLESS: [&str; 3] = ["events", "nodes", "adapter"];
-const COMMANDS: [&str; 11] = [
-    "command",
-    "start",
-    "stop",
-    "monitor",
-    "promote",
-    "demote",
-    "follow",
-    "score",
-    "copy",
-    "wait_for",
-    "caught_up",
-];
 const TOLD: [&str; 3] = ["arguments", "parameters", "secrets"];
 
 /// Returns `source` with stars for what may be secret.
@@ -83,7 +71,7 @@ impl Finder<'_> {
                 _ if matches!(outer, Context::Secret | Context::Command) => Context::Secret,
                 _ if is_own && key == "parameters" => Context::Plain,
                 _ if TOLD.contains(&key) || names_secret(key) => Context::Secret,
-                _ if COMMANDS.contains(&key) => Context::Command,
+                _ if key == "command" || COMMANDS.contains(&key) => Context::Command,
                 _ if URLS.contains(&key) => Context::Url,
                 _ if PROGRAMS.contains(&key) => Context::Program,
                 DeValue::Array(_) | DeValue::Table(_) if is_told => Context::Secret,
