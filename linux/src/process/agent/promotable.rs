@@ -140,6 +140,21 @@ pub(super) fn judge(plain: Judgement, action: Action, outcome: &Outcome) -> Judg
 mod tests {
     use super::super::convention::{self, Convention};
     use super::*;
+    use crate::settings::Settings;
+    use crate::settings::tests::EXAMPLE;
+
+    #[test]
+    fn follow_has_no_limit_but_its_own() {
+        let limit_us = |keys: &str| {
+            let head = &EXAMPLE[..EXAMPLE.find("start = ").unwrap()];
+            let text = format!("{head}promotable = true\nagent = 'ocf:heartbeat:redis'\n{keys}");
+            let service = &Settings::parse("test.toml", &text).unwrap().groups[0].services[0];
+            let (token, limit) = (Default::default(), service.start_limit);
+            let call = Call { group: "www", node: "alpha", token, limit };
+            command(service, Task::Follow, &call).unwrap().limit_us
+        };
+        assert_eq!(["", "follow_limit = '99s'"].map(limit_us), [u64::MAX, 99_000_000]);
+    }
 
     #[test]
     fn only_the_monitor_says_that_a_service_is_demoted() {

@@ -83,6 +83,24 @@ pub(super) const MUTANTS: &[Mutant] = &[
         }],
     ),
     caught(
+        "hung-replica-not-killed",
+        "A promoted replica that can neither be demoted nor stopped is killed.",
+        &[Change {
+            file: "core/node/src/replica.rs",
+            find: "&[Task::Demote, Task::Stop, Task::Kill]",
+            replace: "&[Task::Demote, Task::Stop]",
+        }],
+    ),
+    caught(
+        "follow-has-start-limit",
+        "`follow` has a limit of its own, and none by default.",
+        &[Change {
+            file: "linux/src/process/agent/promotable.rs",
+            find: "limits.follow.map_or(u64::MAX,",
+            replace: "limits.follow.map_or(command.limit_us,",
+        }],
+    ),
+    caught(
         "hung-primary-not-fenced",
         "A primary that cannot be killed is fenced.",
         &[Change {

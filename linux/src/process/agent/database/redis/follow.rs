@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 use std::{fs, io, thread};
 
+use super::client::Info;
 use super::{Client, Config, Error, Request, State, server};
 
 const POLL: Duration = Duration::from_millis(100);
@@ -27,11 +28,7 @@ pub(super) fn follow(config: &Config, request: &Request) -> Result<(), Error> {
     replica.detach()?;
     let (own, theirs) = (State::ask(&mut replica)?, State::ask(&mut primary)?);
     let folder = PathBuf::from(replica.get("dir")?);
-    let versions @ [here, there] = [&own, &theirs].map(|it| it.info.version());
-    // An older one would drop its keys, and then be unable to read the copy.
-    if here[0] != there[0] || here < there {
-        return Err(Error::Versions(versions));
-    }
+    check_versions([&own.info, &theirs.info])?;
     if theirs.info.text("role") != "master" {
         return Err(Error::NoPrimary(host));
     }
@@ -49,6 +46,12 @@ pub(super) fn follow(config: &Config, request: &Request) -> Result<(), Error> {
     }
     replica.detach()?;
     copied.and(Err(Error::NotCopied(folder)))
+}
+
+/// An older replica would drop its keys, and then be unable to read the copy.
+fn check_versions(replica_and_primary: [&Info; 2]) -> Result<(), Error> {
+    let versions @ [here, there] = replica_and_primary.map(Info::version);
+    if here[0] != there[0] || here < there { Err(Error::Versions(versions)) } else { Ok(()) }
 }
 
 /// The replica logs in as a user that only this run of the primary has. So it never copies by
@@ -147,6 +150,13 @@ fn prune(folder: &Path, start: &str, newest: &Path) -> io::Result<()> {
 mod tests {
     use super::*;
     use crate::settings::tests::Folder;
+
+    #[test]
+    fn a_replica_may_only_be_of_a_later_minor_version() {
+        let info = |version| Info(format!("# Server\r\nredis_version:{version}\r\n"));
+        let follows = |version| check_versions([&info(version), &info("7.2.4")]).is_ok();
+        assert_eq!(["7.0.15", "7.2.1", "7.10.0", "8.0.2"].map(follows), [false, true, true, false]);
+    }
 
     #[test]
     fn only_the_oldest_snapshots_that_were_set_aside_are_deleted() {
