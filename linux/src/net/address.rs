@@ -375,6 +375,10 @@ impl Addresses {
                 }
             }
         }
+        if has_moved {
+            // IPv4 routes go without an event when their interface goes down or loses its address.
+            self.keep_source_routes(now);
+        }
         if is_stale {
             self.look_for_adapters();
         }

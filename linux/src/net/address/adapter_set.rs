@@ -6,6 +6,7 @@ use lifesign_core::network::{Choice, Origin};
 use lifesign_core::time::{Duration, Instant};
 
 use super::error::Error;
+use super::ipv4_settings::Ipv4Setting;
 use super::netlink::{Adapter, Netlink};
 use super::subject::Subject;
 use super::{arp, ndp};
@@ -96,9 +97,7 @@ impl AdapterSet {
         if !self.is_shared() || self.ignoring.iter().any(|(index, _)| *index == adapter.index) {
             return Ok(());
         }
-        let path = format!("/proc/sys/net/ipv4/conf/{}/arp_ignore", adapter.name);
-        let before = std::fs::read_to_string(path).ok();
-        let before = before.and_then(|text| text.trim().parse().ok()).unwrap_or(0);
+        let before = Ipv4Setting::ArpIgnore.of(adapter).unwrap_or(0);
         // Larger numbers ignore even more.
         if before == 0 {
             netlink.set_arp_ignore(adapter.index, OWN_ALONE)?;
@@ -108,9 +107,15 @@ impl AdapterSet {
     }
 
     /// Sets that again on adapters that answered for others before.
-    pub(super) fn keep_ignoring(&self, netlink: &mut Netlink) -> Result<(), Error> {
+    pub(super) fn keep_ignoring(
+        &self,
+        netlink: &mut Netlink,
+        known: &[Adapter],
+    ) -> Result<(), Error> {
         let mut changed = self.ignoring.iter().filter(|(_, before)| *before == 0);
-        changed.try_for_each(|(index, _)| netlink.set_arp_ignore(*index, OWN_ALONE))
+        changed.try_for_each(|(index, _)| {
+            netlink.keep_ipv4((*index, known), Ipv4Setting::ArpIgnore, OWN_ALONE)
+        })
     }
 
     /// Notes an answer of a third station that came in on an adapter.

@@ -3,7 +3,7 @@
 
 use super::error::Error;
 use super::message::{Attributes, Message};
-use super::netlink::{ADAPTER_HEADER_LEN, Netlink};
+use super::netlink::{ADAPTER_HEADER_LEN, Adapter, Netlink};
 use super::routing::number;
 
 /// A setting, with its number among `IPV4_DEVCONF_*`.
@@ -22,6 +22,12 @@ impl Ipv4Setting {
             Self::PromoteSecondaries => "promote_secondaries",
         }
     }
+
+    /// Reads it from `/proc/sys`, which unlike netlink does not wait for the RTNL lock.
+    pub(super) fn of(self, interface: &Adapter) -> Option<u32> {
+        let path = format!("/proc/sys/net/ipv4/conf/{}/{}", interface.name, self.name());
+        std::fs::read_to_string(path).ok()?.trim().parse().ok()
+    }
 }
 
 impl Netlink {
@@ -31,6 +37,17 @@ impl Netlink {
     /// [`Error::Call`] or [`Error::NoAnswer`].
     pub fn set_arp_ignore(&mut self, index: u32, value: u32) -> Result<(), Error> {
         self.set_ipv4(index, Ipv4Setting::ArpIgnore, value)
+    }
+
+    /// Sets a value again, unless the interface `index` among `known` is seen to have it.
+    pub(super) fn keep_ipv4(
+        &mut self,
+        (index, known): (u32, &[Adapter]),
+        setting: Ipv4Setting,
+        value: u32,
+    ) -> Result<(), Error> {
+        let present = known.iter().find(|it| it.index == index).and_then(|it| setting.of(it));
+        if present == Some(value) { Ok(()) } else { self.set_ipv4(index, setting, value) }
     }
 
     pub(super) fn set_ipv4(

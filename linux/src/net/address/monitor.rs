@@ -87,10 +87,11 @@ impl Monitor {
                 libc::RTM_DELLINK => read_adapter(&message).map(Change::AdapterGone),
                 libc::RTM_NEWADDR => read_address(&message).map(Change::Address),
                 libc::RTM_DELADDR => read_address(&message).map(Change::AddressGone),
-                // The table stands behind family, bits and service; large numbers read as none.
+                // The table stands behind family, bits and service; large numbers, like ours,
+                // all read the same.
                 libc::RTM_NEWROUTE | libc::RTM_DELROUTE => {
                     let table = message.body.get(4).copied().map(u32::from);
-                    (table == Some(MAIN_TABLE)).then_some(Change::Routes)
+                    matches!(table, Some(MAIN_TABLE | LARGE_TABLE)).then_some(Change::Routes)
                 }
                 libc::RTM_DELRULE => Some(Change::Routes),
                 _ => None,
@@ -136,7 +137,8 @@ pub enum Change {
     Address(Installed),
     /// An address was deleted, whoever did it.
     AddressGone(Installed),
-    /// A route of the main table came or went, or a routing rule went, whoever did it.
+    /// A route of the main table or of one above 255 came or went, or a routing rule went, whoever
+    /// did it.
     Routes,
     /// Changes were lost: list everything anew.
     Lost,
@@ -145,3 +147,5 @@ pub enum Change {
 /// The groups of routes and of routing rules, of IPv4 and IPv6, and the option that joins one.
 const ROUTE_GROUPS: [libc::c_int; 4] = [7, 11, 8, 19];
 const JOIN_GROUP: libc::c_int = 1;
+/// `RT_TABLE_COMPAT`
+const LARGE_TABLE: u32 = 252;

@@ -118,7 +118,7 @@ impl SourceRouting {
 
     /// Takes in that routes have changed: there may be a million of them, and each is told.
     pub(super) fn note_change(&mut self, now: Instant) {
-        self.due.get_or_insert(now + FOLLOW_LATER);
+        self.due = self.due.into_iter().chain([now + FOLLOW_LATER]).min();
     }
 
     /// Takes in that an adapter was switched off or went, and its routes with it.
@@ -208,10 +208,13 @@ impl Addresses {
                 self.netlink.fill(source, &found, source_routing)
             })
         });
-        self.counters.failures += u64::from(outcome.is_err());
+        if outcome.is_err() {
+            self.counters.failures += 1;
+            self.keep_source_routes(now + RETRY);
+        }
     }
 
-    /// Lets the rules and tables be looked for, of which somebody may have taken some away.
+    /// Lets the rules and tables be looked for, of which some may have gone.
     pub(super) fn keep_source_routes(&mut self, now: Instant) {
         if !self.source_routing.sources.is_empty() {
             self.source_routing.note_change(now);
@@ -325,6 +328,8 @@ impl Netlink {
 
 /// How long routes that change are collected.
 const FOLLOW_LATER: Duration = Duration::from_millis(200);
+/// The pause after a failure.
+const RETRY: Duration = Duration::from_millis(800);
 /// What the kernel makes of a route of IPv6 without one.
 const SUBNET_PRIORITY: u32 = 1024;
 

@@ -70,7 +70,6 @@ impl Addresses {
             self.upkeep.look = Some(now.next_tick(LOOK_EVERY));
             self.refresher.look_at_routes();
             self.counters.failures += self.refresher.take_failures();
-            self.keep_source_routes(now);
             self.keep_arp_rules();
             self.keep_macvlans_loose();
         }
@@ -124,7 +123,7 @@ impl Addresses {
     fn keep_arp_rules(&mut self) {
         let mut outcome = self.arp_filter.as_mut().map_or(Ok(()), |filter| filter.keep());
         for set in &self.adapter_sets {
-            let kept = set.keep_ignoring(&mut self.netlink);
+            let kept = set.keep_ignoring(&mut self.netlink, &self.adapters);
             outcome = outcome.and(kept);
         }
         self.counters.failures += u64::from(outcome.is_err());

@@ -277,7 +277,7 @@ impl Addresses {
     /// below, so a strict one drops all that they send through this host. The kernel takes the
     /// larger of this value and that of `all`, so switching it off would not do.
     pub(super) fn loosen_reverse_path(&mut self, index: u32) -> Result<(), Error> {
-        self.netlink.set_ipv4(index, Ipv4Setting::ReversePathFilter, LOOSE)
+        self.netlink.keep_ipv4((index, &self.adapters), Ipv4Setting::ReversePathFilter, LOOSE)
     }
 
     /// Switches off the adapters of `group`'s hardware address, if it has any: nothing is said from

@@ -5,7 +5,7 @@ use lifesign_core::node::ClusterId;
 
 use super::super::lease::{Enforcer, EnforcerChoice};
 use super::super::mac::{GroupMac, MacOn};
-use super::super::netlink::steps::run;
+use super::super::netlink::steps::{run, taken};
 use super::super::under_test::await_that;
 use super::super::{MacPlan, NetworkAdapters, ServiceAddress};
 use super::*;
@@ -121,6 +121,31 @@ fn what_others_take_away_is_put_back() {
         let spent = await_kernel(&mut addresses, &before, line);
         println!("{line}: {} ms", spent.as_millis());
     }
+    addresses.close().unwrap();
+}
+
+/// Others may hold that lock for longer than a lease lasts.
+#[test]
+fn a_look_that_finds_nothing_does_not_wait_for_the_rtnl_lock() {
+    let name =
+        "net::address::upkeep::tests::a_look_that_finds_nothing_does_not_wait_for_the_rtnl_lock";
+    let Some(_) = enter(name, Users::New).unwrap() else { return };
+    let mut addresses = held();
+    await_that("what follows from the start is done", || {
+        addresses.keep_up(clock::now());
+        addresses.follow_routes(clock::now());
+        addresses.handle_readable(clock::now());
+        addresses.source_routing.due().or(addresses.upkeep.due).is_none()
+    });
+    // Requests to nftables have a lock of their own.
+    let (filter, before) = (addresses.arp_filter.take(), taken());
+    for second in 1..4 {
+        let now = clock::now() + LOOK_EVERY.times(second);
+        addresses.keep_up(now);
+        addresses.follow_routes(now);
+    }
+    assert_eq!(taken(), before);
+    addresses.arp_filter = filter;
     addresses.close().unwrap();
 }
 
