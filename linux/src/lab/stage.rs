@@ -31,6 +31,7 @@ use super::laboratory::Lab;
 use super::picture::View;
 use super::show::Show;
 use super::traffic::Traffic;
+use crate::net::connections;
 use crate::system::sys;
 
 /// The servers, in the order of preference.
@@ -283,6 +284,10 @@ impl Stage {
     /// Waits until a server knows that a client is connected with the other, for at most
     /// [`PATIENCE_US`].
     pub fn await_known_client(&mut self, name: &str) -> bool {
+        // Sockets outlive the crashes of earlier scenes, so the client may still wait for the other
+        // server, and the holder may list a connection that has no client.
+        self.traffic.iter().for_each(Traffic::reconnect);
+        self.pause(connections::EVERY.times(2).as_millis());
         self.await_until(self.now_us() + PATIENCE_US, |stage| {
             let status = stage.cluster.status(name).unwrap_or_default();
             status["connections"]["known"].as_u64().is_some_and(|count| count > 0)

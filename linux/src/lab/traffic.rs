@@ -34,6 +34,8 @@ pub struct Calls {
     greeted_us: Vec<u64>,
     /// When it was told that its connection is gone.
     told_us: Vec<u64>,
+    /// It is to give its connection up for a new one.
+    reconnects: bool,
 }
 
 impl Calls {
@@ -91,6 +93,11 @@ impl Traffic {
     pub fn calls(&self) -> Calls {
         lock(&self.calls).clone()
     }
+
+    /// Has the client that waits connect anew.
+    pub(super) fn reconnect(&self) {
+        lock(&self.calls).reconnects = true;
+    }
 }
 
 impl Drop for Traffic {
@@ -135,7 +142,8 @@ impl Caller {
 
     /// Waits until the connection ends.
     fn wait(&self, stream: &mut TcpStream) {
-        while !self.stop.load(Ordering::Relaxed) {
+        let reconnects = || std::mem::take(&mut lock(&self.calls).reconnects);
+        while !self.stop.load(Ordering::Relaxed) && !reconnects() {
             match stream.read(&mut [0; 1]) {
                 Err(error)
                     if matches!(error.kind(), ErrorKind::WouldBlock | ErrorKind::TimedOut) => {}
@@ -211,7 +219,8 @@ mod tests {
 
     #[test]
     fn a_client_is_told_before_it_is_greeted_anew() {
-        let calls = Calls { greeted_us: vec![5, 90, 300], told_us: vec![60, 280] };
+        let calls =
+            Calls { greeted_us: vec![5, 90, 300], told_us: vec![60, 280], reconnects: false };
         assert_eq!(calls.after(0), Some((60, 90)));
         assert_eq!(calls.after(61), Some((280, 300)));
         assert_eq!(calls.after(281), None);
