@@ -156,12 +156,17 @@ impl ResetTest {
         // What has waited here may be of an earlier start.
         while self.line.read(&mut [0; 256], clock::now())? > 0 {}
         let until = clock::now() + self.dead.times(3).max(UNDERWAY);
+        let mut held = Vec::new();
         while let Some(heard) = self.next(until)? {
             let Heard::Target { boot, leaves: false, holds } = heard else { continue };
             if holds.is_empty() {
                 return Ok(boot);
             }
-            let names: Vec<String> = holds.into_iter().map(name_of).collect();
+            // The line may lag behind a move that has just ended.
+            held = holds.into_iter().collect();
+        }
+        if !held.is_empty() {
+            let names: Vec<String> = held.into_iter().map(name_of).collect();
             let names: Vec<&str> = names.iter().map(String::as_str).collect();
             return Err(DongleError::Failed(format!(
                 "{} holds {}: move that to another server first (`lifesign standby` there)",
