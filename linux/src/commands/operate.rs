@@ -12,7 +12,7 @@ use crate::control::client::{ask, ask_status, give_order};
 use crate::control::protocol::{Command, Order, Picture, Request, Response};
 use crate::control::report::overview::Overview;
 use crate::control::report::replication::Failover;
-use crate::control::report::{GroupReport, GroupRole, Report};
+use crate::control::report::{GroupReport, GroupRole, PeerKind, PeerState, Report};
 use crate::system::clock;
 use crate::system::text::{span, unknown};
 
@@ -158,6 +158,12 @@ fn is_promoting(group: &GroupReport) -> bool {
     holder.and_then(|it| it.replica.as_deref()).is_some_and(|role| role != "promoted")
 }
 
+/// Returns whether there are other servers, and all have left the cluster.
+fn is_last_server(report: &Report) -> bool {
+    let mut others = report.peers.iter().filter(|peer| peer.kind == PeerKind::Node).peekable();
+    others.peek().is_some() && others.all(|peer| peer.state == PeerState::Left)
+}
+
 fn await_move(
     control: &Path,
     before: &Report,
@@ -166,7 +172,8 @@ fn await_move(
 ) -> Result<Outcome, String> {
     await_outcome(control, until, |report, now| {
         let has_moved = chosen(report, group).all(|group| has_moved(before, report, group, to));
-        let is_over = has_moved || now.has_reached(until);
+        let is_in_vain = to == Move::Away && is_last_server(report);
+        let is_over = has_moved || is_in_vain || now.has_reached(until);
         Ok(is_over.then(|| outcome(before, report, group, to, now.since(start))))
     })
 }
@@ -260,7 +267,10 @@ fn outcome(
             (true, _) => format!("{name} is {place}, after {took}"),
             (false, obstacle) => {
                 let still = if group.holder.is_some() { "still " } else { "" };
-                let why = obstacle.as_ref().unwrap_or(&group.reason);
+                let why = match obstacle {
+                    _ if to == Move::Away && is_last_server(report) => "no other server is running",
+                    obstacle => obstacle.as_ref().unwrap_or(&group.reason),
+                };
                 format!("{name} is {still}{place} after {took}: {why}")
             }
         });
@@ -355,6 +365,16 @@ mod tests {
         assert!(!outcome.has_moved);
         assert!(outcome.text.starts_with("www is still held by beta after "), "{}", outcome.text);
         assert!(outcome.text.ends_with(": it has no quorum"), "{}", outcome.text);
+    }
+
+    #[test]
+    fn the_last_server_waits_for_no_successor() {
+        let mut report = good();
+        report.peers[0].state = PeerState::Left;
+        let for_ever = Response::Accepted { wait_ms: 1 << 40 };
+        let outcome = operated(vec![report], for_ever, None, Move::Away).unwrap();
+        assert!(!outcome.has_moved);
+        assert!(outcome.text.ends_with(": no other server is running"), "{}", outcome.text);
     }
 
     #[test]
