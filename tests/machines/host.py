@@ -25,8 +25,8 @@ BEGIN = time.monotonic()
 # The Debian package of each program.
 FOR_GUESTS = {"qemu-system-x86_64": "qemu-system-x86", "mmdebstrap": "mmdebstrap",
               "mke2fs": "e2fsprogs", "ip": "iproute2", "ping": "iputils-ping",
-              "unshare": "util-linux", "dpkg-deb": "dpkg"}
-FOR_PACKING = {"git": "git", "dpkg-shlibdeps": "dpkg-dev", "strip": "binutils", "xz": "xz-utils"}
+              "unshare": "util-linux", "dpkg-deb": "dpkg", "xz": "xz-utils"}
+FOR_PACKING = {"git": "git", "dpkg-shlibdeps": "dpkg-dev", "strip": "binutils"}
 
 
 def tell(text):
@@ -147,6 +147,16 @@ def make_disk(image, names):
     for name in names:
         shutil.copy(WORK / name, home)
     run("mke2fs -q -t ext4 -d", image / "tree", WORK / "disk", "1G")
+
+
+def make_installed_disk(image):
+    """Makes the guests' disk with the package installed, which takes a guest 20 s."""
+    tree = WORK / "tree"
+    run("cp -a", image / "tree", tree)
+    shutil.copy(WORK / "lifesign.deb", tree / "root")
+    run("chroot", tree, "sh", "-c", "dpkg --force-unsafe-io -i /root/lifesign.deb 2>&1")
+    run("mke2fs -q -t ext4 -d", tree, WORK / "disk", "1G")
+    shutil.rmtree(tree)
 
 
 def start_witness():

@@ -44,13 +44,15 @@ class Machine:
     def power_on(self):
         image, name = self.image, self.name
         # The kernel's check of the timer fails if the host is busy at that moment.
+        # With random addresses, the emulator translates each program again at each start.
         kernel = ("rw console=ttyS0 quiet net.ifnames=0 mitigations=off no_timer_check "
+                  "norandmaps nokaslr init_on_alloc=0 audit=0 "
                   f"cryptomgr.notests modprobe.blacklist=cfg80211 systemd.hostname={name}")
         self.console, far = socket.socketpair()
         self.process = subprocess.Popen([
             "qemu-system-x86_64", "-accel", "tcg", "-cpu", "qemu64,+rdrand", "-m", "512",
             "-nodefaults", "-display", "none", "-serial", f"file:{WORK / name}.kernel",
-            "-kernel", image / "vmlinuz", "-initrd", image / "initrd", "-append", kernel,
+            "-kernel", image / "vmlinux", "-initrd", image / "initrd", "-append", kernel,
             *(word for it in self.drives for word in ["-drive", f"file={it},format=raw,if=virtio"]),
             "-netdev", f"tap,id=lan,ifname={self.tap},script=no,downscript=no",
             "-device", f"virtio-net-pci,netdev=lan,mac={self.mac},romfile=",
