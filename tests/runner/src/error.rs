@@ -25,7 +25,7 @@ impl fmt::Display for Error {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Usage => {
-                f.write_str("usage: run-tests SUITE FOLDER quick|default|full [PART]...")
+                f.write_str("usage: run-tests SUITE FOLDER quick|default|full|soak [PART]...")
             }
             Self::Io(path, error) => write!(f, "{}: {error}", path.display()),
             Self::Suite(path, error) => write!(f, "{}: {}", path.display(), error.message()),

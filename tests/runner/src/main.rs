@@ -1,7 +1,7 @@
 //! Runs each test that cargo has built once, in a process of its own. `tests/run` calls it:
 //!
 //! ```text
-//! run-tests SUITE FOLDER quick|default|full [PART]...
+//! run-tests SUITE FOLDER quick|default|full|soak [PART]...
 //! ```
 //!
 //! Cargo's messages are read from `FOLDER/build.json`. For each test a line is appended to
@@ -61,6 +61,7 @@ fn run(arguments: &[String]) -> Result<usize, Error> {
         "quick" => Level::Quick,
         "default" => Level::Default,
         "full" => Level::Full,
+        "soak" => Level::Soak,
         _ => return Err(Error::Usage),
     };
     let suite = Suite::load(Path::new(suite))?;
@@ -117,7 +118,7 @@ fn run_and_record(job: &Job<'_>, folder: &Path, level: Level) -> Result<bool, Er
     let begun = Instant::now();
     let (has_failed, word, detail) = match job.run(&log).map_err(Error::at(&log))? {
         Verdict::Passed => (false, "passed", String::new()),
-        Verdict::Skipped { reason } if level == Level::Full => (true, "failed", reason),
+        Verdict::Skipped { reason } if level >= Level::Full => (true, "failed", reason),
         Verdict::Skipped { reason } => (false, "skipped", reason),
         Verdict::Failed { output } => {
             let lines = output.lines().filter(|line| !line.is_empty()).take(SHOWN_LINES);

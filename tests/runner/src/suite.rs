@@ -9,19 +9,22 @@ use crate::error::Error;
 use crate::job::{Enforcer, Job};
 use crate::listing::Test;
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Level {
     /// Only some packages are built.
     Quick,
     Default,
-    /// Every test, and a skip is a failure.
+    /// From here on a skip is a failure.
     Full,
+    /// Every test.
+    Soak,
 }
 
 #[derive(Debug, Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub(crate) struct Suite {
     full_only: Selection,
+    soak_only: Selection,
     bpf: Selection,
     bpf_only: Selection,
     busy: Selection,
@@ -50,8 +53,8 @@ impl Suite {
 
     /// Refuses a prefix that no test has: a renamed test must not change its level unnoticed.
     pub(crate) fn check(&self, tests: &[Test]) -> Result<(), Error> {
-        let Self { full_only, bpf, bpf_only, busy } = self;
-        [full_only, bpf, bpf_only, busy]
+        let Self { full_only, soak_only, bpf, bpf_only, busy } = self;
+        [full_only, soak_only, bpf, bpf_only, busy]
             .into_iter()
             .flat_map(|selection| selection.tests.iter().chain(&selection.except))
             .find(|prefix| !tests.iter().any(|test| test.path.starts_with(*prefix)))
@@ -60,7 +63,9 @@ impl Suite {
 
     /// Returns the runs of a test at a level.
     pub(crate) fn jobs<'t>(&self, test: &'t Test, level: Level) -> Vec<Job<'t>> {
-        let enforcers: &[_] = if level != Level::Full && self.full_only.has(test) {
+        let is_left_out = (level < Level::Full && self.full_only.has(test))
+            || (level < Level::Soak && self.soak_only.has(test));
+        let enforcers: &[_] = if is_left_out {
             &[]
         } else if self.bpf_only.has(test) {
             &[Some(Enforcer::Bpf)]
