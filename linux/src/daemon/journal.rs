@@ -111,7 +111,8 @@ impl Journal {
         let at = self.alerts.iter().position(|known| known.alert == alert);
         match at.and_then(|at| self.alerts.get_mut(at)) {
             Some(known) if known.text == text => return,
-            Some(known) if words(&known.text) == words(&text) => {
+            // Wrong signatures have a count for each member that sees them, so their words change.
+            Some(known) if alert == Alert::WrongTags || words(&known.text) == words(&text) => {
                 known.text = text;
                 if now.since(known.told) < MINUTE {
                     return;
@@ -245,7 +246,7 @@ mod tests {
     fn a_count_that_goes_on_is_told_once_and_then_once_a_minute() {
         let mut journal = journal();
         for second in 0..150 {
-            journal.raise(Alert::WrongTags, format!("noise, {second} times"), at(second * 1000));
+            journal.raise(Alert::Client(1), format!("noise, {second} times"), at(second * 1000));
         }
         assert_eq!(journal.alerts().collect::<Vec<_>>(), [(at(0), "noise, 149 times")]);
         journal.end(|_| true);
@@ -256,6 +257,15 @@ mod tests {
             ("over: noise, 149 times", "over"),
         ];
         assert_eq!(announced(&mut journal), expected(all));
+    }
+
+    #[test]
+    fn wrong_signatures_are_not_over_when_another_member_sees_them() {
+        let mut journal = journal();
+        journal.raise(Alert::WrongTags, "1 at alpha".to_owned(), at(0));
+        journal.raise(Alert::WrongTags, "9 at alpha and 7 at beta".to_owned(), at(1000));
+        assert_eq!(texts(journal.alerts()), ["9 at alpha and 7 at beta"]);
+        assert_eq!(announced(&mut journal), expected([("1 at alpha", "raised")]));
     }
 
     #[test]
