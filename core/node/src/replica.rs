@@ -471,6 +471,16 @@ impl Replica {
         }
     }
 
+    /// Returns what keeps it from a promotion: in its election, or else in the last one.
+    pub(crate) fn present_objection(&self, situation: &Situation<'_>) -> Option<Objection> {
+        match (situation.role, self.score) {
+            (Role::Starting(token), Some(own)) if own.token == token && !self.is_with_group => {
+                election::objection(token, own.value, situation.others)
+            }
+            _ => self.objection,
+        }
+    }
+
     /// Leaves it to the steps of its group.
     pub(crate) fn handle_elected(&mut self, primary: Option<Primary>) {
         (self.is_with_group, self.primary, self.forced) = (true, primary, None);

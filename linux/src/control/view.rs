@@ -234,6 +234,9 @@ impl View<'_> {
                 );
                 explained.would_change.extend(self.holder(group).is_none().then_some(lose));
             }
+            Obstacle::Waiting(_) => {
+                explained.what = self.around.unpromotable(group).unwrap_or(explained.what);
+            }
             Obstacle::Unready => {
                 let why = self.around.unready(group);
                 explained.what += &why.map(|why| format!(": {why}")).unwrap_or_default();
@@ -303,6 +306,8 @@ impl View<'_> {
         let obstacle = self.engine.obstacle(id).map(|obstacle| self.explained(id, &obstacle));
         let needs = state.role().needs_authority();
         let end = self.engine.authority_end(id).filter(|_| needs);
+        let election =
+            || matches!(state.role(), Role::Starting(_)).then(|| self.around.unpromotable(id))?;
         let named = group.services.iter().zip(services);
         let standings = self.around.standings(id);
         let name = |node: &NodeId| self.settings.name_of(*node);
@@ -330,7 +335,7 @@ impl View<'_> {
             since_ms: now.since(since).as_millis(),
             authority_left_ms: end.map(|end| millis(end.since(now).as_micros())),
             voters: self.voters(id, state, now),
-            obstacle: obstacle.as_ref().map(|explained| explained.what.clone()),
+            obstacle: obstacle.as_ref().map(|explained| explained.what.clone()).or_else(election),
             would_change: obstacle.map(|explained| explained.would_change).unwrap_or_default(),
             failover: self.failover(id, now),
             disabled: self.engine.is_disabled(id),

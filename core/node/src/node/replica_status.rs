@@ -7,6 +7,7 @@ use lifesign_core::node::{NodeId, NodeSet};
 
 use super::Node;
 use crate::alert::Alert;
+use crate::election::Objection;
 use crate::engine::Driven;
 use crate::outlook::holder;
 use crate::replication::{FollowerReport, PrimaryReport, Progress, Report, State};
@@ -40,6 +41,13 @@ impl<E: Driven> Node<E> {
     #[must_use]
     pub fn bar(&self, id: GroupId) -> Option<Bar> {
         self.replica(id).and_then(|_| self.right(id).err())
+    }
+
+    /// Returns which other replica keeps that of a group from a promotion here.
+    #[must_use]
+    pub fn objection(&self, id: GroupId) -> Option<Objection> {
+        let others = self.replicas_of_others(id);
+        self.replica(id)?.0.present_objection(&self.situation(id, &others, None)?)
     }
 
     /// Returns whether replication lets the holder of a group hand it to a server.

@@ -13,7 +13,10 @@ use crate::daemon::node::Node;
 /// Returns why the replica of a group could not be promoted, if it could not.
 pub(in crate::daemon) fn obstacle(id: GroupId, node: &Node) -> Option<String> {
     let Some(role) = node.core.group(id)?.replica()?.obstacle() else {
-        return replication::bar(id, node);
+        return replication::bar(id, node).or_else(|| {
+            let why = objection(node.core.objection(id)?, node)?;
+            Some(format!("the replica {} here is not promoted: {why}", name(id, node)))
+        });
     };
     Some(format!("the replica {} is {} here", name(id, node), role.word()))
 }

@@ -104,6 +104,23 @@ fn a_stale_replica_waits_until_a_person_gives_the_data_up() {
 }
 
 #[test]
+fn an_election_says_for_whose_replica_it_waits() {
+    pair("start_limit = \"6s\"\n", |trial| {
+        trial.write("alpha.slow", "");
+        ["alpha", "beta"].iter().for_each(|name| crash(trial, name));
+        ["alpha", "beta"].iter().for_each(|name| trial.repair(name));
+        for role in ["starting", "idle"] {
+            trial.await_that(&format!("beta says so while it is {role}"), |trial| {
+                let group = &trial.status("beta")["groups"][0];
+                group["role"] == role && group["obstacle"].to_string().contains("waits for alpha")
+            });
+        }
+        await_why(trial, "beta", "waits for alpha to say how advanced its replica is");
+        assert_eq!(read(trial, "beta.role"), "0\n");
+    });
+}
+
+#[test]
 fn lag_is_shown_on_both_servers_and_no_move_is_begun() {
     pair("", |trial| {
         assert_eq!(of_beta(trial, "beta")["failover"], "loses-recent");

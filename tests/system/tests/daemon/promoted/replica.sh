@@ -6,7 +6,7 @@ me=$LIFESIGN_NODE
 role=7
 ! [ -s "$me.role" ] || read -r role <"$me.role"
 case $LIFESIGN_ACTION in
-start) echo 0 >"$me.role" ;;
+start) while [ -e "$me.slow" ]; do sleep 0.1; done && echo 0 >"$me.role" ;;
 stop) echo 7 >"$me.role" ;;
 monitor) exit "$role" ;;
 promote)
