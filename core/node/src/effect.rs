@@ -270,6 +270,8 @@ pub enum News {
     LossAccepted(GroupId),
     /// A promotion is given up, because its stamp, its floor or `wait_for` has not come about.
     PromotionStalled(GroupId),
+    /// An asynchronous primary is demoted, because no quorum has saved that it goes on alone.
+    FloorOverdue(GroupId),
     /// The replica on a server has become current, or is not any more.
     Current(GroupId, NodeId, bool),
     /// A dongle is asked to reset a server that could be holding a group, and has no agent.

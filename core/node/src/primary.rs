@@ -4,6 +4,10 @@
 //! Each promotion raises the floor before clients come, and takes the others in anew: their
 //! histories may differ from its own. A replica whose server lives is left behind only if the
 //! primary is well, for a primary that fails also looks as if nobody followed it.
+//!
+//! A synchronous primary acknowledges nothing until the floor is saved. An asynchronous one cannot
+//! wait, so it is demoted if that takes too long: until then, the replica that it has left behind
+//! can still be promoted.
 
 mod follower;
 mod scores;
@@ -107,6 +111,8 @@ pub(crate) struct Primary {
     pub(crate) is_doubted: bool,
     /// Since when some living voter lacks the floor.
     pub(crate) unspread: Option<Instant>,
+    /// Since when it goes on without a replica that no quorum knows to be stale.
+    unconfirmed: Option<Instant>,
 }
 
 impl Primary {
@@ -128,6 +134,7 @@ impl Primary {
             running: None,
             is_doubted: false,
             unspread: None,
+            unconfirmed: None,
         }
     }
 
@@ -169,6 +176,9 @@ impl Primary {
             Phase::Closing if is_confirmed && is_level => self.enter(Phase::Over, around.now),
             _ => {}
         }
+        let is_alone = self.members().count() < self.followers.len();
+        let is_exposed = self.phase == Phase::Serving && is_alone && !is_confirmed;
+        self.unconfirmed = self.unconfirmed.or(Some(around.now)).filter(|_| is_exposed);
         let is_due = match self.phase {
             Phase::Preparing => self.is_forced,
             Phase::Promoted | Phase::Serving | Phase::Closing => {
@@ -177,6 +187,12 @@ impl Primary {
             _ => false,
         };
         (is_due && !core::mem::replace(&mut self.mark.2, true)).then_some(self.mark.0)
+    }
+
+    /// Returns whether further writes could be lost beyond the bound of asynchronous replicas.
+    pub(crate) fn is_overdue(&self, config: &ReplicaConfig, now: Instant) -> bool {
+        !config.is_synchronous
+            && self.unconfirmed.is_some_and(|since| now.since(since) >= config.lag_limit)
     }
 
     fn is_confirmed(&self, floor: &GroupFloor) -> bool {

@@ -266,6 +266,50 @@ fn an_asynchronous_replica_that_lags_is_left_behind() {
     }
 }
 
+/// Each disk fails in turn that the primary needs to leave its replica behind.
+#[test]
+fn an_asynchronous_primary_does_not_go_on_alone_unless_a_quorum_remembers_that() {
+    let failures: [fn(&mut World); 4] = [
+        |world| world.hosts[0].cannot_stamp = true,
+        |world| world.hosts[0].floor_latency = FOR_EVER,
+        |world| {
+            world.hosts[WITNESS].latency = FOR_EVER;
+            world.hosts[1].floor_latency = FOR_EVER;
+        },
+        |world| {
+            world.hosts[WITNESS].latency = FOR_EVER;
+            world.restart(1, FOR_EVER);
+        },
+    ];
+    for mode in [Mode::Asynchronous, Mode::Scored] {
+        for fail in failures {
+            let world = &mut pair(mode);
+            fail(world);
+            world.hosts[1].database.is_stalled = true;
+            live(world, LONG);
+            for host in [0, 1, WITNESS] {
+                let it = &mut world.hosts[host];
+                (it.cannot_stamp, it.latency, it.floor_latency) = (false, 1, 0);
+                world.restart(host, if host == 0 { FOR_EVER } else { 5 });
+            }
+            world.hosts[1].repair(0);
+            expect(world, Some(1));
+        }
+    }
+}
+
+#[test]
+fn an_asynchronous_primary_serves_again_once_the_floor_can_be_saved() {
+    let world = &mut pair(Mode::Asynchronous);
+    world.hosts[0].cannot_stamp = true;
+    world.restart(1, FOR_EVER);
+    expect(world, None);
+    world.hosts[0].cannot_stamp = false;
+    live(world, LONG);
+    expect(world, Some(0));
+    assert_eq!(world.ledger.lost, 0);
+}
+
 #[test]
 fn only_a_person_gives_writes_up_and_has_them_overwritten() {
     for mode in MODES {

@@ -2,7 +2,7 @@
 //! the addresses, and before the group is given up.
 
 use lifesign_core::engine::{FloorInput, Right};
-use lifesign_core::group::{GroupId, Guard, Reason};
+use lifesign_core::group::{GroupId, Guard, Reason, Role};
 use lifesign_core::node::NodeSet;
 use lifesign_core::time::Instant;
 
@@ -128,6 +128,25 @@ impl<E: Driven> Node<E> {
         if let Some(floor) = floor {
             self.call(Call::Floor(FloorInput::Raise(id, floor)));
         }
+    }
+
+    /// Gives a group up whose primary is [overdue](Primary::is_overdue). No service is to blame, so
+    /// that counts as no failure.
+    pub(super) fn bound_loss(&mut self, id: GroupId) {
+        let Some((primary, (_, config))) = self.primary(id).zip(self.replica(id)) else { return };
+        let Some(state) = self.engine.group(id).filter(|_| primary.is_overdue(&config, self.now))
+        else {
+            return;
+        };
+        let call = match (state.role(), state.reason().0) {
+            (Role::Starting(_), _) => Call::Started(id, false),
+            // It may be waiting for the groups that follow it.
+            (Role::Holding { .. }, reason) if reason != Reason::Failed => Call::Failed(id),
+            _ => return,
+        };
+        self.out.tell(News::FloorOverdue(id));
+        self.silence(id);
+        self.call(call);
     }
 
     /// Lets the primary know how far the stop of its group is.

@@ -89,6 +89,7 @@ impl<E: Driven> Node<E> {
         self.tend_proof(id);
         self.begin_task(id);
         self.lead(id);
+        self.bound_loss(id);
         if self.group(id).is_some_and(|it| it.lifecycle.progress() == Progress::Acquiring) {
             self.resume_start(id);
         }

@@ -125,6 +125,11 @@ pub(super) fn news(news: &News, node: &Node) -> Option<String> {
              its floor",
             service(id)
         ),
+        News::FloorOverdue(id) => format!(
+            "demotes {}: within lag_limit, no quorum has saved that a replica is stale; look at \
+             the disks of servers and witness",
+            service(id)
+        ),
         _ => return None,
     })
 }

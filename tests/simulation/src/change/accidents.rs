@@ -46,7 +46,7 @@ pub fn play(seed: u64) -> Result<u64, String> {
 fn befall(world: &mut World, server: usize, random: &mut Random) {
     let (any, span) = (random.pick(&[server, server, WITNESS, DONGLE]), random.below(400));
     let host = &mut world.hosts[server];
-    match random.below(16) {
+    match random.below(18) {
         0 | 1 => world.restart(any, span),
         2 => (0..HOSTS).for_each(|host| world.restart(host, random.below(300))),
         3 | 4 => world.part(random.below(1 << HOSTS)),
@@ -57,6 +57,7 @@ fn befall(world: &mut World, server: usize, random: &mut Random) {
         9 => host.leave(),
         10 => (host.latency, host.database.delay) = (random.below(12), random.below(7)),
         11 => host.database.refuses = true,
+        12 => host.cannot_stamp = true,
         _ => heal(world),
     }
 }
@@ -78,7 +79,9 @@ fn lose(world: &mut World, server: usize, random: &mut Random) {
 
 fn heal(world: &mut World) {
     world.part(0);
-    for database in world.hosts.iter_mut().map(|host| &mut host.database) {
+    for host in &mut world.hosts {
+        host.cannot_stamp = false;
+        let database = &mut host.database;
         (database.is_stalled, database.refuses, database.delay) = (false, false, 0);
     }
 }

@@ -207,6 +207,15 @@ pub(super) const MUTANTS: &[Mutant] = &[
         }],
     ),
     caught(
+        "alone-without-a-floor",
+        "An asynchronous primary is demoted if no quorum saves that it goes on alone.",
+        &[Change {
+            file: "core/node/src/primary.rs",
+            find: ".filter(|_| is_exposed)",
+            replace: ".filter(|_| is_exposed && false)",
+        }],
+    ),
+    caught(
         "stop-without-last-score",
         "After an orderly stop a replica has the last write, or is stale.",
         &[Change {
