@@ -292,6 +292,15 @@ impl View<'_> {
         if is_here { own() } else { theirs() }.unwrap_or(largest)
     }
 
+    /// Returns what keeps this node from a group, or its replica from the promotion.
+    fn obstacle(&self, id: GroupId) -> Option<explain::Explanation> {
+        if let Role::Starting(_) = self.engine.group(id)?.role() {
+            let what = self.around.unpromotable(id)?;
+            return Some(explain::Explanation { what, would_change: Vec::new() });
+        }
+        Some(self.explained(id, &self.engine.obstacle(id)?))
+    }
+
     /// Returns the report on a group; `services` has the states of its services.
     #[must_use]
     pub fn group_report(
@@ -303,11 +312,9 @@ impl View<'_> {
     ) -> Option<GroupReport> {
         let state = self.engine.group(id)?;
         let (reason, since) = state.reason();
-        let obstacle = self.engine.obstacle(id).map(|obstacle| self.explained(id, &obstacle));
+        let obstacle = self.obstacle(id);
         let needs = state.role().needs_authority();
         let end = self.engine.authority_end(id).filter(|_| needs);
-        let election =
-            || matches!(state.role(), Role::Starting(_)).then(|| self.around.unpromotable(id))?;
         let named = group.services.iter().zip(services);
         let standings = self.around.standings(id);
         let name = |node: &NodeId| self.settings.name_of(*node);
@@ -335,7 +342,7 @@ impl View<'_> {
             since_ms: now.since(since).as_millis(),
             authority_left_ms: end.map(|end| millis(end.since(now).as_micros())),
             voters: self.voters(id, state, now),
-            obstacle: obstacle.as_ref().map(|explained| explained.what.clone()).or_else(election),
+            obstacle: obstacle.as_ref().map(|explained| explained.what.clone()),
             would_change: obstacle.map(|explained| explained.would_change).unwrap_or_default(),
             failover: self.failover(id, now),
             disabled: self.engine.is_disabled(id),
