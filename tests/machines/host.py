@@ -6,6 +6,7 @@ import fcntl
 import os
 import pathlib
 import platform
+import re
 import shutil
 import signal
 import subprocess
@@ -21,6 +22,8 @@ PROGRAM = WORK / "package/usr/sbin/lifesign"
 # The limit of every wait, in seconds. It only ends a test that hangs.
 LIMIT = 900
 BEGIN = time.monotonic()
+# How many accidents a test plays that has rounds.
+ROUNDS = None
 
 # The Debian package of each program.
 FOR_GUESTS = {"qemu-system-x86_64": "qemu-system-x86", "mmdebstrap": "mmdebstrap",
@@ -78,6 +81,12 @@ def succeeds(words):
     return done.returncode == 0
 
 
+def recipes(page):
+    """Returns the blocks of code in a page."""
+    text = (TOP / "linux/docs" / page).read_text()
+    return re.findall(r"^```\w*\n(.*?)^```", text, re.MULTILINE | re.DOTALL)
+
+
 def pack(folder):
     """Returns the Debian package of the programs in a folder."""
     for program in ["lifesign", "lifesign-web"]:
@@ -94,7 +103,7 @@ def pack(folder):
     return package
 
 
-def prepare(source, kernel):
+def prepare(source, kernel, variant):
     """Makes the package and the image, and starts the test again in namespaces that end with it."""
     os.environ["PATH"] = f"{TOP}/target/tools/bin:{os.environ['PATH']}:/usr/sbin:/sbin"
     need(platform.machine() == "x86_64", "the guests are x86-64", "use such a machine")
@@ -113,21 +122,24 @@ def prepare(source, kernel):
     shutil.copy(source if source.is_file() else pack(source), WORK / "lifesign.deb")
     run("dpkg-deb -R", WORK / "lifesign.deb", WORK / "package")
     tell("the package is ready")
-    run("tests/machines/image", kernel, limit=2 * LIMIT)
+    run("tests/machines/image", kernel, *variant, limit=2 * LIMIT)
     tell(f"the image with {kernel} is ready")
     os.execvp("unshare", [*unshare.split(), sys.executable, *sys.argv, f"--begun={BEGIN}"])
 
 
-def enter(description, kernel):
+def enter(description, kernel, *variant, rounds=None):
     """Reads the command line, and returns the image of a kernel once the network is there."""
-    global BEGIN
+    global BEGIN, ROUNDS
     parser = argparse.ArgumentParser(description=description)
     parser.add_argument("source", metavar="FOLDER", type=pathlib.Path,
                         help="where lifesign and lifesign-web were built, or a .deb")
     parser.add_argument("--begun", type=float, help=argparse.SUPPRESS)
+    if rounds:
+        parser.add_argument("--rounds", type=int, default=rounds, help="how many accidents")
     arguments = parser.parse_args()
+    ROUNDS = vars(arguments).get("rounds")
     if arguments.begun is None:
-        prepare(arguments.source.resolve(), kernel)
+        prepare(arguments.source.resolve(), kernel, variant)
     BEGIN = arguments.begun
     # The first process of a namespace ignores the signals that it does not handle.
     signal.signal(signal.SIGTERM, lambda number, _: os._exit(128 + number))
@@ -136,7 +148,7 @@ def enter(description, kernel):
     run("ip link add lan address 52:54:00:77:00:09 type bridge mcast_snooping 0")
     run("ip address add 10.77.0.9/24 dev lan")
     run("ip link set lan up")
-    return IMAGES / kernel
+    return IMAGES / "+".join([kernel, *variant])
 
 
 def make_disk(image, names):
@@ -149,12 +161,15 @@ def make_disk(image, names):
     run("mke2fs -q -t ext4 -d", image / "tree", WORK / "disk", "1G")
 
 
-def make_installed_disk(image):
-    """Makes the guests' disk with the package installed, which takes a guest 20 s."""
+def make_installed_disk(image, disabled=()):
+    """Makes the guests' disk with the package installed, which takes a guest 20 s, and with some
+    units `disabled`."""
     tree = WORK / "tree"
     run("cp -a", image / "tree", tree)
     shutil.copy(WORK / "lifesign.deb", tree / "root")
     run("chroot", tree, "sh", "-c", "dpkg --force-unsafe-io -i /root/lifesign.deb 2>&1")
+    if disabled:
+        run("chroot", tree, "systemctl", "-q", "disable", *disabled)
     run("mke2fs -q -t ext4 -d", tree, WORK / "disk", "1G")
     shutil.rmtree(tree)
 

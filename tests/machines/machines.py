@@ -10,7 +10,7 @@ import subprocess
 import tempfile
 import time
 
-from host import LIMIT, WORK, demand, fail, run, tell, wait_until
+from host import LIMIT, PROGRAM, WORK, demand, fail, run, start_witness, tell, wait_until
 
 ETH_P_ALL = 3
 # Commands that print what lifesign has left on a machine.
@@ -70,6 +70,10 @@ class Machine:
         self.process.kill()
         self.process.wait()
         self.command = "off"
+
+    def boot(self):
+        self.power_on()
+        self.wait_until_up()
 
     def __repr__(self):
         return self.name
@@ -142,6 +146,13 @@ class Machine:
         self.run(f"echo {base64.b64encode(text.encode()).decode()} | base64 -d >{path}")
 
 
+def own_disk(name):
+    """Returns the disks of a server that keeps what it writes through a power cut."""
+    root = WORK / f"{name}.root.disk"
+    run("cp --sparse=always", WORK / "disk", root)
+    return [root]
+
+
 @contextlib.contextmanager
 def pair(image, disks=lambda name: ()):
     """Boots alpha and beta. If the test fails, shows what lifesign has said on them."""
@@ -167,6 +178,46 @@ def run_on_all(servers, command, status=0):
     for server in servers:
         server.start(command)
     return [server.finish(status) for server in servers]
+
+
+def play(recipe, servers):
+    """Runs the lines of a page where their comments say, and returns what the last one prints."""
+    for command, where in (line.split("# on ") for line in recipe.splitlines()):
+        said = run_on_all([it for it in servers if where in ["both", it.name]], command)
+    return said
+
+
+def put(servers, text):
+    """Writes a file of a page, whose first comment is its path."""
+    path = re.search(r"^# (/.*)", text, re.MULTILINE)[1]
+    for server in servers:
+        server.run(f"mkdir -p $(dirname {path})")
+        server.write(path, text)
+
+
+def form_cluster(servers):
+    """Starts lifesign with the settings of `init`, and the host as quorum server."""
+    alpha, beta = servers
+    alpha.start("lifesign init --peer beta=10.77.0.2 --address 10.77.0.100 --witness 10.77.0.9 "
+                "--offer")
+    code = "".join(re.findall(r"\d", alpha.read_until("The code is ")))
+    beta.run(f"lifesign init --join 10.77.0.1 --code {code}")
+    run("env", PROGRAM, "init", "--join", "10.77.0.1", "--code", code,
+        "--key-file", WORK / "key", WORK / "witness.toml")
+    alpha.finish()
+    start_witness()
+    run_on_all(servers, "systemctl enable --now lifesign")
+
+
+def add_settings(servers, text):
+    wait_until_good(servers)
+    for server in servers:
+        server.write("/root/more", f"\n{text}")
+    run_on_all(servers, "cat /root/more >>/etc/lifesign.toml && systemctl reload lifesign && sync")
+
+
+def status(server):
+    return " ".join(server.run("lifesign status", None).split())
 
 
 def wait_until_good(servers):
