@@ -68,6 +68,8 @@ pub struct GroupConfig {
     pub watchdog: Option<Duration>,
     /// Its services, in the order in which they start.
     pub services: Vec<ServiceConfig>,
+    /// How many of them start before the virtual IPs, and stop after these.
+    pub early: usize,
     /// Its health checks on this server.
     pub checks: Vec<CheckConfig>,
     /// Its first service, if that is promotable.
@@ -86,6 +88,7 @@ impl Default for GroupConfig {
             conflict_probe: Duration::ZERO,
             watchdog: None,
             services: Vec::new(),
+            early: 0,
             checks: Vec::new(),
             replica: None,
         }

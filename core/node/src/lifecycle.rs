@@ -10,6 +10,9 @@
 //!
 //! A promotable service is the first one, and is promoted before the addresses are taken: no client
 //! reaches a replica that is not promoted yet.
+//!
+//! *Early* services start before the addresses too, and stop after these have fallen silent. A
+//! restart in place leaves the addresses as they are.
 
 use alloc::vec::Vec;
 
@@ -78,8 +81,10 @@ pub struct Lifecycle {
     restarted: Option<usize>,
     /// Whether the first service is promotable.
     is_promotable: bool,
-    /// Whether this start has promoted it.
-    is_promoted: bool,
+    /// How many services are early, and how many will be at the next start.
+    early: (usize, usize),
+    /// How many this start has started or promoted before it asked for the addresses.
+    started: usize,
     has_addresses: bool,
 }
 
@@ -102,7 +107,8 @@ impl Lifecycle {
             is_failing: false,
             restarted: None,
             is_promotable,
-            is_promoted: false,
+            early: (0, 0),
+            started: 0,
             has_addresses: false,
         }
     }
@@ -117,6 +123,27 @@ impl Lifecycle {
         for (conventions, probes) in self.services.iter_mut().zip(services) {
             conventions.next = *probes;
         }
+    }
+
+    /// Has so many services be early from the next start on.
+    pub(crate) const fn set_early(&mut self, count: usize) {
+        self.early.1 = count;
+    }
+
+    /// Returns whether a service may run.
+    pub(crate) fn has_services(&self) -> bool {
+        self.is_up() && (self.progress != Progress::Acquiring || self.started > 0)
+    }
+
+    /// Returns whether the addresses have to fall silent before the next step of a stop.
+    pub(crate) const fn is_time_for_silence(&self) -> bool {
+        let is_early = matches!(self.progress, Progress::Stopping(at) if at < self.early.0);
+        is_early && self.has_addresses && self.is_stopping()
+    }
+
+    /// Begins to start the early services, unless it is the turn of the addresses.
+    pub(crate) fn start_early(&mut self) -> Option<Step> {
+        (self.started < self.early.0).then(|| self.start_service(self.started))?
     }
 
     /// Returns how far the group is.
@@ -164,7 +191,7 @@ impl Lifecycle {
             (Progress::Acquiring, Step::Acquire)
         };
         self.progress = progress;
-        self.is_promoted = false;
+        (self.early.0, self.started) = (self.early.1.min(self.services.len()), 0);
         Some(step)
     }
 
@@ -180,7 +207,7 @@ impl Lifecycle {
     /// Returns whether the start waits for word that the first service is to be promoted.
     #[must_use]
     pub fn awaits_promotion(&self) -> bool {
-        self.progress == Progress::Acquiring && self.is_promotable && !self.is_promoted
+        self.progress == Progress::Acquiring && self.is_promotable && self.started == 0
     }
 
     /// Returns whether the first service is being stopped, or was.
@@ -207,12 +234,12 @@ impl Lifecycle {
         }
         self.has_addresses = is_taken;
         if !is_taken {
-            if !self.is_promoted {
+            if self.started == 0 {
                 self.progress = Progress::Down;
             }
             return Some(Step::StartFailed);
         }
-        self.start_service(usize::from(self.is_promoted))
+        self.start_service(self.started)
     }
 
     /// A command of a service has ended, and all is as it should be, or not.
@@ -222,11 +249,14 @@ impl Lifecycle {
                 Some(Step::Run(at, Action::Start))
             }
             (Progress::Starting(0), Action::Start) if self.is_promotable && is_good => {
-                (self.progress, self.is_promoted) = (Progress::Acquiring, true);
+                (self.progress, self.started) = (Progress::Acquiring, 1);
                 Some(Step::Acquire)
             }
             (Progress::Starting(at), Action::Look | Action::Start) if at == service => {
-                if is_good {
+                if is_good && at + 1 == self.early.0 && self.restarted.is_none() {
+                    (self.progress, self.started) = (Progress::Acquiring, at + 1);
+                    return Some(Step::Acquire);
+                } else if is_good {
                     return self.start_service(at + 1);
                 }
                 // What failed half-way is stopped like what is up.
@@ -274,7 +304,7 @@ impl Lifecycle {
                 self.progress = Progress::Down;
                 Some(Step::Stopped)
             }
-            Progress::Acquiring => self.stop_service(self.is_promoted.then_some(0)),
+            Progress::Acquiring => self.stop_service(self.started.checked_sub(1)),
             Progress::Starting(at) => {
                 self.progress = Progress::Cancelling(at);
                 Some(Step::Cancel)

@@ -94,6 +94,7 @@ fn group(group: &Group, note_interval: Duration) -> GroupConfig {
     config.conflict_probe = group.conflict_probe;
     config.watchdog = group.watchdog.then(|| group.stop_time());
     config.services = group.services.iter().map(|it| service(it, &group.name)).collect();
+    config.early = group.services.iter().take_while(|it| it.is_early()).count();
     config.checks = group.ready.iter().map(check).collect();
     config.replica = replica(group, note_interval);
     config

@@ -126,8 +126,8 @@ impl Places {
 
 impl Service {
     /// Returns how it is started. Where that differs, another program may be meant.
-    pub(crate) fn program(&self) -> (&[String], &[(String, String)], Convention) {
-        (Invocation::split(&self.start).1, self.environment_without_limits(), self.convention)
+    pub(crate) fn program(&self) -> (&[String], Vec<&(String, String)>, Convention) {
+        (Invocation::split(&self.start).1, self.program_environment(), self.convention)
     }
 }
 

@@ -11,6 +11,7 @@
 
 pub mod agent;
 pub(crate) mod database;
+mod entries;
 pub mod fence;
 pub mod ocf;
 pub mod own;

@@ -105,7 +105,7 @@ pub(super) fn check(
     }
 }
 
-fn is_own(service: &Service) -> bool {
+pub(super) fn is_own(service: &Service) -> bool {
     service.agent.as_ref().is_some_and(|agent| matches!(agent.kind, Kind::Lifesign(_)))
 }
 

@@ -87,7 +87,7 @@ impl Settings {
         for (_, group) in self.groups() {
             for service in &group.services {
                 let Service { convention, start, stop, monitor, .. } = service;
-                let environment = service.environment_without_limits();
+                let environment = service.program_environment();
                 let mut replica = service.replica.clone();
                 // Only running an agent tells whether it has this action, and it is compared first.
                 if let Some(replica) = replica.as_mut().filter(|_| service.agent.is_some()) {

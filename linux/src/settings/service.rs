@@ -11,7 +11,7 @@ use super::model::agent::{Agent, Convention, Places, instance};
 use super::model::database::Database;
 use super::resources::read_command;
 use super::table::Table;
-use super::{Service, agent, database, replica, value};
+use super::{Service, agent, database, own, replica, value};
 
 /// The most services of one group.
 pub(super) const MOST_SERVICES: usize = 64;
@@ -29,7 +29,7 @@ pub(super) fn read(
     mistakes: &mut Mistakes,
 ) -> Vec<Service> {
     let mut names = Names::new("service of this group");
-    let mut services = Vec::new();
+    let (mut services, are_early) = (Vec::new(), table.boolean("addresses_last", false, mistakes));
     for mut table in table.tables("service", MOST_SERVICES, mistakes) {
         let name = names.read(&mut table, mistakes);
         let database = table.peek("agent").and_then(Database::named);
@@ -51,6 +51,8 @@ pub(super) fn read(
             }
             service.agent = Some(agent);
         }
+        // What leads clients to the addresses comes after these in any case.
+        service.set_early(are_early && !own::is_own(&service));
         services.push(service);
         table.finish(mistakes);
     }

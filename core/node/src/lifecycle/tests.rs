@@ -45,6 +45,60 @@ fn a_group_goes_up_in_order_and_down_in_reverse() {
     assert_eq!(group.progress(), Progress::Down);
 }
 
+/// Returns a group of three services whose first two are early and have started.
+fn early(is_promotable: bool) -> Lifecycle {
+    let mut group = Lifecycle::new(&[Probes::default(); 3], is_promotable);
+    group.set_early(2);
+    assert_eq!(group.start(false), Some(Step::Acquire));
+    assert!(!group.has_services());
+    let second = if is_promotable {
+        group.elected(true);
+        assert_eq!(group.done(0, Action::Start, true), Some(Step::Acquire));
+        group.start_early()
+    } else {
+        assert_eq!(group.start_early(), Some(Step::Run(0, Action::Start)));
+        group.done(0, Action::Start, true)
+    };
+    assert_eq!(second, Some(Step::Run(1, Action::Start)));
+    assert_eq!(group.done(1, Action::Start, true), Some(Step::Acquire));
+    assert!(group.start_early().is_none() && group.has_services() && !group.awaits_promotion());
+    group
+}
+
+#[test]
+fn early_services_are_up_before_the_addresses_and_down_after_them() {
+    for mut group in [false, true].map(early) {
+        assert_eq!(group.acquired(true), Some(Step::Run(2, Action::Start)));
+        assert_eq!(group.done(2, Action::Start, true), Some(Step::Started));
+        group.set_early(0);
+        assert_eq!(group.stop(), Some(Step::Run(2, Action::Stop)));
+        assert!(!group.is_time_for_silence());
+        assert_eq!(group.done(2, Action::Stop, true), Some(Step::Run(1, Action::Stop)));
+        assert!(group.is_time_for_silence());
+    }
+}
+
+#[test]
+fn early_services_are_stopped_if_the_addresses_cannot_be_taken() {
+    for mut group in [false, true].map(early) {
+        assert_eq!(group.acquired(false), Some(Step::StartFailed));
+        assert_eq!(group.stop(), Some(Step::Run(1, Action::Stop)));
+    }
+}
+
+#[test]
+fn an_early_service_is_restarted_with_the_addresses_up() {
+    let mut group = early(false);
+    group.acquired(true);
+    group.done(2, Action::Start, true);
+    group.restart(1);
+    assert_eq!(group.done(2, Action::Stop, true), Some(Step::Run(1, Action::Stop)));
+    assert!(!group.is_time_for_silence());
+    group.done(1, Action::Stop, true);
+    assert_eq!(group.done(1, Action::Start, true), Some(Step::Run(2, Action::Start)));
+    assert_eq!(group.done(2, Action::Start, true), Some(Step::Restarted));
+}
+
 #[test]
 fn a_failed_start_is_stopped_from_where_it_failed() {
     let mut group = lifecycle(2);

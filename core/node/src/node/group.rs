@@ -151,6 +151,7 @@ impl Group {
             .set_limits(new.budget, new.services.iter().map(|it| (it.restarts, earlier(it))));
         let probes: Vec<_> = new.services.iter().map(|service| service.probes).collect();
         self.lifecycle.set_services(&probes, new.replica.is_some());
+        self.lifecycle.set_early(new.early);
         if old.services == new.services {
             return;
         }

@@ -16,7 +16,7 @@ const AGAIN: Duration = Duration::from_millis(1);
 
 impl<E: Driven> Node<E> {
     /// Takes the addresses of a group once nothing of it is being swept, and the watchdog guards
-    /// the machine. A promotable service is promoted first.
+    /// the machine. A promotable service is promoted first, and early services are started.
     pub(super) fn acquire(&mut self, id: GroupId) -> Option<Step> {
         if self.interrupt_sweep(id) {
             return None;
@@ -40,6 +40,8 @@ impl<E: Driven> Node<E> {
         let group = self.groups.get_mut(id.index())?;
         if !may_serve {
             return group.lifecycle.acquired(false);
+        } else if let Some(step) = group.lifecycle.start_early() {
+            return Some(step);
         }
         // Without authority nothing is taken: the engine gives the group up at its next look.
         group.retry = Some(self.clock + AGAIN);

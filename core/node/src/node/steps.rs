@@ -76,7 +76,12 @@ impl<E: Driven> Node<E> {
             Step::Probe => self.out.push(Effect::Probe(id, group.config.conflict_probe)),
             Step::Acquire => return self.acquire(id),
             Step::Release => self.out.push(Effect::Release(id)),
-            Step::Run(service, action) => self.run_service(id, service, action),
+            Step::Run(service, action) => {
+                if group.lifecycle.is_time_for_silence() {
+                    self.silence(id);
+                }
+                self.run_service(id, service, action);
+            }
             Step::Cancel => return self.cancel_start(id),
             Step::Started => {
                 self.arm_monitors(id);

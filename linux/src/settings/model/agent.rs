@@ -158,7 +158,7 @@ impl Agent {
         }
         service.monitor = Some(monitor);
         service.convention = self.kind.convention();
-        let replication = service.replication();
+        let (replication, is_early) = (service.replication(), service.is_early());
         service.environment = match &self.kind {
             Kind::Ocf { provider, name } => {
                 let instance = instance(group, &service.name);
@@ -168,6 +168,7 @@ impl Agent {
             Kind::Systemd { .. } | Kind::Lsb { .. } | Kind::Lifesign(_) => Vec::new(),
         };
         service.set_replication(&replication);
+        service.set_early(is_early);
     }
 }
 

@@ -1,19 +1,13 @@
 //! The keys of a promotable service for which the released [`Replica`](super::Replica) has no
-//! fields.
-//!
-//! They are the last two entries of the service's environment, under names that no variable can
-//! have. So they are copied and compared with the service.
+//! fields. They are kept in [`entries`](super::entries).
 
 use lifesign_core::group::Guard;
 use lifesign_core::time::Duration;
-use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use super::agent::Kind;
+use super::entries::{COMMANDS, LIMITS};
 use super::{Group, Service};
-
-const COMMANDS: &str = "=commands";
-const LIMITS: &str = "=limits";
 
 /// The commands that tell which replicas have all data. They get the service's `secrets`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -69,29 +63,5 @@ impl Service {
     pub(crate) fn set_replication(&mut self, Replication { commands, limits }: &Replication) {
         self.set_entry(COMMANDS, commands);
         self.set_entry(LIMITS, limits);
-    }
-
-    /// Returns the variables that its commands get.
-    pub(crate) fn variables(&self) -> Vec<(String, String)> {
-        self.environment.iter().filter(|(name, _)| !name.starts_with('=')).cloned().collect()
-    }
-
-    /// Returns the part of its environment that says which programs are run.
-    pub(crate) fn environment_without_limits(&self) -> &[(String, String)] {
-        match self.environment.split_last() {
-            Some(((name, _), rest)) if name == LIMITS => rest,
-            _ => &self.environment,
-        }
-    }
-
-    fn entry<T: Default + DeserializeOwned>(&self, name: &str) -> T {
-        let entry = self.environment.iter().find(|entry| entry.0 == name);
-        entry.and_then(|(_, text)| serde_json::from_str(text).ok()).unwrap_or_default()
-    }
-
-    fn set_entry<T: Default + PartialEq + Serialize>(&mut self, name: &str, value: &T) {
-        self.environment.retain(|entry| entry.0 != name);
-        let text = serde_json::to_string(value).ok().filter(|_| *value != T::default());
-        self.environment.extend(text.map(|text| (name.to_owned(), text)));
     }
 }

@@ -55,3 +55,21 @@ fn an_address_that_was_silenced_during_a_stop_stays_silent() {
         assert!(!trial.run_on("alpha", "ip address").contains("10.77.0.100"));
     });
 }
+
+#[test]
+fn with_addresses_last_no_service_starts_or_stops_behind_the_address() {
+    let note = "[\"/bin/sh\", \"-c\", \"echo $LIFESIGN_NODE $LIFESIGN_ACTION \
+                $(ip -o address show to 10.77.0.100) >>DIRECTORY/calls\"]";
+    let service =
+        |name| format!("[[group.service]]\nname = '{name}'\nstart = {note}\nstop = {note}\n");
+    let services = format!("addresses_last = true\n{}{}", service("one"), service("two"));
+    lifesign_tests::needs::program("ip");
+    trial::run(PROGRAM, Setup::patient_pair().with_services(&services), |trial| {
+        trial.begin();
+        trial.write("calls", "");
+        trial.order("alpha", &["move", "www", "beta"]);
+        trial.await_holder("beta");
+        let calls = std::fs::read_to_string(trial.cluster().directory().join("calls")).unwrap();
+        assert_eq!(calls, "alpha stop\nalpha stop\nbeta start\nbeta start\n");
+    });
+}
