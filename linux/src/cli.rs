@@ -96,6 +96,7 @@ pub fn main() -> ExitCode {
         Command::RunAs(args) => agent::run_as(&args),
         Command::Agent(args) => agent::main(&args),
         Command::Replica(args) => agent::replica(args),
+        Command::Reservation(args) => agent::reservation(&args),
         Command::StopUnit(args) => agent::stop_unit(&args),
         Command::Completions { shell } => {
             let mut script = Vec::new();

@@ -23,6 +23,7 @@
 //! | `place` | groups that follow others, and groups that are kept apart |
 //! | `agent`, `own` | the agents of services, and those that are part of lifesign |
 //! | `database` | built-in agents for replicated data |
+//! | `reservation` | the built-in agent for a shared disk |
 //! | `fence` | fence agents |
 //! | `watchdog` | watchdogs |
 //! | `callers` | who is informed when the server of an address changes |
@@ -72,6 +73,7 @@ mod programs;
 pub mod ready;
 pub(crate) mod redact;
 mod replica;
+mod reservation;
 mod resources;
 pub mod routing;
 pub mod safety;

@@ -1,23 +1,33 @@
-//! `lifesign agent`, `replica`, `stop-unit`, `in-turn` and `run-as`: what the executor runs.
+//! `lifesign agent`, `replica`, `reservation`, `stop-unit`, `in-turn` and `run-as`: what the
+//! executor runs.
 
 use std::env;
 use std::process::ExitCode;
 
 use lifesign_core::group::Token;
 
-use super::grammar::agent::{AgentArgs, InTurnArgs, ReplicaArgs, RunAsArgs, UnitArgs};
+use super::grammar::agent::{
+    AgentArgs, InTurnArgs, ReplicaArgs, ReservationArgs, RunAsArgs, UnitArgs,
+};
 use super::{fail, print_text};
 use crate::process::agent::database::{self, Reply, Request};
+use crate::process::agent::reservation::{self, Owner};
 use crate::process::agent::{ocf, own, unit};
 use crate::process::custody;
 use crate::process::executor::identity;
 use crate::system::error_text;
 
+fn variable(name: &str) -> Option<String> {
+    env::var(name).ok().filter(|value| !value.is_empty())
+}
+
+fn token() -> Option<Token> {
+    variable("LIFESIGN_TOKEN")?.parse().ok().map(Token)
+}
+
 /// Runs the agent for the node and the token that the environment names.
 pub(super) fn main(args: &AgentArgs) -> ExitCode {
-    let said = |name: &str| env::var(name).ok().filter(|value| !value.is_empty());
-    let token = said("LIFESIGN_TOKEN").and_then(|token| token.parse().ok()).map(Token);
-    let (Some(node), Some(token)) = (said("LIFESIGN_NODE"), token) else {
+    let (Some(node), Some(token)) = (variable("LIFESIGN_NODE"), token()) else {
         return fail("the environment variables LIFESIGN_NODE and LIFESIGN_TOKEN are not set");
     };
     match own::run(args.own, args.deed, &args.parameters, &node, token) {
@@ -43,6 +53,21 @@ pub(super) fn replica(ReplicaArgs { agent, action, parameters }: ReplicaArgs) ->
         print_text(&text);
     }
     u8::try_from(code).map_or(ExitCode::FAILURE, ExitCode::from)
+}
+
+/// Runs the agent for a shared disk.
+pub(super) fn reservation(ReservationArgs { action, cluster, disk }: &ReservationArgs) -> ExitCode {
+    let (Some(node), Some(group)) = (variable("LIFESIGN_NODE"), variable("LIFESIGN_GROUP")) else {
+        return fail("the environment variables LIFESIGN_NODE and LIFESIGN_GROUP are not set");
+    };
+    let holder = (node.as_str(), token().unwrap_or_default());
+    match reservation::run(*action, (disk, Owner::new(cluster, &group)), holder) {
+        Ok(()) => ExitCode::SUCCESS,
+        Err(error) => {
+            print_text(&error.to_string());
+            ExitCode::FAILURE
+        }
+    }
 }
 
 /// Stops a unit; returns only if that is not even tried.

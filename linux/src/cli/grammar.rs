@@ -303,6 +303,9 @@ pub(super) enum Command {
     /// Run an agent for replicated data, as the daemon does for `agent = "lifesign:postgres"`
     #[command(hide = true, after_help = agent::REPLICA_EXAMPLE)]
     Replica(agent::ReplicaArgs),
+    /// Reserve a shared disk, as the daemon does for `agent = "lifesign:reservation"`
+    #[command(hide = true, after_help = agent::RESERVATION_EXAMPLE)]
+    Reservation(agent::ReservationArgs),
     /// Stop a unit of systemd, as the daemon does for `agent = "systemd:..."`
     #[command(hide = true, after_help = STOP_UNIT_EXAMPLE)]
     StopUnit(UnitArgs),

@@ -86,7 +86,7 @@ fn note_interval(settings: &Settings) -> Duration {
 fn group(group: &Group, note_interval: Duration) -> GroupConfig {
     let mut config = GroupConfig::default();
     config.nodes = group.prefer.to_vec();
-    config.guard = group.guard;
+    config.guard = group.effective_guard();
     config.with = group.with;
     config.hold_off = if let Failback::After(span) = group.failback { Some(span) } else { None };
     config.budget = Budget::new(group.failure_window, group.moves, group.prefer.len());

@@ -18,6 +18,7 @@
 //! | [`convention`] | what exit codes and output mean |
 //! | [`own`] | those that are part of lifesign |
 //! | `database` | those for replicated data |
+//! | `reservation` | the one for a shared disk |
 //! | [`ocf`] | the environment and the exit codes of OCF |
 //! | `promotable` | the commands of a service that runs on every server, and their answers |
 //! | `pacemaker` | what promotable OCF agents expect of Pacemaker |
@@ -39,6 +40,7 @@ pub mod ocf;
 pub mod own;
 mod pacemaker;
 pub(crate) mod promotable;
+pub(crate) mod reservation;
 pub(crate) mod unit;
 
 use std::fs::DirBuilder;

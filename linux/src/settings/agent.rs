@@ -220,7 +220,7 @@ fn kind_of(text: &str) -> Result<Kind, Misfit> {
 fn unknown_own(word: &str) -> Misfit {
     let databases: Vec<String> = Database::value_variants().iter().map(|it| it.word()).collect();
     let mut known = Own::ALL.map(Own::word).to_vec();
-    known.extend(databases.iter().map(String::as_str));
+    known.extend(databases.iter().map(String::as_str).chain(["reservation"]));
     unknown_word("agent", word, &known)
 }
 

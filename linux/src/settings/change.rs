@@ -235,6 +235,7 @@ impl Merge<'_> {
         let has_same_addresses = settings.has_same_addresses(&own, file, new);
         let differences = [
             (own.guard != new.guard, "guard"),
+            (own.disks().ne(new.disks()), "disk"),
             (nodes(&own, settings) != nodes(new, file), "prefer"),
             (own.failback != new.failback, "failback"),
             (own.promise != new.promise, "promise"),
@@ -276,6 +277,10 @@ impl Merge<'_> {
         own.failure_window = new.failure_window;
         own.moves = new.moves;
         own.callers.clone_from(&new.callers);
+        if own.disks().ne(new.disks()) {
+            // The services rest on the disks, on which all servers have to agree first.
+            return;
+        }
         own.ready.clone_from(&new.ready);
         let before = own.services.clone();
         // With two roles in place of one it is another service.

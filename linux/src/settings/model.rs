@@ -16,6 +16,7 @@ pub mod fence;
 pub mod ocf;
 pub mod own;
 pub(crate) mod replication;
+pub(crate) mod reservation;
 
 use core::net::IpAddr;
 use std::path::PathBuf;

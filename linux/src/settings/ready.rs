@@ -12,6 +12,7 @@ use toml::Spanned;
 
 use super::members::Members;
 use super::mistake::Mistakes;
+use super::model::reservation;
 use super::table::{Misfit, Table};
 use super::webhook::Address;
 use super::{invocation, link, value};
@@ -58,7 +59,10 @@ impl Probe {
     #[must_use]
     pub fn name(&self, me: NodeId) -> String {
         match self {
-            Self::Command(words) => format!("command {}", invocation::program(words)),
+            Self::Command(words) => match reservation::disk(words) {
+                Some(disk) => format!("disk {disk}"),
+                None => format!("command {}", invocation::program(words)),
+            },
             Self::Process(name) => format!("process {name}"),
             Self::Unit(unit) => format!("unit {unit}"),
             Self::Tcp(address) => format!("tcp {address}"),

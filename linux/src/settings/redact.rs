@@ -7,6 +7,7 @@ use core::ops::Range;
 
 use super::invocation::{self, Invocation};
 use super::model::agent::Kind;
+use super::model::reservation;
 use super::ready::Probe;
 use super::{Settings, Way};
 
@@ -15,7 +16,10 @@ impl Settings {
     pub(crate) fn redacted(&self) -> Self {
         let mut settings = self.clone();
         for words in settings.commands_mut(None) {
-            *words = vec![invocation::program(words).to_owned()];
+            // A reservation decides how its group is guarded, and names only cluster and disk.
+            if reservation::disk(words).is_none() {
+                *words = vec![invocation::program(words).to_owned()];
+            }
         }
         for group in &mut settings.groups {
             for service in &mut group.services {

@@ -17,7 +17,8 @@ use super::profile::Profile;
 use super::table::{Misfit, Table, parsed_of};
 use super::watchdog::{self, Watchdog};
 use super::{
-    Group, Network, Service, network, own, ready, replica, routing, safety, service, value,
+    Group, Network, Service, network, own, ready, replica, reservation, routing, safety, service,
+    value,
 };
 use crate::net::address::{MAX_ADDRESSES, ServiceAddress, is_link_local};
 
@@ -39,13 +40,12 @@ pub(super) fn read(
     networks: &mut [Network],
     mistakes: &mut Mistakes,
 ) -> Vec<Group> {
-    let (mut names, mut taken, mut instances) = (Names::new("group"), Vec::new(), Vec::new());
+    let (mut names, mut taken, mut ocf) = (Names::new("group"), Vec::new(), Vec::new());
     let (mut groups, mut places, mut macs) = (Vec::new(), Vec::new(), Vec::new());
     let mut routing = routing::Reader::for_any_machine();
     for mut table in group_tables(top, mistakes) {
         let name = names.read(&mut table, mistakes);
         let guard = table.parsed("guard", mistakes, guard_of);
-        let has_address = table.value("addresses").is_some_and(|value| !is_empty(value));
         let addresses = read_addresses(&mut table, members, &mut taken, mistakes);
         let callers = Callers::read(&mut table, &addresses, mistakes);
         macs.push(RawMac::read(&mut table, &addresses, mistakes));
@@ -56,12 +56,13 @@ pub(super) fn read(
         let [promise, probe, failure_window] = ["promise", "conflict_probe", "failure_window"]
             .map(|key| table.parsed(key, mistakes, value::span));
         let moves = read_moves(&mut table, &place, prefer.len(), mistakes);
-        let services = service::read(&mut table, &name, members, &mut instances, mistakes);
+        let services = service::read(&mut table, (cluster, &name), members, &mut ocf, mistakes);
         replica::check_group(&table, &services, place.follows(), (members, &prefer), mistakes);
         let guard = guard.map_or_else(|| default_guard(&services), Spanned::into_inner);
+        reservation::check_group(&table, (&services, guard, place.follows()), &groups, mistakes);
         let ready = ready::read(&mut table, place.follows(), members, mistakes);
         own::check(&services, &addresses, members, &prefer, mistakes);
-        check_content(&table, guard, has_address, table.has("service"), mistakes);
+        check_content(&mut table, guard, mistakes);
         let is_guarded = watchdog::read_guarded(&mut table, guard, watchdog, mistakes);
         let overshoot = watchdog.filter(|_| is_guarded).map(Watchdog::overshoot);
         let default = || safety::default_promise(guard, &services, overshoot, timing);
@@ -81,8 +82,8 @@ pub(super) fn read(
             conflict_probe: probe.map_or_else(|| base.conflict_probe(), Spanned::into_inner),
             failure_window: failure_window.map_or(FAILURE_WINDOW, Spanned::into_inner),
             moves,
+            ready: ready.into_iter().chain(reservation::checks(&services, cluster)).collect(),
             services,
-            ready,
             callers,
             with: None,
             apart: GroupSet::EMPTY,
@@ -102,7 +103,13 @@ fn check_own_promise(promise: &Spanned<Duration>, timing: &RawTiming, mistakes: 
 }
 
 fn default_guard(services: &[Service]) -> Guard {
-    if services.iter().any(|it| it.database().is_some()) { Guard::Stop } else { Guard::Address }
+    if services.iter().any(|it| it.disk().is_some()) {
+        Guard::Fence
+    } else if services.iter().any(|it| it.database().is_some()) {
+        Guard::Stop
+    } else {
+        Guard::Address
+    }
 }
 
 fn guard_of(text: &str) -> Result<Guard, Misfit> {
@@ -119,13 +126,9 @@ fn is_empty(value: &Spanned<DeValue<'_>>) -> bool {
 }
 
 /// Notes if a group has nothing to move, or a guard that guards nothing.
-fn check_content(
-    table: &Table<'_>,
-    guard: Guard,
-    has_address: bool,
-    has_service: bool,
-    mistakes: &mut Mistakes,
-) {
+fn check_content(table: &mut Table<'_>, guard: Guard, mistakes: &mut Mistakes) {
+    let has_address = table.value("addresses").is_some_and(|value| !is_empty(value));
+    let has_service = table.has("service");
     if !has_address && !has_service {
         mistakes
             .add(table.span(), "this group is empty")

@@ -158,7 +158,7 @@ impl Settings {
                 continue;
             }
             let config = GroupConfig {
-                guard: group.guard,
+                guard: group.effective_guard(),
                 promise: group.promise,
                 authority: self.authority(group, overshoot).map_err(UnsafeError::Shortfall)?,
                 order: group.prefer.iter().copied().collect(),
@@ -205,9 +205,9 @@ impl Settings {
     /// Returns everything on which safety depends, as text: cluster, votes, witnesses, quorum,
     /// timing, by what each node is fenced, the order and kinds of the links, which witness is a
     /// dongle and whom it can reset, the networks with their links and addresses, the spans of the
-    /// watchdog, and of each group the addresses, MAC address, guard, order, promise, failback,
-    /// leader, those it is kept apart from and whether a watchdog guards it. Adapters, devices and
-    /// their speed, paths, commands and parameters may differ.
+    /// watchdog, and of each group the addresses, MAC address, guard, reserved disks, order,
+    /// promise, failback, leader, those it is kept apart from and whether a watchdog guards it.
+    /// Adapters, devices and their speed, paths, commands and parameters may differ.
     #[must_use]
     pub fn agreement(&self) -> String {
         let mut text = format!("lifesign 1\ncluster {}\n", self.cluster);
@@ -277,6 +277,9 @@ fn write_group(text: &mut String, group: &Group, settings: &Settings) {
     }
     if group.watchdog {
         text.push_str("watched\n");
+    }
+    for disk in group.disks() {
+        let _ = writeln!(text, "disk {disk}");
     }
     if let Some(mac) = &group.mac {
         let _ = writeln!(text, "mac {mac} {}", mac.on.name());

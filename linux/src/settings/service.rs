@@ -9,9 +9,10 @@ use super::mistake::Mistakes;
 use super::model::LeftOut;
 use super::model::agent::{Agent, Convention, Places, instance};
 use super::model::database::Database;
+use super::model::reservation::AGENT as RESERVATION;
 use super::resources::read_command;
 use super::table::Table;
-use super::{Service, agent, database, own, replica, value};
+use super::{Service, agent, database, own, replica, reservation, value};
 
 /// The most services of one group.
 pub(super) const MOST_SERVICES: usize = 64;
@@ -23,7 +24,7 @@ const LIMITS_MS: [u64; 4] = [10_000, 5000, 5000, 10_000];
 /// Reads the services of a group.
 pub(super) fn read(
     table: &mut Table<'_>,
-    group: &str,
+    (cluster, group): (&str, &str),
     members: &Members,
     instances: &mut Vec<Spanned<String>>,
     mistakes: &mut Mistakes,
@@ -33,10 +34,15 @@ pub(super) fn read(
     for mut table in table.tables("service", MOST_SERVICES, mistakes) {
         let name = names.read(&mut table, mistakes);
         let database = table.peek("agent").and_then(Database::named);
-        let limits = database.map_or(LIMITS_MS, |it| it.description().limits_ms);
+        let is_reservation = table.peek("agent") == Some(RESERVATION);
+        let usual = if is_reservation { reservation::LIMITS_MS } else { LIMITS_MS };
+        let limits = database.map_or(usual, |it| it.description().limits_ms);
         let mut service = with_limits(name, &mut table, limits, mistakes);
         let agent = if let Some(database) = database {
             database::read(&mut table, database, &mut service, members, mistakes);
+            None
+        } else if is_reservation {
+            reservation::read(&mut table, &mut service, (cluster, members), mistakes);
             None
         } else {
             read_programs(&mut table, &mut service, members, mistakes)

@@ -4,6 +4,7 @@ use clap::Args;
 
 use crate::process::agent::own::{Deed, Own};
 use crate::settings::model::database::{Database, Operation};
+use crate::settings::model::reservation;
 
 pub(in crate::cli) const AGENT_EXAMPLE: &str = "\
 Example:
@@ -62,6 +63,21 @@ pub(in crate::cli) struct ReplicaArgs {
     /// Parameters of the agent, as in the settings
     #[arg(value_name = "NAME=VALUE")]
     pub(in crate::cli) parameters: Vec<String>,
+}
+
+pub(in crate::cli) const RESERVATION_EXAMPLE: &str = "\
+Example:
+  LIFESIGN_NODE=alpha LIFESIGN_GROUP=files lifesign reservation check lab \\
+    /dev/disk/by-id/wwn-0x6001405a1b2c3d4e";
+
+#[derive(Debug, Args)]
+pub(in crate::cli) struct ReservationArgs {
+    /// The action
+    pub(in crate::cli) action: reservation::Operation,
+    /// Name of the cluster
+    pub(in crate::cli) cluster: String,
+    /// The disk
+    pub(in crate::cli) disk: std::path::PathBuf,
 }
 
 pub(in crate::cli) const IN_TURN_EXAMPLE: &str = "\

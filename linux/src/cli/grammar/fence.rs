@@ -8,11 +8,12 @@ use super::ControlArgs;
 
 #[derive(Debug, Subcommand)]
 pub(in crate::cli) enum FenceCommand {
-    /// Test the fence agents of a node, without switching anything
+    /// Test the fence agents and shared disks of a node, without switching anything
     ///
     /// Runs each agent on this machine with the parameters in the settings. Asks the agent whether
-    /// its device answers and, if the agent can tell, whether the node has power. Exit status 0
-    /// means that all agents work.
+    /// its device answers and, if the agent can tell, whether the node has power. Tries from this
+    /// machine whether each disk of `lifesign:reservation` can fence. Exit status 0 means that all
+    /// of them work.
     #[command(after_help = TEST_EXAMPLES)]
     Test(TestArgs),
     /// Confirm that a node is off, after you have switched it off yourself

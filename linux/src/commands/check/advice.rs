@@ -3,7 +3,6 @@
 use std::net::IpAddr;
 use std::path::Path;
 
-use lifesign_core::group::Guard;
 use lifesign_core::node::NodeId;
 use lifesign_core::quorum::Module;
 
@@ -240,15 +239,17 @@ fn unfenced(settings: &Settings) -> Vec<String> {
         .filter(|(node, _)| means_against(settings, *node).is_empty())
         .map(|(_, name)| name)
         .collect();
-    let waits = |group: &&Group| group.guard == Guard::Fence;
+    let waits = |group: &&Group| group.fences_servers();
     if !settings.groups.iter().any(|group| waits(&group)) {
+        let has_disks = settings.groups.iter().flat_map(Group::disks).next().is_some();
         let named = settings.nodes.iter().filter(|node| !node.fence.is_empty());
         let named: Vec<&str> = named.map(|node| node.name.as_str()).collect();
         return (!named.is_empty())
             .then(|| {
                 format!(
-                    "the `[[node.fence]]` of {} is never used: no group has guard = \"fence\"",
-                    list(&named)
+                    "the `[[node.fence]]` of {} is never used: no group has guard = \"fence\"{}",
+                    list(&named),
+                    if has_disks { " without a reservation" } else { "" }
                 )
             })
             .into_iter()

@@ -1,7 +1,6 @@
 //! The longest outages.
 
 use lifesign_core::config::Lease;
-use lifesign_core::group::Guard;
 use lifesign_core::node::NodeId;
 use lifesign_core::time::Duration;
 use serde::Serialize;
@@ -66,19 +65,22 @@ impl Bounds {
         // silent holder last longer in true time.
         let silence =
             Lease { promise: group.promise.max(settings.timing.dead), ..*lease }.longest();
-        let terms = [
+        let mut terms = vec![
             ("silence", silence),
             ("back-off", back_off),
             ("claim", claim),
             ("round trip", settings.round_trip()),
             ("start", START),
-            ("fence", longest_fence(settings, group).unwrap_or_default()),
         ];
+        // A reservation fences as one of the services.
+        if group.disks().next().is_none() {
+            terms.push(("fence", longest_fence(settings, group).unwrap_or_default()));
+        }
         let crash = terms.iter().fold(Duration::ZERO, |sum, (_, term)| sum + *term);
         let services = &group.services;
         Self {
             crash_ms: millis(crash),
-            crash_terms: terms.map(|(name, term)| (name, millis(term))).to_vec(),
+            crash_terms: terms.iter().map(|(name, term)| (*name, millis(*term))).collect(),
             daemon_killed_ms: millis(CLEANUP + claim),
             switchover_ms: millis(longest_switchover(heartbeat)),
             isolated_silent_ms: millis(
@@ -110,7 +112,7 @@ impl Swap {
 /// Returns the longest time until a node that could be holding `group` is fenced by the last of its
 /// devices. Returns `None` if no node needs to be fenced, or if there is no limit.
 fn longest_fence(settings: &Settings, group: &Group) -> Option<Duration> {
-    if group.guard != Guard::Fence {
+    if !group.fences_servers() {
         return None;
     }
     let mut longest = Duration::ZERO;

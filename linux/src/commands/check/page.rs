@@ -139,9 +139,7 @@ impl GroupCheck {
             writeln!(formatter, "    {what:<23} {value:>11.1} ms")?;
         }
         writeln!(formatter, "    after a crash: {}", sum.join(" + "))?;
-        let is_fenced =
-            bounds.crash_terms.iter().any(|(name, term)| *name == "fence" && *term > 0.0);
-        if self.guard == "fence" && !is_fenced {
+        if self.guard == "fence" && bounds.crash_terms.contains(&("fence", 0.0)) {
             writeln!(formatter, "    plus the time until a node that cannot be fenced is back")?;
         }
         if bounds.services_start_ms > 0.0 {

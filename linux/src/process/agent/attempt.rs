@@ -1,4 +1,8 @@
-//! Tries fence agents without fencing anybody.
+//! Tries fence agents and shared disks without fencing anybody.
+
+use std::path::PathBuf;
+use std::sync::mpsc;
+use std::thread;
 
 use lifesign_core::fence::{AgentAnswer, FenceAction};
 use lifesign_core::node::NodeId;
@@ -6,9 +10,10 @@ use lifesign_core::time::Duration;
 
 use super::fence::{Fence, Kind, fences_of, has_line, judge};
 use super::metadata::Metadata;
+use super::reservation::{self, Owner};
 use crate::process::executor;
 use crate::process::executor::message::{Outcome, last_words};
-use crate::settings::Settings;
+use crate::settings::{Group, Settings, host_name};
 use crate::system::clock;
 use crate::system::text::span;
 
@@ -31,7 +36,25 @@ pub fn all(settings: &Settings, node: NodeId) -> Vec<Attempt> {
     if has_line(settings, node) && !is_placed {
         attempts.insert(0, of_dongle());
     }
+    for group in settings.groups.iter().filter(|group| group.prefer.contains(&node)) {
+        attempts.extend(group.disks().map(|disk| of_disk(settings, group, disk)));
+    }
     attempts
+}
+
+/// A disk may hang, so it is tried by a thread that nobody waits for in the end.
+fn of_disk(settings: &Settings, group: &Group, disk: &str) -> Attempt {
+    let (path, owner) = (PathBuf::from(disk), Owner::new(&settings.cluster, &group.name));
+    let nodes: Vec<String> = group.prefer.iter().map(|node| settings.name_of(*node)).collect();
+    let me = settings.node_of_host(&host_name()).map(|me| settings.name_of(me));
+    let (sender, answer) = mpsc::channel();
+    thread::spawn(move || sender.send(reservation::prove((&path, owner), me.as_deref(), &nodes)));
+    let (is_good, said) = match answer.recv_timeout(DISK_PATIENCE) {
+        Ok(Ok(proof)) => (true, proof.to_string()),
+        Ok(Err(error)) => (false, format!("BAD: {error}")),
+        Err(_) => (false, format!("BAD: no answer within {DISK_PATIENCE:?}; see `dmesg`")),
+    };
+    Attempt { is_good, text: format!("group {}, disk {disk}: {said}", group.name) }
 }
 
 fn of_dongle() -> Attempt {
@@ -103,3 +126,4 @@ fn run(fence: &Fence, word: &str, node: &str) -> (Outcome, String) {
 
 /// The most that an agent is waited for when a person waits too.
 const PATIENCE: Duration = Duration::from_millis(60_000);
+const DISK_PATIENCE: std::time::Duration = std::time::Duration::from_secs(10);

@@ -22,7 +22,7 @@ pub(crate) fn replaced_witnesses(in_force: &Settings, next: &Settings) -> NodeSe
 }
 
 /// Returns the groups that have to be down on the way to `next`: a guarded one that loses a
-/// service, and both ends of a service's move.
+/// service, both ends of a service's move, and one that reserves other disks.
 pub(crate) fn restarted_groups(in_force: &Settings, next: &Settings) -> GroupSet {
     let (lost, gained) = (only_in(in_force, next), only_in(next, in_force));
     let is_among = |service: &Service, others: &[(&Group, &Service)]| {
@@ -30,9 +30,14 @@ pub(crate) fn restarted_groups(in_force: &Settings, next: &Settings) -> GroupSet
     };
     let losers = lost.iter().filter(|it| it.0.guard != Guard::Address || is_among(it.1, &gained));
     let gainers = gained.iter().filter(|it| is_among(it.1, &lost));
+    let has_other_disks = |group: &&Group| {
+        in_force.groups.iter().any(|old| old.name == group.name && old.disks().ne(group.disks()))
+    };
     losers
         .chain(gainers)
-        .filter_map(|(group, _)| next.group(&group.name).and_then(|_| in_force.group(&group.name)))
+        .map(|(group, _)| *group)
+        .chain(next.groups.iter().filter(has_other_disks))
+        .filter_map(|group| next.group(&group.name).and_then(|_| in_force.group(&group.name)))
         .collect()
 }
 

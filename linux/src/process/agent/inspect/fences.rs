@@ -7,7 +7,6 @@
 use std::path::Path;
 
 use lifesign_core::fence::{FenceAction, FenceMethod};
-use lifesign_core::group::Guard;
 use lifesign_core::node::NodeId;
 
 use super::{Inspector, Subject, check_parameters, deprecated};
@@ -20,9 +19,8 @@ use crate::settings::Settings;
 impl Inspector {
     /// Looks at what node `me` would run against others, if it may hold a group that waits for it.
     pub(super) fn look_at_fences(&mut self, settings: &mut Settings, me: NodeId) {
-        let waits = |group: &crate::settings::Group| {
-            group.guard == Guard::Fence && group.prefer.contains(&me)
-        };
+        let waits =
+            |group: &crate::settings::Group| group.fences_servers() && group.prefer.contains(&me);
         if !settings.groups.iter().any(waits) {
             return;
         }
