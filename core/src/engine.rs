@@ -323,6 +323,16 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
         self.decide();
     }
 
+    /// Handles that `node` may have undone its fencing in the same start, so it has to be fenced
+    /// again.
+    pub fn handle_unfenced(&mut self, node: NodeId) {
+        let place = self.member.others().place(node);
+        if let Some(fenced) = place.and_then(|place| self.fenced.get_mut(place)) {
+            *fenced = None;
+        }
+        self.groups.iter_mut().for_each(|state| state.fence_asked.remove(node));
+    }
+
     /// Lets the peers know whether something keeps this node from a group that it may have, or from
     /// stopping one. They tell people, and decide nothing by it.
     pub fn set_impaired(&mut self, is_impaired: bool) {

@@ -74,6 +74,10 @@ pub enum Alert {
     ResetFailed(GroupId, NodeId, LinkId, Status),
     /// A server was not switched on again by this device.
     LeftOff(NodeId, u8),
+    /// This server is not known to be registered by this storage fence.
+    UnfencingFailed(u8),
+    /// This server is not unfenced, because this group may still be using the disks.
+    UnfencingWaits(GroupId),
     /// A group needs the reset line of a server, which is not known to work.
     LineUntested(NodeId),
     /// A server went on after its reset line was pulled.

@@ -191,6 +191,8 @@ pub struct FenceConfig {
     pub fingerprint: Fingerprint,
     /// The devices, reset lines included.
     pub devices: Vec<FenceDevice>,
+    /// The places of those among them that only take the disks from the server, in ascending order.
+    pub storage: Vec<u8>,
 }
 
 /// A dongle with reset lines.

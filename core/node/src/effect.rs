@@ -278,6 +278,10 @@ pub enum News {
     Resetting(GroupId, NodeId),
     /// What the dongle on a link has made of that.
     Reset(GroupId, NodeId, LinkId, Status),
+    /// The storage fences of this server have let it in.
+    Unfenced,
+    /// One of them says that it is not registered any more.
+    Unregistered,
     /// A server is fenced.
     Fenced(Attempt),
     /// An agent has succeeded against a server that has started again since.

@@ -39,6 +39,8 @@ pub enum Call {
     SavedRecord(Record),
     /// [`Engine::handle_fenced`].
     Fenced(NodeId, Option<BootId>),
+    /// [`Engine::handle_unfenced`].
+    Unfenced(NodeId),
     /// [`Engine::handle_standby`].
     Standby(Option<GroupId>),
     /// [`Engine::handle_takeover`].
@@ -142,6 +144,7 @@ impl Driven for Unrecorded {
             Call::AllowUnsaved(groups) => engine.allow_unsaved_tokens(groups, now),
             Call::SavedRecord(record) => engine.handle_saved_record(record, now),
             Call::Fenced(node, boot) => engine.handle_fenced(node, boot, now),
+            Call::Unfenced(node) => engine.handle_unfenced(node),
             Call::Standby(group) => engine.handle_standby(group, now),
             Call::Takeover(group) => engine.handle_takeover(group, now),
             Call::Leave => engine.handle_leave(now),

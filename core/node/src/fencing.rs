@@ -2,6 +2,10 @@
 //!
 //! The engine says which start of which server a claim waits for, and [`FenceOperation`] what to
 //! try next against it: a fence agent, which is a job, or a [reset line](crate::reset_line).
+//!
+//! Another program, such as a lock manager, may *request* a fencing, also of a living server. It
+//! names a group, and agents begin only while this server holds that with authority. So of two
+//! servers that make such requests against each other, one survives.
 
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -22,6 +26,9 @@ use crate::reset_line::{Reset, ResetLines, Status};
 /// How many times a step is repeated before the dongle counts as silent.
 const SILENT_AFTER: u64 = 5;
 
+/// How long a request counts. Whoever has made it may have ended.
+pub const REQUEST_LIFE: Duration = Duration::from_millis(2000);
+
 /// A server with the start that is meant, if one is known.
 pub(crate) type Start = (NodeId, Option<BootId>);
 
@@ -31,6 +38,8 @@ pub struct Fencing {
     targets: Vec<Target>,
     lines: ResetLines,
     pub(crate) links_up: LinkSet,
+    /// Whether no agent begins now, because this server is being unfenced.
+    pub(crate) is_held_up: bool,
     /// The starts of servers that a dongle was believed to have reset.
     believed: Vec<(NodeId, BootId)>,
     /// The servers that went on all the same, until their lines are tested again.
@@ -54,6 +63,8 @@ pub struct Target {
     pub failures: Vec<Attempt>,
     /// When what is being done began.
     pub since: Instant,
+    /// The group that a request names, and until when that counts unless it is repeated.
+    request: Option<(GroupId, Instant)>,
     is_running: bool,
     /// The agent was told to end, because the server is back.
     is_cancelled: bool,
@@ -92,6 +103,27 @@ pub struct Attempt {
 }
 
 impl Target {
+    fn new((server, boot): Start, group: GroupId, config: &Config, now: Instant) -> Self {
+        let devices = config.fences.get(server.index()).map_or(&[][..], |it| &it.devices);
+        Self {
+            operation: FenceOperation::new(server, boot, devices.iter().copied()),
+            claims: Vec::new(),
+            group,
+            failures: Vec::new(),
+            since: now,
+            request: None,
+            is_running: false,
+            is_cancelled: false,
+        }
+    }
+
+    fn is_requested(&self, engine: &Engine) -> bool {
+        self.request.is_some_and(|(group, _)| {
+            engine.group(group).is_some_and(|it| it.role().needs_authority())
+                && engine.authority_end(group).is_some_and(|end| engine.now() < end)
+        })
+    }
+
     const fn start(&self) -> Start {
         (self.operation.target(), self.operation.boot())
     }
@@ -123,6 +155,7 @@ impl Fencing {
             targets: Vec::new(),
             lines: ResetLines::new(boot, tested),
             links_up: LinkSet::EMPTY,
+            is_held_up: false,
             believed: Vec::new(),
             survivors: NodeSet::EMPTY,
             left_off: Vec::new(),
@@ -181,18 +214,48 @@ impl Fencing {
                 out.tell(News::Resetting(group, server));
             }
         }
-        match self.targets.iter_mut().find(|target| target.start() == (server, boot)) {
-            Some(target) if target.claims.contains(&(group, token)) => {}
-            Some(target) => target.claims.push((group, token)),
-            None => self.targets.push(Target {
-                operation: FenceOperation::new(server, boot, devices.iter().copied()),
-                claims: [(group, token)].into(),
-                group,
-                failures: Vec::new(),
-                since: engine.now(),
-                is_running: false,
-                is_cancelled: false,
-            }),
+        let target = self.target((server, boot), group, config, engine.now());
+        if let Some(target) = target.filter(|it| !it.claims.contains(&(group, token))) {
+            target.claims.push((group, token));
+        }
+    }
+
+    /// Begins to fence a server on a request that names `group`, or goes on with that.
+    pub(crate) fn handle_request(
+        &mut self,
+        (group, server): (GroupId, NodeId),
+        (engine, config): (&Engine, &Config),
+    ) {
+        let begun = self.targets.iter().find(|it| it.start().0 == server && it.request.is_some());
+        let start = (server, engine.condition(server).start_to_fence().flatten());
+        let (start, now) = (begun.map_or(start, Target::start), engine.now());
+        if let Some(target) = self.target(start, group, config, now) {
+            target.request = Some((group, now + REQUEST_LIFE));
+        }
+    }
+
+    /// Returns the target for a start, which is made if there is none.
+    fn target(
+        &mut self,
+        start: Start,
+        group: GroupId,
+        config: &Config,
+        now: Instant,
+    ) -> Option<&mut Target> {
+        if self.targets.iter().all(|target| target.start() != start) {
+            self.targets.push(Target::new(start, group, config, now));
+        }
+        self.targets.iter_mut().find(|target| target.start() == start)
+    }
+
+    /// Discards what agents have done so far against a server, and ends the one that runs.
+    pub(crate) fn begin_again(&mut self, server: NodeId, config: &Config, out: &mut Effects) {
+        let devices = config.fences.get(server.index()).map_or(&[][..], |it| &it.devices);
+        out.abandon(|_, job| matches!(*job, Job::Fence(_, it, ..) if it == server));
+        for target in self.targets.iter_mut().filter(|target| target.start().0 == server) {
+            let boot = target.operation.boot();
+            target.operation = FenceOperation::new(server, boot, devices.iter().copied());
+            target.is_running = false;
         }
     }
 
@@ -230,35 +293,42 @@ impl Fencing {
         self.targets.retain_mut(|target| {
             let start = target.start();
             target.claims.retain(|(group, token)| is_claiming(engine, *group, *token));
-            let is_back =
-                matches!(engine.condition(start.0), Condition::Alive(_) | Condition::Left(_));
+            target.request.take_if(|(_, until)| engine.now().has_reached(*until));
+            let is_back = target.request.is_none()
+                && matches!(engine.condition(start.0), Condition::Alive(_) | Condition::Left(_));
             if target.is_running && is_back && !target.is_waited_for(engine) && !target.is_cancelled
             {
                 let is_it =
                     |job: &Job| matches!(*job, Job::Fence(_, it, boot, _) if (it, boot) == start);
                 target.is_cancelled = out.cancel(is_it);
             }
-            target.is_running || (target.is_meant(engine) && !target.claims.is_empty())
+            let is_claimed = target.is_meant(engine) && !target.claims.is_empty();
+            target.is_running || is_claimed || target.request.is_some()
         });
     }
 
-    /// Returns whether a claim waits for nothing but this, and no other start of the server is
-    /// being fenced.
+    /// Returns whether a claim waits for nothing but this or a request may be carried out, and no
+    /// other start of the server is being fenced.
     fn is_wanted(&self, target: &Target, engine: &Engine) -> bool {
         let is_rival = |other: &Target| {
             other.is_running
                 && other.start().0 == target.start().0
                 && other.start() != target.start()
         };
-        target.is_meant(engine)
-            && target.is_waited_for(engine)
+        (target.is_meant(engine) && target.is_waited_for(engine) || target.is_requested(engine))
             && !self.targets.iter().any(is_rival)
     }
 
     fn run_agent(&mut self, at: usize, engine: &Engine, out: &mut Effects, now: Instant) {
-        let is_wanted = self.targets.get(at).is_some_and(|target| self.is_wanted(target, engine));
+        let is_wanted = self.targets.get(at).is_some_and(|target| self.is_wanted(target, engine))
+            && !self.is_held_up;
         let Some(target) = self.targets.get_mut(at) else { return };
-        let order = target.operation.poll_order(is_wanted, now);
+        let mut order = target.operation.poll_order(is_wanted, now);
+        // A dongle resets a server only for a claim.
+        if target.claims.is_empty() && matches!(target.operation.stage(), Stage::Line(_)) {
+            target.operation.handle_line(false, now);
+            order = target.operation.poll_order(is_wanted, now);
+        }
         let Some(order) = order.filter(|_| !target.is_running) else { return };
         let (server, boot) = target.start();
         target.group = target.claims.first().map_or(target.group, |(group, _)| *group);
@@ -302,12 +372,12 @@ impl Fencing {
             target.fail(&attempt);
             return None;
         }
-        let operation = self.targets.swap_remove(at).operation;
+        let Target { operation, request, .. } = self.targets.swap_remove(at);
         for device in operation.to_switch_on() {
             out.run(Job::PowerOn(start.0, device));
         }
         let proof = operation.proof(engine.condition(start.0));
-        out.tell(if proof.is_some() {
+        out.tell(if proof.is_some() || request.is_some() {
             News::Fenced(attempt)
         } else {
             News::FencedTooLate(attempt)
@@ -419,10 +489,11 @@ impl Fencing {
     pub(crate) fn alerts<'a>(&'a self, needed: NodeSet, all: &mut Vec<(Alert, &'a str)>) {
         for target in &self.targets {
             let server = target.operation.target();
+            let is_asked_for = !target.claims.is_empty() || target.request.is_some();
             if !target.operation.has_devices() {
                 all.extend(target.claims.iter().map(|it| (Alert::Unfenceable(it.0, server), "")));
             }
-            for attempt in target.failures.iter().filter(|_| !target.claims.is_empty()) {
+            for attempt in target.failures.iter().filter(|_| is_asked_for) {
                 if let Means::Agent(device) = attempt.by {
                     all.push((Alert::FenceFailed(attempt.group, server, device), &attempt.said));
                 }

@@ -17,6 +17,7 @@ mod status;
 mod steps;
 mod strays;
 mod turn;
+mod unfencing;
 
 use alloc::vec::Vec;
 
@@ -35,6 +36,7 @@ pub use self::orders::Refusal;
 use self::saving::Saving;
 use self::turn::Turn;
 pub use self::turn::Wake;
+use self::unfencing::Unfencing;
 use crate::apply::Application;
 use crate::config::Config;
 use crate::effect::{Effect, Effects, Job, JobId, Note};
@@ -98,6 +100,7 @@ pub struct Node<E> {
     serial_notes: SerialNotes,
     interfaces: Interfaces,
     fencing: Fencing,
+    unfencing: Unfencing,
     saving: Saving,
     reload: Reload,
     apply: Applying,
@@ -132,6 +135,7 @@ impl<E: Driven> Node<E> {
             reports: Reports::default(),
             serial_notes: SerialNotes::default(),
             fencing: Fencing::new(boot, start.tested_lines),
+            unfencing: Unfencing::default(),
             saving: Saving::default(),
             reload: Reload {
                 running,
@@ -346,11 +350,17 @@ impl<E: Driven> Node<E> {
                 }
             }
             Job::Replica(group, ..) => self.handle_replica_ended(group, outcome, said),
+            Job::Fence(_, server, _, order) if server == self.me() => {
+                self.handle_registration(order.means, outcome, said.whole());
+            }
             Job::Fence(_, server, boot, _) => {
                 let (end, out) = ((outcome, said.whole()), &mut self.out);
                 let fenced =
                     self.fencing.handle_agent_ended((server, boot), end, &self.engine, out);
                 self.tell_fenced(fenced);
+            }
+            Job::PowerOn(server, device) if server == self.me() => {
+                self.handle_unfenced(device, outcome, said.whole());
             }
             Job::PowerOn(server, device) => {
                 let end = (outcome, said.whole());
@@ -361,6 +371,7 @@ impl<E: Driven> Node<E> {
 
     fn tell_fenced(&mut self, fenced: Option<crate::fencing::Start>) {
         if let Some((server, boot)) = fenced {
+            self.unfencing.fenced.insert(server);
             self.call(Call::Fenced(server, boot));
         }
     }

@@ -43,6 +43,8 @@ pub(super) fn config(settings: &Settings, me: NodeId, has_file: bool) -> Config 
         let mut config = FenceConfig::default();
         config.fingerprint = fingerprint(&node.fence);
         config.devices = means_against(settings, server);
+        let storage = (0..).zip(&node.fence).filter(|(_, fence)| fence.kind.is_storage());
+        config.storage = storage.map(|(at, _)| at).collect();
         config
     };
     let dongles = settings.links().filter_map(|(id, link)| {

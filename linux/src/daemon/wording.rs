@@ -68,6 +68,8 @@ fn alert(alert: Kind, said: &str, node: &Node) -> Option<String> {
         | Kind::FenceFailed(..)
         | Kind::ResetFailed(..)
         | Kind::LeftOff(..)
+        | Kind::UnfencingFailed(_)
+        | Kind::UnfencingWaits(_)
         | Kind::LineUntested(_)
         | Kind::LineBroken(_)
         | Kind::LinesUnsaved => fencing::alert(alert, said, node)?,

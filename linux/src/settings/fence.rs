@@ -47,7 +47,9 @@ pub(super) fn read(table: &mut Table<'_>, mistakes: &mut Mistakes) -> Vec<Fence>
             let is_plug_in =
                 kind.as_ref().is_some_and(|kind| matches!(kind.get_ref(), Kind::External(_)));
             let told = read_told(&mut table, is_plug_in, mistakes);
-            (manner.map_or(FenceMethod::Reboot, Spanned::into_inner), told)
+            let is_storage = kind.as_ref().is_some_and(|kind| kind.get_ref().is_storage());
+            let usual = if is_storage { FenceMethod::Off } else { FenceMethod::Reboot };
+            (manner.map_or(usual, Spanned::into_inner), told)
         };
         table.finish(mistakes);
         let Some(kind) = kind else { continue };
@@ -235,6 +237,49 @@ fn kind_of(text: &str) -> Result<Kind, Misfit> {
 
 const FORMS: &str = "write \"fence_NAME\", \"external/NAME\", the absolute path of such a program, \
     or \"dongle\"";
+
+/// Notes where storage fences could not work: a node fences others with its own registration.
+pub(super) fn check_storage(nodes: &[Node], mistakes: &mut Mistakes) {
+    let all = nodes.iter().flat_map(|node| node.fence.iter().map(move |fence| (node, fence)));
+    let mut keys: Vec<(&str, &String)> = Vec::new();
+    for (node, fence) in all.filter(|(_, fence)| fence.kind.is_storage()) {
+        let value = |name| fence.parameters.iter().find(|it| it.name == name).map(|it| &it.value);
+        let is_alike = |other: &Fence| other.kind == fence.kind;
+        let lacking = nodes.iter().find(|other| !other.fence.iter().any(is_alike));
+        let key = value("key").filter(|key| is_key(key));
+        let sharing = keys.iter().find(|it| it.0 != node.name && Some(it.1) == key);
+        let (title, hint) = match (lacking, key, sharing) {
+            _ if fence.manner != FenceMethod::Off => {
+                ("cannot reboot a node".to_owned(), "leave `action` out")
+            }
+            (Some(other), ..) => {
+                (format!("is missing for {}", other.name), "give it to every node, or to none")
+            }
+            _ if value("devices").is_none() => {
+                ("needs the parameter `devices`".to_owned(), "name the disks, with commas")
+            }
+            (_, None, _) => (
+                "needs the parameter `key`".to_owned(),
+                "give each node its own: up to 16 of the digits 0-9 and a-f, without a leading 0",
+            ),
+            (.., Some((other, _))) => {
+                (format!("has the `key` of {other}"), "give each node its own")
+            }
+            (_, Some(key), None) => {
+                keys.push((&node.name, key));
+                continue;
+            }
+        };
+        mistakes.add(fence.span.clone(), format!("{} {title}", fence.kind)).hint(hint);
+    }
+}
+
+/// The agents compare a key with what `sg_persist` prints. In any other form they would not find
+/// it, and take its node for fenced.
+fn is_key(text: &str) -> bool {
+    let is_digit = |letter| matches!(letter, '0'..='9' | 'a'..='f');
+    (1..=16).contains(&text.len()) && text.chars().all(is_digit) && !text.starts_with('0')
+}
 
 /// Notes where a dongle is to fence a node to which no link has a reset line.
 pub(super) fn check_lines(nodes: &[Node], links: &[Link], mistakes: &mut Mistakes) {

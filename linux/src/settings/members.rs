@@ -158,5 +158,6 @@ pub(super) fn read(top: &mut Table<'_>, mistakes: &mut Mistakes) -> Members {
     }
     link::read(top, &mut members, mistakes);
     fence::check_lines(&members.nodes, &members.links, mistakes);
+    fence::check_storage(&members.nodes, mistakes);
     members
 }

@@ -32,6 +32,16 @@ impl<E: Driven> Node<E> {
                 return group.lifecycle.acquired(false);
             }
         }
+        let has_disks = self.has_disks(id);
+        let group = self.groups.get_mut(id.index())?;
+        match has_disks {
+            Some(true) => {}
+            Some(false) => return group.lifecycle.acquired(false),
+            None => {
+                group.retry = Some(self.now + self.config.granularity.scaled(1, 4).max(AGAIN));
+                return None;
+            }
+        }
         if group.lifecycle.awaits_promotion() {
             let is_elected = self.elect(id)?;
             return self.groups.get_mut(id.index())?.lifecycle.elected(is_elected);

@@ -2,7 +2,8 @@
 
 use lifesign_core::admin::{AdminCommand, Stamp};
 use lifesign_core::engine::{CommandRefusal, Obstacle};
-use lifesign_core::group::{GroupId, Reason, Role};
+use lifesign_core::fence::FenceMethod;
+use lifesign_core::group::{GroupId, Guard, Reason, Role};
 use lifesign_core::node::NodeId;
 use lifesign_core::time::{Duration, Instant};
 
@@ -37,6 +38,10 @@ pub enum Refusal {
     Held(NodeId),
     /// The replica has no writes that were given up.
     NotOverruled,
+    /// The group has another guard than the fencing of servers.
+    NotFenced,
+    /// The server is this one, or has no agent that switches it off, or has a storage fence.
+    NoAgent,
 }
 
 impl<E: Driven> Node<E> {
@@ -162,6 +167,36 @@ impl<E: Driven> Node<E> {
         self.begin_input(now);
         self.turn.has_events = true;
         self.engine.handle_command(command, self.now)
+    }
+
+    /// Requests that `server` is fenced once this one holds a group, and returns whether that has
+    /// happened within the last `waited`. If not, the request counts for
+    /// [`REQUEST_LIFE`](crate::fencing::REQUEST_LIFE).
+    ///
+    /// # Errors
+    /// Why it never will be.
+    pub fn order_fence(
+        &mut self,
+        (id, server): (GroupId, NodeId),
+        waited: Duration,
+        now: Instant,
+    ) -> Result<bool, Refusal> {
+        self.begin_input(now);
+        // A server would unfence itself with a mount that no group knows of.
+        let has_agent = self.config.fences.get(server.index()).is_some_and(|it| {
+            it.storage.is_empty() && it.devices.iter().any(|it| it.manner != FenceMethod::Line)
+        });
+        if self.group(id).is_none_or(|group| group.config.guard != Guard::Fence) {
+            return Err(Refusal::NotFenced);
+        } else if !has_agent || server == self.me() {
+            return Err(Refusal::NoAgent);
+        }
+        let last = self.fencing.attempts().iter().find(|it| it.server == server && it.is_fenced);
+        let is_done = last.is_some_and(|it| self.now.since(it.at) < waited);
+        if !is_done {
+            self.fencing.handle_request((id, server), (&self.engine, &self.config));
+        }
+        Ok(is_done)
     }
 
     /// Takes a person's word that the start of `server` is off whose fencing is

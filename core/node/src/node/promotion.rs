@@ -2,7 +2,7 @@
 //! the addresses, and before the group is given up.
 
 use lifesign_core::engine::{FloorInput, Right};
-use lifesign_core::group::{GroupId, Guard, Reason, Role};
+use lifesign_core::group::{GroupId, Guard, Reason};
 use lifesign_core::node::NodeSet;
 use lifesign_core::time::Instant;
 
@@ -130,23 +130,13 @@ impl<E: Driven> Node<E> {
         }
     }
 
-    /// Gives a group up whose primary is [overdue](Primary::is_overdue). No service is to blame, so
-    /// that counts as no failure.
+    /// Gives a group up whose primary is [overdue](Primary::is_overdue).
     pub(super) fn bound_loss(&mut self, id: GroupId) {
-        let Some((primary, (_, config))) = self.primary(id).zip(self.replica(id)) else { return };
-        let Some(state) = self.engine.group(id).filter(|_| primary.is_overdue(&config, self.now))
-        else {
-            return;
-        };
-        let call = match (state.role(), state.reason().0) {
-            (Role::Starting(_), _) => Call::Started(id, false),
-            // It may be waiting for the groups that follow it.
-            (Role::Holding { .. }, reason) if reason != Reason::Failed => Call::Failed(id),
-            _ => return,
-        };
-        self.out.tell(News::FloorOverdue(id));
-        self.silence(id);
-        self.call(call);
+        let both = self.primary(id).zip(self.replica(id));
+        let is_overdue = both.is_some_and(|(it, (_, config))| it.is_overdue(&config, self.now));
+        if is_overdue && self.give_up(id) {
+            self.out.tell(News::FloorOverdue(id));
+        }
     }
 
     /// Lets the primary know how far the stop of its group is.

@@ -1,7 +1,7 @@
 //! The steps by which a group follows its role, and what follows when it fails.
 
 use lifesign_core::frame::{Flags, Phase};
-use lifesign_core::group::{GroupId, Reason, Role};
+use lifesign_core::group::{GroupId, Guard, Reason, Role};
 use lifesign_core::node::NodeId;
 use lifesign_core::time::Duration;
 
@@ -15,6 +15,10 @@ impl<E: Driven> Node<E> {
     /// Begins what the role that the engine has for this server demands.
     pub(super) fn handle_role(&mut self, id: GroupId, role: Role, reason: Reason) {
         self.count_move(id, role, reason);
+        let is_fenced = self.group(id).is_some_and(|group| group.config.guard == Guard::Fence);
+        if is_fenced && matches!(role, Role::Claiming(_)) {
+            self.renew_fences();
+        }
         let (state, now) = (self.interfaces.state_of(id), self.now);
         let is_lost = matches!(reason, Reason::AuthorityLost | Reason::HeldBy(_));
         if matches!(role, Role::Stopping(_)) && (is_lost || self.has_lapsed(id)) {
@@ -124,6 +128,20 @@ impl<E: Driven> Node<E> {
         if core::mem::replace(&mut group.supervision, supervision) != supervision {
             self.out.push(Effect::Supervise(id, supervision));
         }
+    }
+
+    /// Silences and stops a group that is up, and returns whether that is new. No service is to
+    /// blame, so it counts as no failure.
+    pub(super) fn give_up(&mut self, id: GroupId) -> bool {
+        let call = match self.engine.group(id).map(|state| (state.role(), state.reason().0)) {
+            Some((Role::Starting(_), _)) => Call::Started(id, false),
+            // It may be waiting for the groups that follow it.
+            Some((Role::Holding { .. }, reason)) if reason != Reason::Failed => Call::Failed(id),
+            _ => return false,
+        };
+        self.silence(id);
+        self.call(call);
+        true
     }
 
     /// Tries a step again that has failed, if it is time.

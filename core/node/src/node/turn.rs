@@ -195,6 +195,8 @@ impl<E: Driven> Node<E> {
                 (Phase::Fence, None)
             }
             Phase::Fence => {
+                self.tend_unfencing();
+                self.fencing.is_held_up = self.unfencing.is_running();
                 self.fencing.handle_timeout((&self.engine, &self.config), &mut self.out, self.now);
                 (Phase::Leases, None)
             }
@@ -332,6 +334,7 @@ impl<E: Driven> Node<E> {
             self.saving.poll_timeout(),
             self.apply.own.as_ref().and_then(Application::poll_timeout),
             self.fencing.poll_timeout(),
+            self.unfencing.poll_timeout(),
         ];
         let groups = self.groups.iter().map(super::Group::poll_timeout);
         self.turn.parts_due = parts.into_iter().chain(groups).flatten().min();

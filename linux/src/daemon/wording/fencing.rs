@@ -47,6 +47,14 @@ pub(super) fn alert(alert: Alert, said: &str, node: &Node) -> Option<String> {
                 agent(server, device, node)
             )
         }
+        Alert::UnfencingFailed(device) => format!(
+            "{} does not find this server registered with the shared disks: {said}",
+            agent(node.id, device, node)
+        ),
+        Alert::UnfencingWaits(group) => format!(
+            "this server is not unfenced while {} may be using the disks; stop or move that group",
+            node.group_name(group.index())
+        ),
         Alert::LineUntested(server) => format!(
             "the reset line of {} is not known to work and fences nobody: {}",
             name(server),
@@ -90,6 +98,11 @@ pub(super) fn news(news: &News, node: &Node) -> Option<String> {
         News::FenceCancelled(attempt) => {
             format!("{} is back, so {}", name(&attempt.server), attempt_text(attempt, node))
         }
+        News::Unfenced => "is unfenced: it has registered with the shared disks".to_owned(),
+        News::Unregistered => {
+            "is fenced from the shared disks, so it stops its groups with guard = \"fence\""
+                .to_owned()
+        }
         News::SwitchedOn(server, device) => {
             format!("{} has switched {} on again", agent(*server, *device, node), name(server))
         }
@@ -106,7 +119,10 @@ pub(super) fn begun(group: GroupId, server: NodeId, order: Order, node: &Node) -
     };
     let (group, by) = (node.group_name(group.index()), agent(server, order.means, node));
     let name = node.settings.name_of(server);
-    Some(format!("{group}: asks {by} to {what} {name}, which could be holding it"))
+    let mut targets = node.core.fencing().targets().iter();
+    let is_requested = targets.any(|it| it.operation.target() == server && it.claims.is_empty());
+    let why = if is_requested { "for `lifesign fence now`" } else { "which could be holding it" };
+    Some(format!("{group}: asks {by} to {what} {name}, {why}"))
 }
 
 /// Returns the notice that a server is fenced.

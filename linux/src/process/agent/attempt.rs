@@ -85,7 +85,8 @@ fn attempt(fence: &Fence, node: &str) -> Attempt {
 fn agent(fence: &Fence, node: &str, actions: &[String]) -> Result<String, String> {
     let can = |word: &str| actions.iter().any(|action| action == word);
     let mut said = "it can be run".to_owned();
-    if can("monitor") {
+    // That of a storage fence only looks for what an unfencing has left on this machine.
+    if can("monitor") && !fence.kind.is_storage() {
         good(fence, "monitor", node)?;
         "its device answers".clone_into(&mut said);
     }
@@ -94,6 +95,8 @@ fn agent(fence: &Fence, node: &str, actions: &[String]) -> Result<String, String
     }
     let (outcome, output) = run(fence, "status", node);
     match judge(FenceAction::Status, &outcome).0 {
+        AgentAnswer::IsOn if fence.kind.is_storage() => Ok(format!("{node} is registered")),
+        AgentAnswer::IsOff if fence.kind.is_storage() => Ok(format!("{node} is not registered")),
         AgentAnswer::IsOn => Ok(format!("{said}, and {node} is on")),
         AgentAnswer::IsOff => Ok(format!("{said}, and {node} is off")),
         AgentAnswer::Done | AgentAnswer::Failed => {

@@ -130,3 +130,29 @@ fn a_password_in_the_settings_is_refused_and_not_shown() {
         assert!(text.contains("file of mode 600") && text.contains("***"), "{text}");
     }
 }
+
+#[test]
+fn storage_fences_need_a_key_for_each_node_in_the_form_that_the_agents_find() {
+    let fence = |key: &str| {
+        let parameters = format!("parameters = {{ devices = '/dev/sdb', key = '{key}' }}");
+        format!("[[node.fence]]\nagent = 'fence_scsi'\n{parameters}")
+    };
+    let read = |alpha: &str, beta: &str| {
+        let beta = format!("name = \"beta\"\n{beta}\n");
+        with(&EXAMPLE.replace("votes = 1\n", "").replacen("name = \"beta\"\n", &beta, 1), alpha)
+    };
+    let own = &read(&fence("a1"), &fence("b2")).unwrap().nodes[0].fence[0];
+    assert!(own.kind.is_storage() && own.manner == FenceMethod::Off);
+    for (alpha, beta, part) in [
+        (fence("a1"), String::new(), "is missing for beta"),
+        (fence("a1"), fence("a1"), "has the `key` of alpha"),
+        (fence("A1"), fence("b2"), "needs the parameter `key`"),
+        (fence("0xa1"), fence("b2"), "needs the parameter `key`"),
+        (fence("01"), fence("b2"), "needs the parameter `key`"),
+        (fence("a1").replace("devices", "other"), fence("b2"), "needs the parameter `devices`"),
+        (fence("a1") + "\naction = 'reboot'", fence("b2"), "cannot reboot"),
+    ] {
+        let said = read(&alpha, &beta).unwrap_err();
+        assert!(said.contains(part), "{alpha}: {said}");
+    }
+}

@@ -1,8 +1,8 @@
 //! Checks whether a machine has the fence agents that its groups may need, and whether they know
 //! their parameters.
 //!
-//! Only agents that this node would run against other nodes are checked. An agent is only asked for
-//! its metadata.
+//! Only agents that this node would run are checked: against other nodes, and to unfence itself. An
+//! agent is only asked for its metadata.
 
 use std::path::Path;
 
@@ -24,10 +24,11 @@ impl Inspector {
         if !settings.groups.iter().any(waits) {
             return;
         }
-        for (_, node) in NodeId::all().zip(&mut settings.nodes).filter(|(id, _)| *id != me) {
+        for (id, node) in NodeId::all().zip(&mut settings.nodes) {
             let name = format!("node {}", node.name);
             let levels: Vec<u8> = node.fence.iter().map(|fence| fence.level).collect();
-            for fence in node.fence.iter_mut().filter(|fence| fence.kind != Kind::Dongle) {
+            let runs_here = |kind: &Kind| kind.is_storage() || (id != me && *kind != Kind::Dongle);
+            for fence in node.fence.iter_mut().filter(|fence| runs_here(&fence.kind)) {
                 let is_together = levels.iter().filter(|level| **level == fence.level).count() > 1;
                 fence.program = fence.kind.program();
                 fence.tells = self.look_at_fence(fence, is_together, &name);
@@ -49,7 +50,7 @@ impl Inspector {
             }
         }
         let ask = || Metadata::ask_fence(&fence.kind, &program);
-        let metadata = match self.known.entry(program.clone()).or_insert_with(ask) {
+        let mut metadata = match self.known.entry(program.clone()).or_insert_with(ask) {
             Ok(metadata) => metadata.clone(),
             Err(why) => {
                 let why = format!("its metadata cannot be had: {why}");
@@ -58,6 +59,10 @@ impl Inspector {
             }
         };
         let told: Vec<&Parameter> = fence.parameters.iter().chain(&fence.secrets).collect();
+        if fence.kind.is_storage() {
+            // `fence_scsi` calls its `plug` required, and takes the node's name and `key` for it.
+            metadata.parameters.iter_mut().for_each(|known| known.is_required = false);
+        }
         check_parameters(&subject, &told, &metadata, &mut self.mistakes);
         self.advice.extend(deprecated(&subject, &told, &metadata, name));
         self.check_deeds(fence, is_together, &metadata);
@@ -70,11 +75,11 @@ impl Inspector {
     /// Notes what the agent is wanted for and cannot do.
     fn check_deeds(&mut self, fence: &Fence, is_together: bool, metadata: &Metadata) {
         let kind = &fence.kind;
-        if metadata.must_let_in {
+        if metadata.must_let_in && !kind.is_storage() {
             self.mistakes
                 .add(fence.span.clone(), format!("{kind} must let a node in again that is back"))
-                .label("lifesign does not do that")
-                .hint("it keeps a node from its storage; use an agent that switches it off");
+                .label("lifesign does that only for fence_scsi and fence_mpath")
+                .hint("use one of these, or an agent that switches the node off");
             return;
         }
         let deeds: &[FenceAction] = match (fence.manner, is_together) {
