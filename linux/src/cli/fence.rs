@@ -2,7 +2,7 @@
 
 use std::process::ExitCode;
 
-use super::grammar::fence::{ConfirmArgs, FenceCommand, TestArgs};
+use super::grammar::fence::{ConfirmArgs, FenceCommand, NowArgs, TestArgs};
 use super::{fail, fail_to_load, fail_usage, is_confirmed, print_text};
 use crate::commands::operate;
 use crate::process::agent::attempt;
@@ -13,6 +13,23 @@ pub(super) fn main(command: &FenceCommand) -> ExitCode {
     match command {
         FenceCommand::Test(args) => test(args),
         FenceCommand::Confirm(args) => confirm(args),
+        FenceCommand::Now(args) => now(args),
+    }
+}
+
+fn now(NowArgs { at, node, holding, yes }: &NowArgs) -> ExitCode {
+    match if *yes { Ok(true) } else { is_confirmed(&format!("Cut the power of {node}")) } {
+        Ok(true) => {}
+        Ok(false) => return fail("not confirmed; nobody is fenced"),
+        Err(why) => return fail(&why),
+    }
+    print_text(&format!("waiting until this node holds {holding} and has fenced {node}"));
+    match operate::fence(&at.control, node, holding) {
+        Ok(()) => {
+            print_text(&format!("{node} is fenced"));
+            ExitCode::SUCCESS
+        }
+        Err(error) => fail(&error),
     }
 }
 

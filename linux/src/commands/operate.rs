@@ -212,6 +212,22 @@ pub fn confirm(control: &Path, node: &str, boot: &str) -> Result<(), String> {
     answer(control, &Request::confirm(node, boot), accepted).map(|_| ())
 }
 
+/// Has `node` fenced by the holder of a group, and waits for as long as that takes.
+pub(crate) fn fence(control: &Path, node: &str, holding: &str) -> Result<(), String> {
+    // The daemon has had the request for at least as long as its first answer is old.
+    let mut answered = None;
+    loop {
+        let waited_ms = answered.map_or(0, |at| clock::now().since(at).as_millis());
+        let (node, holding) = (node.to_owned(), holding.to_owned());
+        let pause = order(control, Order::Fence { node, holding, waited_ms })?;
+        if pause.as_millis() == 0 {
+            return Ok(());
+        }
+        answered.get_or_insert_with(clock::now);
+        std::thread::sleep(std::time::Duration::from_millis(pause.as_millis()));
+    }
+}
+
 /// Returns an error if there is no such group.
 fn demand_known(report: &Report, group: Option<&str>) -> Result<(), String> {
     let known = report.groups.iter().map(|group| group.name.as_str());

@@ -152,6 +152,9 @@ pub(crate) enum Order {
     DiscardData { group: String },
     /// Have the replicas of a group show that they are connected, if their lag is unknown.
     ProveReplicas { group: String },
+    /// Fence a node once this one holds a group, unless that was done within the time waited. It
+    /// is accepted with the time after which to ask again, and with none when it is done.
+    Fence { node: String, holding: String, waited_ms: u64 },
 }
 
 /// What a daemon can be asked to do.

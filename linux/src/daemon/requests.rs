@@ -4,6 +4,7 @@ use lifesign_core::admin::AdminCommand;
 use lifesign_core::group::GroupId;
 use lifesign_core::time::{Duration, Instant};
 use lifesign_node::Refusal;
+use lifesign_node::fencing::REQUEST_LIFE;
 
 use super::report::stamp_name;
 use super::wake_ups::Source;
@@ -32,6 +33,9 @@ impl Daemon {
                 Order::PromoteStale { group } => self.with_group(&group, Self::promote_stale),
                 Order::DiscardData { group } => self.with_group(&group, Self::discard_data),
                 Order::ProveReplicas { group } => self.with_group(&group, Self::prove_replicas),
+                Order::Fence { node, holding, waited_ms } => {
+                    self.fence(&node, &holding, Duration::from_millis(waited_ms))
+                }
             };
             self.operators.control.answer(connection, &response, now);
         }
@@ -216,6 +220,27 @@ impl Daemon {
             }
             _ => "this node is leaving".to_owned(),
         })
+    }
+
+    fn fence(&mut self, name: &str, holding: &str, waited: Duration) -> Response {
+        let settings = &self.node.settings;
+        let meant =
+            settings.known_group(holding).and_then(|id| Ok((id, settings.known_node(name)?)));
+        let result = match meant {
+            Ok(meant) => self.node.core.order_fence(meant, waited, self.node.now),
+            Err(unknown) => return Response::refused(unknown),
+        };
+        match result {
+            Ok(true) => Response::Accepted { wait_ms: 0 },
+            Ok(false) => Response::Accepted { wait_ms: REQUEST_LIFE.as_millis() / 10 },
+            Err(Refusal::NotFenced) => Response::refused(format!(
+                "{holding} fences no servers; name a group with guard = \"fence\" and no reservation"
+            )),
+            Err(_) => Response::refused(format!(
+                "this node cannot switch {name} off; that takes another node with an agent in \
+                 `[[node.fence]]`, and without fence_scsi or fence_mpath"
+            )),
+        }
     }
 
     /// Takes a person's word that the server `name` is off in the start `boot`, which is in

@@ -27,6 +27,13 @@ pub(in crate::cli) enum FenceCommand {
     /// for the node.
     #[command(after_help = CONFIRM_EXAMPLES)]
     Confirm(ConfirmArgs),
+    /// Fence a node now, even if it is alive, for a lock manager such as that of GFS2
+    ///
+    /// Runs the fence agents of the node as soon as this node holds the named group, and waits
+    /// until one has succeeded. So if two nodes ask for this against each other, only one is
+    /// fenced. Ending the command withdraws the request.
+    #[command(after_help = NOW_EXAMPLES)]
+    Now(NowArgs),
 }
 
 pub(super) const AFTER_HELP: &str = "\
@@ -43,6 +50,24 @@ const CONFIRM_EXAMPLES: &str = "\
 Examples:
   lifesign fence confirm beta
   lifesign fence confirm --yes beta        from a script that has switched beta off";
+
+const NOW_EXAMPLES: &str = "\
+Example:
+  lifesign fence now --yes --holding dlm beta";
+
+#[derive(Debug, Args)]
+pub(in crate::cli) struct NowArgs {
+    #[command(flatten)]
+    pub(in crate::cli) at: ControlArgs,
+    /// Name of the node to fence
+    pub(in crate::cli) node: String,
+    /// The group whose holder may fence; it has guard = "fence"
+    #[arg(long, value_name = "GROUP")]
+    pub(in crate::cli) holding: String,
+    /// Do not ask for confirmation
+    #[arg(long)]
+    pub(in crate::cli) yes: bool,
+}
 
 #[derive(Debug, Args)]
 pub(in crate::cli) struct TestArgs {
