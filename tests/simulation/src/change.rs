@@ -11,6 +11,7 @@ pub mod files;
 mod member;
 mod operator;
 mod oracle;
+pub mod storage;
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -24,6 +25,7 @@ use self::files::Settings;
 pub use self::member::{Disk, Member};
 use self::operator::Operator;
 pub use self::operator::{Tally, play};
+use self::storage::SharedDisk;
 use crate::random::Random;
 
 /// The hosts below this one are servers.
@@ -76,6 +78,8 @@ pub struct World {
     epochs: BTreeMap<u32, Settings>,
     /// What the client of the database knows.
     pub ledger: Ledger,
+    /// The disk at which the servers are fenced, unless they are reset.
+    pub shared: Option<SharedDisk>,
 }
 
 const LONGEST_DELAY: usize = 64;
@@ -101,6 +105,7 @@ impl World {
             latest: Version { epoch: 0, digest: Settings::of(file).digest() },
             epochs: [(0, Settings::of(file))].into(),
             ledger: Ledger::default(),
+            shared: None,
         }
     }
 
@@ -165,7 +170,8 @@ impl World {
             }
         }
         self.hosts[0].mode.map_or(Ok(()), |mode| self.run_databases(mode))?;
-        self.judge()
+        // A server that has only lost the disk runs on, and one that was suspended answers.
+        if self.shared.is_some() { self.run_disk() } else { self.judge() }
     }
 
     fn send(&mut self, (from, to): (usize, usize), sent: Sent) {

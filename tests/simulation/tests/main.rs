@@ -6,6 +6,7 @@ mod beyond;
 mod changes;
 mod corpus;
 mod data;
+mod disks;
 mod exhaustive;
 mod mechanisms;
 mod needs;

@@ -5,6 +5,7 @@ mod orders;
 mod replica;
 mod seen;
 mod server;
+mod shared;
 mod witness;
 
 use lifesign_core::auth::{Key, Keyring};
@@ -21,6 +22,7 @@ use self::server::Server;
 use self::witness::QuorumServer;
 use super::database::{Database, Mode};
 use super::files::{STOP_TIME, Settings, witness_id};
+use super::storage::Initiator;
 use super::{DONGLE, GROUPS, Parcel, SERVERS};
 use crate::random::Random;
 use crate::world::dongle::Flash;
@@ -98,6 +100,10 @@ pub struct Member {
     pub floor_latency: u64,
     /// Whether the writes of stamps fail.
     pub cannot_stamp: bool,
+    /// What it has of a shared disk, if there is one.
+    pub(super) initiator: Option<Initiator>,
+    /// Until when the whole machine stands still, with its clock.
+    suspended: u64,
     /// That of the first group, until the settings change.
     pub failback: Failback,
     /// Whether it has a link to other servers besides the dongle, likewise.
@@ -135,6 +141,8 @@ impl Member {
             keeps_floors: true,
             floor_latency: 0,
             cannot_stamp: false,
+            initiator: None,
+            suspended: 0,
             failback: Failback::Off,
             has_network: true,
         }
@@ -143,6 +151,11 @@ impl Member {
     /// Has the process stand still until a moment.
     pub const fn pause(&mut self, until: u64) {
         self.paused = until;
+    }
+
+    /// Has the whole machine stand still until a moment, as a hypervisor does.
+    pub const fn suspend(&mut self, until: u64) {
+        self.suspended = until;
     }
 
     /// Has the host start anew at a moment, with an empty disk and this file.
@@ -177,17 +190,25 @@ impl Member {
     }
 
     pub(super) const fn is_paused(&self, now: u64) -> bool {
-        now < self.paused
+        now < self.paused || self.is_suspended(now)
+    }
+
+    pub(super) const fn is_suspended(&self, now: u64) -> bool {
+        now < self.suspended
     }
 
     pub(super) fn end(&mut self, until: u64) {
         (self.process, self.off, self.paused) = (None, self.off.max(until), 0);
         (self.leases, self.running) = ([(Instant::ZERO, 0); GROUPS], [0; GROUPS]);
         self.database.lose_power();
+        self.initiator.iter_mut().for_each(Initiator::lose_power);
     }
 
     /// Lets a millisecond pass: the clock goes on, a watchdog resets, a process starts.
     pub(super) fn pass(&mut self, now: u64, random: &mut Random) {
+        if self.is_suspended(now) {
+            return;
+        }
         self.clock += self.rate;
         let limit = |at: usize| self.leases[at].0 + Duration::from_millis(STOP_TIME);
         let runs = |at: usize| self.running[at] != 0 || at == 0 && self.database.is_promoted;

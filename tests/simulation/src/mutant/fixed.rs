@@ -47,6 +47,11 @@ pub const SET: &[Kill] = &[
         "net::address::nftables::batch::tests::no_batch_is_empty_and_only_a_change_is_acknowledged",
     ),
     kill(
+        "foreign-disk-taken",
+        Layer::Shell,
+        "process::agent::reservation::tests::the_disk_of_another_cluster_or_group_is_left_alone",
+    ),
+    kill(
         "agent-run-before-acceptance",
         Layer::Shell,
         "daemon::loading::tests::a_new_agent_is_found_without_running_it",

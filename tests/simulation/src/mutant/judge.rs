@@ -86,7 +86,7 @@ impl Layer {
         match self {
             Self::Units | Self::Node | Self::Firmware | Self::Dongle => &[],
             Self::Scenarios => {
-                &["scenarios::", "rules::", "wires::", "places::", "changes::", "data::"]
+                &["scenarios::", "rules::", "wires::", "places::", "changes::", "data::", "disks::"]
             }
             Self::Swarm => &["simulation::"],
             Self::Exhaustive => &["exhaustive::"],

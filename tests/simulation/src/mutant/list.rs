@@ -4,6 +4,7 @@ mod agreement;
 mod authority;
 mod change;
 mod connection;
+mod disk;
 mod dongle;
 mod fence;
 mod floor;
@@ -32,7 +33,7 @@ pub fn all() -> impl Iterator<Item = &'static Mutant> {
 }
 
 /// The mutants of each kind of rule.
-pub(super) const KINDS: [&[Mutant]; 20] = [
+pub(super) const KINDS: [&[Mutant]; 21] = [
     frame::MUTANTS,
     voter::MUTANTS,
     authority::MUTANTS,
@@ -40,6 +41,7 @@ pub(super) const KINDS: [&[Mutant]; 20] = [
     word::MUTANTS,
     dongle::MUTANTS,
     fence::MUTANTS,
+    disk::MUTANTS,
     service::MUTANTS,
     watchdog::MUTANTS,
     connection::MUTANTS,

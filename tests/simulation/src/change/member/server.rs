@@ -204,6 +204,7 @@ impl Member {
             (self.host, &numbers),
             self.mode.zip(Some(self.keeps_floors)),
         );
+        let config = self.with_storage_fences(config);
         let start = disk.start(&config, &engine);
         let mut server = Box::new(Server {
             node: Node::new(Unrecorded::new(engine), config, start),
@@ -251,6 +252,7 @@ impl Member {
                     server.tell_servers(&Sent::Note(boot, note), sent);
                 }
                 effect if self.carry_out_for_replica(server, &effect, time) => {}
+                effect if self.carry_out_for_disk(server, &effect) => {}
                 Effect::Run(id, job) => self.run_job(server, (id, job), sent, time),
                 Effect::Sleep(_) => break,
                 Effect::Exit(_) => {
@@ -406,7 +408,7 @@ impl Member {
             (self.host, &server.numbers),
             self.mode.zip(Some(self.keeps_floors)),
         );
-        server.node.handle(Input::Config(config), self.now());
+        server.node.handle(Input::Config(self.with_storage_fences(config)), self.now());
         Input::WaitsForGroup(server.services != services)
     }
 }

@@ -1,0 +1,50 @@
+//! What a server does with a [shared disk](crate::change::storage).
+
+use lifesign_core::fence::{FenceAction, FenceMethod};
+use lifesign_core::time::Duration;
+use lifesign_node::config::Config;
+use lifesign_node::effect::{Effect, Job};
+use lifesign_node::input::{Input, Outcome, Said};
+use lifesign_node::service::Action;
+
+use super::Member;
+use super::server::Server;
+use crate::change::storage::Command;
+
+impl Member {
+    /// Makes the fences of all servers storage fences, if there is a disk.
+    pub(super) fn with_storage_fences(&self, mut config: Config) -> Config {
+        if self.initiator.is_some() {
+            config.retry = Duration::from_millis(10);
+            for fence in &mut config.fences {
+                (fence.devices[0].manner, fence.storage) = (FenceMethod::Off, vec![0]);
+            }
+        }
+        config
+    }
+
+    /// Returns whether an effect was one for the disk.
+    pub(super) fn carry_out_for_disk(&mut self, server: &mut Server, effect: &Effect) -> bool {
+        let Some(initiator) = &mut self.initiator else { return false };
+        match *effect {
+            Effect::Run(id, Job::Service(it, _)) if it.action == Action::Start => {
+                initiator.begin(id, Command::Mount(it.group.index()));
+            }
+            Effect::Run(id, Job::Service(it, _)) if it.action == Action::Stop => {
+                initiator.begin(id, Command::Unmount(it.group.index()));
+            }
+            Effect::Run(id, Job::Fence(.., order)) if order.deed == FenceAction::Status => {
+                initiator.begin(id, Command::Status);
+            }
+            Effect::Run(id, Job::Fence(_, target, ..)) => {
+                initiator.begin(id, Command::Preempt(server.numbers.host(target)));
+            }
+            Effect::Run(id, Job::PowerOn(..)) => initiator.begin(id, Command::Register),
+            Effect::Cancel(id) if initiator.cancel(id) => {
+                server.later(0, Input::Ended(id, Outcome::Cancelled, Said::default()));
+            }
+            _ => return false,
+        }
+        true
+    }
+}
