@@ -1,0 +1,58 @@
+"""A third guest that offers disks by iSCSI, with the target of Linux, and the two servers on it."""
+
+import contextlib
+
+import host
+import machines
+from machines import run_on_all
+
+# The disk of the pages, another one, and one without reservations.
+SERIALS = ["a1b2c3d4e5f60718293a4b5c6", "2" * 25, "3" * 25]
+DISK, OTHER_DISK, PLAIN_DISK = (f"/dev/disk/by-id/wwn-0x6001405{it}" for it in SERIALS)
+TARGET = f"""set -e
+modprobe -a configfs target_core_file iscsi_target_mod
+mountpoint -q /sys/kernel/config || mount -t configfs none /sys/kernel/config
+mkdir -p /var/target/pr
+cd /sys/kernel/config/target
+portal=$PWD/iscsi/iqn.2026-12.lab:san/tpgt_1
+number=0
+for serial in {" ".join(SERIALS)}; do
+    disk=$PWD/core/fileio_0/disk$number
+    mkdir -p $disk $portal/lun/lun_$number
+    echo fd_dev_name=/root/disk$number,fd_dev_size=67108864 >$disk/control
+    echo 1 >$disk/enable
+    echo $serial >$disk/wwn/vpd_unit_serial
+    [ $number != 2 ] || echo 0 >$disk/attrib/emulate_pr
+    ln -s $disk $portal/lun/lun_$((number++))/disk
+done
+mkdir $portal/np/10.77.0.3:3260
+cd $portal/attrib
+echo 0 | tee authentication demo_mode_write_protect
+echo 1 | tee generate_node_acls cache_dynamic_acls ../enable
+"""
+
+
+def log_in(servers):
+    run_on_all(servers, "echo InitiatorName=iqn.2026-12.lab:$(uname -n) "
+                        ">/etc/iscsi/initiatorname.iscsi && systemctl restart iscsid && "
+                        "iscsiadm -m discovery -t sendtargets -p 10.77.0.3 --login && "
+                        f"udevadm wait {DISK} {OTHER_DISK} {PLAIN_DISK}")
+
+
+def boot(server):
+    server.boot()
+    log_in([server])
+
+
+@contextlib.contextmanager
+def cluster(image, *disabled):
+    """Returns the array and two running servers that have its disks. Some units are `disabled`."""
+    host.make_installed_disk(image, ["iscsid.socket", "open-iscsi", "multipathd", *disabled])
+    array = machines.Machine(image, "array", 3)
+    with machines.pair(image, machines.own_disk) as servers:
+        array.wait_until_up()
+        array.write("/root/target", TARGET)
+        array.run("bash /root/target")
+        log_in(servers)
+        machines.form_cluster(servers)
+        yield array, servers
