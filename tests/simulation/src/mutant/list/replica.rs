@@ -17,7 +17,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "A start that fails after the promotion demotes.",
         &[Change {
             file: "core/node/src/lifecycle.rs",
-            find: "self.stop_service(self.is_promoted.then_some(0))",
+            find: "self.stop_service(self.started.checked_sub(1))",
             replace: "self.stop_service(None)",
         }],
     ),
