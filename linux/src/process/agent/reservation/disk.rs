@@ -31,7 +31,7 @@ const PERSISTENT_RESERVE_IN: u8 = 0x5e;
 const MODE_SELECT_10: u8 = 0x55;
 const READ_KEYS: u8 = 0;
 const READ_RESERVATION: u8 = 1;
-/// A flag of the second, which disks demand.
+/// The PF flag of MODE SELECT, which disks require.
 const PAGE_FORMAT: u8 = 0x10;
 
 /// Room for 1023 keys.
