@@ -125,7 +125,7 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
             || self.settings.taken.as_ref().is_some_and(|(at, _)| is_recent(*at))
             || self.member.others().iter().any(is_new);
         let micros = |span: Duration| u32::try_from(span.as_micros()).unwrap_or(u32::MAX);
-        let (heartbeat_us, dead_us) = (micros(timing.heartbeat), micros(timing.dead));
+        let (heartbeat_us, dead_us) = (micros(self.schedule.heartbeat()), micros(timing.dead));
         is_needed.then_some(Extension { heartbeat_us, dead_us, bindings })
     }
 }

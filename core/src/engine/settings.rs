@@ -253,6 +253,7 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
     pub(super) fn consider_settings(&mut self) {
         self.consider_founding();
         self.take_up();
+        self.adopt_heartbeat();
         self.review_terms();
         let coming = self.member.change.coming();
         let patience = coming.and_then(|next| self.patience(next.digest));
@@ -308,8 +309,23 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
         }
         let terms = core::mem::take(&mut self.terms.read);
         self.adopt_terms(terms);
-        self.schedule.set_heartbeat(self.config.timing.heartbeat);
+        self.adopt_heartbeat();
         self.member.peers.set_spans(self.config.timing.heartbeat, self.config.timing.dead);
+    }
+
+    /// Sends at the interval of the settings in force. A longer interval waits: a holder has the
+    /// earlier, short authority until voters have answered a frame that asks for the longer promise.
+    fn adopt_heartbeat(&mut self) {
+        let heartbeat = self.config.timing.heartbeat;
+        let is_early = |(taken, before): &(Instant, Vec<Duration, GROUPS>)| {
+            before.iter().any(|authority| self.now.since(*taken) < authority.times(2))
+        };
+        let waits = heartbeat > self.schedule.heartbeat()
+            && self.member.founding.is_on
+            && self.settings.taken.as_ref().is_some_and(is_early);
+        if !waits {
+            self.schedule.set_heartbeat(heartbeat);
+        }
     }
 
     /// Speaks by numbers again if the settings in force have one for this server.

@@ -16,6 +16,7 @@ use crate::member::{Founding, Names};
 use crate::node::{MAX_LINKS, MAX_MEMBERS};
 use crate::peer;
 use crate::promise;
+use crate::time::Duration;
 
 /// What an engine knows of names, of changes of the settings and of frames of version 2. The
 /// snapshot of an engine is laid out as in earlier releases and has none of it.
@@ -54,7 +55,8 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
             && usize::try_from(voters.len()).is_ok_and(|count| count <= MEMBERS)
             && self.groups.len() >= config.groups.len()
             && self.groups.iter().all(|group| group.support.voters() == voters)
-            && self.schedule.heartbeat() == config.timing.heartbeat
+            && self.schedule.heartbeat() > Duration::ZERO
+            && self.schedule.heartbeat() <= config.timing.heartbeat
             && self.member.voter.longest() >= config.timing.longest_promise
             && self.member.peers.is_of(others, config.timing.heartbeat, config.timing.dead)
             && self.member.me() == config.me;

@@ -49,6 +49,28 @@ fn a_witness_learns_a_slower_timing_and_carries_the_holder_alone() {
     }
 }
 
+/// The authority is the short one until a frame with the longer promise has been answered.
+#[test]
+fn the_holder_outlasts_the_loss_of_its_peer_right_after_a_change_to_a_slower_timing() {
+    for (before, after) in [(TWO_AND_WITNESS, SLOW), (TWO_AND_DONGLE, SLOW_AND_DONGLE)] {
+        for (phase, lost_frames) in (0..12).flat_map(|phase| [(phase, 0), (phase, 6)]) {
+            let mut world = running(before, Guard::Address);
+            live(&mut world, phase, "before the change");
+            reload_all(&mut world, after);
+            while world.latest.epoch == 0 {
+                live(&mut world, 1, "a calm change");
+            }
+            live(&mut world, 1, "the other server hears of it");
+            world.restart(1, FOR_EVER);
+            for moment in 0..100 {
+                world.loss = if moment < lost_frames { 100 } else { 0 };
+                live(&mut world, 1, "without the other server");
+                assert_eq!(world.answering(0), [0], "{phase} {lost_frames}: {}", world.told());
+            }
+        }
+    }
+}
+
 #[test]
 fn a_learned_promise_outlasts_a_restart_and_an_old_or_empty_disk() {
     let clusters = [
