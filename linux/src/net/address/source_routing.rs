@@ -83,6 +83,11 @@ impl SourceTable {
         }
         // A gateway has to be reachable before it is named.
         wanted.sort_by_key(|route| route.gateway.is_some());
+        for backstop in wanted.clone().into_iter().map(Route::backstop) {
+            if !wanted.contains(&backstop) {
+                wanted.push(backstop);
+            }
+        }
         wanted
     }
 }

@@ -14,7 +14,7 @@ use super::super::routing::{
 };
 use super::super::subnet_route;
 
-/// A route of a table out of one adapter.
+/// A route of a table out of one adapter, or a [backstop](Self::backstop).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Route {
     pub(super) family: u8,
@@ -26,6 +26,12 @@ pub(super) struct Route {
 }
 
 impl Route {
+    /// Returns the `unreachable` route that counts when this one is gone. The kernel deletes routes
+    /// when their interface is set down, and the lookup would go on in the main table.
+    pub(super) const fn backstop(self) -> Self {
+        Self { index: NO_INTERFACE, gateway: None, priority: Some(u32::MAX), ..self }
+    }
+
     /// Whether it leads to the same places as another one, if it leads at all.
     pub(super) fn is_to_where(&self, other: &Self) -> bool {
         self.family == other.family
@@ -74,8 +80,12 @@ impl Netlink {
     ) -> Result<(), Error> {
         let writer = self.begin(kind, flags);
         let is_far = route.gateway.is_some();
-        let scope = if is_far { libc::RT_SCOPE_UNIVERSE } else { libc::RT_SCOPE_LINK };
-        writer.put(&[route.family, route.prefix, 0, 0, 0, PROTOCOL, scope, libc::RTN_UNICAST]);
+        let (scope, route_type) = match route.index {
+            NO_INTERFACE => (libc::RT_SCOPE_UNIVERSE, libc::RTN_UNREACHABLE),
+            _ if is_far => (libc::RT_SCOPE_UNIVERSE, libc::RTN_UNICAST),
+            _ => (libc::RT_SCOPE_LINK, libc::RTN_UNICAST),
+        };
+        writer.put(&[route.family, route.prefix, 0, 0, 0, PROTOCOL, scope, route_type]);
         // A gateway is on the adapter, whatever the table says of it.
         let flags = if is_far { ON_LINK } else { 0 };
         writer.put(&flags.to_ne_bytes());
@@ -166,13 +176,14 @@ fn read_rule(message: &Message<'_>) -> Option<(IpAddr, u32)> {
     source.filter(|_| is_ours).map(|ip| (ip, table))
 }
 
-/// Reads a message about a route of `wanted`; `None` where it is not out of one adapter, or where
-/// each adapter has it by itself.
+/// Reads a message about a route of `wanted`; `None` where it is neither out of one adapter nor a
+/// backstop, or where each adapter has it by itself.
 fn read_route(message: &Message<'_>, wanted: u32) -> Option<Route> {
     let head = *message.body.first_chunk::<HEADER_LEN>()?;
     let [family, prefix, _, _, table, _, _, kind, f0, f1, f2, f3] = head;
     let flags = u32::from_ne_bytes([f0, f1, f2, f3]);
-    if kind != libc::RTN_UNICAST || flags & libc::RTM_F_CLONED != 0 {
+    let is_backstop = kind == libc::RTN_UNREACHABLE && wanted != MAIN_TABLE;
+    if (kind != libc::RTN_UNICAST && !is_backstop) || flags & libc::RTM_F_CLONED != 0 {
         return None;
     }
     let (mut table, mut index) = (u32::from(table), None);
@@ -194,9 +205,12 @@ fn read_route(message: &Message<'_>, wanted: u32) -> Option<Route> {
         Some(IpAddr::V4(_)) | None => false,
     };
     (table == wanted && !is_own).then_some(())?;
-    Some(Route { family, prefix, index: index?, destination, gateway, priority })
+    // For IPv6 the kernel names the loopback interface.
+    let index = if is_backstop { NO_INTERFACE } else { index? };
+    Some(Route { family, prefix, index, destination, gateway, priority })
 }
 
+const NO_INTERFACE: u32 = 0;
 /// A rule that leads to a table.
 const TO_TABLE: u8 = 1;
 const RULE_SOURCE: u16 = 2;

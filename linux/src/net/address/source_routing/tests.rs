@@ -1,6 +1,6 @@
 //! Tables of an address that may be on one of two adapters, as they follow the main table.
 
-use std::net::IpAddr;
+use std::net::{IpAddr, UdpSocket};
 
 use lifesign_core::network::Origin;
 
@@ -107,6 +107,48 @@ fn a_default_route_is_followed_by_whichever_adapter_holds_the_address() {
     await_routers(&mut addresses, &[]);
     addresses.release(0).unwrap();
     assert_eq!(first_of(2, TABLE).unwrap(), []);
+}
+
+/// The kernel deletes the routes of an interface that is set down, before the daemon hears of it.
+#[test]
+fn nothing_leaves_by_another_interface_while_the_routes_are_gone() {
+    let name = "net::address::source_routing::tests::\
+                nothing_leaves_by_another_interface_while_the_routes_are_gone";
+    let Some(_) = enter(name, Users::New).unwrap() else { return };
+    let [_, next] = lay();
+    route(next, [10, 77, 0, 50], true);
+    let mut addresses = open();
+    acquire(&mut addresses);
+    let have_routes = || {
+        let connect = |to| UdpSocket::bind((SERVICE, 0)).unwrap().connect((to, 9)).is_ok();
+        ["10.77.0.7", "192.0.2.1"].map(connect)
+    };
+    assert_eq!(have_routes(), [true; 2]);
+    cable::switch("near", false).unwrap();
+    assert_eq!(have_routes(), [false; 2]);
+    addresses.handle_readable(clock::now());
+    addresses.choose_adapter(0, Origin::Home, 1).unwrap();
+    acquire(&mut addresses);
+    assert_eq!(have_routes(), [true; 2]);
+}
+
+#[test]
+fn a_backstop_is_listed_as_it_was_added_and_can_be_deleted() {
+    let name = "net::address::source_routing::tests::\
+                a_backstop_is_listed_as_it_was_added_and_can_be_deleted";
+    let Some(_) = enter(name, Users::New).unwrap() else { return };
+    let mut netlink = Netlink::open().unwrap();
+    let subnets = [(2, "10.77.0.0"), (10, "fd00::")].map(|(family, ip)| (family, ip.parse().ok()));
+    for (family, destination) in subnets.into_iter().chain([(2, None), (10, None)]) {
+        let prefix = destination.map_or(0, |_| 24);
+        let route = Route { family, prefix, index: 1, destination, gateway: None, priority: None };
+        netlink
+            .put_way(&route.backstop(), TABLE, (libc::RTM_NEWROUTE, libc::NLM_F_CREATE))
+            .unwrap();
+        assert_eq!(first_of(family, TABLE).unwrap(), [route.backstop()]);
+        netlink.delete_way(&route.backstop(), TABLE).unwrap();
+        assert_eq!(first_of(family, TABLE).unwrap(), []);
+    }
 }
 
 #[test]
