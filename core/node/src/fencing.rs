@@ -102,11 +102,15 @@ pub struct Attempt {
     pub took: Duration,
 }
 
+fn new_operation((server, boot): Start, config: &Config) -> FenceOperation {
+    let devices = config.fences.get(server.index()).map_or(&[][..], |it| &it.devices);
+    FenceOperation::new(server, boot, devices.iter().copied())
+}
+
 impl Target {
-    fn new((server, boot): Start, group: GroupId, config: &Config, now: Instant) -> Self {
-        let devices = config.fences.get(server.index()).map_or(&[][..], |it| &it.devices);
+    fn new(start: Start, group: GroupId, config: &Config, now: Instant) -> Self {
         Self {
-            operation: FenceOperation::new(server, boot, devices.iter().copied()),
+            operation: new_operation(start, config),
             claims: Vec::new(),
             group,
             failures: Vec::new(),
@@ -115,6 +119,12 @@ impl Target {
             is_running: false,
             is_cancelled: false,
         }
+    }
+
+    /// Returns whether only another program wants this server fenced, and no claim.
+    #[must_use]
+    pub const fn is_on_request(&self) -> bool {
+        self.request.is_some() && self.claims.is_empty()
     }
 
     fn is_requested(&self, engine: &Engine) -> bool {
@@ -250,11 +260,9 @@ impl Fencing {
 
     /// Discards what agents have done so far against a server, and ends the one that runs.
     pub(crate) fn begin_again(&mut self, server: NodeId, config: &Config, out: &mut Effects) {
-        let devices = config.fences.get(server.index()).map_or(&[][..], |it| &it.devices);
         out.abandon(|_, job| matches!(*job, Job::Fence(_, it, ..) if it == server));
         for target in self.targets.iter_mut().filter(|target| target.start().0 == server) {
-            let boot = target.operation.boot();
-            target.operation = FenceOperation::new(server, boot, devices.iter().copied());
+            target.operation = new_operation(target.start(), config);
             target.is_running = false;
         }
     }

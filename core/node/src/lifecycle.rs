@@ -82,7 +82,8 @@ pub struct Lifecycle {
     /// Whether the first service is promotable.
     is_promotable: bool,
     /// How many services are early, and how many will be at the next start.
-    early: (usize, usize),
+    early: usize,
+    next_early: usize,
     /// How many this start has started or promoted before it asked for the addresses.
     started: usize,
     has_addresses: bool,
@@ -107,7 +108,8 @@ impl Lifecycle {
             is_failing: false,
             restarted: None,
             is_promotable,
-            early: (0, 0),
+            early: 0,
+            next_early: 0,
             started: 0,
             has_addresses: false,
         }
@@ -127,7 +129,7 @@ impl Lifecycle {
 
     /// Has so many services be early from the next start on.
     pub(crate) const fn set_early(&mut self, count: usize) {
-        self.early.1 = count;
+        self.next_early = count;
     }
 
     /// Returns whether a service may run.
@@ -137,13 +139,13 @@ impl Lifecycle {
 
     /// Returns whether the addresses have to fall silent before the next step of a stop.
     pub(crate) const fn is_time_for_silence(&self) -> bool {
-        let is_early = matches!(self.progress, Progress::Stopping(at) if at < self.early.0);
+        let is_early = matches!(self.progress, Progress::Stopping(at) if at < self.early);
         is_early && self.has_addresses && self.is_stopping()
     }
 
     /// Begins to start the early services, unless it is the turn of the addresses.
     pub(crate) fn start_early(&mut self) -> Option<Step> {
-        (self.started < self.early.0).then(|| self.start_service(self.started))?
+        (self.started < self.early).then(|| self.start_service(self.started))?
     }
 
     /// Returns how far the group is.
@@ -191,7 +193,7 @@ impl Lifecycle {
             (Progress::Acquiring, Step::Acquire)
         };
         self.progress = progress;
-        (self.early.0, self.started) = (self.early.1.min(self.services.len()), 0);
+        (self.early, self.started) = (self.next_early.min(self.services.len()), 0);
         Some(step)
     }
 
@@ -253,7 +255,7 @@ impl Lifecycle {
                 Some(Step::Acquire)
             }
             (Progress::Starting(at), Action::Look | Action::Start) if at == service => {
-                if is_good && at + 1 == self.early.0 && self.restarted.is_none() {
+                if is_good && at + 1 == self.early && self.restarted.is_none() {
                     (self.progress, self.started) = (Progress::Acquiring, at + 1);
                     return Some(Step::Acquire);
                 } else if is_good {

@@ -24,7 +24,7 @@ use alloc::vec::Vec;
 use lifesign_core::engine::Wish;
 use lifesign_core::floor::GroupName;
 use lifesign_core::frame;
-use lifesign_core::group::GroupId;
+use lifesign_core::group::{GroupId, Guard};
 use lifesign_core::member::{AcceptedFrame, Rejected};
 use lifesign_core::node::{LinkId, NodeId, NodeSet};
 use lifesign_core::peer::Accepted;
@@ -294,6 +294,10 @@ impl<E: Driven> Node<E> {
 
     fn ids(&self) -> impl Iterator<Item = GroupId> + use<E> {
         GroupId::all().take(self.groups.len())
+    }
+
+    fn has_fence_guard(&self, id: GroupId) -> bool {
+        self.group(id).is_some_and(|group| group.config.guard == Guard::Fence)
     }
 
     fn call(&mut self, call: Call) {

@@ -40,7 +40,7 @@ pub(super) fn read(
     networks: &mut [Network],
     mistakes: &mut Mistakes,
 ) -> Vec<Group> {
-    let (mut names, mut taken, mut ocf) = (Names::new("group"), Vec::new(), Vec::new());
+    let (mut names, mut taken, mut instances) = (Names::new("group"), Vec::new(), Vec::new());
     let (mut groups, mut places, mut macs) = (Vec::new(), Vec::new(), Vec::new());
     let mut routing = routing::Reader::for_any_machine();
     for mut table in group_tables(top, mistakes) {
@@ -56,7 +56,8 @@ pub(super) fn read(
         let [promise, probe, failure_window] = ["promise", "conflict_probe", "failure_window"]
             .map(|key| table.parsed(key, mistakes, value::span));
         let moves = read_moves(&mut table, &place, prefer.len(), mistakes);
-        let services = service::read(&mut table, (cluster, &name), members, &mut ocf, mistakes);
+        let services =
+            service::read(&mut table, (cluster, &name), members, &mut instances, mistakes);
         replica::check_group(&table, &services, place.follows(), (members, &prefer), mistakes);
         let guard = guard.map_or_else(|| default_guard(&services), Spanned::into_inner);
         reservation::check_group(&table, (&services, guard, place.follows()), &groups, mistakes);

@@ -3,7 +3,7 @@
 use lifesign_core::admin::{AdminCommand, Stamp};
 use lifesign_core::engine::{CommandRefusal, Obstacle};
 use lifesign_core::fence::FenceMethod;
-use lifesign_core::group::{GroupId, Guard, Reason, Role};
+use lifesign_core::group::{GroupId, Reason, Role};
 use lifesign_core::node::NodeId;
 use lifesign_core::time::{Duration, Instant};
 
@@ -186,7 +186,7 @@ impl<E: Driven> Node<E> {
         let has_agent = self.config.fences.get(server.index()).is_some_and(|it| {
             it.storage.is_empty() && it.devices.iter().any(|it| it.manner != FenceMethod::Line)
         });
-        if self.group(id).is_none_or(|group| group.config.guard != Guard::Fence) {
+        if !self.has_fence_guard(id) {
             return Err(Refusal::NotFenced);
         } else if !has_agent || server == self.me() {
             return Err(Refusal::NoAgent);

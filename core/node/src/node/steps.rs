@@ -1,7 +1,7 @@
 //! The steps by which a group follows its role, and what follows when it fails.
 
 use lifesign_core::frame::{Flags, Phase};
-use lifesign_core::group::{GroupId, Guard, Reason, Role};
+use lifesign_core::group::{GroupId, Reason, Role};
 use lifesign_core::node::NodeId;
 use lifesign_core::time::Duration;
 
@@ -15,8 +15,7 @@ impl<E: Driven> Node<E> {
     /// Begins what the role that the engine has for this server demands.
     pub(super) fn handle_role(&mut self, id: GroupId, role: Role, reason: Reason) {
         self.count_move(id, role, reason);
-        let is_fenced = self.group(id).is_some_and(|group| group.config.guard == Guard::Fence);
-        if is_fenced && matches!(role, Role::Claiming(_)) {
+        if self.has_fence_guard(id) && matches!(role, Role::Claiming(_)) {
             self.renew_fences();
         }
         let (state, now) = (self.interfaces.state_of(id), self.now);

@@ -17,7 +17,7 @@ use alloc::string::String;
 
 use lifesign_core::engine::Obstacle;
 use lifesign_core::fence::{AgentAnswer, FenceAction, Order, PAUSE};
-use lifesign_core::group::{GroupId, GroupSet, Guard, Role};
+use lifesign_core::group::{GroupId, GroupSet, Role};
 use lifesign_core::node::{NodeId, NodeSet};
 use lifesign_core::time::Instant;
 
@@ -76,7 +76,7 @@ impl<E: Driven> Node<E> {
     }
 
     fn fenced_groups(&self) -> impl Iterator<Item = (GroupId, &Group)> {
-        self.groups().filter(|(_, group)| group.config.guard == Guard::Fence)
+        self.groups().filter(|(id, _)| self.has_fence_guard(*id))
     }
 
     fn needs_disks(&self) -> bool {
@@ -184,8 +184,7 @@ impl<E: Driven> Node<E> {
     /// Returns whether the disks let a group start that this server has won, or `None` while that
     /// is not known.
     pub(super) fn has_disks(&self, id: GroupId) -> Option<bool> {
-        let is_guarded = self.group(id).is_some_and(|it| it.config.guard == Guard::Fence);
-        if !is_guarded || self.storage_fences(self.me()).is_empty() {
+        if !self.has_fence_guard(id) || self.storage_fences(self.me()).is_empty() {
             return Some(true);
         }
         match self.unfencing.stage {

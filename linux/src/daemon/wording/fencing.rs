@@ -120,7 +120,7 @@ pub(super) fn begun(group: GroupId, server: NodeId, order: Order, node: &Node) -
     let (group, by) = (node.group_name(group.index()), agent(server, order.means, node));
     let name = node.settings.name_of(server);
     let mut targets = node.core.fencing().targets().iter();
-    let is_requested = targets.any(|it| it.operation.target() == server && it.claims.is_empty());
+    let is_requested = targets.any(|it| it.operation.target() == server && it.is_on_request());
     let why = if is_requested { "for `lifesign fence now`" } else { "which could be holding it" };
     Some(format!("{group}: asks {by} to {what} {name}, {why}"))
 }

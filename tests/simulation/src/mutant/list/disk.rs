@@ -35,8 +35,8 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "U3: A storage fence does not count for a later claim.",
         &[Change {
             file: "core/node/src/node/steps.rs",
-            find: "if is_fenced && matches!(role, Role::Claiming(_)) {",
-            replace: "if is_fenced && matches!(role, Role::Claiming(_)) && false {",
+            find: "if self.has_fence_guard(id) && matches!(role, Role::Claiming(_)) {",
+            replace: "if self.has_fence_guard(id) && matches!(role, Role::Claiming(_)) && false {",
         }],
     ),
     caught(
