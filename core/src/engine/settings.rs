@@ -314,7 +314,7 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
     }
 
     /// Sends at the interval of the settings in force. A longer interval waits: a holder has the
-    /// earlier, short authority until voters have answered a frame that asks for the longer promise.
+    /// earlier, short authority until voters have answered a frame that asks for the new promise.
     fn adopt_heartbeat(&mut self) {
         let heartbeat = self.config.timing.heartbeat;
         let is_early = |(taken, before): &(Instant, Vec<Duration, GROUPS>)| {

@@ -66,9 +66,8 @@ pub(super) fn read(
         check_content(&mut table, guard, mistakes);
         let is_guarded = watchdog::read_guarded(&mut table, guard, watchdog, mistakes);
         let overshoot = watchdog.filter(|_| is_guarded).map(Watchdog::overshoot);
-        let default = || safety::default_promise(guard, &services, overshoot, timing);
-        let promise = promise.unwrap_or_else(|| Spanned::new(table.span(), default()));
-        check_own_promise(&promise, timing, mistakes);
+        let default = safety::default_promise(guard, &services, overshoot, timing);
+        let promise = own_promise(&table, promise, default, timing, mistakes);
         table.finish(mistakes);
         groups.push(Group {
             name,
@@ -79,7 +78,7 @@ pub(super) fn read(
             prefer,
             home,
             failback,
-            promise: promise.into_inner(),
+            promise,
             conflict_probe: probe.map_or_else(|| base.conflict_probe(), Spanned::into_inner),
             failure_window: failure_window.map_or(FAILURE_WINDOW, Spanned::into_inner),
             moves,
@@ -96,11 +95,19 @@ pub(super) fn read(
     groups
 }
 
-/// Checks the promise of a group. The cluster's own one has been checked where it stands.
-fn check_own_promise(promise: &Spanned<Duration>, timing: &RawTiming, mistakes: &mut Mistakes) {
+/// Returns the promise of a group, checked. The cluster's own one has been checked where it stands.
+fn own_promise(
+    table: &Table<'_>,
+    given: Option<Spanned<Duration>>,
+    default: Duration,
+    timing: &RawTiming,
+    mistakes: &mut Mistakes,
+) -> Duration {
+    let promise = given.unwrap_or_else(|| Spanned::new(table.span(), default));
     if *promise.get_ref() != timing.promise {
-        check_promise(promise, mistakes);
+        check_promise(&promise, mistakes);
     }
+    promise.into_inner()
 }
 
 fn default_guard(services: &[Service]) -> Guard {
