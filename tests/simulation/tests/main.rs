@@ -11,6 +11,7 @@ mod exhaustive;
 mod mechanisms;
 mod needs;
 mod places;
+mod quorum_disk;
 mod readiness;
 mod rules;
 mod scenarios;

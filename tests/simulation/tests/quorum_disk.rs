@@ -1,0 +1,3 @@
+//! A quorum disk as the witness of two servers.
+
+mod model;
