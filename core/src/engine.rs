@@ -34,6 +34,7 @@ mod holder;
 mod lapse;
 mod local_admin;
 mod obstacle;
+mod quorum_disk;
 mod readiness;
 mod recovery;
 mod settings;

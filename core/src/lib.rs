@@ -11,6 +11,7 @@
 //! | floor | module | what is in it |
 //! |---|---|---|
 //! | 9 | [`fence`] | fencing a server by agents, device after device |
+//! | 9 | [`quorum_disk`] | a shared disk as the witness of two servers |
 //! | 8 | [`engine`] | one server of a cluster: which groups it claims, holds and gives up |
 //! | 8 | [`witness`] | a voter that holds nothing, and is asked only in a tie |
 //! | 8 | [`vectors`] | frozen bytes and small cases that every build must answer alike |
@@ -81,6 +82,7 @@ pub mod partition;
 pub mod peer;
 pub mod promise;
 pub mod quorum;
+pub mod quorum_disk;
 pub mod relay;
 mod released;
 pub mod reset;

@@ -83,7 +83,7 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
     ) -> Option<ChangeObstacle> {
         let peers = &self.member.peers;
         let new = peers.all_settings().filter(|(_, told)| told.progress.has(Progress::NEW));
-        let alive = peers.alive().difference(new.map(|(node, _)| node).collect());
+        let alive = self.living_acceptors().difference(new.map(|(node, _)| node).collect());
         let (alive, quorum) = (alive.with(self.config.me), &next.config.quorum);
         let voters = alive.union(expected);
         if !self.config.quorum.is_met_by(alive) {

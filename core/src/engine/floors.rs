@@ -341,7 +341,7 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
     /// Returns the servers to which `group` is not offered. A holder that cannot go on serving has
     /// nothing to lose by trying.
     pub(super) fn unproved(&self, group: GroupId) -> NodeSet {
-        let serves = || !self.leaving && self.group(group).is_some_and(|it| it.able && !it.unready);
+        let serves = || !self.leaving && self.is_fit(group);
         let state = self.floor(group).filter(|_| serves());
         state.map(|it| it.replicated.unproved).unwrap_or_default()
     }
@@ -383,7 +383,7 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
     }
 
     /// Returns what the frame with this number says of floors.
-    pub(super) fn floor_entries(&self, sequence: u64) -> Entries {
+    pub(crate) fn floor_entries(&self, sequence: u64) -> Entries {
         let questions = || self.floors.all.iter().filter_map(|state| self.question(state));
         let turn = usize::from(sequence.to_le_bytes()[0]).checked_rem(questions().count());
         let turn = turn.unwrap_or_default();

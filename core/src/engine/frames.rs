@@ -92,7 +92,7 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
         self.member.write(link, self.class(link), u64::MAX, &body, buffer)
     }
 
-    pub(super) fn class(&self, link: LinkId) -> LinkClass {
+    pub(crate) fn class(&self, link: LinkId) -> LinkClass {
         self.config.links.get(link.index()).copied().unwrap_or(LinkClass::Udp)
     }
 
@@ -124,7 +124,7 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
         body
     }
 
-    pub(super) fn want(&self, group: GroupId) -> Option<Want> {
+    pub(crate) fn want(&self, group: GroupId) -> Option<Want> {
         let (state, settings) = (self.group(group)?, self.settings(group)?);
         let phase = match state.role {
             Role::Idle => return None,

@@ -112,6 +112,8 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
     }
 
     pub(super) fn has_left(&self) -> bool {
-        self.leaving && self.groups.iter().all(|group| group.role == Role::Idle)
+        self.leaving
+            && self.groups.iter().all(|group| group.role == Role::Idle)
+            && (self.farewells > 0 || !self.stays_for_disk())
     }
 }

@@ -41,6 +41,11 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
         self
     }
 
+    /// Returns whether this machine can serve `group`, and is ready for it.
+    pub(crate) fn is_fit(&self, group: GroupId) -> bool {
+        self.group(group).is_some_and(|state| state.able && !state.unready)
+    }
+
     /// Returns whether this node leaves `group` to others because it is not ready.
     #[must_use]
     pub fn is_unready(&self, group: GroupId) -> bool {

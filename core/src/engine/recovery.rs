@@ -108,7 +108,7 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
             let can_learn = |it: Version| it.epoch < version.epoch || it.digest == [0; 4];
             theirs.map_or_else(|| self.is_informed(), |it| it == version || can_learn(it))
         };
-        let voters: NodeSet = self.member.peers.alive().iter().filter(is_able).collect();
+        let voters: NodeSet = self.living_acceptors().iter().filter(is_able).collect();
         let voters = voters.with(self.config.me);
         let has_next_quorum = self.member.change.latest().is_none_or(|next| {
             let voters = voters.difference(self.terms.read.replaced);

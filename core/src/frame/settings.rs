@@ -31,6 +31,10 @@ impl Progress {
     /// The sender keeps [floors](crate::floor). Earlier releases ignore this.
     pub(crate) const KEEPS_FLOORS: Self = Self(128);
 
+    /// What a [quorum disk](crate::quorum_disk) says. It is outside of every change.
+    pub(crate) const OF_A_DISK: Self =
+        Self(Self::OUTSIDE.0 | Self::FOUNDS.0 | Self::REMEMBERS.0 | Self::KEEPS_FLOORS.0);
+
     /// Returns this and `other`, if `is_so`.
     #[must_use]
     pub const fn with_if(self, other: Self, is_so: bool) -> Self {

@@ -207,8 +207,8 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "A node says farewell only when it holds nothing any more.",
         &[Change {
             file: "core/src/engine/local_admin.rs",
-            find: "self.leaving && self.groups.iter().all(|group| group.role == Role::Idle)",
-            replace: "self.leaving",
+            find: "&& self.groups.iter().all(|group| group.role == Role::Idle)",
+            replace: "",
         }],
     ),
     caught(
