@@ -2,6 +2,7 @@
 
 use lifesign_core::group::GroupId;
 use lifesign_core::node::{LinkId, NodeId};
+use lifesign_core::quorum_disk::Fault;
 
 use crate::election::Objection;
 use crate::replica::Task;
@@ -102,6 +103,8 @@ pub enum Alert {
     OtherBindings(NodeId),
     /// A server hears another machine as a witness.
     OtherWitness(NodeId),
+    /// Something is wrong with the quorum disk.
+    QuorumDisk(Fault),
     /// A living member does not vote, because it has lost its disk or was declared gone.
     NoVote(NodeId),
 }

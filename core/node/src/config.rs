@@ -40,6 +40,8 @@ pub struct Config {
     pub fences: Vec<FenceConfig>,
     /// The dongles that have reset lines, in the order in which they are asked.
     pub dongles: Vec<DongleConfig>,
+    /// The disk that is the witness, if one is.
+    pub quorum_disk: Option<Fingerprint>,
     /// The servers that give way to this one if both apply a file at the same time.
     pub outranked: NodeSet,
     /// Whether the configuration has a file that can be read again or replaced.

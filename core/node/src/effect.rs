@@ -12,6 +12,7 @@ use lifesign_core::fence::Order;
 use lifesign_core::floor::Revision;
 use lifesign_core::group::{GroupId, Token};
 use lifesign_core::node::{BootId, LinkId, NodeId, NodeSet};
+use lifesign_core::quorum_disk::{Block, Request};
 use lifesign_core::reset::{Arm, Step};
 use lifesign_core::time::{Duration, Instant};
 
@@ -82,6 +83,9 @@ pub enum Effect {
     Cancel(JobId),
     /// Write something to the disk. Answer, later: `Saved`.
     Save(Save),
+    /// Make a request of the quorum disk, with the content of a write. Answer, later:
+    /// `QuorumDisk`.
+    QuorumDisk(Request, Box<Block>),
 
     /// Read the keys, and which reset lines work. Answer, later: `KeysRead`.
     ReadKeys,

@@ -6,6 +6,7 @@ use alloc::vec::Vec;
 use lifesign_core::fence::AgentAnswer;
 use lifesign_core::group::GroupId;
 use lifesign_core::node::{LinkSet, NodeId, NodeSet};
+use lifesign_core::quorum_disk::Block;
 use lifesign_core::reset::ResetAnswer;
 
 use crate::apply;
@@ -34,6 +35,9 @@ pub enum Input {
     Ended(JobId, Outcome, Said),
     /// Something is on the disk, or why it is not.
     Saved(Save, Result<(), String>),
+    /// The quorum disk has read these blocks, or has written one; `None` if that has failed. Read
+    /// the clock for this input after the answer has come.
+    QuorumDisk(Option<Vec<Block>>),
     /// No job will be run any more.
     ExecutorGone,
 

@@ -41,6 +41,8 @@ pub struct Interfaces {
     settled: Instant,
     /// The peers that last said that nothing is wrong with them.
     healthy_peers: NodeSet,
+    /// The groups that the other server wants, while it is alive on the quorum disk.
+    pub(crate) wanted_on_disk: Option<GroupSet>,
 }
 
 /// Why a group may be here although its interface is down: no other server does better.
@@ -67,7 +69,7 @@ impl Fallback {
 
 impl Interfaces {
     pub(crate) const fn new(settled: Instant) -> Self {
-        Self { all: Vec::new(), settled, healthy_peers: NodeSet::EMPTY }
+        Self { all: Vec::new(), settled, healthy_peers: NodeSet::EMPTY, wanted_on_disk: None }
     }
 
     /// Returns how each interface is, in the order in which they were given.
@@ -87,10 +89,11 @@ impl Interfaces {
 
     pub(crate) fn observe(&mut self, at: usize, is_answered: bool, engine: &Engine, now: Instant) {
         let Some((config, condition)) = self.all.get_mut(at) else { return };
-        let observation = match (servers(engine).next(), is_answered) {
-            (None, _) => Observation::Alone,
-            (Some(_), true) => Observation::Answer,
-            (Some(_), false) => Observation::Silence,
+        let has_peer = servers(engine).next().is_some() || self.wanted_on_disk.is_some();
+        let observation = match (has_peer, is_answered) {
+            (false, _) => Observation::Alone,
+            (true, true) => Observation::Answer,
+            (true, false) => Observation::Silence,
         };
         condition.observe(observation, timeouts(config, engine), now);
     }
@@ -116,7 +119,7 @@ impl Interfaces {
         let delay = down.map(|(config, _)| timeouts(config, engine).down);
         let is_kept = |until: &Instant| delay.is_some() && !has_recovered && now < *until;
         fallback.kept_until = fallback.kept_until.filter(is_kept);
-        let delay = delay.filter(|_| is_vacant(group, engine));
+        let delay = delay.filter(|_| self.is_vacant(group, engine));
         fallback.taken_from = delay.map(|delay| fallback.taken_from.unwrap_or(now + delay));
     }
 
@@ -126,7 +129,7 @@ impl Interfaces {
         let is_up = engine.group(group).is_some_and(|group| group.role().is_up());
         match self.state_of(group) {
             State::Works => true,
-            State::Returning => is_up || is_vacant(group, engine),
+            State::Returning => is_up || self.is_vacant(group, engine),
             State::Silent => is_up,
             State::Down if is_up => fallback.kept_until.is_some(),
             State::Down => fallback.taken_from.is_some_and(|at| engine.now().has_reached(at)),
@@ -135,6 +138,12 @@ impl Interfaces {
 
     pub(crate) fn state_of(&self, group: GroupId) -> State {
         self.worst(group).map_or(State::Works, |(_, condition)| condition.state())
+    }
+
+    /// Returns whether no other living server holds or claims a group.
+    fn is_vacant(&self, group: GroupId, engine: &Engine) -> bool {
+        servers(engine).all(|(_, session)| session.body.want(group).is_none())
+            && self.wanted_on_disk.is_none_or(|wanted| !wanted.contains(group))
     }
 
     fn worst(&self, group: GroupId) -> Option<&(InterfaceConfig, Condition)> {
@@ -154,11 +163,6 @@ fn timeouts(config: &InterfaceConfig, engine: &Engine) -> Timeouts {
 /// Returns the other servers that are alive.
 fn servers(engine: &Engine) -> impl Iterator<Item = (NodeId, &Session)> {
     engine.member().peers.sessions().filter(|(peer, _)| !peer.is_witness())
-}
-
-/// Returns whether no other living server holds or claims a group.
-fn is_vacant(group: GroupId, engine: &Engine) -> bool {
-    servers(engine).all(|(_, session)| session.body.want(group).is_none())
 }
 
 /// How an interface is, from the best to the worst.

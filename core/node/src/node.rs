@@ -9,6 +9,7 @@ mod leases;
 mod orders;
 mod promotion;
 mod proof;
+mod quorum_disk;
 mod replica_status;
 mod replicas;
 mod saving;
@@ -19,6 +20,7 @@ mod strays;
 mod turn;
 mod unfencing;
 
+use alloc::boxed::Box;
 use alloc::vec::Vec;
 
 use lifesign_core::engine::Wish;
@@ -28,6 +30,7 @@ use lifesign_core::group::{GroupId, Guard};
 use lifesign_core::member::{AcceptedFrame, Rejected};
 use lifesign_core::node::{LinkId, NodeId, NodeSet};
 use lifesign_core::peer::Accepted;
+use lifesign_core::quorum_disk::QuorumDisk;
 use lifesign_core::time::Instant;
 
 use self::applying::Applying;
@@ -101,6 +104,8 @@ pub struct Node<E> {
     interfaces: Interfaces,
     fencing: Fencing,
     unfencing: Unfencing,
+    /// Made when the configuration first names a disk.
+    quorum_disk: Option<Box<QuorumDisk>>,
     saving: Saving,
     reload: Reload,
     apply: Applying,
@@ -136,6 +141,7 @@ impl<E: Driven> Node<E> {
             serial_notes: SerialNotes::default(),
             fencing: Fencing::new(boot, start.tested_lines),
             unfencing: Unfencing::default(),
+            quorum_disk: None,
             saving: Saving::default(),
             reload: Reload {
                 running,
@@ -167,6 +173,12 @@ impl<E: Driven> Node<E> {
         bytes: &[u8],
         now: Instant,
     ) -> Result<AcceptedFrame, Rejected> {
+        // The machine that was the witness before the disk may still answer.
+        if self.config.quorum_disk.is_some()
+            && frame::peek(bytes).is_ok_and(|header| header.sender.is_witness())
+        {
+            return Err(Rejected::Stranger);
+        }
         self.turn.has_events = true;
         self.now = self.now.max(now);
         let heard = self.engine.handle_frame(link, bytes, self.now);
@@ -205,6 +217,7 @@ impl<E: Driven> Node<E> {
             Input::Links(up) => self.fencing.links_up = up,
             Input::Ended(id, outcome, said) => self.handle_ended(id, outcome, said),
             Input::Saved(save, result) => self.handle_saved(save, result),
+            Input::QuorumDisk(answer) => self.handle_disk_answer(answer.as_deref()),
             Input::ExecutorGone => self.turn.is_executor_gone = true,
             Input::Leased(lease, result) => self.handle_leased(lease, result),
             Input::Released(id, is_gone) => self.advance(id, |it| it.lifecycle.released(is_gone)),
@@ -315,6 +328,7 @@ impl<E: Driven> Node<E> {
             group.configure(id, new, me, &mut self.out, self.now);
         }
         self.fencing.configure(&self.config, &config);
+        self.configure_quorum_disk(&config);
         self.config = config;
         self.ids().for_each(|id| self.assess(id));
         self.allow_unsaved_tokens();

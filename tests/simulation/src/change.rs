@@ -11,6 +11,7 @@ pub mod files;
 mod member;
 mod operator;
 mod oracle;
+pub mod quorum_disk;
 pub mod storage;
 
 use std::collections::{BTreeMap, VecDeque};
@@ -24,7 +25,8 @@ use self::database::{Ledger, Mode};
 use self::files::Settings;
 pub use self::member::{Disk, Member};
 use self::operator::Operator;
-pub use self::operator::{Tally, play};
+pub use self::operator::{Tally, play, play_with};
+use self::quorum_disk::Disks;
 use self::storage::SharedDisk;
 use crate::random::Random;
 
@@ -80,6 +82,8 @@ pub struct World {
     pub ledger: Ledger,
     /// The disk at which the servers are fenced, unless they are reset.
     pub shared: Option<SharedDisk>,
+    /// The quorum disk of the files that have one.
+    pub disks: Disks,
 }
 
 const LONGEST_DELAY: usize = 64;
@@ -106,6 +110,7 @@ impl World {
             epochs: [(0, Settings::of(file))].into(),
             ledger: Ledger::default(),
             shared: None,
+            disks: Disks::new(seed),
         }
     }
 
@@ -169,6 +174,7 @@ impl World {
                 self.send((host, to), sent);
             }
         }
+        self.run_quorum_disk()?;
         self.hosts[0].mode.map_or(Ok(()), |mode| self.run_databases(mode))?;
         // A server that has only lost the disk runs on, and one that was suspended answers.
         if self.shared.is_some() { self.run_disk() } else { self.judge() }

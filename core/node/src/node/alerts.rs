@@ -35,6 +35,7 @@ impl<E: Driven> Node<E> {
         let lines = lines.fold(NodeSet::EMPTY, |all, dongle| all.union(dongle.resets));
         self.fencing.alerts(lines.intersection(members), &mut all);
         all.extend(self.unfencing_alert());
+        all.extend(self.disk_fault().map(|fault| (Alert::QuorumDisk(fault), "")));
         all.extend(self.killed.intersection(members).iter().map(|it| (Alert::Killed(it), "")));
         let unfed = self.fed.0.filter(|limit| self.now.has_reached(limit.until));
         let unfed = unfed.filter(|_| self.watchdog == crate::watchdog::Device::Armed);

@@ -6,6 +6,7 @@ use alloc::vec::Vec;
 use lifesign_core::engine::Obstacle;
 use lifesign_core::group::{GroupId, Reason, Role};
 use lifesign_core::node::NodeId;
+use lifesign_core::quorum_disk::Fault;
 
 use super::{Group, Node};
 use crate::damping::Health;
@@ -121,6 +122,8 @@ impl<E: Driven> Node<E> {
 
     /// Acts on how the interfaces are, and on penalties that have ended.
     pub(super) fn judge_interfaces(&mut self) {
+        self.interfaces.wanted_on_disk =
+            self.disk().and_then(|it| it.wanted_by_other(&self.engine));
         let has_recovered = self.interfaces.has_peer_recovered(&self.engine);
         for (id, group) in GroupId::all().zip(&mut self.groups) {
             self.interfaces.update(id, &mut group.fallback, has_recovered, &self.engine);
@@ -199,6 +202,7 @@ impl<E: Driven> Node<E> {
         };
         self.is_ailing
             || self.turn.is_executor_gone
+            || matches!(self.disk_fault(), Some(Fault::Unwritable))
             || self.saving.tokens_error().is_some()
             || self.groups().any(is_failing)
     }

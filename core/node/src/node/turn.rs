@@ -288,7 +288,8 @@ impl<E: Driven> Node<E> {
         let latest = self.engine.now() + self.engine.config().timing.heartbeat.scaled(1, 2);
         let date = date.unwrap_or_else(|| self.clock.min(latest));
         let Some(transmit) = self.engine.poll_transmit(date, buffer) else {
-            return (if self.turn.is_full { Phase::Report } else { Phase::Sleep }, None);
+            let request = self.config.quorum_disk.and_then(|_| self.poll_quorum_disk());
+            return (if self.turn.is_full { Phase::Report } else { Phase::Sleep }, request);
         };
         let (link, mut len) = (transmit.link, transmit.len);
         if self.has_serial_notes() {

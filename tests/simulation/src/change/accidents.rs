@@ -14,10 +14,18 @@ const FILES: [usize; 12] = [0, 0, 1, 3, 4, 5, 6, 7, 9, 15, 17, 17];
 /// # Errors
 /// What an oracle has found.
 pub fn play(seed: u64) -> Result<u64, String> {
+    play_with(seed, &FILES)
+}
+
+/// Does the same with these files.
+///
+/// # Errors
+/// What an oracle has found.
+pub fn play_with(seed: u64, files: &[usize]) -> Result<u64, String> {
     let mut random = Random::new(seed);
     let mode =
         random.pick(&[Mode::Synchronous, Mode::Synchronous, Mode::Asynchronous, Mode::Scored]);
-    let (file, guard) = (random.pick(&FILES), random.pick(&[Guard::Stop, Guard::Fence]));
+    let (file, guard) = (random.pick(files), random.pick(&[Guard::Stop, Guard::Fence]));
     let mut world = World::replicated(random.bits(), file, guard, mode);
     let has_network = world.in_force().text().witness != Some(DONGLE) || seed.is_multiple_of(2);
     world.hosts.iter_mut().for_each(|host| host.has_network = has_network);
@@ -30,11 +38,14 @@ pub fn play(seed: u64) -> Result<u64, String> {
         let server = random.pick(world.in_force().text().servers);
         match random.below(8) {
             0 if has_changes => {
-                let file = random.pick(&FILES);
+                let file = random.pick(files);
                 (0..SERVERS).for_each(|server| world.hosts[server].reload(file));
             }
             _ if round == loss && !has_changes => lose(&mut world, server, &mut random),
             _ => befall(&mut world, server, &mut random),
+        }
+        if world.in_force().text().has_disk && random.chance(20) {
+            world.disks.disturb(server);
         }
         let longest = random.pick(&[10, 60, 400]);
         world.pass(random.below(longest))?;
@@ -79,6 +90,7 @@ fn lose(world: &mut World, server: usize, random: &mut Random) {
 
 fn heal(world: &mut World) {
     world.part(0);
+    world.disks.paths = Default::default();
     for host in &mut world.hosts {
         host.cannot_stamp = false;
         let database = &mut host.database;

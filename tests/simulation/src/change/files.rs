@@ -22,6 +22,8 @@ pub struct File {
     pub servers: &'static [usize],
     /// The host that is the witness.
     pub witness: Option<usize>,
+    /// Whether the quorum disk is the witness.
+    pub has_disk: bool,
     /// The addresses of each group, one bit each.
     pub addresses: [u8; GROUPS],
     /// Its services, likewise.
@@ -32,17 +34,39 @@ pub struct File {
     pub promise: u64,
 }
 
+impl File {
+    const fn has_witness(&self) -> bool {
+        self.witness.is_some() || self.has_disk
+    }
+}
+
 const fn file(name: &'static str, servers: &'static [usize], witness: Option<usize>) -> File {
     let (addresses, services) = ([0b01, 0b10], [0b01, 0b10]);
-    File { name, servers, witness, addresses, services, slowness: 1, promise: PROMISE }
+    File {
+        name,
+        servers,
+        witness,
+        has_disk: false,
+        addresses,
+        services,
+        slowness: 1,
+        promise: PROMISE,
+    }
 }
 
 const fn pair(name: &'static str) -> File {
     file(name, &[0, 1], Some(WITNESS))
 }
 
+const fn disk(name: &'static str) -> File {
+    File { has_disk: true, ..file(name, &[0, 1], None) }
+}
+
+/// The first file with a quorum disk. All later ones have one.
+pub const WITH_DISK: usize = 22;
+
 /// All files.
-pub static FILES: [File; 22] = [
+pub static FILES: [File; 26] = [
     pair("two and a witness"),
     file("three", &[0, 1, 2], None),
     file("four", &[0, 1, 2, 3], None),
@@ -65,6 +89,14 @@ pub static FILES: [File; 22] = [
     File { services: [0b00, 0b11], ..file("a dongle, and a service moves", &[0, 1], Some(DONGLE)) },
     File { slowness: 4, promise: LONGEST, ..pair("slow") },
     File { slowness: 4, promise: LONGEST, ..file("slow, with a dongle", &[0, 1], Some(DONGLE)) },
+    disk("two and a disk"),
+    File { promise: LONGEST, ..disk("a disk, and promises are longer") },
+    File {
+        addresses: [0b10, 0b01],
+        services: [0b10, 0b01],
+        ..disk("a disk, and all changes groups")
+    },
+    File { servers: &[0, 2], ..disk("a disk, and the second was replaced") },
 ];
 
 /// How often most send a heartbeat, in milliseconds.
@@ -198,7 +230,8 @@ impl Settings {
         file.plain = file.digest;
         let gone = (0..=DONGLE).filter(|host| self.gone >> host & 1 == 1);
         file.terms.gone = gone.map(|host| numbers.of(host)).collect();
-        if old.witness.zip(new.witness).is_some_and(|(old, new)| old != new) {
+        let is_other = (old.witness, old.has_disk) != (new.witness, new.has_disk);
+        if old.has_witness() && new.has_witness() && is_other {
             file.terms.replaced.insert(witness_id());
         }
         let groups = GroupId::all().zip(old.services.into_iter().zip(new.services));
@@ -262,7 +295,7 @@ impl Settings {
         let (file, mut votes) = (self.text(), [0; SERVERS]);
         let known: NodeSet = file.servers.iter().chain([&me]).map(|it| numbers.of(*it)).collect();
         self.members().filter(|it| *it < SERVERS).for_each(|it| votes[numbers.of(it).index()] = 1);
-        let (modules, witnesses) = ([Module::Majority, Module::Witness], file.witness.is_some());
+        let (modules, witnesses) = ([Module::Majority, Module::Witness], file.has_witness());
         let quorum = Quorum::new(&votes, witnesses.into(), &modules[..=witnesses.into()], false);
         quorum.expect("a sound quorum").without(NodeSet::first(SERVERS).difference(known))
     }

@@ -22,6 +22,7 @@ use self::server::Server;
 use self::witness::QuorumServer;
 use super::database::{Database, Mode};
 use super::files::{STOP_TIME, Settings, witness_id};
+use super::quorum_disk::Port;
 use super::storage::Initiator;
 use super::{DONGLE, GROUPS, Parcel, SERVERS};
 use crate::random::Random;
@@ -102,6 +103,8 @@ pub struct Member {
     pub cannot_stamp: bool,
     /// What it has of a shared disk, if there is one.
     pub(super) initiator: Option<Initiator>,
+    /// Its request of the quorum disk.
+    pub(super) port: Port,
     /// Until when the whole machine stands still, with its clock.
     suspended: u64,
     /// That of the first group, until the settings change.
@@ -142,6 +145,7 @@ impl Member {
             floor_latency: 0,
             cannot_stamp: false,
             initiator: None,
+            port: Port::Idle,
             suspended: 0,
             failback: Failback::Off,
             has_network: true,
@@ -216,7 +220,7 @@ impl Member {
         if self.guard == Guard::Stop && (0..GROUPS).any(is_overdue) {
             self.end(now + 20);
         }
-        if self.process.is_none() && now >= self.off {
+        if self.process.is_none() && now >= self.off && matches!(self.port, Port::Idle) {
             let boot = BootId::new(random.bits());
             self.process = Some(match self.host {
                 ..SERVERS => Process::Server(self.start_server(boot)),

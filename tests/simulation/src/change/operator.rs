@@ -5,8 +5,9 @@
 
 use lifesign_core::group::Guard;
 
-use super::files::{FILES, Settings};
+use super::files::{FILES, Settings, WITH_DISK};
 use super::member::Disk;
+use super::quorum_disk::Path;
 use super::{HOSTS, Member, SERVERS, WITNESS, World};
 use crate::random::Random;
 
@@ -37,6 +38,8 @@ struct Errand {
 
 #[derive(Debug)]
 pub(super) struct Operator {
+    /// The files that he uses.
+    files: Vec<usize>,
     errands: Vec<Errand>,
     /// How rare accidents are, and new files.
     calm: u64,
@@ -57,6 +60,11 @@ impl Operator {
         let is_changing = world.hosts.iter().any(Member::is_changing);
         let often = self.calm * if is_changing { 8 } else { 300 };
         befall(world, often);
+        if world.in_force().text().has_disk && world.random.below(60) == 0 {
+            let server = index(&mut world.random, 2);
+            world.disks.paths[1 - server] = Path::default();
+            world.disks.disturb(server);
+        }
         let host = index(&mut world.random, HOSTS);
         // Servers that have never met are an exception.
         let has_met = |host: usize| world.hosts[host].disk.record.is_some();
@@ -81,8 +89,12 @@ impl Operator {
         self.errands.retain(|errand| errand.left != 0);
     }
 
+    fn any_file(&self, world: &mut World) -> usize {
+        self.files[index(&mut world.random, self.files.len())]
+    }
+
     fn begin_errand(&mut self, world: &mut World, server: usize) {
-        let (file, restarts) = (index(&mut world.random, FILES.len()), world.random.below(3) == 0);
+        let (file, restarts) = (self.any_file(world), world.random.below(3) == 0);
         let old = world.epochs.values().nth(index(&mut world.random, world.epochs.len()));
         let (file, left) = match world.random.below(12) {
             _ if self.is_forgetful && FILES[file].servers.len() == 1 => return,
@@ -98,7 +110,7 @@ impl Operator {
 
     /// Has a host start anew with an empty disk, and the right file or any other.
     fn lose_disk(&mut self, world: &mut World, host: usize) {
-        let files = [world.in_force().file, index(&mut world.random, FILES.len())];
+        let files = [world.in_force().file, self.any_file(world)];
         let file = world.random.pick(&files);
         // A quorum of members without memory is an exception.
         let is_blank = |other: usize| other == host || world.hosts[other].disk.record.is_none();
@@ -182,12 +194,22 @@ fn befall(world: &mut World, often: u64) {
 /// # Errors
 /// What an oracle has found.
 pub fn play(seed: u64, tally: &mut Tally) -> Result<(), String> {
+    play_with(seed, (0..WITH_DISK).collect(), tally)
+}
+
+/// Does the same with these files.
+///
+/// # Errors
+/// What an oracle has found.
+pub fn play_with(seed: u64, files: Vec<usize>, tally: &mut Tally) -> Result<(), String> {
     let mut random = Random::new(seed);
-    let file = index(&mut random, FILES.len());
+    let file = files[index(&mut random, files.len())];
     let guard = random.pick(&[Guard::Address, Guard::Stop, Guard::Fence]);
     let mut world = World::new(random.bits(), file, guard);
     // An upgrade is under way, one machine after the other.
-    let is_upgraded = random.below(4) == 0 && FILES[file].witness.is_none_or(|it| it == WITNESS);
+    let is_upgraded = random.below(4) == 0
+        && FILES[file].witness.is_none_or(|it| it == WITNESS)
+        && !FILES[file].has_disk;
     for (at, host) in world.hosts.iter_mut().enumerate() {
         (host.rate, host.stop) = (random.pick(&[970, 1000, 1030]), random.below(4));
         if is_upgraded && Settings::of(file).members().any(|member| member == at) {
@@ -196,6 +218,7 @@ pub fn play(seed: u64, tally: &mut Tally) -> Result<(), String> {
     }
     (world.loss, world.delay) = (random.below(25), random.pick(&[1, 3, 20, 60]));
     world.operator = Some(Operator {
+        files,
         errands: Vec::new(),
         calm: random.pick(&[1, 4, 15]),
         idle: random.pick(&[40, 100, 300]),
@@ -214,7 +237,7 @@ pub fn play(seed: u64, tally: &mut Tally) -> Result<(), String> {
 
 /// Ends all accidents, and does what the manual says until the cluster is at rest.
 fn repair(world: &mut World, tally: &mut Tally) -> Result<(), String> {
-    (world.loss, world.delay) = (0, 1);
+    (world.loss, world.delay, world.disks.paths) = (0, 1, Default::default());
     world.part(0);
     world.hosts.iter_mut().for_each(|host| host.repair(world.now));
     for remedy in 0..4 {

@@ -10,6 +10,7 @@ use lifesign_node::verdict::Verdict;
 
 use super::{Member, Process};
 use crate::change::GROUPS;
+use crate::change::files::witness_id;
 
 impl Member {
     /// Returns the node of a server that runs.
@@ -36,6 +37,19 @@ impl Member {
     pub(in crate::change) fn runs(&self, service: usize) -> bool {
         self.running.iter().any(|services| services >> service & 1 == 1)
             || service == 0 && self.database.is_promoted
+    }
+
+    /// Returns whether a quorum disk supports its claim of a group.
+    #[must_use]
+    pub fn has_vote_of_disk(&self, group: GroupId) -> bool {
+        let Some(Process::Server(server)) = &self.process else { return false };
+        let engine = server.node.engine();
+        let state = engine.group(group).filter(|it| it.role().token().is_some());
+        let since = state.and_then(|it| it.support().of(witness_id()));
+        let authority = engine.config().groups[group.index()].authority;
+        // What was sent before a change may count for less.
+        let since = since.filter(|since| *since > server.agreed);
+        server.in_force.text().has_disk && since.is_some_and(|it| self.now() < it + authority)
     }
 
     fn change(&self) -> Option<&Change> {

@@ -26,6 +26,7 @@ use super::replica::{MarkWrite, replicate};
 use super::{Disk, Member, derived_keys};
 use crate::change::database::Mode;
 use crate::change::files::{Numbers, Settings, name, witness_id};
+use crate::change::quorum_disk::Port;
 use crate::change::{DONGLE, GROUPS, Parcel, SERVERS, Sent};
 use crate::world::keyring;
 
@@ -40,8 +41,11 @@ pub(super) struct Server {
     guard: Guard,
     keys: WitnessKeys,
     pub(super) numbers: Numbers,
-    /// What it runs with, what the node has beside that, and what it has known lately.
+    /// What it runs with.
     pub(super) in_force: Settings,
+    /// When that came into force.
+    pub(super) agreed: Instant,
+    /// What the node has beside that, and what it has known lately.
     offered: Option<Settings>,
     texts: Vec<Settings>,
     /// The file as it was read, and the one that `apply` has replaced.
@@ -198,13 +202,7 @@ impl Member {
             engine.keep_floors(disk.floors.clone());
         }
         let services = in_force.text().services;
-        let config = config(
-            &engine,
-            services,
-            (self.host, &numbers),
-            self.mode.zip(Some(self.keeps_floors)),
-        );
-        let config = self.with_storage_fences(config);
+        let config = self.node_config(&engine, (in_force, services), &numbers);
         let start = disk.start(&config, &engine);
         let mut server = Box::new(Server {
             node: Node::new(Unrecorded::new(engine), config, start),
@@ -213,6 +211,7 @@ impl Member {
             keys,
             numbers,
             in_force,
+            agreed: now,
             offered: None,
             texts: disk.texts.clone(),
             file: disk.file,
@@ -254,6 +253,7 @@ impl Member {
                 effect if self.carry_out_for_replica(server, &effect, time) => {}
                 effect if self.carry_out_for_disk(server, &effect) => {}
                 Effect::Run(id, job) => self.run_job(server, (id, job), sent, time),
+                Effect::QuorumDisk(request, content) => self.port = Port::Sent(request, content),
                 Effect::Sleep(_) => break,
                 Effect::Exit(_) => {
                     self.finish_work(server, u64::MAX);
@@ -271,6 +271,10 @@ impl Member {
     /// Ends the writes and stops that are due.
     fn finish_work(&mut self, server: &mut Server, time: u64) {
         self.finish_marks(server, time);
+        match std::mem::take(&mut self.port) {
+            Port::Done(due, answer) if due <= time => server.later(0, Input::QuorumDisk(answer)),
+            port => self.port = port,
+        }
         let count = server.writes.iter().take_while(|write| write.0 <= time).count();
         for (_, record, texts, read) in server.writes.drain(..count) {
             (self.disk.record, self.disk.texts, self.disk.read) = (Some(record), texts, read);
@@ -362,7 +366,7 @@ impl Member {
                 Some(self.adopt(server))
             }
             Effect::Agreed(_) => {
-                server.in_force = server.offered.take()?;
+                (server.in_force, server.agreed) = (server.offered.take()?, self.now());
                 Some(self.adopt(server))
             }
             Effect::Narrow => {
@@ -402,14 +406,22 @@ impl Member {
                 server.services[at] = services[at];
             }
         }
-        let config = config(
-            server.node.engine(),
-            server.services,
-            (self.host, &server.numbers),
-            self.mode.zip(Some(self.keeps_floors)),
-        );
-        server.node.handle(Input::Config(self.with_storage_fences(config)), self.now());
+        let running = (server.in_force, server.services);
+        let config = self.node_config(server.node.engine(), running, &server.numbers);
+        server.node.handle(Input::Config(config), self.now());
         Input::WaitsForGroup(server.services != services)
+    }
+
+    fn node_config(
+        &self,
+        engine: &Engine,
+        (in_force, services): (Settings, [u8; GROUPS]),
+        numbers: &Numbers,
+    ) -> Config {
+        let mode = self.mode.zip(Some(self.keeps_floors));
+        let mut config = config(engine, services, (self.host, numbers), mode);
+        config.quorum_disk = in_force.text().has_disk.then(Default::default);
+        self.with_storage_fences(config)
     }
 }
 
