@@ -19,6 +19,7 @@ mod fence;
 mod grammar;
 mod heartbeat;
 mod init;
+mod quorum_disk;
 mod restart;
 mod screen;
 mod settings;
@@ -91,6 +92,7 @@ pub fn main() -> ExitCode {
         Command::Demo(args) => run_demo(args),
         Command::Dongle(command) => dongle::main(command),
         Command::Fence(command) => fence::main(&command),
+        Command::QuorumDisk(command) => quorum_disk::main(&command),
         Command::Post { address } => post(&webhook::completed(address)),
         Command::InTurn(args) => agent::in_turn(&args),
         Command::RunAs(args) => agent::run_as(&args),
@@ -195,7 +197,7 @@ fn check(args: &CheckArgs) -> ExitCode {
         Err(mistakes) => return fail_to_load(&LoadError::Wrong(mistakes)),
     };
     if let Some(me) = me {
-        check = check.on_this_machine(&settings, me);
+        check = check.on_this_machine(&settings, me).with_quorum_disk(&settings, &source);
         check = match check.with_agents(settings, me, (&path, &source)) {
             Ok(check) => check,
             Err(mistakes) => return fail_to_load(&LoadError::Wrong(mistakes)),

@@ -14,6 +14,7 @@
 //! | [`drill`] | `drill`: moves a group there and back, and measures what clients notice |
 //! | [`replay`] | `replay`: repeats the decisions of a recording |
 //! | [`dongle`] | `dongle`: sets up, shows and tests a dongle |
+//! | `quorum_disk` | `quorum-disk prepare`: labels an empty disk as the witness |
 //! | [`linux_ha`] | `import`, and the tools of Linux-HA |
 //! | [`keepalived`] | `import` for the files of keepalived |
 
@@ -28,6 +29,7 @@ pub mod keygen;
 pub mod layers;
 pub mod linux_ha;
 pub mod operate;
+pub(crate) mod quorum_disk;
 pub(crate) mod recover;
 pub mod replay;
 pub mod status;

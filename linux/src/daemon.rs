@@ -8,7 +8,7 @@
 //!
 //! | part | what it owns |
 //! |---|---|
-//! | `Node` | what decides, the settings, and the journal of what people are told |
+//! | `Node` | what decides, the settings, the quorum disk, and the journal of what people are told |
 //! | `Jobs` | the executor, and what each of its jobs is for |
 //! | `Disk` | the files that outlive the daemon |
 //! | `Agreement`, `Reload` | the settings on which the servers agree, and the file that was read |
@@ -54,6 +54,7 @@ mod preflight;
 mod processes;
 mod programs;
 mod progress;
+mod quorum_disk;
 mod reachability;
 mod recovery;
 mod reload;
@@ -70,6 +71,7 @@ mod wording;
 
 use lifesign_core::node::NodeSet;
 use lifesign_core::time::Instant;
+use nix::unistd::Pid;
 
 use self::agreement::Agreement;
 use self::companions::Companions;
@@ -95,6 +97,8 @@ pub(crate) use self::startup::run_once;
 struct Daemon {
     node: Node,
     jobs: Jobs,
+    /// The process that runs the jobs.
+    executor: Pid,
     disk: Disk,
     agreement: Agreement,
     texts: Texts,

@@ -6,6 +6,7 @@
 //! | `custody` | runs the commands of a replica in turn, and kills one that hangs |
 //! | [`supervisor`] | outlives a killed daemon and cleans up behind it |
 //! | [`watchdog`] | feeds the device that resets a machine on which services do not stop in time |
+//! | `quorum_disk` | reads and writes the disk that is the witness, and may hang |
 //! | [`agent`] | service and fence agents: their command lines, and what their exit codes mean |
 //! | [`probe`] | looks whether what clients need works on this machine |
 //! | [`webhook`] | posts a notice by HTTP |
@@ -15,6 +16,7 @@ pub(crate) mod custody;
 pub mod executor;
 pub(crate) mod output;
 pub mod probe;
+pub(crate) mod quorum_disk;
 pub mod supervisor;
 pub mod watchdog;
 pub mod webhook;

@@ -14,6 +14,7 @@
 //! | [`profile`] | defaults for all durations |
 //! | `document` | the top level of the file, and its timing |
 //! | `members` | nodes and witnesses |
+//! | `quorum_disk` | a witness that is a disk |
 //! | `link` | links, and below it each kind of them |
 //! | `network` | networks with several adapters |
 //! | `resources`, `service`, `replica` | groups, their services, and those that are promoted |
@@ -70,6 +71,7 @@ mod own;
 mod place;
 pub mod profile;
 mod programs;
+pub(crate) mod quorum_disk;
 pub mod ready;
 pub(crate) mod redact;
 mod replica;

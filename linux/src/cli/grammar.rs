@@ -11,6 +11,7 @@ pub(super) mod fence;
 pub(super) mod heartbeat;
 pub(super) mod init;
 pub(super) mod keygen;
+pub(super) mod quorum_disk;
 pub(super) mod replay;
 pub(super) mod run;
 pub(super) mod settings;
@@ -37,6 +38,7 @@ use self::heartbeat::{
 };
 use self::init::{INIT_EXAMPLES, InitArgs};
 use self::keygen::{KEYGEN_EXAMPLES, KeygenArgs};
+use self::quorum_disk::QuorumDiskCommand;
 use self::replay::{REPLAY_EXAMPLES, ReplayArgs};
 use self::run::{RUN_EXAMPLES, RunArgs};
 use self::settings::{
@@ -280,6 +282,9 @@ pub(super) enum Command {
     /// Test fence agents, or confirm that a node is off
     #[command(subcommand, after_help = fence::AFTER_HELP)]
     Fence(FenceCommand),
+    /// Prepare a shared disk as the witness of two servers
+    #[command(subcommand, after_help = quorum_disk::EXAMPLES)]
+    QuorumDisk(QuorumDiskCommand),
     /// Show on this machine what happens to a service address when servers fail
     ///
     /// Builds two servers, a witness, a switch and a client in network namespaces, runs the real

@@ -14,6 +14,7 @@ pub mod watchdog;
 pub mod witness;
 
 use std::collections::BTreeMap;
+use std::path::PathBuf;
 
 use lifesign_core::group::Guard;
 use lifesign_core::node::NodeId;
@@ -29,7 +30,9 @@ use crate::net::address::lease::{Enforcer, EnforcerChoice};
 use crate::net::address::mac::GroupMac;
 use crate::process::agent::Places;
 use crate::process::agent::inspect::{Lack, inspect};
+use crate::process::quorum_disk::probe;
 use crate::settings::mistake::Mistakes;
+use crate::settings::quorum_disk::path_in;
 use crate::settings::routing::Routing;
 use crate::settings::{Group, Link, Settings, key};
 
@@ -179,6 +182,14 @@ impl Check {
         if let Err(error) = key::load_for(settings) {
             self.warnings.push(error.to_string());
         }
+        self
+    }
+
+    /// Adds a warning if this machine cannot use the quorum disk that `source` names.
+    pub(crate) fn with_quorum_disk(mut self, settings: &Settings, source: &str) -> Self {
+        let unusable =
+            |path: PathBuf| Some(probe(&path, settings).err()?.sentence(&path, settings));
+        self.warnings.extend(path_in(source).and_then(unusable));
         self
     }
 

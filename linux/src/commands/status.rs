@@ -182,7 +182,7 @@ fn write_members(text: &mut String, report: &Report, overview: &Overview, page: 
             line.push_str(&" ".repeat(width(&link.name) - 1));
         }
         if peer.kind == PeerKind::Witness {
-            line.push_str("witness");
+            line.push_str(if peer.is_disk() { "quorum disk" } else { "witness" });
         }
         let _ = writeln!(text, "{}", line.trim_end());
     }

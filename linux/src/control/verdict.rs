@@ -172,6 +172,9 @@ fn sentence(problem: Problem, report: &Report) -> Option<String> {
         }
         Problem::NoQuorum => format!("{me} has no quorum"),
         Problem::Absent(at) => absent(peer(at)?.state, report),
+        Problem::Waiting(at) if peer(at)?.is_disk() => {
+            format!("{} does not vote for the holder of every group yet", peer(at)?.name)
+        }
         Problem::Waiting(at) => {
             format!("{} has just started and makes no promises yet", peer(at)?.name)
         }

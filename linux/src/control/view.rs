@@ -120,6 +120,9 @@ impl View<'_> {
                 Some(match condition {
                     Condition::Unmet => format!("{name} has not been in contact yet"),
                     Condition::Alive(_) => format!("{name} is alive"),
+                    Condition::Lost(_) if self.settings.quorum_disk() == Some(*node) => {
+                        format!("{name} is lost: the disk gives no vote")
+                    }
                     Condition::Lost(_) => format!("{name} is lost: silent on every link"),
                     Condition::Left(_) => format!("{name} has left the cluster"),
                 })

@@ -79,6 +79,11 @@ impl Daemon {
     /// Returns a file with its numbers, or why the cluster, as it is now, cannot take it.
     pub(super) fn takeable(&self, file: &Loaded) -> Result<Known, String> {
         let known = self.numbered(file).map_err(|unfit| unfit.to_string())?;
+        if self.node.quorum_disk.needs_restart_for(file) {
+            let why = "a quorum disk needs a restart: copy the file to both servers, and restart \
+                       lifesign on one after the other";
+            return Err(why.to_owned());
+        }
         let in_force = &self.agreement.in_force;
         let stop = needs_stop(&in_force.numbered.settings, &known.agreed);
         if let Some(what) = stop.filter(|_| known.digest() != in_force.digest()) {

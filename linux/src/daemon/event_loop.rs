@@ -80,6 +80,7 @@ impl Daemon {
             Effect::Run(id, job) => self.run_program(id, job),
             Effect::Cancel(id) => self.cancel_program(id),
             Effect::Save(save) => self.disk.save(save, &self.agreement, node, &mut self.jobs),
+            Effect::QuorumDisk(request, content) => node.ask_quorum_disk(request, &content),
             Effect::ReadKeys => {
                 self.companions.manager.handle_reload();
                 self.reload_keys();
@@ -187,6 +188,9 @@ impl Daemon {
         if ready.has(Source::Executor) {
             self.handle_jobs();
         }
+        if ready.has(Source::QuorumDisk) {
+            self.node.read_quorum_disk();
+        }
         if ready.has(Source::Watchdog) {
             self.companions.watchdog.handle_readable(&mut self.node);
         }
@@ -220,13 +224,13 @@ impl Daemon {
                     "the supervisor is dead: if the daemon is killed too, only the kernel lease \
                      silences its addresses",
                 ),
-                // The feeder's socket tells it as well.
-                pid if pid == self.companions.watchdog.process() => continue,
-                _ => (
+                pid if pid == Some(self.executor) => (
                     Alert::ExecutorDead,
                     "the executor is dead: no service can be started or stopped, no token saved; \
                      restart this daemon, and its supervisor stops what is up",
                 ),
+                // The sockets of the others tell it as well.
+                _ => continue,
             };
             self.node.set_alert(alert, Some(text.to_owned()));
         }

@@ -205,7 +205,11 @@ impl Daemon {
 
     /// Returns what this server tells its administrator if it does not accept a text.
     fn refusal(&self, received: &Received, parsed: &Loaded) -> Option<String> {
-        match (received, self.unknown_program(&parsed.settings)) {
+        // Settings in force are not installed, so their disk is never opened.
+        let is_offer = matches!(received, Received::Offer(_));
+        let disk = (is_offer && self.node.quorum_disk.is_unknown(parsed))
+            .then(|| "the quorum disk".to_owned());
+        match (received, disk.or_else(|| self.unknown_program(&parsed.settings))) {
             (Received::Offer(_), Some(program)) => Some(format!(
                 "{program} is not in its own file, and programs come from there alone: copy the \
                  file there, and reload lifesign"

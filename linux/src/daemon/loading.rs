@@ -26,6 +26,7 @@ use crate::process::agent::inspect::Lack;
 use crate::process::agent::{Places, unit};
 use crate::process::probe::Try;
 use crate::settings::key::ServerKeys;
+use crate::settings::quorum_disk::path_in;
 use crate::settings::routing::Routing;
 use crate::settings::witness_names::WitnessName;
 use crate::settings::{LoadError, Settings, key};
@@ -119,13 +120,22 @@ pub(super) struct Loaded {
     pub(super) advice: Vec<String>,
     /// Its witnesses that have DNS names.
     pub(super) names: Vec<WitnessName>,
+    pub(super) quorum_disk: Option<PathBuf>,
 }
 
 impl Loaded {
     /// Returns the settings of a text, of which nothing has been looked up.
     pub(super) fn new(settings: Settings, routing: Routing, source: String) -> Self {
-        let names = WitnessName::all(&settings, &source);
-        Self { settings, routing, source, users: Users::default(), advice: Vec::new(), names }
+        let (names, quorum_disk) = (WitnessName::all(&settings, &source), path_in(&source));
+        Self {
+            settings,
+            routing,
+            source,
+            users: Users::default(),
+            advice: Vec::new(),
+            names,
+            quorum_disk,
+        }
     }
 }
 

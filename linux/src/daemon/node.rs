@@ -9,6 +9,7 @@ use lifesign_node::witness_keys::WitnessKeys;
 
 use super::alert::Alert;
 use super::journal::Journal;
+use super::quorum_disk::QuorumDisk;
 use crate::settings::Settings;
 use crate::state::recording::Recorded;
 use crate::system::realtime::Obtained;
@@ -22,6 +23,7 @@ pub(super) struct Node {
     // Not on the stack, where each copy would stay locked in memory.
     pub(super) core: Box<lifesign_node::Node<Recorded>>,
     pub(super) witness_keys: WitnessKeys,
+    pub(super) quorum_disk: QuorumDisk,
     pub(super) journal: Journal,
     /// When the daemon has started.
     pub(super) started: Instant,

@@ -1,5 +1,7 @@
 //! What the node has to know of the settings.
 
+use std::path::Path;
+
 use lifesign_core::group::Failback;
 use lifesign_core::node::NodeId;
 use lifesign_core::time::Duration;
@@ -37,8 +39,13 @@ const FRAMES_PER_REPLICA: u64 = 3;
 const LONGEST_PROBE: Duration = Duration::from_millis(1000);
 
 /// Returns the configuration of the node `me`; it `has_file` unless the settings were made of
-/// other files.
-pub(super) fn config(settings: &Settings, me: NodeId, has_file: bool) -> Config {
+/// other files. `disk` is the path of its quorum disk.
+pub(super) fn config(
+    settings: &Settings,
+    me: NodeId,
+    has_file: bool,
+    disk: Option<&Path>,
+) -> Config {
     let fence = |(server, node): (NodeId, &crate::settings::Node)| {
         let mut config = FenceConfig::default();
         config.fingerprint = fingerprint(&node.fence);
@@ -65,6 +72,7 @@ pub(super) fn config(settings: &Settings, me: NodeId, has_file: bool) -> Config 
     config.fences = NodeId::all().zip(&settings.nodes).map(fence).collect();
     config.dongles = dongles.collect();
     config.outranked = later.map(|(server, _)| server).collect();
+    config.quorum_disk = settings.quorum_disk().map(|_| fingerprint(&disk));
     config.has_file = has_file;
     config
 }

@@ -42,8 +42,8 @@ impl Processes {
         let parted = watchdog::part(settings, me).map_err(failed("feed the watchdog"))?;
         let (watchdog, feeding) = match parted {
             None => (Watchdog::default(), None),
-            Some((plan, feeder::Parted::Daemon(keeper, feeding, process))) => {
-                (Watchdog::new(keeper, process, &plan), Some(feeding))
+            Some((plan, feeder::Parted::Daemon(keeper, feeding, _))) => {
+                (Watchdog::new(keeper, &plan), Some(feeding))
             }
             Some((_, feeder::Parted::Feeder(feeder))) => {
                 drop((executor.daemon, executor.supervisor, signals));

@@ -75,7 +75,13 @@ impl Daemon {
             self.reload.file = newer;
             self.jobs.abandon(|job| *job == Job::LookUp);
         }
+        if self.node.quorum_disk.follow(&self.reload.file) {
+            self.configure_node();
+        }
         let waiting = match self.numbered(&self.reload.file) {
+            Ok(_) if self.node.quorum_disk.needs_restart_for(&self.reload.file) => {
+                vec![Waiting { what: "the quorum disk".to_owned(), needs: Needs::Restart }]
+            }
             Ok(known) => self.take_up_own(known),
             Err(unfit) => vec![Waiting { what: unfit.to_string(), needs: Needs::ClusterStop }],
         };
@@ -205,11 +211,16 @@ impl Daemon {
         if before.key_file != self.node.settings.key_file {
             self.reload_keys();
         }
-        let has_file = self.reload.options.text.is_none();
-        let config = node_config::config(&self.node.settings, self.node.id, has_file);
-        self.node.handle(Input::Config(config));
+        self.configure_node();
         self.groups.ids().iter().for_each(|group| self.tell_equipped(group));
         has_gone
+    }
+
+    fn configure_node(&mut self) {
+        let (node, has_file) = (&mut self.node, self.reload.options.text.is_none());
+        let config =
+            node_config::config(&node.settings, node.id, has_file, node.quorum_disk.path());
+        node.handle(Input::Config(config));
     }
 
     fn take_up_links(&mut self, before: &Settings) {

@@ -3,7 +3,7 @@
 
 use lifesign_core::config::Config;
 use lifesign_core::engine::Engine;
-use lifesign_core::node::{BootId, NodeSet};
+use lifesign_core::node::{BootId, NodeId, NodeSet};
 use lifesign_core::time::{Duration, Instant};
 use lifesign_node::Start;
 use lifesign_node::witness_keys::WitnessKeys;
@@ -25,6 +25,7 @@ use super::options::{Options, StartError, choose_node, failed, failed_call, load
 use super::outset::{Outset, recall};
 use super::overview::Elsewhere;
 use super::processes::{Processes, Sockets, clean_up, start_supervisor};
+use super::quorum_disk::QuorumDisk;
 use super::reachability::Reachability;
 use super::single_instance::SingleInstance;
 use super::texts::Texts;
@@ -123,7 +124,7 @@ fn prepare(
     (recorder, writer): (Recorder, Writer),
     options: &Options,
 ) -> Result<Daemon, StartError> {
-    let (me, keyring) = (outset.me, keys.cluster);
+    let (me, keyring, witness_keys) = (outset.me, keys.cluster, WitnessKeys::new(keys.witnesses));
     let processes = Processes::start(&settings, me, writer)?;
     let sockets = Sockets::open(&settings, me)?;
     let config = configure(&outset, sockets.addresses.enforcer())?;
@@ -133,7 +134,8 @@ fn prepare(
     drop((executor.supervisor, feeding));
     clean_up(&mut addresses, &mut gateway, &executor.logger)?;
     let mut jobs = Jobs::new(executor.daemon);
-    let own = node_config::config(&settings, me, options.text.is_none());
+    let quorum_disk = QuorumDisk::start([&file, &outset.in_force.file])?;
+    let own = node_config::config(&settings, me, options.text.is_none(), quorum_disk.path());
     notifier.iter_mut().for_each(|it| _ = it.extend(first_sweep::longest(&settings)));
     let swept =
         first_sweep::sweep((&settings, &own, me), disk.reserved, &mut jobs, &executor.logger);
@@ -146,27 +148,26 @@ fn prepare(
         .map_err(failed("prepare to ping"))?;
     let texts = Texts::new(&settings, &keyring);
     let companions = Companions::new((&settings, me), &keyring, (watchdog, notifier), now);
-    let witness_keys = WitnessKeys::new(keys.witnesses);
     let core = make_node(recorder, &settings, (own, start), || {
         let mut engine = Engine::new(config, keyring, boot, disk.reserved, now);
         disk.remind(&mut engine, now);
         outset.begin(&mut engine, now);
         engine
     });
-    let scheduling = enter_real_time(core.engine(), &executor.logger);
-    let journal = Journal::new(executor.logger, settings.name_of(me), settings.cluster.clone());
+    let node = run_node((settings, me), core, witness_keys, quorum_disk, executor.logger, now);
     let mut daemon = Daemon {
         jobs,
+        executor: executor.process,
         disk,
         agreement: Agreement::new(outset.in_force, outset.texts, agreed),
         texts,
         elsewhere: Elsewhere::default(),
         given: Given::default(),
-        groups: Groups::new(&settings, addresses, gateway, supervisor),
+        groups: Groups::new(&node.settings, addresses, gateway, supervisor),
         reachability,
-        operators: Operators::new(control, &settings),
+        operators: Operators::new(control, &node.settings),
         companions,
-        node: Node { journal, settings, id: me, core, witness_keys, started: now, now, scheduling },
+        node,
         wake_ups: WakeUps::new(signals).map_err(failed_call("wait for events"))?,
         reload: Reload::new(options.clone(), file),
         instance,
@@ -194,6 +195,20 @@ fn make_node(
     engine.set_settings(settings);
     engine.set_bound(settings.record);
     Box::new(lifesign_node::Node::new(engine, config, start))
+}
+
+/// Returns the node as the decision thread has it, which runs in real time from here on.
+fn run_node(
+    (settings, id): (Settings, NodeId),
+    core: Box<lifesign_node::Node<Recorded>>,
+    witness_keys: WitnessKeys,
+    quorum_disk: QuorumDisk,
+    logger: Logger,
+    now: Instant,
+) -> Node {
+    let scheduling = enter_real_time(core.engine(), &logger);
+    let journal = Journal::new(logger, settings.name_of(id), settings.cluster.clone());
+    Node { journal, settings, id, core, witness_keys, quorum_disk, started: now, now, scheduling }
 }
 
 /// Takes real-time priority, and locks the memory that is in use.
@@ -246,6 +261,9 @@ impl Daemon {
         self.wake_ups.watch(Source::Pings, &self.reachability.ip_side.pinger)?;
         if let Some(keeper) = self.companions.watchdog.keeper() {
             self.wake_ups.watch(Source::Watchdog, keeper)?;
+        }
+        if let Some(process) = self.node.quorum_disk.process() {
+            self.wake_ups.watch(Source::QuorumDisk, process)?;
         }
         for (link, at) in self.reachability.links.iter().zip(0..) {
             if let Some(descriptor) = link.descriptor() {

@@ -21,10 +21,11 @@ pub(super) fn longest_end(settings: &Settings) -> Duration {
     };
     let limits =
         services.map(|it| it.stop_limit + GRACE.times(4) + closing(it).unwrap_or_default());
-    limits
-        .fold(settings.timing.offer + longest_end_of_clients(settings) + ALL_ELSE, |sum, limit| {
-            sum + limit
-        })
+    // It votes on until the quorum disk supports the other server.
+    let timing = &settings.timing;
+    let ticket = settings.quorum_disk().map(|_| timing.longest_promise + timing.dead.times(2));
+    let rest = timing.offer + longest_end_of_clients(settings) + ALL_ELSE;
+    limits.chain(ticket).fold(rest, |sum, limit| sum + limit)
 }
 
 pub(super) fn longest_end_of_clients(settings: &Settings) -> Duration {

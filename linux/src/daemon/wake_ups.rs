@@ -25,6 +25,7 @@ pub(super) enum Source {
     Watchdog,
     Routing,
     Tunnels,
+    QuorumDisk,
     Link(u64),
 }
 
@@ -40,6 +41,7 @@ impl Source {
             Self::Watchdog => 6,
             Self::Routing => 7,
             Self::Tunnels => 8,
+            Self::QuorumDisk => 9,
             Self::Link(at) => 16 + at,
         }
     }

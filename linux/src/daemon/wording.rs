@@ -30,9 +30,7 @@ pub(super) fn update_alerts(node: &mut Node) {
 fn alert(alert: Kind, said: &str, node: &Node) -> Option<String> {
     let service = |group, at| service_name(group, at, &node.settings);
     Some(match alert {
-        Kind::ServiceFailed(group, at, action) => {
-            format!("{}: {action} {said}", service(group, at))
-        }
+        Kind::ServiceFailed(id, at, action) => format!("{}: {action} {said}", service(id, at)),
         Kind::ServiceUnanswered(group, at) => {
             format!("{}: systemd gives no answer: {said}", service(group, at))
         }
@@ -73,6 +71,7 @@ fn alert(alert: Kind, said: &str, node: &Node) -> Option<String> {
         | Kind::LineUntested(_)
         | Kind::LineBroken(_)
         | Kind::LinesUnsaved => fencing::alert(alert, said, node)?,
+        Kind::QuorumDisk(fault) => node.quorum_disk.sentence(fault, &node.settings),
         Kind::Killed(server) => format!("{}: {KILLED}", node.settings.name_of(server)),
         Kind::TokensUnsaved
         | Kind::RecordUnsaved

@@ -14,7 +14,9 @@ use super::members::Members;
 use super::mistake::{Mistakes, did_you_mean};
 use super::profile::{Preset, Profile};
 use super::table::{Misfit, Table};
-use super::{Group, Settings, client, members, network, notify, resources, value, watchdog};
+use super::{
+    Group, Settings, client, members, network, notify, quorum_disk, resources, value, watchdog,
+};
 use crate::net::address::lease::{Enforcer, EnforcerChoice};
 
 /// Reads the settings of a server.
@@ -69,6 +71,7 @@ fn read_top(mut top: Table<'_>, mistakes: &mut Mistakes) -> Option<Settings> {
     let mut networks = network::read(&mut top, &members, mistakes);
     let groups = resources::read(&mut top, &basis, &mut networks, mistakes);
     watchdog::check(watchdog.as_ref(), &groups, &members, mistakes);
+    quorum_disk::check(&members, &groups, timing.dead, mistakes);
     let longest = groups.iter().map(|group| group.promise).max().unwrap_or(timing.promise);
     let complete = timing.complete(longest, mistakes);
     let ping = read_ping(&mut top, &members, &groups, mistakes);

@@ -149,8 +149,8 @@ pub(super) fn read(top: &mut Table<'_>, members: &mut Members, mistakes: &mut Mi
     }
     let place = places.first().cloned().unwrap_or(0..0);
     for (id, name) in members.witness_ids() {
-        if name.is_empty() || members.links.is_empty() {
-            continue; // that has been noted
+        if name.is_empty() || members.links.is_empty() || members.disk.is_some() {
+            continue; // that has been noted, or the witness is a disk
         }
         if !members.links.iter().any(|link| link.reaches(id)) {
             let title = format!("no link reaches the witness {name:?}");

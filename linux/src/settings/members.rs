@@ -8,13 +8,15 @@ use toml::Spanned;
 
 use super::mistake::{Mistakes, did_you_mean};
 use super::table::Table;
-use super::{Link, Node, fence, link, value};
+use super::{Link, Node, fence, link, quorum_disk, value};
 
 /// Who takes part, and the ways between them.
 #[derive(Debug)]
 pub(super) struct Members {
     pub(super) nodes: Vec<Node>,
     pub(super) witnesses: Vec<String>,
+    /// The first witness that is a disk, with its path.
+    pub(super) disk: Option<(NodeId, Spanned<PathBuf>)>,
     pub(super) links: Vec<Link>,
     /// Every address of a member, with its place.
     pub(super) addresses: Vec<Spanned<IpAddr>>,
@@ -137,6 +139,7 @@ pub(super) fn read(top: &mut Table<'_>, mistakes: &mut Mistakes) -> Members {
     let mut members = Members {
         nodes: Vec::new(),
         witnesses: Vec::new(),
+        disk: None,
         links: Vec::new(),
         addresses: Vec::new(),
         devices: Vec::new(),
@@ -152,8 +155,12 @@ pub(super) fn read(top: &mut Table<'_>, mistakes: &mut Mistakes) -> Members {
     if members.nodes.is_empty() {
         mistakes.add(top.span(), "the file has no `[[node]]`").hint("add one for each server");
     }
-    for mut table in top.tables("witness", MAX_WITNESSES, mistakes) {
+    let witnesses = (0..).map_while(NodeId::witness);
+    for (mut table, id) in top.tables("witness", MAX_WITNESSES, mistakes).into_iter().zip(witnesses)
+    {
         members.witnesses.push(names.read(&mut table, mistakes));
+        let disk = quorum_disk::read(&mut table, mistakes).map(|path| (id, path));
+        members.disk = members.disk.or(disk);
         table.finish(mistakes);
     }
     link::read(top, &mut members, mistakes);

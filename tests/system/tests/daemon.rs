@@ -33,6 +33,7 @@ mod overview;
 mod place;
 mod promoted;
 mod proposals;
+mod quorum_disk;
 mod ready;
 mod recipes;
 mod record;

@@ -27,7 +27,7 @@ pub(in crate::cli) struct InitArgs {
     #[arg(long, value_name = "ADDRESS")]
     address: Option<String>,
     /// Who decides when the servers lose each other: the address of a quorum server, `dongle`,
-    /// `dongle=DEVICE` or `nobody`
+    /// `dongle=DEVICE`, `disk=DEVICE` or `nobody`
     #[arg(long, value_name = "WHO")]
     witness: Option<String>,
     /// Offer the settings and the key to the others over the network, without a question

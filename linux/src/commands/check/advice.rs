@@ -70,6 +70,7 @@ pub(super) fn warnings(settings: &Settings) -> Vec<String> {
     warnings.extend(watchdog::warnings(settings));
     warnings.extend(LineCheck::warnings(settings));
     warnings.extend(idle_pings(settings));
+    warnings.extend(missing_pings(settings));
     warnings.extend(networks(settings));
     warnings.extend(shared_adapters(settings));
     warnings.extend(settings.groups.iter().filter_map(uncompared));
@@ -283,9 +284,19 @@ fn absent_clients(settings: &Settings) -> impl Iterator<Item = String> {
 fn idle_pings(settings: &Settings) -> Option<String> {
     let mut addresses = settings.groups.iter().flat_map(|group| &group.addresses);
     let is_near = addresses.any(|address| settings.ping.iter().any(|ip| address.covers(*ip)));
-    let is_idle = !settings.ping.is_empty() && settings.links.len() < 2 && !is_near;
+    let has_other_way = settings.links.len() > 1 || settings.quorum_disk().is_some();
+    let is_idle = !settings.ping.is_empty() && !has_other_way && !is_near;
     let why = "there is one link, and no target is in the subnet of a service address";
     is_idle.then(|| format!("ping is not used, because {why}"))
+}
+
+/// Returns a warning if a server that clients cannot reach would keep its groups by the disk.
+fn missing_pings(settings: &Settings) -> Option<String> {
+    let has_addresses = settings.groups.iter().any(|group| !group.addresses.is_empty());
+    let is_blind = settings.quorum_disk().is_some() && settings.ping.is_empty() && has_addresses;
+    let why = "with a quorum disk and no ping, a server whose switch port has failed keeps its \
+               groups: name a router in `ping`";
+    is_blind.then(|| why.to_owned())
 }
 
 /// Returns what the network must do for heartbeats by multicast.
@@ -320,5 +331,11 @@ pub(super) fn assumptions(settings: &Settings) -> Vec<String> {
             ),
         ]
     });
-    said.chain(multicast(settings)).chain(watchdog::assumption(settings)).collect()
+    let disk = settings.quorum_disk().map(|disk| settings.name_of(disk)).map(|disk| {
+        format!(
+            "{disk} is one disk for both servers, without a cache in between, and no mirror that \
+             can split; it has no vote on changes of the settings, which need both servers"
+        )
+    });
+    said.chain(disk).chain(multicast(settings)).chain(watchdog::assumption(settings)).collect()
 }

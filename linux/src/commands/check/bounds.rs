@@ -63,8 +63,12 @@ impl Bounds {
         let back_off = heartbeat.times(u64::try_from(others).unwrap_or(u64::MAX));
         // If the clock of a voter is slow, its promise and the time after which it gives up the
         // silent holder last longer in true time.
-        let silence =
-            Lease { promise: group.promise.max(settings.timing.dead), ..*lease }.longest();
+        let longest = |promise| Lease { promise, ..*lease }.longest();
+        // With a quorum disk the promise comes after the silence, and the reads that notice the
+        // last pulse, its end and the ripe ticket each wait for a heartbeat.
+        let ticket = settings.quorum_disk().map(|_| longest(group.promise) + heartbeat.times(3));
+        let dead = settings.timing.dead;
+        let silence = longest(if ticket.is_some() { dead } else { group.promise.max(dead) });
         let mut terms = vec![
             ("silence", silence),
             ("back-off", back_off),
@@ -72,6 +76,7 @@ impl Bounds {
             ("round trip", settings.round_trip()),
             ("start", START),
         ];
+        terms.extend(ticket.map(|ticket| ("quorum disk", ticket)));
         // A reservation fences as one of the services.
         if group.disks().next().is_none() {
             terms.push(("fence", longest_fence(settings, group).unwrap_or_default()));
@@ -81,7 +86,7 @@ impl Bounds {
         Self {
             crash_ms: millis(crash),
             crash_terms: terms.iter().map(|(name, term)| (*name, millis(*term))).collect(),
-            daemon_killed_ms: millis(CLEANUP + claim),
+            daemon_killed_ms: millis(CLEANUP + claim + ticket.unwrap_or_default()),
             switchover_ms: millis(longest_switchover(heartbeat)),
             isolated_silent_ms: millis(
                 lease.authority().unwrap_or_default()

@@ -1,10 +1,13 @@
 //! The three questions, and what is sensible as an answer.
 
 use core::net::IpAddr;
+use std::path::PathBuf;
 
 use super::facts::{Facts, Network};
 use super::plan::{End, Witness, is_same_host};
 use super::surroundings::Surroundings;
+use crate::process::quorum_disk::device::Device;
+use crate::settings::quorum_disk::path_said;
 use crate::settings::value::{device_said, host_said, name_said, service_address_said};
 
 /// A question, and the option that answers it beforehand.
@@ -43,9 +46,10 @@ pub(super) const ADDRESS: Question = Question {
 pub(super) const WITNESS: Question = Question {
     option: "--witness",
     text: "Who decides when the servers lose each other",
-    help: "ADDRESS  a quorum server: a third machine that both reach, for which a small one does\n\
-           dongle   a Raspberry Pi Pico with a cable to each server, in place of that machine\n\
-           nobody   safe, but nobody takes over from a server that has crashed",
+    help: "ADDRESS      a quorum server: a third machine that both reach; a small one does\n\
+           dongle       a Raspberry Pi Pico with a cable to each server, in place of that\n\
+           disk=DEVICE  an empty disk of 1 MiB or more that both servers share\n\
+           nobody       safe, but nobody takes over from a server that has crashed",
 };
 
 /// The other server.
@@ -168,6 +172,15 @@ pub(super) fn witness(
         return Err(format!("{ip} is one of both servers: it takes a third machine"));
     }
     Ok(Witness::QuorumServer { name: name.unwrap_or_else(|| "quorum".to_owned()), ip: *ip })
+}
+
+/// Judges an answer to [`WITNESS`] if it names a quorum disk.
+pub(super) fn disk(answer: &str) -> Option<Result<PathBuf, String>> {
+    let (word, device) = answer.split_once('=').unwrap_or((answer, ""));
+    word.eq_ignore_ascii_case("disk").then(|| {
+        let path = path_said(device)?;
+        Device::open_unused(&path).map(|_| path.clone()).map_err(|why| format!("{device} {why}"))
+    })
 }
 
 /// Judges an answer to [`PEER_NAME`].

@@ -19,7 +19,9 @@ use super::{
     Administrator, Given, InitError, Places, Question, SETTINGS, WITNESS_SETTINGS, checked, dongle,
     expect_no_daemon, steps,
 };
+use crate::commands::quorum_disk;
 use crate::settings::key::KeyFile;
+use crate::settings::quorum_disk::path_in;
 use crate::settings::{LoadError, Settings};
 use crate::system::text::{self, list};
 
@@ -41,8 +43,8 @@ pub fn run(
     }
     expect_no_daemon(&file)?;
     expect_room(&[&file, &places.key_file], places.may_replace)?;
-    let plan = plan(given, places, (own, around), administrator)?;
-    let text = plan.text();
+    let (plan, disk) = plan(given, places, (own, around), administrator)?;
+    let text = plan.text_with(disk.as_deref());
     Settings::parse(&file.to_string_lossy(), &text)
         .map_err(|mistakes| InitError::Settings(LoadError::Wrong(mistakes)))?;
     let key = new_key()?;
@@ -79,13 +81,14 @@ pub fn run(
     conclude(&plan, &file, &servers, around, administrator)
 }
 
-/// Returns what the answers make, from the command line or the administrator.
+/// Returns what the answers make, from the command line or the administrator: a plan, and the
+/// quorum disk for which the released [`Witness`] has no variant.
 fn plan(
     given: &Given,
     places: &Places,
     (own, around): (&Facts, &dyn Surroundings),
     administrator: &mut dyn Administrator,
-) -> Result<Plan, InitError> {
+) -> Result<(Plan, Option<PathBuf>), InitError> {
     let name = node_name(&own.host)?;
     if own.networks.is_empty() {
         let why = "this server has no address on an Ethernet adapter that is up; see `ip address`";
@@ -115,16 +118,19 @@ fn plan(
     let service = ask(given.address.as_deref(), &ADDRESS, administrator, &judge)?;
     let judge = |answer: &str| match around.root().filter(|_| answer.eq_ignore_ascii_case("dongle"))
     {
-        Some(root) if dongle::is_pico_meant(root, own) => Ok(Err(root)),
-        _ => answers::witness(answer, own, &links, around).map(Ok),
+        Some(root) if dongle::is_pico_meant(root, own) => Ok((Err(root), None)),
+        _ => match answers::disk(answer) {
+            Some(disk) => Ok((Ok(Witness::Nobody), Some(disk?))),
+            None => Ok((Ok(answers::witness(answer, own, &links, around)?), None)),
+        },
     };
-    let witness = ask(given.witness.as_deref(), &WITNESS, administrator, &judge)?;
+    let (witness, disk) = ask(given.witness.as_deref(), &WITNESS, administrator, &judge)?;
     let witness = witness.or_else(|root| dongle::find_pico(root, administrator))?;
     let short =
         |name: &str| -> String { name.chars().take_while(|it| *it != '.').take(31).collect() };
     let cluster = format!("{}-{}", short(&name), short(&peer_name));
     let key_file = std::path::absolute(&places.key_file).map_err(|error| error.to_string())?;
-    Ok(Plan { cluster, key_file, names: [name, peer_name], links, witness, service })
+    Ok((Plan { cluster, key_file, names: [name, peer_name], links, witness, service }, disk))
 }
 
 /// Returns what `judge` makes of an answer: the one that was given, or else the first good one.
@@ -171,7 +177,21 @@ fn said(span: Duration) -> String {
     }
 }
 
-/// Gives a dongle its settings, says how lifesign is started on `servers`, and tests a reset line.
+/// Prepares the quorum disk of the settings, if they have one. Its label has the names of the
+/// servers, which the other one may correct when it joins.
+fn prepare_disk(file: &Path, administrator: &mut dyn Administrator) -> Result<(), InitError> {
+    let (settings, source) = Settings::load_with_source(file).map_err(InitError::Settings)?;
+    let Some(disk) = path_in(&source) else { return Ok(()) };
+    quorum_disk::prepare(&disk, &settings).map_err(|refusal| {
+        let why = refusal.sentence(&disk, &settings);
+        format!("{why}; then run `lifesign quorum-disk prepare {}`", file.display())
+    })?;
+    administrator.say(&format!("\nThe quorum disk {} is prepared.", disk.display()));
+    Ok(())
+}
+
+/// Prepares a quorum disk or gives a dongle its settings, says how lifesign is started on
+/// `servers`, and tests a reset line.
 fn conclude(
     plan: &Plan,
     file: &Path,
@@ -179,6 +199,7 @@ fn conclude(
     around: &dyn Surroundings,
     administrator: &mut dyn Administrator,
 ) -> Result<(), InitError> {
+    prepare_disk(file, administrator)?;
     let start = format!("\nNext, on {servers}:\n{}", steps::start(file, Role::Server));
     match &plan.witness {
         Witness::Dongle(devices) => {
@@ -261,7 +282,8 @@ impl Handover<'_> {
         let path = self.file.display();
         let text =
             fs::read_to_string(self.file).map_err(|error| format!("read {path}: {error}"))?;
-        if text != self.plan.text() || expect_no_daemon(self.file).is_err() {
+        let disk = path_in(&text);
+        if text != self.plan.text_with(disk.as_deref()) || expect_no_daemon(self.file).is_err() {
             return Ok(text);
         }
         let mut plan = self.plan.clone();
@@ -269,7 +291,7 @@ impl Handover<'_> {
             self.around.holder_of(ip, adapter).is_ok_and(|holder| holder.is_some())
         };
         let news = plan.learn(self.own, peer, &answers)?;
-        let new_text = plan.text();
+        let new_text = plan.text_with(disk.as_deref());
         if news.is_empty() {
             return Ok(text);
         }

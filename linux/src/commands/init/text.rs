@@ -13,6 +13,11 @@ impl Plan {
     /// Returns the settings of both servers.
     #[must_use]
     pub fn text(&self) -> String {
+        self.text_with(None)
+    }
+
+    /// Returns them with a quorum `disk` as the witness, if there is one in place of nobody.
+    pub(super) fn text_with(&self, disk: Option<&Path>) -> String {
         let mut text = Text::default();
         text.remark(
             "Made by `lifesign init`. Both servers have the same file. To change it while they run, \
@@ -21,21 +26,21 @@ impl Plan {
         text.key("version", "1");
         text.key("cluster", &quoted(&self.cluster));
         text.key("key_file", &quoted(&self.key_file.display().to_string()));
-        text.remark("\"fast\" takes over within tens of milliseconds, on a quiet network.");
+        if disk.is_none() {
+            text.remark("\"fast\" takes over within tens of milliseconds, on a quiet network.");
+        }
         text.key("profile", &quoted("standard"));
         match self.witness {
-            Witness::QuorumServer { .. } | Witness::Dongle(_) => {
-                text.key("quorum", &listed(&["majority", "witness"]));
-            }
-            Witness::Nobody => {
+            Witness::Nobody if disk.is_none() => {
                 text.remark(
                     "Nobody decides when the servers lose each other, so neither takes over from \
                      one that has crashed. A [[witness]] does.",
                 );
                 text.key("quorum", &listed(&["majority"]));
             }
+            _ => text.key("quorum", &listed(&["majority", "witness"])),
         }
-        if self.needs_ping() {
+        if self.needs_ping() || disk.is_some() {
             text.remark(
                 "Name a router of the clients' network, as in ping = [\"192.0.2.1\"]. Without it, \
                  a server cannot tell that its switch port has failed, and keeps the address.",
@@ -45,7 +50,7 @@ impl Plan {
             text.table("[[node]]");
             text.key("name", &quoted(name));
         }
-        self.write_witness(&mut text);
+        self.write_witness(disk, &mut text);
         self.write_links(&mut text);
         text.table("[[group]]");
         text.key("name", &quoted("www"));
@@ -83,7 +88,12 @@ impl Plan {
         }
     }
 
-    fn write_witness(&self, text: &mut Text) {
+    fn write_witness(&self, disk: Option<&Path>, text: &mut Text) {
+        if let Some(disk) = disk {
+            text.table("[[witness]]");
+            text.key("name", &quoted("disk"));
+            text.key("disk", &quoted(&disk.display().to_string()));
+        }
         match &self.witness {
             Witness::QuorumServer { name, .. } => {
                 text.table("[[witness]]");

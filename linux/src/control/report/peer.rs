@@ -86,3 +86,10 @@ pub struct PeerLinkReport {
     /// How late its frames were.
     pub lateness: Lateness,
 }
+
+impl PeerReport {
+    /// Returns whether it is a quorum disk, which is the only member on no link.
+    pub(crate) fn is_disk(&self) -> bool {
+        self.kind == PeerKind::Witness && self.links.is_empty()
+    }
+}

@@ -36,9 +36,12 @@ impl View<'_> {
     }
 
     fn why_not(&self, group: GroupId, node: NodeId, wants: bool) -> String {
+        let is_disk = self.settings.quorum_disk() == Some(node);
         let Some(session) = self.engine.member().peers.session(node) else {
             return if node == self.me() {
                 "this node does not claim the group".to_owned()
+            } else if is_disk {
+                "the disk cannot be used here: `lifesign status` says why".to_owned()
             } else {
                 match self.around.unheard(node) {
                     None => "no heartbeats arrive from it".to_owned(),
@@ -49,7 +52,10 @@ impl View<'_> {
         if !wants {
             return "this node does not claim the group".to_owned();
         }
-        if session.body.flags.has(Flags::BOOTING) {
+        let to = session.body.voter_status(group).and_then(|word| word.to);
+        if is_disk && to.is_none() {
+            return "the disk votes one promise after this node has written its ticket".to_owned();
+        } else if session.body.flags.has(Flags::BOOTING) && !is_disk {
             return "it has just started and makes no promises yet".to_owned();
         }
         let told = self.engine.member().peers.settings(node).map(|(_, told)| told.progress);
@@ -69,7 +75,7 @@ impl View<'_> {
         if node.is_witness() && !session.body.favours.contains(self.me()) {
             return "it favours the other half of the cluster".to_owned();
         }
-        match session.body.voter_status(group).and_then(|word| word.to) {
+        match to {
             Some(to) if to != self.me() => {
                 format!("it has promised the group to {}", self.settings.name_of(to))
             }

@@ -7,7 +7,6 @@ use lifesign_core::node::NodeId;
 use lifesign_core::time::Instant;
 use lifesign_node::input::Input;
 use lifesign_node::watchdog;
-use nix::unistd::Pid;
 
 use crate::control::report::{WatchdogReport, WatchdogResetReport};
 use crate::daemon::alert::Alert;
@@ -33,8 +32,6 @@ pub(in crate::daemon) struct Watchdog {
 struct Device {
     /// The way to the feeder, while there is one.
     keeper: Option<Keeper>,
-    /// The feeder's process.
-    process: Pid,
     state: State,
     /// Whether it is to be armed.
     is_needed: bool,
@@ -106,18 +103,11 @@ impl Device {
 }
 
 impl Watchdog {
-    /// Returns the watchdog whose feeder, a `process` of its own, has just parted.
-    pub(in crate::daemon) fn new(keeper: Keeper, process: Pid, plan: &Plan) -> Self {
+    /// Returns the watchdog whose feeder has just parted.
+    pub(in crate::daemon) fn new(keeper: Keeper, plan: &Plan) -> Self {
         let last = Note::load(&plan.note);
         let keeper = Some(keeper);
-        Self {
-            device: Some(Device { keeper, process, state: State::Opening, is_needed: false, last }),
-        }
-    }
-
-    /// Returns the feeder's process.
-    pub(in crate::daemon) fn process(&self) -> Option<Pid> {
-        self.device.as_ref().map(|device| device.process)
+        Self { device: Some(Device { keeper, state: State::Opening, is_needed: false, last }) }
     }
 
     /// Returns the way to the feeder, which is readable when there is news.

@@ -31,10 +31,12 @@ impl PeerAlerts {
         self.losses.push((now, peer));
         if self.losses.iter().filter(|(_, other)| *other == peer).count() >= MANY_LOSSES {
             let name = node.settings.name_of(peer);
-            node.alert_event(Alert::Flapping(peer), format!(
-                "{name} comes and goes: its links lose frames, or its heartbeat is slower than this \
-                 cluster's"
-            ));
+            let why = if node.settings.quorum_disk() == Some(peer) {
+                "the quorum disk is slow or fails at times; check the storage and the paths to it"
+            } else {
+                "its links lose frames, or its heartbeat is slower than this cluster's"
+            };
+            node.alert_event(Alert::Flapping(peer), format!("{name} comes and goes: {why}"));
         }
     }
 

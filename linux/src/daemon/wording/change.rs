@@ -35,6 +35,10 @@ pub(in crate::daemon) fn obstacle(obstacle: ChangeObstacle, settings: &Settings)
              longest_promise there",
             name(voter)
         ),
+        ChangeObstacle::NoQuorum(missing) if settings.quorum_disk().is_some() => format!(
+            "a quorum disk has no vote on the settings: start {}, or see `lifesign recover`",
+            names(missing.intersection(settings.quorum.nodes()), settings)
+        ),
         ChangeObstacle::NoQuorum(missing) => format!(
             "there is no quorum without {}: start them, or see `lifesign recover`",
             names(missing, settings)

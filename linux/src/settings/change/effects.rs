@@ -46,8 +46,9 @@ pub fn effects(in_force: &Settings, next: &Settings) -> Vec<String> {
     }
     let ended = in_force.groups().filter(|(_, own)| next.group(&own.name).is_none());
     effects.extend(ended.map(|(_, own)| format!("{} ends", own.name)));
+    let place = if next.quorum_disk().is_some() { "a disk" } else { "another machine" };
     let moved = replaced_witnesses(in_force, next).iter().map(|it| next.name_of(it));
-    effects.extend(moved.map(|name| format!("{name} moves to another machine")));
+    effects.extend(moved.map(|name| format!("{name} moves to {place}")));
     effects.extend(service_effects(in_force, next));
     effects
 }

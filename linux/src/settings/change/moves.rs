@@ -17,6 +17,7 @@ pub(crate) fn replaced_witnesses(in_force: &Settings, next: &Settings) -> NodeSe
     let has_moved = |witness: &NodeId| {
         let mut links = next.links.iter().filter(|link| link.reaches(*witness));
         links.any(|new| !in_force.links.iter().any(|old| is_same(*witness, old, new)))
+            || (next.quorum_disk() == Some(*witness) && in_force.quorum_disk().is_none())
     };
     in_force.quorum.witness_ids().iter().filter(has_moved).collect()
 }

@@ -4,6 +4,7 @@ use std::collections::VecDeque;
 
 use super::super::plan::tests::server;
 use super::*;
+use crate::process::quorum_disk::device::tests::Image;
 use crate::settings::tests::Folder;
 use crate::system::persist::with_ending;
 
@@ -150,4 +151,17 @@ fn whatever_is_missing_or_wrong_is_one_line_and_nothing_is_written() {
     let silent = begin(&Given::default(), &places, &alpha(), &mut Scripted::with(&["beta"]));
     assert_eq!(silent.unwrap_err(), "no answer; nothing was written");
     assert_eq!(fs::read_dir(&folder.path).unwrap().count(), 0);
+}
+
+#[test]
+fn a_quorum_disk_is_an_answer_and_is_prepared() {
+    let (folder, image) = (Folder::new("init-disk"), Image::new("init", 1 << 20));
+    let (places, answer) = (places(&folder), format!("disk={}", image.0.display()));
+    let mut by = Scripted::with(&["beta", "10.77.0.100", "disk", "disk=/dev/null", answer.leak()]);
+    begin(&Given::default(), &places, &alpha(), &mut by).unwrap();
+    let said = by.said.join("\n");
+    assert!(said.contains("/dev/disk/by-id/") && said.contains("/dev/null is no disk"), "{said}");
+    let (settings, source) = Settings::load_with_source(places.file.as_ref().unwrap()).unwrap();
+    assert_eq!(path_in(&source).as_ref(), Some(&image.0));
+    assert_eq!(quorum_disk::prepare(&image.0, &settings), Ok(quorum_disk::Prepared::Before));
 }

@@ -105,11 +105,12 @@ impl Survey<'_> {
         self.scope(Subject::Node, links, self.probes(None)).filter(|_| !links.is_empty())
     }
 
-    /// Returns a scope if its silence means something. That takes another link, on which a peer
-    /// can still be alive, and a third party: two servers that only lose each other cannot know
-    /// whose side is down.
+    /// Returns a scope if its silence means something. That takes another link or a quorum disk,
+    /// on which a peer can still be alive, and a third party: two servers that only lose each other
+    /// cannot know whose side is down.
     fn scope(&self, subject: Subject, links: LinkSet, probes: Vec<Probe>) -> Option<Scope> {
-        let has_other_link = !self.links_where(|id, _| !links.contains(id)).is_empty();
+        let has_other_link = !self.links_where(|id, _| !links.contains(id)).is_empty()
+            || self.settings.quorum_disk().is_some();
         let is_reached = |member: &NodeId| {
             let mut own = self.settings.links().filter(|(id, _)| links.contains(*id));
             *member != self.me && own.any(|(_, link)| link.reaches(*member))
