@@ -34,6 +34,8 @@ const SHELL_TESTS: &[&str] = &[
     "daemon::",
     "process::executor::",
     "settings::",
+    "process::quorum_disk::",
+    "commands::quorum_disk::",
     "process::supervisor::",
     "process::watchdog::",
     "control::relay::",

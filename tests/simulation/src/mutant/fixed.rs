@@ -159,6 +159,11 @@ pub const SET: &[Kill] = &[
         Layer::Scenarios,
         "data::a_witness_that_has_lost_its_disk_vouches_for_nobody",
     ),
+    kill(
+        "ticket-not-compared",
+        Layer::Scenarios,
+        "quorum_disk::the_disk_never_supports_both_however_late_requests_and_answers_are",
+    ),
     kill("freshness-unchecked", Layer::Scenarios, "rules::frames_that_were_held_back_are_not_life"),
     kill(
         "half-is-have",

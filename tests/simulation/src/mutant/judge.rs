@@ -85,9 +85,16 @@ impl Layer {
     const fn tests(self) -> &'static [&'static str] {
         match self {
             Self::Units | Self::Node | Self::Firmware | Self::Dongle => &[],
-            Self::Scenarios => {
-                &["scenarios::", "rules::", "wires::", "places::", "changes::", "data::", "disks::"]
-            }
+            Self::Scenarios => &[
+                "scenarios::",
+                "rules::",
+                "wires::",
+                "places::",
+                "changes::",
+                "data::",
+                "disks::",
+                "quorum_disk::",
+            ],
             Self::Swarm => &["simulation::"],
             Self::Exhaustive => &["exhaustive::"],
             Self::Shell => super::SHELL_TESTS,

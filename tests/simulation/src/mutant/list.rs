@@ -15,6 +15,7 @@ mod network;
 mod node;
 mod own;
 mod place;
+mod quorum_disk;
 mod replica;
 mod service;
 mod trust;
@@ -33,7 +34,7 @@ pub fn all() -> impl Iterator<Item = &'static Mutant> {
 }
 
 /// The mutants of each kind of rule.
-pub(super) const KINDS: [&[Mutant]; 21] = [
+pub(super) const KINDS: [&[Mutant]; 22] = [
     frame::MUTANTS,
     voter::MUTANTS,
     authority::MUTANTS,
@@ -42,6 +43,7 @@ pub(super) const KINDS: [&[Mutant]; 21] = [
     dongle::MUTANTS,
     fence::MUTANTS,
     disk::MUTANTS,
+    quorum_disk::MUTANTS,
     service::MUTANTS,
     watchdog::MUTANTS,
     connection::MUTANTS,
