@@ -20,7 +20,7 @@ pub use self::delays::Delays;
 use super::operate;
 use crate::control::client::ask;
 use crate::control::protocol::{Command, Request};
-use crate::control::report::{PeerKind, Report, TimingReport};
+use crate::control::report::{PeerKind, PeerReport, Report, TimingReport};
 use crate::settings::profile::Profile;
 use crate::system::text::span;
 
@@ -42,6 +42,8 @@ pub struct Observation {
     peers: Vec<Vec<Delays>>,
     /// The timing in force, if a daemon runs.
     timing: Option<TimingReport>,
+    /// Whether the witness is a disk, which the faster timings do not suit.
+    has_quorum_disk: bool,
 }
 
 /// The three spans that decide how fast groups move.
@@ -171,7 +173,8 @@ impl Observation {
             links.filter(|delays| delays.observed_ms() > 0).collect::<Vec<_>>()
         });
         let peers = peers.filter(|links| !links.is_empty()).collect();
-        Self { source: Source::Daemon, peers, timing: Some(report.timing) }
+        let has_quorum_disk = report.peers.iter().any(PeerReport::is_disk);
+        Self { source: Source::Daemon, peers, timing: Some(report.timing), has_quorum_disk }
     }
 
     /// Measures for `lasting` how late this machine is by itself.
@@ -180,7 +183,8 @@ impl Observation {
     /// What the kernel refused for the thread.
     pub fn of_machine(lasting: Duration) -> std::io::Result<Self> {
         let delays = timer::measure(lasting)?;
-        Ok(Self { source: Source::Machine, peers: vec![vec![delays]], timing: None })
+        let peers = vec![vec![delays]];
+        Ok(Self { source: Source::Machine, peers, timing: None, has_quorum_disk: false })
     }
 
     /// Returns for how long was observed whoever was observed longest.
@@ -242,7 +246,7 @@ impl Observation {
         let is_long = observed_ms >= DAY_MS;
         let standard_ms = Profile::Standard.dead().as_millis();
         let now_ms = self.timing.map_or(standard_ms, |timing| timing.dead_ms);
-        let least_ms = if is_long { 0 } else { now_ms.min(standard_ms) };
+        let least_ms = if is_long && !self.has_quorum_disk { 0 } else { now_ms.min(standard_ms) };
         let mut candidates = Timing::ALL.into_iter().filter(|timing| timing.dead_ms >= least_ms);
         let calm = candidates.find(|timing| self.allows(*timing));
         let recommended = calm.unwrap_or_else(|| Timing::of(Profile::Slow));

@@ -47,6 +47,18 @@ fn a_peer_is_lost_on_its_best_link_and_a_witness_does_not_count() {
 }
 
 #[test]
+fn nothing_is_recommended_that_a_quorum_disk_would_refuse() {
+    let mut report = good();
+    report.timing = TimingReport { heartbeat_ms: 50, dead_ms: 300, settle_ms: 1000 };
+    report.peers[0].links[0].lateness.buckets = buckets(DAY_OF_FRAMES, [0; 6]);
+    let recommended =
+        |report: &Report| Observation::of_report(report).advise().unwrap().recommended;
+    assert_eq!(recommended(&report), Timing::of(Profile::Fast));
+    report.peers[1].links.clear();
+    assert_eq!(recommended(&report), Timing::of(Profile::Standard));
+}
+
+#[test]
 fn a_short_delay_that_a_slow_heartbeat_shows_counts_for_those_that_it_misses() {
     let slow = Delays::of_frames(&buckets(864_000, [0, 0, 0, 3, 0, 0]), 100_000, 86_400_000_000);
     assert!((slow.per_day(5_000, 17_000) - 60.0).abs() < 0.01, "twenty for each");
