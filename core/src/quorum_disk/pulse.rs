@@ -2,7 +2,8 @@
 //!
 //! Servers that hear each other leave a ticket to the holder. If they have lost each other and both
 //! pulses go on, each keeps what it holds unless only the other can serve it, and a free group goes
-//! to the first server of the label. A server whose pulse has stopped loses all tickets.
+//! to the first server of the label. A server whose pulse has stopped loses all tickets. A machine
+//! that was suspended still takes itself for the holder, and yields to one that the disk supports.
 
 use serde::{Deserialize, Serialize};
 
@@ -42,8 +43,13 @@ impl State {
         Self { record, wanted, held: server.held(), fit, supported }
     }
 
-    const fn rank(&self, group: GroupId) -> [bool; 3] {
-        [self.wanted.contains(group), self.fit.contains(group), self.held.contains(group)]
+    const fn rank(&self, group: GroupId) -> [bool; 4] {
+        let is_held = self.held.contains(group);
+        [self.wanted.contains(group), self.fit.contains(group), is_held, self.is_backed(group)]
+    }
+
+    const fn is_backed(&self, group: GroupId) -> bool {
+        self.held.contains(group) && self.supported.contains(group)
     }
 }
 
@@ -123,7 +129,8 @@ impl Watch {
     ) -> bool {
         let is_wanted = own.wanted.contains(group);
         if let Some(peer) = server.peer() {
-            return own.held.contains(group) || (is_wanted && peer.body.want(group).is_none());
+            let is_own = own.held.contains(group) || (is_wanted && peer.body.want(group).is_none());
+            return is_own && !self.living(server).is_some_and(|it| it.state.is_backed(group));
         }
         let comes_first = |theirs: Pulse| {
             (own.rank(group), place == Place::First) > (theirs.state.rank(group), false)

@@ -133,6 +133,28 @@ fn in_a_split_each_keeps_its_group_unless_only_the_other_can_serve_it() {
 }
 
 #[test]
+fn a_machine_that_was_suspended_leaves_the_ticket_to_the_new_holder() {
+    for (old, is_split) in [(0, false), (0, true), (1, false), (1, true)] {
+        for moment in 0..6 {
+            let world = &mut running(LONGER_PROMISES, Guard::Address);
+            world.part(if is_split { 0b01 } else { 0 });
+            live(world, 50 + moment);
+            world.hosts[old].suspend(world.now + 200);
+            world.disks.sent.clear();
+            for millis in 0..400 {
+                // Its clock has stood still, so both hold the group for a moment.
+                let verdict = world.pass(1);
+                assert!(millis < 300 || verdict.is_ok(), "{verdict:?}");
+                let is_served = world.answering(old).contains(&(1 - old));
+                assert!(millis < 150 || is_served, "{}", world.told());
+            }
+            let is_ticket = |block| (TICKET..TICKET + 2).contains(&block);
+            assert!(!world.disks.sent.iter().any(|it| it.0 == old && is_ticket(it.1)));
+        }
+    }
+}
+
+#[test]
 fn servers_that_start_in_a_split_leave_free_groups_to_one() {
     for head_start in [0, 3, 15] {
         let world = &mut pair();
