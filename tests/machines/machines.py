@@ -195,12 +195,17 @@ def put(servers, text):
         server.write(path, text)
 
 
+def read_code(server):
+    """Returns the code that a running `init --offer` shows."""
+    return "".join(re.findall(r"\d", server.read_until("The code is ")))
+
+
 def form_cluster(servers):
     """Starts lifesign with the settings of `init`, and the host as quorum server."""
     alpha, beta = servers
     alpha.start("lifesign init --peer beta=10.77.0.2 --address 10.77.0.100 --witness 10.77.0.9 "
                 "--offer")
-    code = "".join(re.findall(r"\d", alpha.read_until("The code is ")))
+    code = read_code(alpha)
     beta.run(f"lifesign init --join 10.77.0.1 --code {code}")
     run("env", PROGRAM, "init", "--join", "10.77.0.1", "--code", code,
         "--key-file", WORK / "key", WORK / "witness.toml")

@@ -45,8 +45,9 @@ def boot(server):
 
 
 @contextlib.contextmanager
-def cluster(image, *disabled):
-    """Returns the array and two running servers that have its disks. Some units are `disabled`."""
+def cluster(image, *disabled, form=machines.form_cluster):
+    """Returns the array and two servers that have its disks, once `form` has started lifesign on
+    them. Some units are `disabled`."""
     host.make_installed_disk(image, ["iscsid.socket", "open-iscsi", "multipathd", *disabled])
     array = machines.Machine(image, "array", 3)
     with machines.pair(image, machines.own_disk) as servers:
@@ -54,5 +55,5 @@ def cluster(image, *disabled):
         array.write("/root/target", TARGET)
         array.run("bash /root/target")
         log_in(servers)
-        machines.form_cluster(servers)
+        form(servers)
         yield array, servers
