@@ -29,6 +29,8 @@ pub(crate) struct Route {
     pub(crate) is_onlink: bool,
     pub(crate) scope: Option<Scope>,
     pub(crate) mtu: Option<u32>,
+    /// Whether it goes before a route of the host with the same key, as with `ip route prepend`.
+    pub(crate) is_prepended: bool,
 }
 
 /// A policy rule. Both prefixes are of one family; one of length zero matches everything.
@@ -234,7 +236,8 @@ impl fmt::Display for Route {
         pair(formatter, "table", Some(&self.table).filter(|table| **table != Table::MAIN))?;
         pair(formatter, "scope", self.scope)?;
         pair(formatter, "mtu", self.mtu)?;
-        formatter.write_str(if self.is_onlink { " onlink" } else { "" })
+        formatter.write_str(if self.is_onlink { " onlink" } else { "" })?;
+        formatter.write_str(if self.is_prepended { " prepend" } else { "" })
     }
 }
 

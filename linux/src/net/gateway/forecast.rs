@@ -29,7 +29,7 @@ pub(crate) fn forecast(
     let connected: Vec<Prefix> = direct.chain(subnets).collect();
     let fault = |entry: &&Entry| {
         let route = entry.route()?;
-        if hosts.iter().any(|it| it.key == route.key()) {
+        if !route.is_prepended && hosts.iter().any(|it| it.key == route.key()) {
             return Some(Fault::new(entry, Cause::Collision));
         }
         let gateway = route.via.filter(|_| !route.is_onlink)?;

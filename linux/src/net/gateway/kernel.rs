@@ -42,8 +42,11 @@ impl Kernel {
     /// No table is listed for that, as it may have a million routes.
     pub(super) fn ensure(&mut self, entry: &Entry, index: Option<u32>) -> Result<Found, Fault> {
         let exclusive = libc::NLM_F_CREATE | libc::NLM_F_EXCL;
-        match self.add(entry, index, exclusive) {
+        let is_prepended = entry.route().is_some_and(|route| route.is_prepended);
+        match self.add(entry, index, if is_prepended { libc::NLM_F_CREATE } else { exclusive }) {
             Ok(()) => return Ok(Found::Missing),
+            // Without NLM_F_EXCL only the very same route exists already.
+            Err(error) if error.is(Errno::EEXIST) && is_prepended => return Ok(Found::Present),
             Err(error) if error.is(Errno::EEXIST) => {}
             Err(error) => return Err(Fault::refused(entry, error)),
         }

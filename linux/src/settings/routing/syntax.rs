@@ -54,6 +54,7 @@ pub(super) fn route(text: &str, names: &TableNames) -> Result<Route, Misfit> {
     let mut words = Words::new(text);
     let (mut to, mut reject, mut via, mut dev, mut src) = (None, None, None, None, None);
     let (mut metric, mut table, mut onlink, mut scope, mut mtu) = (None, None, None, None, None);
+    let mut prepend = None;
     while let Some(keyword) = words.next_keyword() {
         match keyword {
             "to" => words.value(&mut to, prefix)?,
@@ -65,6 +66,7 @@ pub(super) fn route(text: &str, names: &TableNames) -> Result<Route, Misfit> {
             "scope" => words.value(&mut scope, scope_of)?,
             "mtu" => words.value(&mut mtu, mtu_of)?,
             "onlink" => words.set(&mut onlink, ())?,
+            "prepend" => words.set(&mut prepend, ())?,
             "unicast" => {}
             _ => match reject_of(keyword) {
                 Some(kind) => words.set(&mut reject, kind)?,
@@ -87,6 +89,7 @@ pub(super) fn route(text: &str, names: &TableNames) -> Result<Route, Misfit> {
         is_onlink: onlink.is_some(),
         scope,
         mtu,
+        is_prepended: prepend.is_some(),
     };
     contradiction(&route).map_or(Ok(route), Err)
 }
@@ -147,7 +150,7 @@ pub(super) fn rule(text: &str, position: usize, names: &TableNames) -> Result<Ru
 }
 
 const ROUTE_WORDS: &str = "a route has a destination, and via, dev, src, metric, table, scope, \
-                           mtu, onlink, blackhole, unreachable or prohibit";
+                           mtu, onlink, prepend, blackhole, unreachable or prohibit";
 const RULE_WORDS: &str = "a rule has from, to, iif, oif, fwmark, priority, and table, blackhole, \
                           unreachable or prohibit";
 
