@@ -68,14 +68,14 @@ fn read_top(mut top: Table<'_>, mistakes: &mut Mistakes) -> Option<Settings> {
         timing: &timing,
         watchdog: watchdog.as_ref(),
     };
-    let mut networks = network::read(&mut top, &members, mistakes);
-    let groups = resources::read(&mut top, &basis, &mut networks, mistakes);
+    let (mut networks, mut actions) = (network::read(&mut top, &members, mistakes), Vec::new());
+    let groups = resources::read(&mut top, &basis, (&mut networks, &mut actions), mistakes);
     watchdog::check(watchdog.as_ref(), &groups, &members, mistakes);
     quorum_disk::check(&members, &groups, timing.dead, mistakes);
     let longest = groups.iter().map(|group| group.promise).max().unwrap_or(timing.promise);
     let complete = timing.complete(longest, mistakes);
     let ping = read_ping(&mut top, &members, &groups, mistakes);
-    let notify = notify::read(&mut top, mistakes);
+    let notify = [notify::read(&mut top, mistakes), actions].concat();
     let clients = client::read(&mut top, &members, mistakes);
     top.finish(mistakes);
     Some(Settings {

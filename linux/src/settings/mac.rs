@@ -29,8 +29,8 @@ impl RawMac {
         let address = table.parsed("mac", mistakes, address_of);
         let on = table.parsed("mac_on", mistakes, |text| match text {
             "macvlan" => Ok(MacOn::Macvlan),
-            "adapter" => Ok(MacOn::Adapter),
-            _ => Err(unknown_word("mac_on", text, &["macvlan", "adapter"])),
+            "interface" | "adapter" => Ok(MacOn::Adapter),
+            _ => Err(unknown_word("mac_on", text, &["macvlan", "interface"])),
         });
         if let Some(on) = on.as_ref().filter(|_| !has_mac) {
             mistakes

@@ -237,7 +237,7 @@ pub(super) fn seat(
             let at = if named.is_some() { at } else { near() };
             seated.push(at);
             let network = at.and_then(|at| networks.get_mut(at));
-            let stays = table.peek("mac_on") == Some("adapter");
+            let stays = matches!(table.peek("mac_on"), Some("interface" | "adapter"));
             if stays && network.as_ref().is_some_and(|it| it.links.len() > 1) {
                 mistakes
                     .add(table.span(), "the MAC address of this group stays on one adapter")

@@ -32,6 +32,22 @@ impl Misfit {
     }
 }
 
+/// Keys with two names: the one by which the code asks, and the one that the manual uses.
+const ALIASES: [(&str, &str); 7] = [
+    ("adapter", "interface"),
+    ("limit", "timeout"),
+    ("start_limit", "start_timeout"),
+    ("stop_limit", "stop_timeout"),
+    ("monitor_limit", "monitor_timeout"),
+    ("follow_limit", "follow_timeout"),
+    ("reset_limit", "reset_timeout"),
+];
+
+/// Returns the name of `key` that the manual uses.
+pub(super) fn usual_name(key: &str) -> &str {
+    ALIASES.iter().find(|(old, _)| *old == key).map_or(key, |(_, usual)| usual)
+}
+
 /// A table being read.
 #[derive(Debug)]
 pub(super) struct Table<'t> {
@@ -57,9 +73,14 @@ impl<'t> Table<'t> {
         self.span.clone()
     }
 
+    /// Returns the name under which the table has `key`, or the usual one if it has none.
+    pub(super) fn spelling<'k>(&self, key: &'k str) -> &'k str {
+        if self.entries.contains_key(key) { key } else { usual_name(key) }
+    }
+
     /// Returns whether `key` is there.
     pub(super) fn has(&self, key: &str) -> bool {
-        self.entries.contains_key(key)
+        self.entries.contains_key(self.spelling(key))
     }
 
     /// Returns the text of `key`, which is read elsewhere as well, if it is there and a text.
@@ -76,6 +97,7 @@ impl<'t> Table<'t> {
         hint: &str,
         mistakes: &mut Mistakes,
     ) {
+        let key = self.spelling(key);
         if let Some((place, _)) = self.entries.iter().find(|(other, _)| other.get_ref() == key) {
             self.refused.push(key);
             mistakes
@@ -90,7 +112,7 @@ impl<'t> Table<'t> {
         if !self.known.contains(&key) {
             self.known.push(key);
         }
-        self.entries.get(key)
+        self.entries.get(self.spelling(key))
     }
 
     /// Returns the text of `key`, if it is there and a text.
@@ -100,7 +122,7 @@ impl<'t> Table<'t> {
         mistakes: &mut Mistakes,
     ) -> Option<Spanned<&'t str>> {
         let value = self.value(key)?;
-        text_of(value, key, mistakes)
+        text_of(value, self.spelling(key), mistakes)
     }
 
     /// Returns what `parse` makes of the text of `key`, if it is there and right.
@@ -111,7 +133,24 @@ impl<'t> Table<'t> {
         parse: impl Fn(&str) -> Result<T, Misfit>,
     ) -> Option<Spanned<T>> {
         let text = self.text(key, mistakes)?;
-        parsed_of(&text, key, mistakes, parse)
+        parsed_of(&text, self.spelling(key), mistakes, parse)
+    }
+
+    /// Like [`parsed`](Self::parsed), and a whole number or a boolean counts as its text.
+    pub(super) fn parsed_plain<T>(
+        &mut self,
+        key: &'static str,
+        mistakes: &mut Mistakes,
+        parse: impl Fn(&str) -> Result<T, Misfit>,
+    ) -> Option<Spanned<T>> {
+        let value = self.value(key)?;
+        let text = match value.get_ref() {
+            DeValue::Integer(number) if number.radix() == 10 => number.as_str(),
+            DeValue::Boolean(true) => "true",
+            DeValue::Boolean(false) => "false",
+            _ => return self.parsed(key, mistakes, parse),
+        };
+        parsed_of(&Spanned::new(value.span(), text), key, mistakes, parse)
     }
 
     /// Like [`parsed`](Self::parsed), and the key must be there; `example` shows what could stand
@@ -123,7 +162,7 @@ impl<'t> Table<'t> {
         mistakes: &mut Mistakes,
         parse: impl Fn(&str) -> Result<T, Misfit>,
     ) -> Option<Spanned<T>> {
-        if !self.entries.contains_key(key) {
+        if !self.has(key) {
             self.known.push(key);
             self.missing(key, example, mistakes);
             return None;
@@ -202,7 +241,7 @@ impl<'t> Table<'t> {
     pub(super) fn table(&mut self, key: &'static str, mistakes: &mut Mistakes) -> Option<Self> {
         let value = self.value(key)?;
         if let DeValue::Table(entries) = value.get_ref() {
-            Some(Self::new(entries, value.span(), format!("`{key}`")))
+            Some(Self::new(entries, value.span(), format!("`{}`", self.spelling(key))))
         } else {
             wrong_kind(value, key, "a table", mistakes);
             None
@@ -246,6 +285,14 @@ impl<'t> Table<'t> {
         mistakes: &mut Mistakes,
     ) -> Vec<(Spanned<&'t str>, Spanned<&'t str>)> {
         let text = |(key, value): (Spanned<&'t str>, &'t Spanned<DeValue<'t>>)| {
+            if let DeValue::Table(rest) = value.get_ref()
+                && let Some(name) = dotted_name(key.get_ref(), rest)
+            {
+                mistakes
+                    .add(key.span(), format!("`{name}` is read as tables within each other"))
+                    .hint(format!("put a name with dots in quotes: \"{name}\" = .."));
+                return None;
+            }
             let text = text_of(value, key.get_ref(), mistakes)?;
             Some((key, text))
         };
@@ -266,6 +313,7 @@ impl<'t> Table<'t> {
 
     /// Notes that `key` is not there and must be.
     pub(super) fn missing(&self, key: &str, example: &str, mistakes: &mut Mistakes) {
+        let key = usual_name(key);
         mistakes
             .add(self.span(), format!("{} has no `{key}`", self.what))
             .hint(format!("add `{key} = {example}`"));
@@ -273,18 +321,37 @@ impl<'t> Table<'t> {
 
     /// Ends the reading: keys that nobody asked for are mistakes.
     pub(super) fn finish(self, mistakes: &mut Mistakes) {
+        let usual: Vec<&str> = self.known.iter().map(|key| usual_name(key)).collect();
         for (key, _) in self.entries.iter() {
             let name: &str = key.get_ref();
-            if !self.known.contains(&name) && !self.refused.contains(&name) {
+            let other = usual_name(name);
+            if other != name && self.known.contains(&name) && self.entries.contains_key(other) {
+                mistakes
+                    .add(key.span(), format!("`{name}` and `{other}` are the same key"))
+                    .hint("remove one of them");
+            } else if ![&self.known, &usual, &self.refused].iter().any(|it| it.contains(&name)) {
                 // In a file of another kind every key is unknown, and nothing was meant.
                 let is_ours = mistakes.list().len() < 100;
-                let hint =
-                    is_ours.then(|| did_you_mean(name, self.known.iter().copied())).flatten();
+                let all = usual.iter().chain(&self.known).copied();
+                let hint = is_ours.then(|| did_you_mean(name, all)).flatten();
                 mistakes
                     .add(key.span(), format!("unknown key `{}`", printable(name)))
                     .label(format!("not a key of {}", self.what))
-                    .hint(hint.unwrap_or_else(|| format!("known: {}", self.known.join(", "))));
+                    .hint(hint.unwrap_or_else(|| format!("known: {}", usual.join(", "))));
             }
+        }
+    }
+}
+
+/// Returns the name with dots that TOML has read as the table `rest` under the key `first`.
+fn dotted_name(first: &str, rest: &DeTable<'_>) -> Option<String> {
+    let (mut name, mut rest) = (first.to_owned(), rest);
+    loop {
+        let (key, value) = rest.iter().next()?;
+        name = format!("{name}.{}", key.get_ref());
+        match value.get_ref() {
+            DeValue::Table(inner) => rest = inner,
+            _ => return Some(printable(&name)),
         }
     }
 }
@@ -324,14 +391,15 @@ pub(super) fn text_of<'t>(
         _ => None,
     };
     let hint = number
-        .filter(|_| SPANS.contains(&key))
+        .filter(|_| SPANS.contains(&key) || key.ends_with("_timeout"))
         .map(|number| format!("put it in quotes, with its unit: \"{number}ms\" or \"{number}s\""));
     wrong_kind(value, key, "a string in quotes", mistakes).maybe_hint(hint);
     None
 }
 
 /// The keys whose texts are spans of time.
-const SPANS: [&str; 17] = [
+const SPANS: [&str; 18] = [
+    "interval",
     "heartbeat",
     "dead",
     "promise",

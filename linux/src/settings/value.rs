@@ -13,22 +13,22 @@ pub const LEAST_BOUND: u64 = 1 << 20;
 /// The most that can be recorded, in bytes.
 pub const MOST_BOUND: u64 = 1 << 36;
 
-/// Returns the span of a text such as `10ms`, `1.5s` or `2m`: a decimal number and one of us, ms,
-/// s, m, h, with no space between. It is exact in microseconds, more than zero, and at most a week.
+/// Returns the duration of a text such as `10ms`, `1.5 s` or `2 minutes`: a decimal number and a
+/// unit. It is exact in microseconds, more than zero, and at most a week.
 pub(super) fn span(text: &str) -> Result<Duration, Misfit> {
     let misfit = |why: &str| {
         Misfit::new(why, "write a number and a unit, as in \"10ms\", \"1.5s\" or \"2m\"")
     };
-    let digits = text.find(|letter: char| !letter.is_ascii_digit() && letter != '.');
-    let Some(at) = digits else { return Err(misfit("a unit is missing")) };
-    let (number, unit) = text.split_at(at);
-    let micros: u64 = match unit {
-        "us" => 1,
-        "ms" => 1000,
-        "s" => 1_000_000,
-        "m" => 60_000_000,
-        "h" => 3_600_000_000,
-        _ => return Err(misfit("known units are us, ms, s, m and h")),
+    let (number, unit) = number_and_unit(text).ok_or_else(|| misfit("a unit is missing"))?;
+    let micros: u64 = match unit.to_lowercase().as_str() {
+        "us" | "µs" | "μs" | "usec" | "microsecond" | "microseconds" => 1,
+        "ms" | "msec" | "millisecond" | "milliseconds" => 1000,
+        "s" | "sec" | "secs" | "second" | "seconds" => 1_000_000,
+        // To systemd a capital M is a month.
+        "m" | "min" | "mins" | "minute" | "minutes" if unit != "M" => 60_000_000,
+        "h" | "hr" | "hrs" | "hour" | "hours" => 3_600_000_000,
+        "d" | "day" | "days" => 86_400_000_000,
+        _ => return Err(misfit("known units are us, ms, s, m, h and d")),
     };
     let total = scaled(number, micros).ok_or_else(|| misfit("not a number of this unit"))?;
     match total {
@@ -36,6 +36,13 @@ pub(super) fn span(text: &str) -> Result<Duration, Misfit> {
         1..=LONGEST_SPAN => Ok(Duration::from_micros(total)),
         _ => Err(misfit("longer than a week")),
     }
+}
+
+/// Splits a text such as `30 s` where its digits end.
+fn number_and_unit(text: &str) -> Option<(&str, &str)> {
+    let text = text.trim();
+    let (number, unit) = text.split_at(text.find(|it: char| !it.is_ascii_digit() && it != '.')?);
+    Some((number, unit.trim_start()))
 }
 
 /// Returns the span that stands on a command line, or what is wrong with it and how to write one.
@@ -63,14 +70,12 @@ fn scaled(number: &str, scale: u64) -> Option<u64> {
     whole.checked_mul(scale)?.checked_add(product / divisor)
 }
 
-/// Returns the bytes of a text such as `16MiB`: a decimal number and one of KiB, MiB, GiB, with no
-/// space between. It is what a recording may have: 1 MiB to 64 GiB.
+/// Returns the bytes of a text such as `16MiB`: a decimal number and one of KiB, MiB, GiB. It is
+/// what a recording may have: 1 MiB to 64 GiB.
 pub(super) fn record_bound(text: &str) -> Result<u64, Misfit> {
     let misfit =
         |why: &str| Misfit::new(why, "write a number and a unit, as in \"16MiB\" or \"1GiB\"");
-    let digits = text.find(|letter: char| !letter.is_ascii_digit() && letter != '.');
-    let Some(at) = digits else { return Err(misfit("a unit is missing")) };
-    let (number, unit) = text.split_at(at);
+    let (number, unit) = number_and_unit(text).ok_or_else(|| misfit("a unit is missing"))?;
     let scale: u64 = match unit {
         "KiB" => 1 << 10,
         "MiB" => 1 << 20,
@@ -94,7 +99,7 @@ pub(crate) fn record_bound_said(text: &str) -> Result<u64, String> {
 pub(super) fn percentage(text: &str) -> Result<u32, Misfit> {
     let misfit = |why: &str| Misfit::new(why, "write a percentage, as in \"1%\" or \"0.05%\"");
     let Some(number) = text.strip_suffix('%') else { return Err(misfit("the % is missing")) };
-    let millionths = scaled(number, 10_000).ok_or_else(|| misfit("not a number"))?;
+    let millionths = scaled(number.trim(), 10_000).ok_or_else(|| misfit("not a number"))?;
     u32::try_from(millionths)
         .ok()
         .filter(|millionths| *millionths <= MOST_CLOCK_ERROR)
@@ -305,6 +310,10 @@ mod tests {
             ("1h", 3_600_000_000),
             ("250us", 250),
             ("0.001ms", 1),
+            ("30 s", 30_000_000),
+            (" 5min ", 300_000_000),
+            ("2 Hours", 7_200_000_000),
+            ("1d", 86_400_000_000),
         ] {
             assert_eq!(span(text).unwrap(), Duration::from_micros(micros), "{text}");
         }
@@ -319,8 +328,9 @@ mod tests {
             "0ms",
             "-1s",
             "1.2.3s",
-            "1 s",
-            "1d",
+            "1 1s",
+            "1M",
+            "8d",
             "0.0001ms",
             "1e3s",
             "169h",
@@ -380,9 +390,9 @@ mod tests {
     #[test]
     fn a_recording_has_a_bound_with_a_unit() {
         assert_eq!(record_bound("16MiB").unwrap(), 16 << 20);
-        assert_eq!(record_bound("1.5GiB").unwrap(), 3 << 29);
+        assert_eq!(record_bound("1.5 GiB").unwrap(), 3 << 29);
         assert_eq!(record_bound("1024KiB").unwrap(), 1 << 20);
-        for text in ["", "16", "16 MiB", "16MB", "16mib", "1023KiB", "65GiB", "-1MiB", "MiB"] {
+        for text in ["", "16", "16MB", "16mib", "1023KiB", "65GiB", "-1MiB", "MiB"] {
             assert!(record_bound(text).is_err(), "{text}");
         }
     }

@@ -21,7 +21,7 @@ pub(in crate::settings) fn read(
             let Some(named) = table.table("adapter", mistakes) else { return adapters };
             for (name, text) in named.named_texts(mistakes) {
                 let node = members.node(&name, mistakes);
-                let adapter = parsed_of(&text, "adapter", mistakes, value::adapter);
+                let adapter = parsed_of(&text, table.spelling("adapter"), mistakes, value::adapter);
                 if let (Some(node), Some(adapter)) = (node, adapter) {
                     adapters[node.index()] = adapter.into_inner();
                 }

@@ -29,6 +29,7 @@ impl RoutePlan {
     pub const PARAMETERS: &'static [(&'static str, bool)] = &[
         ("prefix", false),
         ("adapter", false),
+        ("interface", false),
         ("metric", false),
         ("hold", false),
         ("convergence", false),
@@ -51,8 +52,12 @@ impl RoutePlan {
         if bits != host {
             return Err(not(&format!("it must lead to one address: its length is {host}")));
         }
-        let adapter = value::adapter_said(text("adapter").unwrap_or("lo"));
-        let adapter = adapter.map_err(|why| Fault::of("adapter", why, "write \"lo\""))?;
+        let key = if text("adapter").is_some() { "adapter" } else { "interface" };
+        if key == "adapter" && text("interface").is_some() {
+            return Err(Fault::of(key, "it is the same as `interface`", "remove one of them"));
+        }
+        let adapter = value::adapter_said(text(key).unwrap_or("lo"));
+        let adapter = adapter.map_err(|why| Fault::of(key, why, "write \"lo\""))?;
         let metric = text("metric").map_or(Ok(METRIC), str::parse);
         let metric =
             metric.map_err(|_| Fault::of("metric", "this is no whole number", "write \"100\""))?;
