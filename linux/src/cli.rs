@@ -19,6 +19,7 @@ mod fence;
 mod grammar;
 mod heartbeat;
 mod init;
+mod notify;
 mod quorum_disk;
 mod restart;
 mod screen;
@@ -26,7 +27,7 @@ mod settings;
 mod top;
 mod watch;
 
-use std::io::{self, BufRead, IsTerminal, Read, Write};
+use std::io::{self, BufRead, IsTerminal, Write};
 use std::path::Path;
 use std::process::ExitCode;
 
@@ -51,8 +52,7 @@ use crate::control::summary::Summarised;
 use crate::daemon::{self, StartError};
 use crate::lab::demo::{self, DemoError};
 use crate::lab::stage::{Arbiter, Family};
-use crate::process::executor::INPUT_LEN_MAX;
-use crate::process::webhook::{self, Address};
+use crate::process::http::helper::Method;
 use crate::settings::witness::WitnessSettings;
 use crate::settings::{LoadError, Settings, host_name};
 use crate::system::error_text;
@@ -93,26 +93,31 @@ pub fn main() -> ExitCode {
         Command::Dongle(command) => dongle::main(command),
         Command::Fence(command) => fence::main(&command),
         Command::QuorumDisk(command) => quorum_disk::main(&command),
-        Command::Post { address } => post(&webhook::completed(address)),
+        Command::Notify(command) => notify::main(&command),
+        Command::Get { address } => notify::request(Method::Get, &address),
+        Command::Post { address } => notify::request(Method::Post, &address),
         Command::InTurn(args) => agent::in_turn(&args),
         Command::RunAs(args) => agent::run_as(&args),
         Command::Agent(args) => agent::main(&args),
         Command::Replica(args) => agent::replica(args),
         Command::Reservation(args) => agent::reservation(&args),
         Command::StopUnit(args) => agent::stop_unit(&args),
-        Command::Completions { shell } => {
-            let mut script = Vec::new();
-            clap_complete::generate(shell, &mut Cli::command(), "lifesign", &mut script);
-            print_text(String::from_utf8_lossy(&script).trim_end());
-            ExitCode::SUCCESS
-        }
-        Command::Manual { directory } => match clap_mangen::generate_to(Cli::command(), &directory)
-        {
-            Ok(()) => ExitCode::SUCCESS,
-            Err(error) => {
-                fail(&format!("write to {}: {}", directory.display(), error_text(&error)))
-            }
-        },
+        Command::Completions { shell } => print_completions(shell),
+        Command::Manual { directory } => write_manual(&directory),
+    }
+}
+
+fn print_completions(shell: clap_complete::Shell) -> ExitCode {
+    let mut script = Vec::new();
+    clap_complete::generate(shell, &mut Cli::command(), "lifesign", &mut script);
+    print_text(String::from_utf8_lossy(&script).trim_end());
+    ExitCode::SUCCESS
+}
+
+fn write_manual(directory: &Path) -> ExitCode {
+    match clap_mangen::generate_to(Cli::command(), directory) {
+        Ok(()) => ExitCode::SUCCESS,
+        Err(error) => fail(&format!("write to {}: {}", directory.display(), error_text(&error))),
     }
 }
 
@@ -155,18 +160,6 @@ fn ended(outcome: Result<(), StartError>) -> ExitCode {
         Ok(()) => ExitCode::SUCCESS,
         Err(StartError::Settings(error)) => fail_to_load(&error),
         Err(StartError::Refused(why)) => fail(&why),
-    }
-}
-
-/// Posts the event on standard input to a webhook.
-fn post(address: &Address) -> ExitCode {
-    let mut body = String::new();
-    match io::stdin().take(INPUT_LEN_MAX as u64).read_to_string(&mut body) {
-        Ok(_) => match webhook::post(address, &body) {
-            Ok(()) => ExitCode::SUCCESS,
-            Err(why) => fail(&format!("post to {}: {why}", address.server())),
-        },
-        Err(error) => fail(&format!("read standard input: {}", error_text(&error))),
     }
 }
 

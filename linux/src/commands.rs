@@ -28,6 +28,7 @@ pub mod keepalived;
 pub mod keygen;
 pub mod layers;
 pub mod linux_ha;
+pub(crate) mod notify;
 pub mod operate;
 pub(crate) mod quorum_disk;
 pub(crate) mod recover;

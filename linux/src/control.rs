@@ -10,10 +10,12 @@
 //! | [`summary`] | what a person wants to know first, for every display |
 //! | [`verdict`] | what a report means: GOOD, DEGRADED or DOWN, and why |
 //! | [`notice`] | one event, for hooks, webhooks and clients that watch |
+//! | `delivery` | the command that takes a notice to a target |
 //! | [`view`], [`explain`] | the engine's state and reasons as sentences, with the names of the settings |
 
 pub mod client;
 mod connection;
+pub(crate) mod delivery;
 pub mod explain;
 mod feed;
 pub mod follow;

@@ -13,7 +13,7 @@
 //! | 3 | [`daemon`] | one thread that decides, and never waits for anything but the next event |
 //! | 3 | [`witness`] | the quorum server |
 //! | 3 | [`commands`] | what all other commands do |
-//! | 3 | [`web`] | the web page and the metrics: all of the program `lifesign-web` |
+//! | 3 | [`web`] | the programs `lifesign-web` and `lifesign-http` |
 //! | 4 | [`control`] | the control socket: requests, reports, events, explanations |
 //! | 5 | [`process`] | processes beside the decision thread, and the programs that they run |
 //! | 6 | [`state`] | what outlives the daemon, on disk |

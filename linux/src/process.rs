@@ -9,11 +9,14 @@
 //! | `quorum_disk` | reads and writes the disk that is the witness, and may hang |
 //! | [`agent`] | service and fence agents: their command lines, and what their exit codes mean |
 //! | [`probe`] | looks whether what clients need works on this machine |
-//! | [`webhook`] | posts a notice by HTTP |
+//! | `http`, [`webhook`] | the HTTP client, and the requests that post a notice |
+//! | `keepalived` | finds a keepalived on this machine that has one of our virtual IPs |
 
 pub mod agent;
 pub(crate) mod custody;
 pub mod executor;
+pub(crate) mod http;
+pub(crate) mod keepalived;
 pub(crate) mod output;
 pub mod probe;
 pub(crate) mod quorum_disk;

@@ -31,7 +31,10 @@
 //! | `notify` | who is informed of events |
 //! | `client` | programs that run beside the daemon |
 //! | [`ready`] | what has to work on a server for a group |
-//! | `invocation` | `user` and `secrets` of a command |
+//! | `action` | commands that run when the state of a group changes |
+//! | [`webhook`], `http` | the URL of a check or a webhook, and the keys beside it |
+//! | `invocation` | `user`, `secrets` and `nodes` of a command |
+//! | `keepalived` | the syntax of keepalived.conf |
 //! | `redact` | what may be a password, and is not shown |
 //! | [`change`] | what of a changed file may be in force at once |
 //! | `joint` | what a server runs with while the settings of the cluster change |
@@ -45,6 +48,7 @@
 //! | [`key`] | the key file |
 //! | [`witness`] | the file of the quorum server |
 
+pub(crate) mod action;
 mod agent;
 pub mod authkeys;
 mod callers;
@@ -53,6 +57,7 @@ pub(crate) mod client;
 pub(crate) mod database;
 mod document;
 pub(crate) mod fence;
+pub(crate) mod http;
 pub(crate) mod invocation;
 mod joint;
 pub mod key;

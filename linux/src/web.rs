@@ -12,9 +12,11 @@
 //! | `actions`, `token` | what can be done, by whom |
 //! | `site` | what is answered to each path |
 //! | `page` | the present state as HTML |
+//! | [`client`] | the program `lifesign-http`, which is apart for the same reason |
 //! | [`metrics`] | the present state for monitoring systems |
 
 mod actions;
+pub mod client;
 pub mod command_line;
 mod connection;
 mod guard;

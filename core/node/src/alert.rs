@@ -41,6 +41,8 @@ pub enum Alert {
     Damped(GroupId),
     /// A group stays although its checks fail, because no other server takes it.
     Untaken(GroupId),
+    /// An action of a group has long been keeping the next one waiting.
+    ActionBlocked(GroupId),
 
     /// A task of a replica has failed.
     ReplicaFailed(GroupId, Task),

@@ -10,6 +10,7 @@ use lifesign_core::node::{LinkId, NodeId, NodeSet};
 use lifesign_core::time::Duration;
 use serde::{Deserialize, Serialize};
 
+use crate::actions::State;
 use crate::failures::Budget;
 use crate::service::Probes;
 
@@ -74,6 +75,10 @@ pub struct GroupConfig {
     pub early: usize,
     /// Its health checks on this server.
     pub checks: Vec<CheckConfig>,
+    /// Whether this server holds it only while it is ready, even if no other one takes it.
+    pub requires_ready: bool,
+    /// Its actions on this server, in the order in which they run.
+    pub actions: Vec<ActionConfig>,
     /// Its first service, if that is promotable.
     pub replica: Option<ReplicaConfig>,
 }
@@ -92,6 +97,8 @@ impl Default for GroupConfig {
             services: Vec::new(),
             early: 0,
             checks: Vec::new(),
+            requires_ready: false,
+            actions: Vec::new(),
             replica: None,
         }
     }
@@ -150,6 +157,16 @@ pub struct CheckConfig {
     pub weight: Option<u16>,
     /// Whether it can watch for a whole interval, and answer at once when something fails.
     pub can_watch: bool,
+}
+
+/// One action.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+#[non_exhaustive]
+pub struct ActionConfig {
+    /// Its command.
+    pub fingerprint: Fingerprint,
+    /// The states in which it runs.
+    pub states: Vec<State>,
 }
 
 /// A promotable service.

@@ -17,6 +17,7 @@ use lifesign_core::reset::{Arm, Step};
 use lifesign_core::time::{Duration, Instant};
 
 use crate::apply::{self, FileId, Refusal};
+use crate::config::Fingerprint;
 use crate::fencing::Attempt;
 use crate::reload::Restart;
 use crate::replica::{Task, Verdict};
@@ -222,6 +223,8 @@ pub enum Job {
     Sweep(ServiceCommand),
     /// The health check of a group with this index, which watches for so long before it answers.
     Check(GroupId, usize, Duration),
+    /// An action of a group, which has come into this state.
+    Action(GroupId, Fingerprint, crate::actions::State),
     /// A task for the replica of a group, with the servers that it is about.
     Replica(GroupId, Task, NodeSet),
     /// A fence agent for a group, against a start of a server.

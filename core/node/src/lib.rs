@@ -25,6 +25,7 @@
 //! | [`failures`] | whether a dead service is restarted, and when a server leaves a group alone |
 //! | [`sweep`], [`first_sweep`] | which services are stopped because they run without their group |
 //! | [`checks`], [`damping`] | what health checks say, and when they flap too much to move a group |
+//! | [`actions`] | which command runs next when the state of a group has changed |
 //! | [`interface`] | whether clients can reach this server |
 //! | [`standing`] | which server is the fittest |
 //! | [`replica`], [`election`] | what is done with a replica, and which one is promoted |
@@ -42,6 +43,7 @@
 
 extern crate alloc;
 
+pub mod actions;
 pub mod alert;
 pub mod apply;
 pub mod checks;

@@ -1,5 +1,6 @@
 //! The node: its parts, and which input goes to which of them.
 
+mod actions;
 mod agreement;
 mod alerts;
 mod applying;
@@ -366,6 +367,12 @@ impl<E: Driven> Node<E> {
                 if let Some(group) = self.groups.get_mut(group.index()) {
                     group.checks.handle_ended(id, outcome, said.whole(), self.now);
                 }
+            }
+            Job::Action(group, ..) => {
+                self.groups
+                    .get_mut(group.index())
+                    .into_iter()
+                    .for_each(|it| it.actions.handle_ended());
             }
             Job::Replica(group, ..) => self.handle_replica_ended(group, outcome, said),
             Job::Fence(_, server, _, order) if server == self.me() => {

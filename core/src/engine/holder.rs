@@ -81,7 +81,10 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
             return;
         };
         let timing = self.config.timing;
+        let is_held_back = self.group(group).is_some_and(|state| state.unready && !state.able);
         let pause = match reason {
+            // Its health checks say when this node may try again.
+            Reason::StartFailed | Reason::Failed if is_held_back => crate::time::Duration::ZERO,
             // The next holder, or a better placed node, has time to come first.
             Reason::HandedTo(_) | Reason::HeldBy(_) | Reason::AuthorityLost => timing.dead.times(2),
             Reason::StartFailed | Reason::Failed => timing.offer.times(START_PAUSE),

@@ -11,6 +11,7 @@ pub(super) mod fence;
 pub(super) mod heartbeat;
 pub(super) mod init;
 pub(super) mod keygen;
+pub(super) mod notify;
 pub(super) mod quorum_disk;
 pub(super) mod replay;
 pub(super) mod run;
@@ -38,6 +39,7 @@ use self::heartbeat::{
 };
 use self::init::{INIT_EXAMPLES, InitArgs};
 use self::keygen::{KEYGEN_EXAMPLES, KeygenArgs};
+use self::notify::NotifyCommand;
 use self::quorum_disk::QuorumDiskCommand;
 use self::replay::{REPLAY_EXAMPLES, ReplayArgs};
 use self::run::{RUN_EXAMPLES, RunArgs};
@@ -292,6 +294,15 @@ pub(super) enum Command {
     /// leaves nothing behind. Exit status 0 means that every promised limit was kept.
     #[command(after_help = DEMO_EXAMPLES)]
     Demo(DemoArgs),
+    /// Test the hooks, mail addresses and webhooks of the configuration
+    #[command(subcommand, after_help = notify::EXAMPLES)]
+    Notify(NotifyCommand),
+    /// Request a page, as the daemon does for a health check with `http`
+    #[command(hide = true, after_help = "Example:\n  lifesign get http://127.0.0.1/health")]
+    Get {
+        /// URL of the page
+        address: Address,
+    },
     /// Post an event from standard input to a web server
     ///
     /// The daemon runs this for each `webhook` in its settings.

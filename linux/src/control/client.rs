@@ -25,12 +25,18 @@ pub fn ask(path: &Path, request: &Request, limit: Duration) -> Result<Response, 
 }
 
 /// Asks for a report, and returns the answer with its overview, which is empty if it has none.
-pub(crate) fn ask_status(path: &Path, limit: Duration) -> Result<(Response, Overview), AskError> {
+/// That has the history if `since` is another revision of it.
+pub(crate) fn ask_status(
+    path: &Path,
+    since: Option<u64>,
+    limit: Duration,
+) -> Result<(Response, Overview), AskError> {
     #[derive(Default, serde::Deserialize)]
     struct Beside {
         overview: Overview,
     }
-    let received = exchange(path, &Request::new(Command::Status, None), limit)?;
+    let received =
+        exchange(path, &Request { since, ..Request::new(Command::Status, None) }, limit)?;
     let Beside { overview } = serde_json::from_str(&received.line).unwrap_or_default();
     Ok((received.response, overview))
 }

@@ -295,6 +295,12 @@ pub(super) fn unpromotable(what: String) -> Explanation {
     Explanation { what, would_change: vec![runs] }
 }
 
+/// Returns the explanation for a node that is not ready for a group with `require_ready`.
+pub(super) fn unready(why: String) -> Explanation {
+    let what = format!("{UNREADY}, and the group has `require_ready`: ") + &why;
+    Explanation { what, would_change: vec!["its health checks pass on this node".to_owned()] }
+}
+
 /// Returns the explanation for a node whose watchdog cannot be armed, as `what` says.
 #[must_use]
 pub fn unguarded(what: String) -> Explanation {

@@ -3,6 +3,7 @@
 use serde_json::{Map, Value};
 
 pub use crate::settings::EventKind as Kind;
+use crate::settings::safety::first_word;
 
 /// Something that has happened.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -50,7 +51,9 @@ impl Notice {
             Kind::Group => fields.push(("group", text(&self.subject, NAME_LEN))),
             Kind::Peer => fields.push(("peer", text(&self.subject, NAME_LEN))),
             Kind::Network => fields.push(("network", text(&self.subject, NAME_LEN))),
-            Kind::Alert => {}
+            Kind::Alert => {
+                fields.push(("key", format!("{:08x}", first_word(&self.subject)).into()));
+            }
         }
         if !self.hook.is_empty() {
             fields.push(("hook", Value::from(self.hook)));

@@ -15,6 +15,10 @@ pub(super) enum Alert {
     Unguarded(GroupId),
     /// A replica was promoted that may lack acknowledged writes.
     LossAccepted(GroupId),
+    /// An action of a group has failed.
+    ActionFailed(GroupId),
+    /// A keepalived on this machine has one of our virtual IPs, or may have.
+    Keepalived,
     /// The kernel has refused something of a group's addresses.
     Addresses(GroupId),
     /// The changed addresses of a group could not be activated.

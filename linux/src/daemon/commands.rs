@@ -4,6 +4,8 @@ use lifesign_core::fence::{AgentAnswer, FenceAction};
 use lifesign_core::group::{GroupId, Token};
 use lifesign_core::node::NodeId;
 use lifesign_core::time::Duration;
+use lifesign_node::actions::State;
+use lifesign_node::config::Fingerprint;
 use lifesign_node::effect::{Job, ServiceCommand};
 use lifesign_node::input::{Outcome, Said};
 use lifesign_node::replica::{Found, Task};
@@ -18,9 +20,12 @@ use super::progress;
 use crate::process::agent::convention::Convention;
 use crate::process::agent::fence::{self, fences_of};
 use crate::process::agent::{self, Action, Call, database, promotable, unit};
+use crate::process::executor::GRACE;
 use crate::process::executor::message::{self, Command, last_words};
+use crate::process::http::helper;
 use crate::process::probe::Try;
 use crate::settings::Service;
+use crate::settings::action::Action as GroupAction;
 use crate::settings::model::agent::SYSTEMCTL;
 use crate::settings::ready::{Check, Probe};
 
@@ -41,6 +46,10 @@ pub(super) fn work(job: Job, service: Option<&Service>, node: &Node) -> Option<W
         Job::Sweep(command) => of_service(service?, command, Token(0), &names(command.group)),
         Job::Check(group, at, watch) => {
             return Some(of_check(check(group, at, node)?, watch, node.id, names(group)));
+        }
+        Job::Action(group, it, state) => {
+            let lost_weight = node.core.group(group)?.checks().lost_weight();
+            Some(of_action(&action(group, it, node)?, (state, lost_weight), names(group)))
         }
         Job::Replica(id, task, servers) => {
             let (service, (group, name)) = (service?, names(id));
@@ -114,14 +123,19 @@ pub(super) fn judge(
         _ if ended.is_success() => Outcome::Good,
         _ => Outcome::Bad,
     };
-    let is_unit =
-        |group, at| check(group, at, node).is_some_and(|it| matches!(it.probe, Probe::Unit(_)));
+    let probe = if let Job::Check(group, at, _) = job { check(group, at, node) } else { None };
+    let probe = probe.map(|check| &check.probe);
+    if let (Some(Probe::Http(_)), message::Outcome::Exited(_), Some(said)) =
+        (probe, ended, output.lines().last())
+    {
+        return (plain, Said::new(said.to_owned(), String::new()));
+    }
     let (outcome, brief) = match (job, service) {
         (Job::Service(command, _), Some(service)) => judge_service(service, command.action, end),
         (Job::Sweep(command), Some(service)) => {
             (Outcome::Shown(finding(service, command.action, end)), String::new())
         }
-        (Job::Check(group, at, _), _) if is_unit(group, at) && !unit::has_answered(ended) => {
+        _ if matches!(probe, Some(Probe::Unit(_))) && !unit::has_answered(ended) => {
             (Outcome::Unanswered, ended.to_string())
         }
         (Job::Replica(_, task, _), _) if plain != Outcome::Cancelled => judge_task(task, end),
@@ -202,27 +216,57 @@ fn judge_service(service: &Service, action: Action, end: End<'_>) -> (Outcome, S
 }
 
 fn check(group: GroupId, at: usize, node: &Node) -> Option<&Check> {
-    node.settings.groups.get(group.index())?.ready.get(at)
+    node.settings.groups.get(group.index())?.checks_on(&node.name()).get(at).copied()
 }
 
-fn of_check(check: &Check, watch: Duration, me: NodeId, (group, node): (String, String)) -> Work {
+/// Returns the action of a group that the node knows by `mark`.
+pub(super) fn action(group: GroupId, mark: Fingerprint, node: &Node) -> Option<GroupAction<'_>> {
+    let all = node.settings.actions(&node.group_name(group.index()), &node.name());
+    all.into_iter().find(|action| fingerprint(&action.words) == mark)
+}
+
+/// Returns a command without arguments that knows the names of its group and of this node.
+fn of_group((group, node): (String, String)) -> Command {
+    let environment = [("LIFESIGN_GROUP", group), ("LIFESIGN_NODE", node)];
+    Command {
+        environment: environment.map(|(name, value)| (name.to_owned(), value)).into(),
+        output_len_max: CHECK_OUTPUT_LEN,
+        ..Command::default()
+    }
+}
+
+fn of_action(
+    action: &GroupAction<'_>,
+    (state, lost_weight): (State, u16),
+    names: (String, String),
+) -> Command {
+    let mut command = of_group(names);
+    command.environment.push(("LIFESIGN_STATE".to_owned(), state.word().to_owned()));
+    Command {
+        arguments: action.command(state, lost_weight),
+        limit_us: action.timeout.map_or(u64::MAX, Duration::as_micros),
+        grace_us: GRACE.as_micros(),
+        ..command
+    }
+}
+
+fn of_check(check: &Check, watch: Duration, me: NodeId, names: (String, String)) -> Work {
     let Check { probe, limit, .. } = check;
-    let arguments = match probe {
-        Probe::Command(words) => words.clone(),
-        Probe::Unit(unit) => [SYSTEMCTL, "is-active", "--", unit].map(str::to_owned).into(),
-        Probe::Process(_) | Probe::Tcp(_) | Probe::Http(_) | Probe::File(_) | Probe::Adapter(_) => {
+    let (limit_us, grace_us) = (limit.as_micros(), CHECK_GRACE.as_micros());
+    let mut command = Command { limit_us, grace_us, ends_all: true, ..of_group(names) };
+    match probe {
+        Probe::Command(words) => command.arguments.clone_from(words),
+        Probe::Unit(unit) => {
+            command.arguments = [SYSTEMCTL, "is-active", "--", unit].map(str::to_owned).into();
+        }
+        Probe::Http(address) => {
+            let call = helper::Call { address: address.clone(), timeout: *limit };
+            call.put_into(&mut command, helper::Method::Get);
+        }
+        Probe::Process(_) | Probe::Tcp(_) | Probe::File(_) | Probe::Adapter(_) => {
             let attempt = Try { probe: probe.clone(), me, limit: *limit, watch };
             return Work::Order(Order::Try(attempt).to_bytes());
         }
-    };
-    let environment = [("LIFESIGN_GROUP", group), ("LIFESIGN_NODE", node)];
-    Work::Run(Command {
-        arguments,
-        environment: environment.map(|(name, value)| (name.to_owned(), value)).into(),
-        limit_us: limit.as_micros(),
-        grace_us: CHECK_GRACE.as_micros(),
-        output_len_max: CHECK_OUTPUT_LEN,
-        ends_all: true,
-        ..Command::default()
-    })
+    }
+    Work::Run(command)
 }

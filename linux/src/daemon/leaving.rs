@@ -6,7 +6,7 @@ use lifesign_node::effect::Save;
 
 use super::Daemon;
 use super::jobs::Job;
-use super::stop_time::{LAST_DELIVERIES, longest_end_of_clients};
+use super::stop_time::{LAST_ACTIONS, LAST_DELIVERIES, longest_end_of_clients};
 use crate::system::clock;
 use crate::system::log::Level;
 
@@ -26,6 +26,7 @@ impl Daemon {
             let text = format_args!("{error}: the supervisor tries again");
             return self.node.journal.log(Level::Error, text);
         }
+        self.finish_actions();
         self.companions.manager.extend(longest_end_of_clients(&self.node.settings));
         self.stop_clients();
         self.await_jobs(LAST_DELIVERIES, |daemon| {
@@ -41,6 +42,20 @@ impl Daemon {
         self.groups.supervisor.dismiss();
         self.companions.manager.handle_end();
         self.node.journal.log(Level::Info, format_args!("has left in good order"));
+    }
+
+    /// Runs the actions that are left, of which those for STOP are the last.
+    fn finish_actions(&mut self) {
+        if !self.node.core.are_actions_done() {
+            self.companions.manager.extend(LAST_ACTIONS);
+        }
+        self.await_jobs(LAST_ACTIONS, |daemon| {
+            while let Some((id, job)) = daemon.node.core.poll_last_action() {
+                daemon.run_program(id, job);
+            }
+            daemon.companions.manager.handle_timeout(clock::now());
+            daemon.node.core.are_actions_done()
+        });
     }
 
     /// Stops every client, the last first, and waits for each.

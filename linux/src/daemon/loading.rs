@@ -145,7 +145,7 @@ pub(super) type Outcome = Result<Loaded, String>;
 /// Does what is ordered, as the executor's work.
 pub(super) fn work(order: &[u8]) -> Vec<u8> {
     let outcome = match postcard::from_bytes(order) {
-        Ok(Order::Try(attempt)) => return written(&attempt.run()),
+        Ok(Order::Try(attempt)) => return written(&attempt.run_without_http()),
         Ok(Order::Progress(path)) => return progress::read(&path),
         Ok(Order::Keys(order)) => return written(&order.read()),
         Ok(Order::Install(path, text)) => return written(&install(&path, text.as_bytes())),

@@ -6,8 +6,8 @@ use lifesign_core::group::Failback;
 use lifesign_core::node::NodeId;
 use lifesign_core::time::Duration;
 use lifesign_node::config::{
-    CheckConfig, Config, DongleConfig, FenceConfig, Fingerprint, GroupConfig, ReplicaConfig,
-    ServiceConfig, Site,
+    ActionConfig, CheckConfig, Config, DongleConfig, FenceConfig, Fingerprint, GroupConfig,
+    ReplicaConfig, ServiceConfig, Site,
 };
 use lifesign_node::failures::Budget;
 use serde::Serialize;
@@ -18,6 +18,7 @@ use crate::net::link::serial::line_time;
 use crate::process::agent::Kind;
 use crate::process::agent::fence::means_against;
 use crate::process::agent::own::route::RoutePlan;
+use crate::settings::action::Action;
 use crate::settings::model::Replica;
 use crate::settings::model::replication::Replication;
 use crate::settings::ready::{Check, Probe};
@@ -65,7 +66,8 @@ pub(super) fn config(
     let later = settings.members().filter(|(_, name)| own_name.as_str() < *name);
     let mut config = Config::default();
     let note_interval = note_interval(settings);
-    config.groups = settings.groups_in_use().iter().map(|it| group(it, note_interval)).collect();
+    let groups = settings.groups_in_use().iter();
+    config.groups = groups.map(|it| group(it, (settings, &own_name), note_interval)).collect();
     config.retry = RETRY;
     config.granularity = settings.timing.heartbeat;
     config.requires_watchdog = settings.watchdog.as_ref().is_some_and(|it| it.required);
@@ -93,7 +95,7 @@ fn note_interval(settings: &Settings) -> Duration {
     settings.timing.heartbeat.times(FRAMES_PER_REPLICA * replicas as u64)
 }
 
-fn group(group: &Group, note_interval: Duration) -> GroupConfig {
+fn group(group: &Group, (settings, me): (&Settings, &str), note_interval: Duration) -> GroupConfig {
     let mut config = GroupConfig::default();
     config.nodes = group.prefer.to_vec();
     config.guard = group.effective_guard();
@@ -105,7 +107,9 @@ fn group(group: &Group, note_interval: Duration) -> GroupConfig {
     config.watchdog = group.watchdog.then(|| group.stop_time());
     config.services = group.services.iter().map(|it| service(it, &group.name)).collect();
     config.early = group.services.iter().take_while(|it| it.is_early()).count();
-    config.checks = group.ready.iter().map(check).collect();
+    config.checks = group.checks_on(me).into_iter().map(check).collect();
+    config.requires_ready = group.requires_ready() && !config.checks.is_empty();
+    config.actions = settings.actions(&group.name, me).into_iter().map(action).collect();
     config.replica = replica(group, note_interval);
     config
 }
@@ -146,12 +150,18 @@ fn service(service: &Service, group: &str) -> ServiceConfig {
     config
 }
 
+fn action(action: Action<'_>) -> ActionConfig {
+    let mut config = ActionConfig::default();
+    (config.fingerprint, config.states) = (fingerprint(&action.words), action.states);
+    config
+}
+
 fn check(check: &Check) -> CheckConfig {
     let mut config = CheckConfig::default();
     config.fingerprint = fingerprint(check);
     config.interval = check.interval;
     config.timeout = check.limit + CHECK_GRACE + CHECK_SLACK;
-    (config.rise, config.fall, config.weight) = (check.rise, check.fall, check.weight);
+    (config.rise, config.fall, config.weight) = (check.rise, check.fall, check.written_weight());
     config.can_watch = matches!(check.probe, Probe::Process(_));
     config
 }

@@ -28,6 +28,11 @@ impl Daemon {
                 (Outcome::Refused, Said::new(why.to_owned(), String::new()))
             }
         };
+        self.end_job(id, job, outcome, said);
+    }
+
+    fn end_job(&mut self, id: JobId, job: effect::Job, outcome: Outcome, said: Said) {
+        wording::actions::tell_ended(job, (outcome, &said), &mut self.node);
         self.node.handle(Input::Ended(id, outcome, said));
     }
 

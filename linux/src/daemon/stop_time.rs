@@ -4,10 +4,13 @@ use lifesign_core::time::Duration;
 
 use super::companions::clients::PATIENCE;
 use crate::process::executor::GRACE;
+use crate::settings::action::Action;
 use crate::settings::{Service, Settings};
 
 /// How long a node that has left waits for its last notices.
 pub(super) const LAST_DELIVERIES: Duration = Duration::from_millis(2000);
+/// How long it waits for the actions of its groups.
+pub(super) const LAST_ACTIONS: Duration = Duration::from_millis(60_000);
 /// How long addresses, frames and files take at most when a daemon ends.
 const ALL_ELSE: Duration = Duration::from_millis(10_000);
 
@@ -25,7 +28,8 @@ pub(super) fn longest_end(settings: &Settings) -> Duration {
     let timing = &settings.timing;
     let ticket = settings.quorum_disk().map(|_| timing.longest_promise + timing.dead.times(2));
     let rest = timing.offer + longest_end_of_clients(settings) + ALL_ELSE;
-    limits.chain(ticket).fold(rest, |sum, limit| sum + limit)
+    let actions = settings.notify.iter().find_map(Action::of).map(|_| LAST_ACTIONS);
+    limits.chain(ticket).chain(actions).fold(rest, |sum, limit| sum + limit)
 }
 
 pub(super) fn longest_end_of_clients(settings: &Settings) -> Duration {

@@ -1,5 +1,6 @@
 //! What the node has decided and found, in words and with the names of the settings.
 
+pub(super) mod actions;
 pub(super) mod change;
 pub(super) mod checks;
 pub(super) mod failures;
@@ -17,6 +18,7 @@ use lifesign_node::sweep::Fate;
 use super::alert::Alert;
 use super::node::Node;
 use crate::settings::Settings;
+use crate::system::text::list;
 
 /// Lets the alerts of the journal that follow from the node's state be those that do so now.
 pub(super) fn update_alerts(node: &mut Node) {
@@ -43,6 +45,7 @@ fn alert(alert: Kind, said: &str, node: &Node) -> Option<String> {
         Kind::ServiceRestarted(group, at) => failures::restarted(group, at, node)?,
         Kind::GroupFailed(group) => failures::failed(group, node)?,
         Kind::Conflict(group) => format!("{}: {said}", node.group_name(group.index())),
+        Kind::ActionBlocked(group) => actions::blocked(group, node),
         Kind::Unfed(group) => format!(
             "watchdog: not fed any more, the machine will be reset: {} has not stopped",
             node.group_name(group.index())
@@ -123,12 +126,23 @@ pub(super) fn news(news: &News, node: &Node) -> Option<String> {
     }
 }
 
+/// Returns what this node holds, and its latest alert.
+pub(super) fn status_line(node: &Node) -> String {
+    let up = node.up();
+    let held = node.settings.groups().filter(|(id, _)| up.contains(*id));
+    let held: Vec<&str> = held.map(|(_, group)| group.name.as_str()).collect();
+    let held = if held.is_empty() { "no group".to_owned() } else { list(&held) };
+    let alert = node.journal.alerts().next().map(|(_, text)| format!("; alert: {text}"));
+    format!("holds {held}{}", alert.unwrap_or_default())
+}
+
 /// Says that a job has begun, if that is worth a line.
 pub(super) fn tell_begun(job: Job, node: &mut Node) {
     let text = match job {
         Job::Replica(group, task, servers) => {
             replicas::begun(group, task, servers.iter().next(), node)
         }
+        Job::Action(..) => actions::begun(job, node),
         Job::Fence(group, server, _, order) => fencing::begun(group, server, order, node),
         _ => None,
     };

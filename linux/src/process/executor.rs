@@ -38,7 +38,7 @@ pub use crate::system::socket_pair::pair;
 
 use self::message::{Command, Outcome, Reply, Request};
 use self::running::Running;
-pub(crate) use self::running::{bare, has_exited, stdin};
+pub(crate) use self::running::{bare, has_exited, run_to_end, stdin};
 use self::work::Work;
 use crate::net::connections::{MAX_CONNECTION_LEN, MOST_LISTED};
 use crate::state::recording::writer::Writer;

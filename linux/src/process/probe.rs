@@ -2,7 +2,6 @@
 //!
 //! It may wait, so it is done in a thread of the executor.
 
-mod http;
 mod program;
 
 use std::io;
@@ -36,16 +35,24 @@ impl Try {
     /// # Errors
     /// What does not work, in one line.
     pub fn run(&self) -> Result<String, String> {
+        let Probe::Http(address) = &self.probe else { return self.run_without_http() };
+        let status = super::http::check(address, self.limit).map_err(|error| error.to_string())?;
+        Ok(format!("answers with status {status}"))
+    }
+
+    /// Does the same for the daemon, whose program has no HTTP client.
+    pub(crate) fn run_without_http(&self) -> Result<String, String> {
         let end = clock::now() + self.limit;
         match &self.probe {
             Probe::Process(name) => program::watch(name, clock::now() + self.watch),
             Probe::Tcp(address) => connect(*address, end).map(|_| "accepts connections".to_owned()),
-            Probe::Http(address) => http::get(address, end),
             Probe::File(path) => look_for(path),
             Probe::Adapter(names) => {
                 look_at_adapter(names.get(self.me.index()).map_or("", String::as_str))
             }
-            Probe::Command(_) | Probe::Unit(_) => Err("this needs a program".to_owned()),
+            Probe::Command(_) | Probe::Unit(_) | Probe::Http(_) => {
+                Err("this needs a program".to_owned())
+            }
         }
     }
 }

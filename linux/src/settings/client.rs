@@ -57,12 +57,16 @@ pub(super) fn read(top: &mut Table<'_>, members: &Members, mistakes: &mut Mistak
     clients
 }
 
-fn read_nodes(table: &mut Table<'_>, members: &Members, mistakes: &mut Mistakes) -> Vec<NodeId> {
+pub(super) fn read_nodes(
+    table: &mut Table<'_>,
+    members: &Members,
+    mistakes: &mut Mistakes,
+) -> Vec<NodeId> {
     let Some(names) = table.texts("nodes", mistakes) else { return Vec::new() };
     if names.get_ref().is_empty() {
         mistakes
             .add(names.span(), "`nodes` names nobody")
-            .hint("leave the key out if the client runs on all of them");
+            .hint("leave the key out if the command runs on all of them");
     }
     names.get_ref().iter().filter_map(|name| members.node(name, mistakes)).collect()
 }

@@ -1,17 +1,18 @@
-//! `user` and `secrets` of a command.
+//! `user`, `secrets` and `nodes` of a command.
 //!
 //! They are kept in front of its words, as a call of this program:
 //!
 //! ```text
-//! /proc/self/exe run-as --user NAME --secret VARIABLE FILE -- PROGRAM ARGUMENT..
+//! /proc/self/exe run-as --user NAME --secret VARIABLE FILE --node NAME -- PROGRAM ARGUMENT..
 //! ```
 //!
 //! So whatever copies, stores or compares a command cannot part it from them. The executor takes
-//! the secrets out and reads their files. `run-as` looks the user up, which may take long.
+//! all but the user out, and reads the secrets. `run-as` looks the user up, which may take long.
 
 use toml::Spanned;
 
-use super::client::user_of;
+use super::client::{read_nodes, user_of};
+use super::members::Members;
 use super::mistake::Mistakes;
 use super::model::agent::OURSELVES;
 use super::resources::read_command;
@@ -21,7 +22,11 @@ use super::value;
 const HEAD: [&str; 2] = [OURSELVES, "run-as"];
 const USER: &str = "--user";
 const SECRET: &str = "--secret";
+const NODE: &str = "--node";
+const TRIGGER: &str = "--trigger";
 const END: &str = "--";
+const WITHOUT_COMMAND: &str = "a table without `command`";
+const INSTEAD: &str = "leave it out, or write a `command` that does the same";
 /// The most bytes in the names and paths of one command's secrets.
 const MOST_BYTES: usize = 2048;
 
@@ -31,6 +36,10 @@ pub(crate) struct Invocation<'w> {
     pub(crate) user: Option<&'w str>,
     /// Variables of its environment, each with the file that has the value.
     pub(crate) secrets: Vec<(&'w str, &'w str)>,
+    /// The nodes that run it; all if there is none.
+    pub(crate) nodes: Vec<&'w str>,
+    /// When it runs, if it is an [action](super::action).
+    pub(crate) trigger: Option<&'w str>,
 }
 
 impl<'w> Invocation<'w> {
@@ -49,6 +58,14 @@ impl<'w> Invocation<'w> {
                     found.secrets.push((name, file));
                     rest
                 }
+                [flag, node, rest @ ..] if flag == NODE => {
+                    found.nodes.push(node);
+                    rest
+                }
+                [flag, trigger, rest @ ..] if flag == TRIGGER => {
+                    found.trigger = Some(trigger);
+                    rest
+                }
                 [flag, own @ ..] if flag == END => return (found, own),
                 _ => return (Self::default(), words),
             };
@@ -62,8 +79,24 @@ impl<'w> Invocation<'w> {
         }
         let user = self.user.into_iter().flat_map(|user| [USER, user]);
         let secrets = self.secrets.iter().flat_map(|(name, file)| [SECRET, name, file]);
-        let head = HEAD.into_iter().chain(user).chain(secrets).chain([END]);
-        head.map(str::to_owned).chain(own.iter().cloned()).collect()
+        let nodes = self.nodes.iter().flat_map(|node| [NODE, node]);
+        let trigger = self.trigger.into_iter().flat_map(|trigger| [TRIGGER, trigger]);
+        let head = HEAD.into_iter().chain(user).chain(secrets).chain(nodes).chain(trigger);
+        head.chain([END]).map(str::to_owned).chain(own.iter().cloned()).collect()
+    }
+
+    /// Returns the invocation that only changes the user.
+    pub(crate) fn as_user(user: Option<&'w str>) -> Self {
+        Self { user, ..Self::default() }
+    }
+
+    /// Returns the part that says where and when the command runs, which is no secret.
+    pub(super) fn placement(self) -> Self {
+        Self { user: None, secrets: Vec::new(), ..self }
+    }
+
+    pub(crate) fn runs_on(&self, node: &str) -> bool {
+        self.nodes.is_empty() || self.nodes.contains(&node)
     }
 
     /// Reads `secrets`.
@@ -88,7 +121,7 @@ impl<'w> Invocation<'w> {
                 .label(format!("names and paths can have {MOST_BYTES} bytes"));
         }
         secrets.sort_unstable();
-        Self { user: None, secrets }
+        Self { secrets, ..Self::default() }
     }
 }
 
@@ -103,14 +136,32 @@ pub(crate) fn program(words: &[String]) -> &str {
 pub(super) fn read(table: &mut Table<'_>, mistakes: &mut Mistakes) -> Option<Vec<String>> {
     let words = read_command(table, "command", mistakes);
     let user = table.parsed("user", mistakes, user_of).map(Spanned::into_inner);
-    let Invocation { secrets, .. } = Invocation::read_secrets(table, mistakes);
     if !table.has("command") {
-        for key in ["user", "secrets"] {
-            let hint = "leave it out, or write a `command` that does the same";
-            table.refuse(key, "a table without `command`", hint, mistakes);
+        table.refuse("user", WITHOUT_COMMAND, INSTEAD, mistakes);
+        if !table.has("webhook") {
+            table.refuse("secrets", WITHOUT_COMMAND, INSTEAD, mistakes);
         }
+        let _known = table.value("secrets");
+        return None;
     }
-    Some(Invocation { user: user.as_deref(), secrets }.join(&words?))
+    let Invocation { secrets, .. } = Invocation::read_secrets(table, mistakes);
+    Some(Invocation { secrets, ..Invocation::as_user(user.as_deref()) }.join(&words?))
+}
+
+/// Reads the same, and the `nodes` that run the command.
+pub(super) fn read_with_nodes(
+    table: &mut Table<'_>,
+    members: &Members,
+    mistakes: &mut Mistakes,
+) -> Option<Vec<String>> {
+    let words = read(table, mistakes);
+    let nodes = read_nodes(table, members, mistakes);
+    if !table.has("command") {
+        table.refuse("nodes", WITHOUT_COMMAND, INSTEAD, mistakes);
+    }
+    let (invocation, own) = Invocation::split(words.as_ref()?);
+    let names = nodes.iter().filter_map(|node| members.nodes.get(node.index()));
+    Some(Invocation { nodes: names.map(|it| it.name.as_str()).collect(), ..invocation }.join(own))
 }
 
 /// Notes if what stands for a secret is no path.

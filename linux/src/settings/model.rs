@@ -30,6 +30,7 @@ use serde::{Deserialize, Serialize};
 
 use self::agent::{Agent, Convention};
 use self::fence::Fence;
+use super::invocation::Invocation;
 use super::profile::Profile;
 use super::ready::{Check, Probe};
 use super::{Callers, Client, Link, Network, Target, Watchdog, Way, safety};
@@ -79,7 +80,7 @@ pub struct Settings {
     pub networks: Vec<Network>,
     /// The groups, by id: 0 to 32.
     pub groups: Vec<Group>,
-    /// Who is told of what happens.
+    /// Who is told of what happens. Targets without events stand for the actions of groups.
     pub notify: Vec<Target>,
     /// The programs that run beside the daemon: 0 to 16.
     pub clients: Vec<Client>,
@@ -186,7 +187,7 @@ pub struct Replica {
 
 impl Service {
     /// Returns all of its commands.
-    pub(super) fn commands_mut(&mut self) -> Vec<&mut Vec<String>> {
+    pub(crate) fn commands_mut(&mut self) -> Vec<&mut Vec<String>> {
         let mut all = vec![&mut self.start, &mut self.stop];
         all.extend(&mut self.monitor);
         if let Some(Replica { start, stop, follow, score }) = &mut self.replica {
@@ -307,7 +308,7 @@ impl Settings {
 
     /// Returns the commands of services, checks, hooks and clients: all, or those of one `node`.
     pub(crate) fn commands_mut(&mut self, node: Option<NodeId>) -> Vec<&mut Vec<String>> {
-        let mut all = Vec::new();
+        let (mut all, name) = (Vec::new(), node.map(|node| self.name_of(node)));
         let groups = self.groups.iter_mut();
         for group in groups.filter(|it| node.is_none_or(|node| it.prefer.contains(&node))) {
             all.extend(group.services.iter_mut().flat_map(Service::commands_mut));
@@ -324,6 +325,7 @@ impl Settings {
         }
         let clients = self.clients.iter_mut().filter(|it| node.is_none_or(|node| it.runs_on(node)));
         all.extend(clients.map(|client| &mut client.command));
+        all.retain(|words| name.as_ref().is_none_or(|it| Invocation::split(words).0.runs_on(it)));
         all
     }
 }

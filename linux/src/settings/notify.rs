@@ -4,11 +4,10 @@ use lifesign_core::time::Duration;
 use serde::{Deserialize, Serialize};
 use toml::Spanned;
 
-use super::invocation;
 use super::mistake::Mistakes;
 use super::table::{Misfit, Table};
-use super::value;
 use super::webhook::Address;
+use super::{http, invocation, value};
 
 /// What a notice is about.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -68,7 +67,7 @@ pub(super) fn read(top: &mut Table<'_>, mistakes: &mut Mistakes) -> Vec<Target> 
     for mut table in top.tables("notify", MOST_TARGETS, mistakes) {
         let command = invocation::read(&mut table, mistakes).map(Way::Command);
         let mail = table.parsed("mail", mistakes, mail_address);
-        let webhook = table.parsed("webhook", mistakes, webhook_address);
+        let webhook = http::read_webhook(&mut table, mistakes).map(Way::Webhook);
         let events = read_events(&mut table, mistakes);
         let limit = table.parsed("limit", mistakes, value::span);
         let named = ["command", "mail", "webhook"].into_iter().filter(|key| table.has(key)).count();
@@ -80,7 +79,6 @@ pub(super) fn read(top: &mut Table<'_>, mistakes: &mut Mistakes) -> Vec<Target> 
         }
         table.finish(mistakes);
         let mail = mail.map(|mail| Way::Mail(mail.into_inner()));
-        let webhook = webhook.map(|address| Way::Webhook(address.into_inner()));
         if let Some(way) = command.or(mail).or(webhook) {
             let limit = limit.map_or(LIMIT, Spanned::into_inner);
             targets.push(Target { way, events, limit });
@@ -117,15 +115,6 @@ fn mail_address(text: &str) -> Result<String, Misfit> {
     } else {
         Err(Misfit::new("not one address", "write it as in \"root@localhost\""))
     }
-}
-
-fn webhook_address(text: &str) -> Result<Address, Misfit> {
-    text.parse().map_err(|why| {
-        Misfit::new(
-            why,
-            "write \"http://host:port/path\"; for anything else use `command`, with curl or the like",
-        )
-    })
 }
 
 /// The most targets.
@@ -171,7 +160,7 @@ mod tests {
             ("mail = \"a@b\"\nwebhook = \"http://a/\"\n", "tells in several ways"),
             ("mail = \"a@b\\nBcc: c@d\"\n", "not one address"),
             ("mail = \"-oQ/tmp\"\n", "not one address"),
-            ("webhook = \"https://a/\"\n", "it must begin with http://"),
+            ("webhook = \"ftp://a/\"\n", "it must begin with http://"),
             ("command = [\"hook\"]\n", "absolute path"),
             ("mail = \"a@b\"\nevents = []\n", "`events` names nothing"),
             ("mail = \"a@b\"\nevents = [\"groups\"]\n", "did you mean \"group\"?"),

@@ -7,6 +7,7 @@ use core::fmt;
 use std::collections::BTreeMap;
 use std::path::Path;
 
+use super::action::Action;
 use super::model::agent::Parameter;
 use super::model::fence::{Fence, Kind};
 use super::{Link, Node, Service, Settings};
@@ -101,7 +102,8 @@ impl Settings {
             all.extend(checks.map(|check| (check, format!("a check of group {}", group.name))));
         }
         for target in &self.notify {
-            all.insert(format!("{target:?}"), "a `[[notify]]`".to_owned());
+            let name = Action::of(target).map(|it| format!("an action of group {}", it.group));
+            all.insert(format!("{target:?}"), name.unwrap_or_else(|| "a `[[notify]]`".to_owned()));
         }
         for client in &self.clients {
             let program = format!("{:?} {:?}", client.command, client.user);

@@ -1,7 +1,7 @@
 //! `[[group.ready]]`: what has to work on a server so that clients are served there.
 
 use core::fmt;
-use core::net::{IpAddr, Ipv4Addr, SocketAddr};
+use core::net::{Ipv4Addr, SocketAddr};
 use core::ops::RangeInclusive;
 use std::path::PathBuf;
 
@@ -10,12 +10,13 @@ use lifesign_core::time::Duration;
 use serde::{Deserialize, Serialize};
 use toml::Spanned;
 
+use super::invocation::Invocation;
 use super::members::Members;
 use super::mistake::Mistakes;
 use super::model::reservation;
-use super::table::{Misfit, Table};
+use super::table::{Misfit, Table, usual_name};
 use super::webhook::Address;
-use super::{invocation, link, value};
+use super::{Group, http, invocation, link, value};
 
 /// A check that is tried on every server which may have the group, all the time.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -31,7 +32,34 @@ pub struct Check {
     /// After how many bad tries in a row it has failed.
     pub fall: u32,
     /// How much its failure counts against a server. Without one, the server is not ready then.
+    /// With 0 it is not ready either, and the group has `require_ready`.
     pub weight: Option<u16>,
+}
+
+/// The weight that stands for `require_ready`, for which the released [`Group`] has no field.
+const REQUIRED: Option<u16> = Some(0);
+
+impl Check {
+    /// Returns its `weight` in the file.
+    pub(crate) fn written_weight(&self) -> Option<u16> {
+        self.weight.filter(|_| self.weight != REQUIRED)
+    }
+}
+
+impl Group {
+    /// Returns whether only a node that is ready may hold it.
+    pub(crate) fn requires_ready(&self) -> bool {
+        self.ready.iter().any(|check| check.weight == REQUIRED)
+    }
+
+    /// Returns the health checks that `node` runs.
+    pub(crate) fn checks_on(&self, node: &str) -> Vec<&Check> {
+        let is_run = |check: &&Check| match &check.probe {
+            Probe::Command(words) => Invocation::split(words).0.runs_on(node),
+            _ => true,
+        };
+        self.ready.iter().filter(is_run).collect()
+    }
 }
 
 /// What a check looks at.
@@ -45,7 +73,7 @@ pub enum Probe {
     Unit(String),
     /// Somebody accepts connections there.
     Tcp(SocketAddr),
-    /// A web server answers with a status from 200 to 399.
+    /// A web server answers as expected.
     Http(Address),
     /// There is such a file.
     File(PathBuf),
@@ -89,7 +117,19 @@ const SUBJECTS: [&str; 7] = ["command", "process", "unit", "tcp", "http", "file"
 /// The most checks of one group.
 pub(super) const MOST: usize = 16;
 /// How the names of units end that are whole.
-const KINDS_OF_UNIT: [&str; 6] = [".service", ".socket", ".target", ".mount", ".timer", ".path"];
+const KINDS_OF_UNIT: [&str; 11] = [
+    ".service",
+    ".socket",
+    ".target",
+    ".mount",
+    ".automount",
+    ".swap",
+    ".timer",
+    ".path",
+    ".device",
+    ".slice",
+    ".scope",
+];
 /// How often a check is tried.
 const INTERVAL: Duration = Duration::from_millis(1000);
 const INTERVALS: RangeInclusive<Duration> =
@@ -108,6 +148,8 @@ pub(super) fn read(
     mistakes: &mut Mistakes,
 ) -> Vec<Check> {
     let mut checks = Vec::new();
+    let is_required = group.boolean("require_ready", false, mistakes);
+    let mut can_be_unready = false;
     for mut table in group.tables("ready", MOST, mistakes) {
         if follows {
             mistakes
@@ -122,15 +164,21 @@ pub(super) fn read(
             u32::try_from(count.into_inner()).ok()
         });
         let weight = table.integer("weight", 1..=1000, mistakes);
+        can_be_unready |= !table.has("weight");
         table.finish(mistakes);
+        let weight = weight.and_then(|weight| u16::try_from(weight.into_inner()).ok());
         checks.extend(probe.map(|probe| Check {
             interval: interval.unwrap_or(INTERVAL),
             limit: limit.unwrap_or(LIMIT),
             rise: rise.unwrap_or(RISE),
             fall: fall.unwrap_or_else(|| probe.fall()),
-            weight: weight.and_then(|weight| u16::try_from(weight.into_inner()).ok()),
+            weight: weight.or_else(|| REQUIRED.filter(|_| is_required)),
             probe,
         }));
+    }
+    if is_required && !can_be_unready {
+        let hint = "add a `[[group.ready]]` without a `weight`, or remove this key";
+        group.refuse("require_ready", "a group whose nodes are always ready", hint, mistakes);
     }
     checks
 }
@@ -151,24 +199,25 @@ fn read_span(
 }
 
 fn read_probe(table: &mut Table<'_>, members: &Members, mistakes: &mut Mistakes) -> Option<Probe> {
-    let present: Vec<&str> = SUBJECTS.into_iter().filter(|key| table.has(key)).collect();
+    let present = SUBJECTS.into_iter().filter(|key| table.has(key));
+    let present: Vec<&str> = present.map(|key| table.spelling(key)).collect();
     if present.len() != 1 {
         let title = match present.as_slice() {
             [first, second, ..] => format!("this check has both `{first}` and `{second}`"),
             _ => "this check does not say what to look at".to_owned(),
         };
-        let keys = SUBJECTS.join("`, `");
+        let keys = SUBJECTS.map(usual_name).join("`, `");
         mistakes.add(table.span(), title).hint(format!("write one of `{keys}`"));
     }
-    let command = invocation::read(table, mistakes).map(Probe::Command);
+    let command = invocation::read_with_nodes(table, members, mistakes).map(Probe::Command);
     let mut parsed = |key, parse: fn(&str) -> Result<Probe, Misfit>| {
         table.parsed(key, mistakes, parse).map(Spanned::into_inner)
     };
     let process = parsed("process", process_of);
     let unit = parsed("unit", unit_of);
-    let tcp = parsed("tcp", |text| tcp_of(text).map(Probe::Tcp));
-    let http = parsed("http", http_of);
     let file = parsed("file", |text| value::path(text).map(Probe::File));
+    let tcp = table.parsed_plain("tcp", mistakes, tcp_of).map(|it| Probe::Tcp(it.into_inner()));
+    let http = http::read_check(table, mistakes).map(Probe::Http);
     // Noted as a key even where there is none.
     let _key = table.value("adapter");
     let adapter = table.has("adapter").then(|| link::adapter::read(table, members, mistakes));
@@ -200,7 +249,8 @@ fn unit_of(text: &str) -> Result<Probe, Misfit> {
 }
 
 fn tcp_of(text: &str) -> Result<SocketAddr, Misfit> {
-    let here = text.parse().map(|port| SocketAddr::new(Ipv4Addr::LOCALHOST.into(), port));
+    let port = text.strip_prefix("localhost:").unwrap_or(text);
+    let here = port.parse().map(|port| SocketAddr::new(Ipv4Addr::LOCALHOST.into(), port));
     let address = here.ok().or_else(|| text.parse().ok());
     address.filter(|address| address.port() != 0).ok_or_else(|| {
         Misfit::new(
@@ -208,18 +258,6 @@ fn tcp_of(text: &str) -> Result<SocketAddr, Misfit> {
             "write \"10.0.0.1:80\", \"[fd00::1]:80\", or \"80\" for this machine",
         )
     })
-}
-
-fn http_of(text: &str) -> Result<Probe, Misfit> {
-    let address: Address =
-        text.parse().map_err(|why| Misfit::new(why, "as in \"http://127.0.0.1:8080/health\""))?;
-    if address.host != "localhost" && address.host.parse::<IpAddr>().is_err() {
-        return Err(Misfit::new(
-            "its server is a name, which could not be looked up while the network is down",
-            "write the IP address of the server",
-        ));
-    }
-    Ok(Probe::Http(address))
 }
 
 impl fmt::Display for Check {
@@ -250,6 +288,11 @@ mod tests {
             ("unit = \"nginx\"", "unit nginx.service", 1),
             ("unit = \"php8.4-fpm\"", "unit php8.4-fpm.service", 1),
             ("tcp = \"53\"", "tcp 127.0.0.1:53", 2),
+            ("tcp = 80", "tcp 127.0.0.1:80", 2),
+            ("tcp = \"localhost:80\"", "tcp 127.0.0.1:80", 2),
+            ("unit = \"srv.automount\"", "unit srv.automount", 1),
+            ("http = \"https://[::1]/up\"", "https://[::1]", 2),
+            ("interface = \"eth1\"", "adapter eth1", 1),
             ("tcp = \"[::1]:53\"", "tcp [::1]:53", 2),
             ("http = \"http://localhost:81/up\"", "http://localhost:81", 2),
             ("file = \"/run/ready\"", "file /run/ready", 1),
@@ -274,7 +317,11 @@ mod tests {
             ("unit = \"a b\"", "`unit` cannot be"),
             ("tcp = \"0\"", "`tcp` cannot be"),
             ("tcp = \"host:80\"", "`tcp` cannot be"),
-            ("http = \"https://127.0.0.1/\"", "`http` cannot be"),
+            ("http = \"ftp://127.0.0.1/\"", "`http` cannot be"),
+            ("process = \"a\"\nnodes = [\"beta\"]", "`nodes` does not belong here"),
+            ("command = [\"/a\"]\nnodes = [\"delta\"]", "delta"),
+            ("process = \"a\"\ntimeout = \"2m\"", "`timeout` cannot be"),
+            ("process = \"a\"\ntimeout = \"1s\"\nlimit = \"1s\"", "are the same key"),
             ("http = \"http://web.example/\"", "`http` cannot be"),
             ("file = \"run\"", "`file` cannot be"),
             ("command = [\"look\"]", "must begin with an absolute path"),
@@ -286,6 +333,23 @@ mod tests {
             let said = checked(keys).unwrap_err();
             assert!(said.contains(part) && !said.contains('\n'), "{keys}: {said}");
         }
+    }
+
+    #[test]
+    fn a_check_runs_on_its_nodes_and_may_be_required() {
+        let (head, rest) = EXAMPLE.split_once("guard = ").unwrap();
+        let parsed = |checks: &str| {
+            let text = format!("{head}require_ready = true\nguard = {rest}{checks}");
+            Settings::parse("test.toml", &text).map(|it| it.redacted().groups[0].clone())
+        };
+        let weighted = "[[group.ready]]\ntcp = 80\nweight = 5\n";
+        let own = "[[group.ready]]\ncommand = ['/a']\nnodes = ['beta']\n";
+        let group = parsed(&format!("{weighted}{own}")).unwrap();
+        assert_eq!(["alpha", "beta"].map(|node| group.checks_on(node).len()), [1, 2]);
+        assert!(group.requires_ready() && !example().groups[0].requires_ready());
+        let weights: Vec<_> = group.ready.iter().map(Check::written_weight).collect();
+        assert_eq!(weights, [Some(5), None]);
+        assert!(parsed(weighted).unwrap_err().summary().contains("`require_ready`"));
     }
 
     #[test]

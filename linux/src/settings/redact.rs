@@ -18,7 +18,8 @@ impl Settings {
         for words in settings.commands_mut(None) {
             // A reservation decides how its group is guarded, and names only cluster and disk.
             if reservation::disk(words).is_none() {
-                *words = vec![invocation::program(words).to_owned()];
+                let program = [invocation::program(words).to_owned()];
+                *words = Invocation::split(words).0.placement().join(&program);
             }
         }
         for group in &mut settings.groups {
@@ -33,13 +34,13 @@ impl Settings {
             }
             for check in &mut group.ready {
                 if let Probe::Http(address) = &mut check.probe {
-                    address.path.truncate(1);
+                    address.redact();
                 }
             }
         }
         for target in &mut settings.notify {
             if let Way::Webhook(address) = &mut target.way {
-                address.path.truncate(1);
+                address.redact();
             }
         }
         for fence in settings.nodes.iter_mut().flat_map(|node| &mut node.fence) {

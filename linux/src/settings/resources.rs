@@ -17,8 +17,8 @@ use super::profile::Profile;
 use super::table::{Misfit, Table, parsed_of};
 use super::watchdog::{self, Watchdog};
 use super::{
-    Group, Network, Service, network, own, ready, replica, reservation, routing, safety, service,
-    value,
+    Group, Network, Service, Target, action, network, own, ready, replica, reservation, routing,
+    safety, service, value,
 };
 use crate::net::address::{MAX_ADDRESSES, ServiceAddress, is_link_local};
 
@@ -33,11 +33,13 @@ pub(super) struct Basis<'b> {
     pub(super) watchdog: Option<&'b Watchdog>,
 }
 
-/// Reads the groups.
+const SPANS: [&str; 3] = ["promise", "conflict_probe", "failure_window"];
+
+/// Reads the groups, and adds their actions to `actions`.
 pub(super) fn read(
     top: &mut Table<'_>,
     &Basis { cluster, members, base, timing, watchdog }: &Basis<'_>,
-    networks: &mut [Network],
+    (networks, actions): (&mut [Network], &mut Vec<Target>),
     mistakes: &mut Mistakes,
 ) -> Vec<Group> {
     let (mut names, mut taken, mut instances) = (Names::new("group"), Vec::new(), Vec::new());
@@ -53,8 +55,7 @@ pub(super) fn read(
         routing.read(&mut table, mistakes);
         let place = Place::read(&mut table, mistakes);
         let (prefer, home, failback) = read_order(&mut table, &place, members, mistakes);
-        let [promise, probe, failure_window] = ["promise", "conflict_probe", "failure_window"]
-            .map(|key| table.parsed(key, mistakes, value::span));
+        let [promise, probe, window] = SPANS.map(|key| table.parsed(key, mistakes, value::span));
         let moves = read_moves(&mut table, &place, prefer.len(), mistakes);
         let services =
             service::read(&mut table, (cluster, &name), members, &mut instances, mistakes);
@@ -62,6 +63,7 @@ pub(super) fn read(
         let guard = guard.map_or_else(|| default_guard(&services), Spanned::into_inner);
         reservation::check_group(&table, (&services, guard, place.follows()), &groups, mistakes);
         let ready = ready::read(&mut table, place.follows(), members, mistakes);
+        actions.extend(action::read(&mut table, &name, members, mistakes));
         own::check(&services, &addresses, members, &prefer, mistakes);
         check_content(&mut table, guard, mistakes);
         let is_guarded = watchdog::read_guarded(&mut table, guard, watchdog, mistakes);
@@ -80,7 +82,7 @@ pub(super) fn read(
             failback,
             promise,
             conflict_probe: probe.map_or_else(|| base.conflict_probe(), Spanned::into_inner),
-            failure_window: failure_window.map_or(FAILURE_WINDOW, Spanned::into_inner),
+            failure_window: window.map_or(FAILURE_WINDOW, Spanned::into_inner),
             moves,
             ready: ready.into_iter().chain(reservation::checks(&services, cluster)).collect(),
             services,
@@ -245,9 +247,9 @@ fn read_prefer(table: &mut Table<'_>, members: &Members, mistakes: &mut Mistakes
 fn read_failback(table: &mut Table<'_>, mistakes: &mut Mistakes) -> Failback {
     let hold_off = table.parsed("hold_off", mistakes, value::span);
     let hold_off = hold_off.map_or(HOLD_OFF, Spanned::into_inner);
-    let word = table.parsed("failback", mistakes, |text| match text {
-        "off" => Ok(Failback::Off),
-        "on" => Ok(Failback::After(hold_off)),
+    let word = table.parsed_plain("failback", mistakes, |text| match text {
+        "off" | "false" | "no" => Ok(Failback::Off),
+        "on" | "true" | "yes" => Ok(Failback::After(hold_off)),
         _ => Err(unknown_word("failback", text, &["off", "on"])),
     });
     word.map_or(Failback::Off, Spanned::into_inner)

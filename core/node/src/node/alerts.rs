@@ -26,6 +26,9 @@ impl<E: Driven> Node<E> {
         for (id, group) in self.groups() {
             self.service_alerts(id, group, &mut all);
             self.check_alerts(id, group, &mut all);
+            all.extend(
+                group.actions.is_blocked(self.now).then_some((Alert::ActionBlocked(id), "")),
+            );
             self.replica_alerts(id, group, &mut all);
             all.extend(self.replication_alerts(id).into_iter().map(|alert| (alert, "")));
         }

@@ -66,7 +66,7 @@ impl<E: Driven> Node<E> {
         let role = self.engine.group(id).map(|state| state.role());
         let keeps = |it: &Group| it.checks.damper.keeps_until(it.config.budget, self.now).is_some();
         matches!(role, Some(Role::Starting(_) | Role::Holding { .. }))
-            && self.group(id).is_some_and(keeps)
+            && self.group(id).is_some_and(|it| keeps(it) && !it.is_forbidden_by_check())
     }
 
     /// Returns whether a group would return to this server, and is not to do so yet.
@@ -144,7 +144,23 @@ impl<E: Driven> Node<E> {
             self.tell_ready(id);
             self.tend_replica(id);
         }
+        if self.group(id).is_some_and(|group| group.config.requires_ready) {
+            self.tell_able(id);
+            self.stop_if_unready(id);
+        }
         self.tell_deferred(id);
+    }
+
+    /// Stops a group that this server may hold only while it is ready. Another server that is ready
+    /// gets the time of one offer, so that the group moves without an outage.
+    fn stop_if_unready(&mut self, id: GroupId) {
+        let Some(group) = self.group(id).filter(|it| it.is_forbidden_by_check()) else { return };
+        let offer = self.engine.config().timing.offer;
+        let is_recent = group.checks.failed(false).all(|(_, it)| self.now.since(it.since) < offer);
+        let has_taker = self.standings_of_others(id).iter().any(|(_, it)| it.is_willing);
+        if !(is_recent && has_taker) && self.engine.maintenance_end(id).is_none() {
+            self.give_up(id);
+        }
     }
 
     pub(super) fn tell_able(&mut self, id: GroupId) {
@@ -155,6 +171,7 @@ impl<E: Driven> Node<E> {
             && matches!(self.watchdog, Device::Unusable | Device::Opening);
         let is_able = group.is_equipped
             && !lacks_watchdog
+            && (!group.config.requires_ready || group.checks.is_ready())
             && group.failures.penalised_until(self.now).is_none()
             && is_promotable
             && self.interfaces.reaches(id, &group.fallback, &self.engine);

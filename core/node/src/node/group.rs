@@ -8,6 +8,7 @@ use lifesign_core::node::NodeId;
 use lifesign_core::time::Instant;
 
 use super::strays::Strays;
+use crate::actions::Actions;
 use crate::checks::Checks;
 use crate::config::{GroupConfig, ServiceConfig};
 use crate::effect::{Effects, Job, Supervision};
@@ -29,6 +30,7 @@ pub struct Group {
     pub(super) services: Vec<Service>,
     pub(super) failures: Failures,
     pub(super) checks: Checks,
+    pub(super) actions: Actions,
     pub(super) replica: Option<Replica>,
     pub(super) strays: Strays,
     pub(super) fallback: Fallback,
@@ -69,6 +71,7 @@ impl Default for Group {
             lifecycle: Lifecycle::new(&[], false),
             services: Vec::new(),
             checks: Checks::default(),
+            actions: Actions::default(),
             replica: None,
             strays: Strays::default(),
             fallback: Fallback::default(),
@@ -120,6 +123,11 @@ impl Group {
         self.replica.as_ref()
     }
 
+    /// Returns whether a failed health check forbids this server to hold it.
+    pub(super) fn is_forbidden_by_check(&self) -> bool {
+        self.config.requires_ready && self.checks.has_failed()
+    }
+
     pub(super) fn is_stuck(&self) -> bool {
         self.lifecycle.progress() == Progress::Stuck
     }
@@ -137,6 +145,10 @@ impl Group {
         let new = &self.config;
         self.is_ours = new.nodes.contains(&me);
         self.checks.configure(if self.is_ours { &new.checks } else { &[] }, out, now);
+        if old.nodes.is_empty() {
+            // The number was vacant, so this is another group.
+            self.actions = Actions::default();
+        }
         let name =
             |it: &GroupConfig| it.replica.and_then(|_| it.services.first()).map(|it| it.name);
         if !self.is_ours || name(&old) != name(new) {

@@ -15,6 +15,7 @@ impl<E: Driven> Node<E> {
     /// Begins what the role that the engine has for this server demands.
     pub(super) fn handle_role(&mut self, id: GroupId, role: Role, reason: Reason) {
         self.count_move(id, role, reason);
+        self.note_state(id, role);
         if self.has_fence_guard(id) && matches!(role, Role::Claiming(_)) {
             self.renew_fences();
         }

@@ -309,6 +309,7 @@ impl<E: Driven> Node<E> {
         for id in self.ids() {
             self.sweep(id);
             self.forget_causes(id);
+            self.run_actions(id);
         }
         if let Some(tested) = self.fencing.distrust(&self.engine) {
             self.save(Save::TestedLines(tested));

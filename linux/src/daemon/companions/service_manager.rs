@@ -19,12 +19,14 @@ pub(in crate::daemon) struct ServiceManager {
     is_ready: bool,
     /// Until when the daemon may take to stop what is up, once it leaves.
     leaves_until: Option<Instant>,
+    /// The line that `systemctl status` shows.
+    status: String,
 }
 
 impl ServiceManager {
     /// Begins with a daemon that is not ready.
     pub(in crate::daemon) const fn new(notifier: Option<Notifier>, now: Instant) -> Self {
-        Self { notifier, next: now, is_ready: false, leaves_until: None }
+        Self { notifier, next: now, is_ready: false, leaves_until: None, status: String::new() }
     }
 
     /// Says that the daemon is ready, once, and that it is alive, if it is time.
@@ -40,6 +42,17 @@ impl ServiceManager {
                 notifier.extend(MORE);
             }
             self.next = now + Duration::from_micros(every.as_micros() / 3);
+        }
+    }
+
+    pub(in crate::daemon) const fn is_listening(&self) -> bool {
+        self.notifier.is_some()
+    }
+
+    /// Says in one line how the node is, if that has changed.
+    pub(in crate::daemon) fn set_status(&mut self, line: String) {
+        if line != self.status && self.notifier.as_mut().is_some_and(|it| it.status(&line)) {
+            self.status = line;
         }
     }
 

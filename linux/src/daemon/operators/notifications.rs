@@ -4,15 +4,13 @@
 use lifesign_core::time::Instant;
 
 use super::outbox::Outbox;
+use crate::control::delivery::{self, Failure};
 use crate::control::notice::Notice;
 use crate::daemon::alert::Alert;
 use crate::daemon::jobs::{Job, Jobs};
 use crate::daemon::node::Node;
-use crate::process::executor::GRACE;
-use crate::process::executor::message::{Command, Outcome, Request, last_words};
-use crate::process::webhook::PATH_VARIABLE;
-use crate::settings::model::agent::OURSELVES;
-use crate::settings::{Settings, Target, Way, invocation};
+use crate::process::executor::message::{Outcome, Request};
+use crate::settings::{Settings, Target};
 
 /// What waits for the targets.
 #[derive(Debug)]
@@ -43,16 +41,18 @@ impl Notifications {
     /// Tells these targets from now on. One that is told in the same way as before goes on as it
     /// is; another one gets what still waits for the one that stood in its place.
     pub(super) fn take_up(&mut self, targets: &[Target]) {
+        // The others are actions.
+        let targets: Vec<&Target> = targets.iter().filter(|it| !it.events.is_empty()).collect();
         let mut known: Vec<Option<Recipient>> = self.recipients.drain(..).map(Some).collect();
         let mut all: Vec<Option<Recipient>> = Vec::new();
-        for target in targets {
+        for &target in &targets {
             let is_it = |it: &&mut Option<Recipient>| {
                 it.as_ref().is_some_and(|it| it.target.way == target.way)
             };
             let same = known.iter_mut().find(is_it).and_then(Option::take);
             all.push(same.map(|it| Recipient { target: target.clone(), ..it }));
         }
-        for ((at, target), recipient) in targets.iter().enumerate().zip(all) {
+        for ((at, target), recipient) in targets.into_iter().enumerate().zip(all) {
             let recipient = recipient.unwrap_or_else(|| {
                 let before = known.get_mut(at).and_then(Option::take);
                 let outbox = before.map(|before| before.outbox.begun_anew()).unwrap_or_default();
@@ -82,10 +82,10 @@ impl Notifications {
         let mut has_failed = false;
         for Recipient { number, target, outbox } in &mut self.recipients {
             let Some(notice) = outbox.poll(now) else { continue };
-            let command = command(target, &notice);
+            let command = delivery::command(target, &notice);
             let job = Job::Notify { target: *number };
             if let Err(error) = jobs.submit(job, |id| Request::Run { id, command }) {
-                outbox.handle_failed(error.to_string(), now);
+                outbox.handle_failed(Failure { why: error.to_string(), is_refusal: false }, now);
                 has_failed = true;
             }
         }
@@ -105,11 +105,9 @@ impl Notifications {
         let mut recipients = self.recipients.iter_mut();
         // One that the settings have no more is not waited for.
         if let Some(recipient) = recipients.find(|it| it.number == number) {
-            if outcome.is_success() {
-                recipient.outbox.handle_delivered();
-            } else {
-                let why = format!("{outcome}{}", last_words(output));
-                recipient.outbox.handle_failed(why, now);
+            match delivery::result(&recipient.target, outcome, output) {
+                Ok(()) => recipient.outbox.handle_delivered(),
+                Err(failure) => recipient.outbox.handle_failed(failure, now),
             }
         }
         self.look(node);
@@ -118,13 +116,12 @@ impl Notifications {
     /// Raises an alert for each target that cannot be notified.
     pub(super) fn look(&self, node: &mut Node) {
         let failing = self.recipients.iter().filter_map(|Recipient { number, target, outbox }| {
-            let why = outbox.failure()?;
-            let name = match &target.way {
-                Way::Command(words) => invocation::program(words).to_owned(),
-                Way::Mail(address) => format!("mail to {address}"),
-                Way::Webhook(address) => address.server(),
+            let Failure { why, is_refusal } = outbox.failure()?;
+            let rest = match is_refusal {
+                true => "what it refuses is dropped; check its URL, `headers` and `format`",
+                false => "tried again until it arrives",
             };
-            let text = format!("notify: {name}: {why}; tried again until it arrives");
+            let text = format!("notify: {}: {why}; {rest}", delivery::name(target));
             Some((Alert::Undelivered(*number), text))
         });
         let failing = failing.collect();
@@ -139,47 +136,5 @@ impl Notifications {
     /// Returns whether nothing waits for any target.
     pub(in crate::daemon) fn are_delivered(&self) -> bool {
         self.recipients.iter().all(|it| it.outbox.is_empty())
-    }
-}
-
-/// Returns the command that tells a target.
-fn command(target: &Target, notice: &Notice) -> Command {
-    let mut environment = notice.environment();
-    let (arguments, input) = match &target.way {
-        Way::Command(words) => (words.clone(), String::new()),
-        Way::Mail(address) => {
-            let words = ["/usr/sbin/sendmail", "-t", "-i"].map(str::to_owned);
-            (words.to_vec(), notice.mail(address))
-        }
-        Way::Webhook(address) => {
-            environment.push((PATH_VARIABLE.to_owned(), address.path.clone()));
-            (vec![OURSELVES.to_owned(), "post".to_owned(), address.server()], notice.json())
-        }
-    };
-    Command {
-        arguments,
-        environment,
-        limit_us: target.limit.as_micros(),
-        grace_us: GRACE.as_micros(),
-        output_len_max: OUTPUT_LEN,
-        input: input.into_bytes(),
-        ..Command::default()
-    }
-}
-
-/// How much of a command's output is kept for people, in bytes.
-const OUTPUT_LEN: u32 = 512;
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_path_of_a_webhook_is_on_no_command_line() {
-        let way = Way::Webhook("http://chat:81/hush?hush".parse().unwrap());
-        let command =
-            command(&Target { way, events: Vec::new(), limit: GRACE }, &Notice::default());
-        assert_eq!(command.arguments, [OURSELVES, "post", "http://chat:81"]);
-        assert!(command.environment.contains(&(PATH_VARIABLE.into(), "/hush?hush".into())));
     }
 }

@@ -1,13 +1,15 @@
-//! Notices that wait for one target: one at a time, in order, each at least once.
+//! Notices that wait for one target: one at a time, in order.
 //!
-//! A delivery that fails is tried again, after longer and longer pauses. What waits is bounded:
-//! where there is no room, an earlier notice on the same subject is merged into the next one, which
-//! says how many it stands for. So whatever comes in, the last state of each subject is delivered.
+//! A delivery that fails is tried again, after longer and longer pauses, unless the receiver keeps
+//! refusing it. What waits is bounded: where there is no room, an earlier notice on the same
+//! subject is merged into the next one, which says how many it stands for. So whatever comes in,
+//! the last state of each subject is delivered.
 
 use std::collections::VecDeque;
 
 use lifesign_core::time::{Duration, Instant};
 
+use crate::control::delivery::Failure;
 use crate::control::notice::{Kind, Notice};
 
 /// What waits for one target.
@@ -18,10 +20,12 @@ pub(super) struct Outbox {
     is_under_way: bool,
     /// How often the first was tried in vain.
     tries: u32,
+    /// How many of these tries its receiver has refused.
+    refusals: u32,
     /// When it is tried again.
     due: Option<Instant>,
     /// Why it was not delivered.
-    failure: Option<String>,
+    failure: Option<Failure>,
 }
 
 impl Outbox {
@@ -57,14 +61,20 @@ impl Outbox {
         *self = Self { waiting, ..Self::default() };
     }
 
-    /// Has the notice that was under way tried again after a pause: it has not arrived, for this
-    /// reason.
-    pub(super) fn handle_failed(&mut self, why: String, now: Instant) {
+    /// Has the notice that was under way tried again after a pause, or drops it so that later
+    /// ones get their turn.
+    pub(super) fn handle_failed(&mut self, failure: Failure, now: Instant) {
+        self.refusals += u32::from(failure.is_refusal);
+        if self.refusals == MAX_REFUSALS {
+            self.handle_delivered();
+            self.failure = Some(failure);
+            return;
+        }
         self.is_under_way = false;
         let pause = FIRST_PAUSE.times(1 << self.tries.min(MOST_DOUBLINGS)).min(LONGEST_PAUSE);
         self.tries = self.tries.saturating_add(1);
         self.due = Some(now + pause);
-        self.failure = Some(why);
+        self.failure = Some(failure);
     }
 
     /// Returns when the next delivery is due, if one waits that is not under way.
@@ -74,8 +84,8 @@ impl Outbox {
     }
 
     /// Returns why nothing arrives, if that is so.
-    pub(super) fn failure(&self) -> Option<&str> {
-        self.failure.as_deref()
+    pub(super) const fn failure(&self) -> Option<&Failure> {
+        self.failure.as_ref()
     }
 
     /// Returns whether all has been delivered.
@@ -115,6 +125,8 @@ const FIRST_PAUSE: Duration = Duration::from_millis(500);
 /// The longest such pause.
 const LONGEST_PAUSE: Duration = Duration::from_millis(60_000);
 const MOST_DOUBLINGS: u32 = 16;
+/// After how many refusals a notice is dropped. A proxy may refuse while its backend restarts.
+const MAX_REFUSALS: u32 = 3;
 
 #[cfg(test)]
 mod tests {
@@ -126,6 +138,23 @@ mod tests {
 
     fn notice(kind: Kind, subject: &str, sequence: u64) -> Notice {
         Notice { kind, subject: subject.to_owned(), sequence, ..Notice::default() }
+    }
+
+    fn failure(is_refusal: bool) -> Failure {
+        Failure { why: "no".to_owned(), is_refusal }
+    }
+
+    #[test]
+    fn what_is_refused_makes_way_for_later_notices() {
+        let mut outbox = Outbox::default();
+        (1..=2).for_each(|sequence| outbox.push(notice(Kind::Group, "www", sequence)));
+        for minute in 0..u64::from(MAX_REFUSALS) {
+            assert_eq!(outbox.poll(at(minute * 60_000)).map(|notice| notice.sequence), Some(1));
+            outbox.handle_failed(failure(true), at(minute * 60_000));
+        }
+        assert_eq!(outbox.failure(), Some(&failure(true)));
+        assert_eq!(drained(&mut outbox), [(2, 0)]);
+        assert_eq!(outbox.failure(), None);
     }
 
     /// Delivers everything, and returns each notice's sequence and how many it stands for.
@@ -160,7 +189,7 @@ mod tests {
         let mut pauses = Vec::new();
         for _ in 0..10 {
             assert_eq!(outbox.poll(now).map(|notice| notice.sequence), Some(1));
-            outbox.handle_failed("exit status 1".to_owned(), now);
+            outbox.handle_failed(failure(false), now);
             let due = outbox.poll_timeout(now).unwrap();
             assert!(outbox.poll(due - Duration::from_micros(1)).is_none());
             pauses.push(due.since(now).as_millis());
@@ -168,7 +197,7 @@ mod tests {
         }
         let expected = [500, 1000, 2000, 4000, 8000, 16_000, 32_000, 60_000, 60_000, 60_000];
         assert_eq!(pauses, expected);
-        assert_eq!(outbox.failure(), Some("exit status 1"));
+        assert_eq!(outbox.failure(), Some(&failure(false)));
         outbox.poll(now).unwrap();
         outbox.handle_delivered();
         assert_eq!(outbox.failure(), None);
@@ -184,7 +213,7 @@ mod tests {
             let subject = if sequence == 10 { "mail" } else { "www" };
             outbox.push(notice(Kind::Group, subject, sequence));
         }
-        outbox.handle_failed("no".to_owned(), at(0));
+        outbox.handle_failed(failure(false), at(0));
         let all = drained(&mut outbox);
         assert_eq!(all.len(), MOST);
         assert_eq!(all[0], (0, 0), "what is under way is not touched");

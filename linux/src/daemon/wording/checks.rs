@@ -85,8 +85,8 @@ fn complaints(id: GroupId, has_weight: bool, node: &Node) -> Option<String> {
 
 /// Returns the name of a check, with its place in the group if another one has the same.
 fn name(id: GroupId, at: usize, node: &Node) -> String {
-    let checks = node.settings.groups.get(id.index()).into_iter().flat_map(|group| &group.ready);
-    let names = checks.map(|check| check.probe.name(node.id));
+    let checks = node.settings.groups.get(id.index()).map(|group| group.checks_on(&node.name()));
+    let names = checks.iter().flatten().map(|check| check.probe.name(node.id));
     let own = names.clone().nth(at).unwrap_or_default();
     if names.filter(|name| *name == own).count() > 1 { format!("{own} #{}", at + 1) } else { own }
 }

@@ -18,7 +18,7 @@ use super::message::{Command, Outcome};
 use super::secret::{self, Veil};
 use super::{INPUT_LEN_MAX, OUTPUT_LEN_MAX, PATH};
 use crate::process::custody;
-use crate::system::sys;
+use crate::system::{clock, sys};
 
 /// A command that has been started and has not been reported yet.
 #[derive(Debug)]
@@ -235,6 +235,20 @@ impl Running {
     }
 }
 
+/// Runs a command without an executor, and returns how it has ended with its output.
+pub(crate) fn run_to_end(command: &Command) -> (Outcome, String) {
+    let mut running = match Running::start(command, clock::now()) {
+        Ok(running) => running,
+        Err(error) => return (Outcome::NotStarted(error.to_string()), String::new()),
+    };
+    loop {
+        if let Some(outcome) = running.step(clock::now()) {
+            return (outcome, running.take_output());
+        }
+        std::thread::sleep(std::time::Duration::from_millis(1));
+    }
+}
+
 /// Returns a program with `environment` and nothing else of ours: in a process group of its own,
 /// and with default signals.
 pub(crate) fn bare<S: AsRef<OsStr>>(
@@ -274,7 +288,6 @@ const READS_MAX: usize = 64;
 mod tests {
     use super::*;
     use crate::process::executor::identity::Identity;
-    use crate::system::clock;
 
     fn shell(script: &str) -> Command {
         Command {
@@ -282,17 +295,6 @@ mod tests {
             limit_us: 60_000_000,
             output_len_max: 100,
             ..Command::default()
-        }
-    }
-
-    /// Runs it to its end, and returns what it said.
-    fn ended(command: &Command) -> (Outcome, String) {
-        let mut running = Running::start(command, clock::now()).unwrap();
-        loop {
-            if let Some(outcome) = running.step(clock::now()) {
-                return (outcome, running.take_output());
-            }
-            std::thread::sleep(std::time::Duration::from_millis(1));
         }
     }
 
@@ -304,14 +306,14 @@ mod tests {
     #[test]
     fn what_stays_takes_along_what_it_has_started_and_a_service_does_not() {
         let script = "sleep 600 >&- 2>&- & echo $!";
-        let (outcome, child) = ended(&Command { stays: true, ..shell(script) });
+        let (outcome, child) = run_to_end(&Command { stays: true, ..shell(script) });
         assert_eq!(outcome, Outcome::Exited(0));
         let is_gone_in_time = (0..10_000).any(|_| {
             std::thread::sleep(std::time::Duration::from_millis(1));
             is_gone(&child)
         });
         assert!(is_gone_in_time, "its child has ended with it");
-        let (_, child) = ended(&shell(script));
+        let (_, child) = run_to_end(&shell(script));
         assert!(!is_gone(&child), "a service outlives the command that starts it");
         let child = Pid::from_raw(child.trim().parse().unwrap());
         nix::sys::signal::kill(child, Signal::SIGKILL).unwrap();
@@ -320,7 +322,7 @@ mod tests {
     #[test]
     fn a_check_leaves_nothing_behind() {
         let script = "sleep 600 >&- 2>&- & echo $!";
-        let (outcome, child) = ended(&Command { ends_all: true, ..shell(script) });
+        let (outcome, child) = run_to_end(&Command { ends_all: true, ..shell(script) });
         assert_eq!(outcome, Outcome::Exited(0));
         let is_gone_in_time = (0..10_000).any(|_| {
             std::thread::sleep(std::time::Duration::from_millis(1));
@@ -332,7 +334,7 @@ mod tests {
     #[test]
     fn what_stays_has_no_limit() {
         let command = Command { stays: true, limit_us: 1, ..shell("sleep 0.1; echo well") };
-        assert_eq!(ended(&command), (Outcome::Exited(0), "well\n".to_owned()));
+        assert_eq!(run_to_end(&command), (Outcome::Exited(0), "well\n".to_owned()));
     }
 
     #[test]
@@ -340,7 +342,7 @@ mod tests {
         let identity = Identity { user: 65_533, group: 65_532, groups: vec![65_532, 65_531] };
         let command = Command { identity: Some(identity), ..shell("id -u; id -g; id -G") };
         if nix::unistd::geteuid().is_root() {
-            let (_, said) = ended(&command);
+            let (_, said) = run_to_end(&command);
             assert_eq!(said, "65533\n65532\n65532 65531\n");
         } else {
             let error = Running::start(&command, clock::now()).unwrap_err();

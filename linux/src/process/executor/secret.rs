@@ -26,9 +26,9 @@ pub(super) struct Told {
 /// # Errors
 /// Says which file is not there, or open to others, and shows nothing of it.
 pub(super) fn read(command: &Command) -> io::Result<Told> {
-    let (Invocation { user, secrets }, own) = Invocation::split(&command.arguments);
+    let (Invocation { user, secrets, .. }, own) = Invocation::split(&command.arguments);
     let mut told = Told {
-        words: Invocation { user, secrets: Vec::new() }.join(own),
+        words: Invocation::as_user(user).join(own),
         input: command.input.clone(),
         environment: Vec::new(),
         veil: Veil { values: guessed(command) },
@@ -169,7 +169,8 @@ mod tests {
     fn a_secret_of_the_settings_is_in_the_environment_alone() {
         let (_folder, Command { secrets, .. }) = written("hush", 0o600);
         let (own, user) = (["/ask".to_owned()], Some("nobody"));
-        let arguments = Invocation { user, secrets: vec![("WORD", &secrets[0].path)] }.join(&own);
+        let secrets = vec![("WORD", secrets[0].path.as_str())];
+        let arguments = Invocation { user, secrets, ..Invocation::default() }.join(&own);
         let told = read(&Command { arguments, ..Command::default() }).unwrap();
         assert_eq!(told.words.join(" "), "/proc/self/exe run-as --user nobody -- /ask");
         assert_eq!(told.environment, [("WORD".to_owned(), "hush".to_owned())]);

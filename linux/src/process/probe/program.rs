@@ -2,6 +2,7 @@
 
 use std::fs;
 use std::os::fd::{AsFd, OwnedFd};
+use std::path::{Path, PathBuf};
 
 use lifesign_core::time::Instant;
 use nix::errno::Errno;
@@ -56,33 +57,95 @@ fn find(name: &str) -> Vec<(i32, Option<OwnedFd>)> {
 
 /// Returns whether a process runs and has this name, of which the kernel keeps only the beginning.
 fn is_called(number: i32, name: &str) -> bool {
-    let read = |what: &str| fs::read(format!("/proc/{number}/{what}")).unwrap_or_default();
-    let stat = read("stat");
-    let stat = String::from_utf8_lossy(&stat);
-    let Some((before, after)) = stat.rsplit_once(')') else { return false };
-    let Some((_, short)) = before.split_once('(') else { return false };
-    // What has ended and was not asked for its status does nothing any more.
-    if matches!(after.trim_start().chars().next(), None | Some('Z' | 'X')) {
+    let process = PathBuf::from(format!("/proc/{number}"));
+    let Some((short, _)) = name_and_state(&process) else { return false };
+    let is_alike = if name.len() <= KERNEL_LEN { short == name } else { name.starts_with(&short) };
+    if !is_alike || !is_in_our_namespace(&process) {
         return false;
     }
-    if name.len() <= KERNEL_LEN {
-        return short == name;
-    }
-    let words = read("cmdline");
+    // The first thread may have ended before the others. A stopped program serves nobody.
+    let threads = fs::read_dir(process.join("task")).into_iter().flatten().flatten();
+    let runs = |it: &PathBuf| name_and_state(it).is_some_and(|(_, state)| !"ZXT".contains(state));
+    let Some(thread) = threads.map(|entry| entry.path()).find(runs) else { return false };
+    let words = || fs::read(thread.join("cmdline")).unwrap_or_default();
+    let is_it = |word: &[u8]| word.rsplit(|byte| *byte == b'/').next() == Some(name.as_bytes());
     // The program, or the script that it runs.
-    let mut words = words.split(|byte| *byte == 0).take(2);
-    name.as_bytes().starts_with(short.as_bytes())
-        && words.any(|word| word.rsplit(|byte| *byte == b'/').next() == Some(name.as_bytes()))
+    name.len() <= KERNEL_LEN || words().split(|byte| *byte == 0).take(2).any(is_it)
+}
+
+fn name_and_state(task: &Path) -> Option<(String, char)> {
+    let stat = fs::read(task.join("stat")).ok()?;
+    let stat = String::from_utf8_lossy(&stat);
+    let (before, after) = stat.rsplit_once(')')?;
+    Some((before.split_once('(')?.1.to_owned(), after.trim_start().chars().next()?))
+}
+
+/// Returns whether a process is in our PID namespace, and not a namesake in a container.
+fn is_in_our_namespace(process: &Path) -> bool {
+    let both = [process, Path::new("/proc/self")];
+    if let [Ok(its), Ok(own)] = both.map(|it| fs::read_link(it.join("ns/pid"))) {
+        return its == own;
+    }
+    // Without the right to trace it, its depth in the tree of namespaces tells.
+    let [its, own] = both.map(|it| {
+        let status = fs::read_to_string(it.join("status")).unwrap_or_default();
+        status.lines().find(|line| line.starts_with("NSpid:")).map(|it| it.split('\t').count())
+    });
+    its == own
 }
 
 #[cfg(test)]
 mod tests {
-    use std::process::Command;
+    use std::process::{Command, Stdio};
     use std::thread;
 
     use lifesign_core::time::Duration;
+    use lifesign_test_runner::needs;
+    use nix::sys::signal::{Signal, kill};
 
     use super::*;
+
+    /// Waits until the check of `name` says `is_running`.
+    fn expect(name: &str, is_running: bool) {
+        let agrees = |_| {
+            thread::sleep(std::time::Duration::from_millis(10));
+            watch(name, clock::now()).is_ok() == is_running
+        };
+        assert!((0..3000).any(agrees), "{name} should run: {is_running}");
+    }
+
+    #[test]
+    fn a_stopped_program_does_not_run() {
+        let folder = crate::settings::tests::Folder::new("stopped");
+        let name = "lifesign-test-stopped";
+        std::os::unix::fs::symlink("/bin/sleep", folder.path.join(name)).unwrap();
+        let mut child = Command::new(folder.path.join(name)).arg("60").spawn().unwrap();
+        let process = Pid::from_raw(child.id().cast_signed());
+        for (signal, is_running) in [(Signal::SIGCONT, true), (Signal::SIGSTOP, false)] {
+            kill(process, signal).unwrap();
+            expect(name, is_running);
+        }
+        child.kill().unwrap();
+        child.wait().unwrap();
+    }
+
+    #[test]
+    fn a_program_runs_while_any_thread_does() {
+        let script = "import ctypes, sys, threading\n\
+                      libc = ctypes.CDLL(None)\n\
+                      libc.prctl(15, b'ends-first')\n\
+                      threading.Thread(target=sys.stdin.read).start()\n\
+                      libc.pthread_exit(None)";
+        let mut python = needs::command("python3 -c");
+        let mut child = python.arg(script).stdin(Stdio::piped()).spawn().unwrap();
+        let process = PathBuf::from(format!("/proc/{}", child.id()));
+        while name_and_state(&process).unwrap().1 != 'Z' {
+            thread::sleep(std::time::Duration::from_millis(10));
+        }
+        expect("ends-first", true);
+        child.kill().unwrap();
+        child.wait().unwrap();
+    }
 
     #[test]
     fn the_end_of_a_program_is_noticed_at_once() {

@@ -10,9 +10,9 @@ use super::{URLS, names_secret, private_parts, starred};
 use crate::settings::database::COMMANDS;
 
 /// The tables that name programs.
-const PROGRAMS: [&str; 5] = ["service", "ready", "notify", "client", "fence"];
+const PROGRAMS: [&str; 6] = ["service", "ready", "action", "notify", "client", "fence"];
 /// Their arrays and tables that no program is told.
-const HARMLESS: [&str; 3] = ["events", "nodes", "adapter"];
+const HARMLESS: [&str; 6] = ["events", "nodes", "adapter", "interface", "on", "status"];
 const TOLD: [&str; 3] = ["arguments", "parameters", "secrets"];
 
 /// Returns `source` with stars for what may be secret.
