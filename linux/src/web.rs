@@ -11,6 +11,7 @@
 //! | `guard` | which hosts and origins may ask |
 //! | `actions`, `token` | what can be done, by whom |
 //! | `site` | what is answered to each path |
+//! | `probe` | what load balancers are answered |
 //! | `page` | the present state as HTML |
 //! | [`client`] | the program `lifesign-http`, which is apart for the same reason |
 //! | [`metrics`] | the present state for monitoring systems |
@@ -22,6 +23,7 @@ mod connection;
 mod guard;
 pub mod metrics;
 mod page;
+mod probe;
 mod request;
 mod response;
 mod server;

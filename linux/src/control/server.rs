@@ -95,7 +95,7 @@ impl Control {
         };
         if let Some(folder) = path.parent().filter(|folder| !folder.exists()) {
             // The directory is on a file system that is empty after each boot.
-            fs::create_dir(folder).map_err(failed("create the directory of"))?;
+            fs::create_dir_all(folder).map_err(failed("create the directory of"))?;
         }
         let lock = lock(path)?;
         let start = getrandom::u64().map_err(|error| {

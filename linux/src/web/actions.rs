@@ -27,21 +27,26 @@ pub(super) struct Form {
     pub(super) action: String,
     pub(super) group: Option<String>,
     pub(super) token: Option<String>,
+    /// Whether a field is unknown or stands there twice. Without it an action may hit all groups.
+    has_wrong_field: bool,
 }
 
 impl Form {
-    /// Returns the fields in `body`, which is encoded as browsers do. Unknown ones do not count.
+    /// Returns the fields in `body`, which is encoded as browsers do.
     pub(super) fn parse(body: &[u8]) -> Self {
-        let mut form = Self::default();
-        for field in body.split(|byte| *byte == b'&') {
+        let (mut form, mut seen) = (Self::default(), Vec::new());
+        for field in body.split(|byte| *byte == b'&').filter(|field| !field.is_empty()) {
             let mut parts = field.splitn(2, |byte| *byte == b'=');
             let mut next = || decoded(parts.next().unwrap_or_default());
-            match (next().as_str(), next()) {
+            let (name, value) = (next(), next());
+            form.has_wrong_field |= seen.contains(&name);
+            match (name.as_str(), value) {
                 ("action", value) => form.action = value,
                 ("group", value) => form.group = Some(value).filter(|value| !value.is_empty()),
                 ("token", value) => form.token = Some(value),
-                _ => {}
+                _ => form.has_wrong_field = true,
             }
+            seen.push(name);
         }
         form
     }
@@ -51,6 +56,9 @@ impl Form {
     /// # Errors
     /// Says what is wrong with the fields.
     pub(super) fn request(&self) -> Result<Request, String> {
+        if self.has_wrong_field {
+            return Err("unknown or repeated field; known: action, group, token".to_owned());
+        }
         let words: Vec<&str> = self.action.split(' ').collect();
         let request = |command| Request::new(command, self.group.clone());
         match words.as_slice() {
@@ -159,7 +167,7 @@ mod tests {
     fn forms_become_requests() {
         for (body, expected) in [
             ("action=standby&group=", r#""command":"standby""#),
-            ("group=www&action=takeover&x", r#""command":"takeover","group":"www""#),
+            ("group=www&action=takeover&", r#""command":"takeover","group":"www""#),
             ("action=move+b%c3%a4&group=a%26b", r#""command":"move","group":"a&b","node":"bä""#),
             ("action=maintenance%20on+1h", r#""command":"maintain","for_ms":3600000"#),
             ("action=maintenance+off&group=%zz%", r#""command":"resume","group":"%zz%""#),
@@ -168,6 +176,8 @@ mod tests {
         }
         for (body, expected) in [
             ("", "unknown action; known: standby, "),
+            ("action=standby&groups=www", "unknown or repeated field"),
+            ("action=standby&group=www&group=", "unknown or repeated field"),
             ("action=confirm", "unknown action; known: standby, "),
             ("action=move beta", "choose the group that moves"),
             ("action=maintenance on forever", "write a number and a unit"),

@@ -36,5 +36,26 @@ pub(super) fn render_with(picture: &Picture, overview: &Overview) -> String {
     }
 }
 
+/// Returns an `OpenMetrics` exposition in the text format of Prometheus. There a family is called
+/// like its samples, and has neither a unit nor the type `info`.
+pub(super) fn classic(text: &str) -> String {
+    let mut suffix = "";
+    let lines = text.lines().filter_map(|line| match line.splitn(4, ' ').collect::<Vec<_>>()[..] {
+        ["#", "TYPE", name, kind] => {
+            let classic;
+            (classic, suffix) = match kind {
+                "counter" => (kind, "_total"),
+                "info" => ("gauge", "_info"),
+                _ => (kind, ""),
+            };
+            Some(format!("# TYPE {name}{suffix} {classic}\n"))
+        }
+        ["#", "HELP", name, help] => Some(format!("# HELP {name}{suffix} {help}\n")),
+        ["#", "UNIT", ..] => None,
+        _ => Some(format!("{line}\n")),
+    });
+    lines.collect()
+}
+
 #[cfg(test)]
 mod tests;

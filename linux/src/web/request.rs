@@ -18,6 +18,8 @@ pub(super) enum Method {
     /// The same answer without its body.
     Head,
     Post,
+    /// What some load balancers check with, unless they are told otherwise.
+    Options,
 }
 
 /// A request.
@@ -26,6 +28,7 @@ pub(super) struct Request {
     pub(super) method: Method,
     /// The path, without what follows a question mark.
     pub(super) path: String,
+    pub(super) has_query: bool,
     /// Whom the client wants to reach.
     pub(super) host: String,
     /// The page that has sent the request, if the browser says so.
@@ -36,6 +39,7 @@ pub(super) struct Request {
     pub(super) authorization: Option<String>,
     /// Whether the client shows HTML to a person.
     pub(super) accepts_html: bool,
+    pub(super) accepts_openmetrics: bool,
     pub(super) body: Vec<u8>,
 }
 
@@ -58,6 +62,7 @@ pub(super) fn parse(input: &[u8]) -> Result<Option<Request>, Status> {
         Some("GET") => Method::Get,
         Some("HEAD") => Method::Head,
         Some("POST") => Method::Post,
+        Some("OPTIONS") => Method::Options,
         _ => return Err(Status::MethodNotAllowed),
     };
     let headers = &*head.headers;
@@ -67,15 +72,20 @@ pub(super) fn parse(input: &[u8]) -> Result<Option<Request>, Status> {
     }
     let Some(body) = input[head_len..].get(..body_len) else { return Ok(None) };
     let target = head.path.unwrap_or_default();
-    let path = target.split('?').next().unwrap_or_default().to_owned();
+    let (path, query) = target.split_once('?').unwrap_or((target, ""));
+    // HTTP/1.0 needs none, and no browser speaks it.
+    let no_host = (head.version == Some(0)).then(|| "localhost".to_owned());
     Ok(Some(Request {
         method,
-        path,
-        host: only(headers, "Host")?.ok_or(Status::BadRequest)?,
+        path: path.to_owned(),
+        has_query: !query.is_empty(),
+        host: only(headers, "Host")?.or(no_host).ok_or(Status::BadRequest)?,
         origin: only(headers, "Origin")?,
         site: only(headers, "Sec-Fetch-Site")?,
         authorization: only(headers, "Authorization")?,
         accepts_html: values(headers, "Accept").any(|value| value.contains("text/html")),
+        accepts_openmetrics: values(headers, "Accept").next().is_none()
+            || values(headers, "Accept").any(|it| it.contains("openmetrics-text")),
         body: body.to_vec(),
     }))
 }

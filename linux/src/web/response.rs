@@ -52,6 +52,8 @@ pub(super) enum Kind {
     Json,
     Text,
     Metrics,
+    /// Metrics in the text format of Prometheus.
+    Prometheus,
     /// Server-sent events: the body has no end.
     Events,
 }
@@ -63,6 +65,7 @@ impl Kind {
             Self::Json => "application/json",
             Self::Text => "text/plain; charset=utf-8",
             Self::Metrics => CONTENT_TYPE,
+            Self::Prometheus => "text/plain; version=0.0.4; charset=utf-8",
             Self::Events => "text/event-stream",
         }
     }

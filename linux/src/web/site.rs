@@ -9,6 +9,7 @@ use sha2::{Digest, Sha256};
 
 use super::actions::Form;
 use super::guard::{Names, is_from_here};
+use super::probe::Probe;
 use super::request::{Method, Request};
 use super::response::{Kind, Response, Status};
 use super::token::Token;
@@ -81,10 +82,14 @@ impl Site {
     }
 
     pub(super) fn answer(&self, request: &Request, now: Instant) -> Answer {
+        let is_fresh = self.seen.is_some_and(|seen| !now.has_reached(seen + FRESH));
+        // A load balancer sends the name of its service as the host.
+        if let Some(probe) = Probe::of(&request.path).filter(|_| request.method != Method::Post) {
+            return if is_fresh { Answer::Now(probe.answer(&self.sight)) } else { Answer::Later };
+        }
         if let Some(refusal) = self.names.refusal(request) {
             return Answer::Now(refusal);
         }
-        let is_fresh = self.seen.is_some_and(|seen| !now.has_reached(seen + FRESH));
         match (request.method, request.path.as_str()) {
             (Method::Get | Method::Head, _) if !is_fresh => Answer::Later,
             (Method::Get, "/events") => Answer::Events,
@@ -94,7 +99,7 @@ impl Site {
                 page::document(&self.sight, &self.overview, self.token.is_some()),
             )),
             (Method::Get | Method::Head, "/status.json") => Answer::Now(self.json()),
-            (Method::Get | Method::Head, "/metrics") => Answer::Now(self.metrics()),
+            (Method::Get | Method::Head, "/metrics") => Answer::Now(self.metrics(request)),
             (Method::Post, "/actions") => self.order(request),
             _ => Answer::Now(Response::said(Status::NotFound, "there is no such page")),
         }
@@ -111,9 +116,14 @@ impl Site {
             return refused(Status::Forbidden, "the request comes from another page");
         }
         let form = Form::parse(&request.body);
-        let bearer = request.authorization.as_ref().and_then(|it| it.strip_prefix("Bearer "));
+        let credentials = request.authorization.as_ref().and_then(|it| it.split_once(' '));
+        let bearer = credentials.filter(|it| it.0.eq_ignore_ascii_case("bearer"));
+        let bearer = bearer.map(|(_, token)| token.trim());
         if !bearer.or(form.token.as_deref()).is_some_and(|text| token.is(text)) {
             return refused(Status::Unauthorized, "the token is wrong: it is in the token file");
+        }
+        if request.has_query {
+            return refused(Status::BadRequest, "the fields belong into the body, not the URL");
         }
         match form.request() {
             Ok(order) => Answer::Order(order, form.words()),
@@ -122,13 +132,15 @@ impl Site {
     }
 
     /// Returns the metrics; a monitoring system notices the status if there are none.
-    fn metrics(&self) -> Response {
+    fn metrics(&self, request: &Request) -> Response {
         match &self.sight {
-            Sight::Picture(picture) => Response::new(
-                Status::Ok,
-                Kind::Metrics,
-                metrics::render_with(picture, &self.overview),
-            ),
+            Sight::Picture(picture) => {
+                let text = metrics::render_with(picture, &self.overview);
+                match request.accepts_openmetrics {
+                    true => Response::new(Status::Ok, Kind::Metrics, text),
+                    false => Response::new(Status::Ok, Kind::Prometheus, metrics::classic(&text)),
+                }
+            }
             Sight::Gone(why) => Response::said(Status::Unavailable, why),
         }
     }
@@ -137,7 +149,8 @@ impl Site {
     fn json(&self) -> Response {
         let text = match &self.sight {
             Sight::Picture(Picture::Report(report)) => {
-                serde_json::to_string_pretty(&Summarised::new(report).with(&self.overview))
+                let overview = Overview { history: None, ..self.overview.clone() };
+                serde_json::to_string_pretty(&Summarised::new(report).with(&overview))
             }
             Sight::Picture(Picture::Witness(report)) => serde_json::to_string_pretty(report),
             Sight::Gone(why) => {

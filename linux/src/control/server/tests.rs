@@ -230,11 +230,9 @@ fn what_a_dead_daemon_left_is_replaced_and_nothing_else() {
         )
     );
     assert_eq!(fs::read_to_string(&path).unwrap(), "precious");
-    let error = Control::bind(Path::new("/nonexistent/folder/control")).unwrap_err().to_string();
-    assert_eq!(
-        error,
-        "create the directory of /nonexistent/folder/control: no such file or directory"
-    );
+    drop(Control::bind(&path.with_file_name("run/lifesign/control")).unwrap());
+    let error = Control::bind(Path::new("/proc/folder/control")).unwrap_err().to_string();
+    assert_eq!(error, "create the directory of /proc/folder/control: no such file or directory");
 }
 
 /// Runs the test `name` in its own process, with `value` in the variable [`ALONE`], and returns its

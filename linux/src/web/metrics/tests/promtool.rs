@@ -1,6 +1,6 @@
 //! What Prometheus makes of the metrics, the alerts and the dashboard: `promtool` reads them.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
@@ -12,7 +12,7 @@ use serde_json::Value;
 use super::{quorum_server, report};
 use crate::control::protocol::Picture;
 use crate::control::report::overview::Overview;
-use crate::web::metrics::{render, render_with};
+use crate::web::metrics::{classic, render, render_with};
 
 /// Everything that has to be escaped.
 const AWKWARD: &str = "a \"quoted\\name\"\nin two lines";
@@ -56,32 +56,6 @@ fn promtool(folder: &Path, words: &[&str], input: &str) -> String {
     said
 }
 
-/// Returns an exposition in the older format of Prometheus, the only one that `promtool check
-/// metrics` reads: a family is called like its samples, and there are no units and no texts.
-fn in_older_format(text: &str) -> String {
-    let mut kinds = BTreeMap::new();
-    let mut lines = String::new();
-    for line in text.lines() {
-        let words: Vec<&str> = line.splitn(4, ' ').collect();
-        let line = match words[..] {
-            ["#", "TYPE", name, kind] => {
-                let (kind, suffix) = match kind {
-                    "counter" => (kind, "_total"),
-                    "info" => ("gauge", "_info"),
-                    _ => (kind, ""),
-                };
-                kinds.insert(name, suffix);
-                format!("# TYPE {name}{suffix} {kind}")
-            }
-            ["#", "HELP", name, help] => format!("# HELP {name}{} {help}", kinds[name]),
-            ["#", "UNIT", ..] => continue,
-            _ => line.to_owned(),
-        };
-        lines += &(line + "\n");
-    }
-    lines
-}
-
 fn expositions() -> [String; 2] {
     let mut report = report();
     AWKWARD.clone_into(&mut report.groups[0].name);
@@ -119,7 +93,7 @@ fn prometheus_reads_every_series_with_its_labels() {
 #[test]
 fn names_types_and_help_follow_the_conventions() {
     for text in expositions() {
-        let said = promtool(&monitoring(), &["check", "metrics"], &in_older_format(&text));
+        let said = promtool(&monitoring(), &["check", "metrics"], &classic(&text));
         assert_eq!(said, "");
     }
 }
