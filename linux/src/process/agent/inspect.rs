@@ -23,6 +23,7 @@ use super::metadata::Metadata;
 use super::{Agent, Kind, Parameter, pacemaker};
 use crate::settings::fence::is_secret;
 use crate::settings::mistake::{Mistakes, did_you_mean};
+use crate::settings::ready::Probe;
 use crate::settings::{Service, Settings};
 
 /// What it means that this machine lacks something.
@@ -74,9 +75,11 @@ pub fn inspect(
 pub(crate) fn longest_inspection(settings: &Settings) -> Duration {
     let services = settings.groups.iter().flat_map(|group| &group.services);
     let agents = services.filter(|it| it.agent.is_some() || it.database().is_some()).count();
+    let checks = settings.groups.iter().flat_map(|group| &group.ready);
+    let units = checks.filter(|check| matches!(check.probe, Probe::Unit(_))).count();
     let fences: usize = settings.nodes.iter().map(|node| node.fence.len()).sum();
     // A fence agent may be asked two things.
-    PATIENCE.times((agents + 2 * fences) as u64 + 1)
+    PATIENCE.times((agents + units + 2 * fences) as u64 + 1)
 }
 
 /// An agent, in the words of the settings.

@@ -1,21 +1,31 @@
-//! Whether a machine has the users and the secrets that commands name.
+//! Whether a machine has the programs, the users and the secrets that commands name.
 
 use std::collections::BTreeSet;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use lifesign_core::node::NodeId;
+use nix::unistd::{AccessFlags, access};
 
 use super::Inspector;
 use crate::process::agent::Parameter;
+use crate::process::executor::PATH;
 use crate::process::executor::identity::Identity;
 use crate::process::executor::secret::first_line;
 use crate::process::http::helper;
 use crate::settings::invocation::Invocation;
+use crate::settings::ready::Probe;
+use crate::settings::webhook::Address;
+use crate::settings::{Settings, Way};
 
 impl Inspector {
     /// Looks at the commands of node `me`. The `settings` are those of the text `source`.
     pub(super) fn look_at_commands(&mut self, settings: &mut Settings, me: NodeId, source: &str) {
+        self.look_at_programs(settings, me);
         let (mut users, mut secrets) = (BTreeSet::new(), BTreeSet::new());
+        let webhooks: Vec<Address> = webhooks(settings).cloned().collect();
+        for (name, file) in webhooks.iter().flat_map(|it| &it.options.secrets) {
+            secrets.insert((name.as_str(), file.as_str()));
+        }
         for words in settings.commands_mut(Some(me)) {
             let (invocation, _) = Invocation::split(words);
             users.extend(invocation.user);

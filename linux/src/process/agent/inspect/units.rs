@@ -16,6 +16,15 @@ const LONGEST: usize = 64 * 1024;
 const PROPERTIES: &str = "--property=LoadState,UnitFileState,Type,ExecStart,ConsistsOf";
 
 impl Inspector {
+    /// Notes if systemd does not know the unit of a health check of `group`.
+    pub(super) fn look_at_checked_unit(&mut self, unit: &str, group: &str) {
+        let words = [SYSTEMCTL, "show", "--property=LoadState", "--", unit];
+        let answer = child::ask(&words, &[], b"", PATIENCE, LONGEST);
+        if answer.is_ok_and(|it| Answer(&it.text).value("LoadState") == Some("not-found")) {
+            self.advice.push(format!("group {group}: there is no unit {unit}, so its check fails"));
+        }
+    }
+
     pub(super) fn ask_systemd(&mut self, agent: &Agent, unit: &str, name: &str) {
         let answer =
             child::ask(&[SYSTEMCTL, "show", PROPERTIES, "--", unit], &[], b"", PATIENCE, LONGEST);
