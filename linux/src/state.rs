@@ -8,11 +8,13 @@
 //! | `floors` | which replicas have all data |
 //! | [`tested_lines`] | the reset lines that were seen to work |
 //! | [`admin`] | maintenance, disabled groups and moves |
+//! | `history` | who has held each group in the last 30 days |
 //! | [`recording`] | what went into the engine and came out of it, in a bounded ring |
 
 pub mod admin;
 pub mod agreed;
 pub(crate) mod floors;
+pub(crate) mod history;
 pub mod promises;
 pub mod recording;
 pub mod tested_lines;

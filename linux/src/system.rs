@@ -9,6 +9,7 @@
 //! | [`service_manager`] | readiness and watchdog messages to systemd |
 //! | `persist`, `private` | files that survive a crash whole, and files that hold secrets |
 //! | `error_text` | an error of the system, as it stands in messages |
+//! | `foreign` | configuration files of other programs |
 //! | [`socket_pair`] | two connected sockets for two processes |
 //! | [`stopwatch`] | boot time beside the kernel's stamps on packets |
 //! | [`text`] | text for terminals: widths, tables, suggestions |
@@ -18,6 +19,7 @@
 pub(crate) mod account;
 pub mod clock;
 mod error_text;
+pub(crate) mod foreign;
 pub mod log;
 pub mod persist;
 pub(crate) mod private;

@@ -79,6 +79,17 @@ pub fn holder(engine: &Engine, group: GroupId) -> Option<NodeId> {
     held.map(|(server, _)| server)
 }
 
+/// Returns whether this server knows that nobody holds `group`: it sees a quorum, and no voter
+/// promises the group to a server that it does not hear.
+#[must_use]
+pub fn is_unheld(engine: &Engine, group: GroupId) -> bool {
+    let peers = &engine.member().peers;
+    let mut promised = peers.sessions().filter_map(|(_, it)| it.body.voter_status(group)?.to);
+    holder(engine, group).is_none()
+        && engine.config().quorum.is_met_by(voting(engine))
+        && promised.all(|to| to == engine.config().me || peers.session(to).is_some())
+}
+
 /// Returns the living members of whom each one is needed for a quorum.
 #[must_use]
 pub fn needed(engine: &Engine) -> NodeSet {

@@ -37,7 +37,6 @@ pub mod tool;
 mod translate;
 
 use core::net::IpAddr;
-use std::io::{self, Read};
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
@@ -58,6 +57,7 @@ use crate::settings::key::KeyFile;
 use crate::settings::mistake::Mistakes;
 use crate::settings::value::ping_said;
 use crate::system::error_text;
+use crate::system::foreign::{LONGEST, foreign_text};
 use crate::system::private::openness;
 
 /// Choices that the files leave open.
@@ -322,18 +322,6 @@ fn read(directory: &Path, file: File, faults: &mut Faults) -> Option<String> {
         }
     }
     text.ok().flatten()
-}
-
-/// The longest file of another program that is read, in bytes.
-pub(super) const LONGEST: u64 = 1 << 20;
-
-/// Returns the text of a file of another program, or nothing if it is too long.
-pub(super) fn foreign_text(path: &Path) -> io::Result<Option<String>> {
-    let mut bytes = Vec::new();
-    std::fs::File::open(path)?.take(LONGEST + 1).read_to_end(&mut bytes)?;
-    // Comments in old files may have old encodings.
-    let is_whole = bytes.len() as u64 <= LONGEST;
-    Ok(is_whole.then(|| String::from_utf8_lossy(&bytes).into_owned()))
 }
 
 /// Reads the keys, or records why that failed.

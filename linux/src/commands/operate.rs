@@ -48,7 +48,7 @@ pub fn status(control: &Path) -> Result<Picture, String> {
 }
 
 pub(crate) fn status_with_overview(control: &Path) -> Result<(Picture, Overview), String> {
-    match ask_status(control, LIMIT).map_err(|error| error.to_string())? {
+    match ask_status(control, None, LIMIT).map_err(|error| error.to_string())? {
         (Response::Report { report }, overview) => Ok((Picture::Report(report), overview)),
         (Response::Witness { report }, overview) => Ok((Picture::Witness(report), overview)),
         (Response::Refused { reason }, _) => Err(reason),

@@ -17,6 +17,7 @@ use lifesign_core::time::{Duration, Instant};
 use super::client::{Conversation, ask_status};
 use super::protocol::{Picture, Request, Response};
 use crate::control::report::overview::Overview;
+use crate::state::history::History;
 use crate::system::clock;
 
 /// How long the daemon has to answer.
@@ -128,11 +129,14 @@ struct Asker {
 
 impl Asker {
     fn run(mut self) {
+        let mut history = History::default();
         loop {
             self.asked = clock::now();
             let mut overview = Overview::default();
-            let answer = ask_status(&self.path, LIMIT).map(|(response, beside)| {
+            let answer = ask_status(&self.path, Some(history.revision), LIMIT);
+            let answer = answer.map(|(response, beside)| {
                 overview = beside;
+                history = overview.history.get_or_insert_with(|| history.clone()).clone();
                 response
             });
             let sight = match answer {

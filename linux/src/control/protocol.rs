@@ -52,7 +52,8 @@ pub struct Request {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub group: Option<String>,
     /// For `watch`: the number of the last event that the client knows. The answer continues after
-    /// it, or begins with a snapshot if those events are no longer stored.
+    /// it, or begins with a snapshot if those events are no longer stored. For `status`: the
+    /// revision of the history that the client has; without one, no history is sent.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub since: Option<u64>,
     /// For `watch`: the start of the daemon to which that number belongs, from a snapshot.

@@ -7,6 +7,7 @@ mod leases;
 mod moves;
 mod routing;
 mod take_up;
+mod timeline;
 
 use lifesign_core::frame::MAX_FRAME_LEN;
 use lifesign_core::group::{GroupId, GroupSet};
@@ -17,6 +18,7 @@ use lifesign_node::witness_keys::Room;
 use self::history::History;
 use self::moves::Moves;
 use self::routing::RoutingState;
+pub(super) use self::timeline::Timeline;
 use super::alert::Alert;
 use super::node::Node;
 use crate::net::address::Addresses;
@@ -30,6 +32,7 @@ pub(super) struct Groups {
     pub(super) addresses: Addresses,
     pub(super) gateway: Gateway,
     pub(super) supervisor: Supervisor,
+    pub(super) timeline: Timeline,
     /// By their numbers, up to the last that was ever in use.
     all: Vec<Group>,
     /// The interfaces that are gone or cannot be used, each with what is said of it.
@@ -60,15 +63,16 @@ impl Group {
 }
 
 impl Groups {
-    /// Returns the groups of `settings`, of which nothing is up.
+    /// Returns the groups of `node`, of which nothing is up.
     pub(super) fn new(
-        settings: &Settings,
+        node: &Node,
         addresses: Addresses,
         gateway: Gateway,
         supervisor: Supervisor,
     ) -> Self {
-        let all = settings.groups_in_use().iter().map(|_| Group::default()).collect();
-        Self { addresses, gateway, supervisor, all, lost: Vec::new(), is_unsupervised: false }
+        let all = node.settings.groups_in_use().iter().map(|_| Group::default()).collect();
+        let (timeline, lost) = (Timeline::load(node), Vec::new());
+        Self { addresses, gateway, supervisor, timeline, all, lost, is_unsupervised: false }
     }
 
     /// Returns all groups.

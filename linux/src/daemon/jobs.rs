@@ -45,6 +45,10 @@ pub(super) enum Job {
     WriteFile,
     /// Look up the names of witnesses.
     LookUp,
+    /// Look for a keepalived with one of our virtual IPs.
+    FindKeepalived,
+    /// Save who has held the groups.
+    SaveHistory,
     /// Read how far a `follow` has come.
     Progress(GroupId),
 }

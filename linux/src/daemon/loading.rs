@@ -61,6 +61,10 @@ pub(super) enum Order {
     Try(Try),
     /// Read how far a `follow` has come.
     Progress(PathBuf),
+    /// Look for a keepalived that has one of these virtual IPs.
+    FindKeepalived(Vec<IpAddr>),
+    /// Replace a file. Unlike `Request::Persist`, this keeps no token and no floor waiting.
+    Save(PathBuf, Vec<u8>),
 }
 
 /// Why a file is loaded.
@@ -147,6 +151,8 @@ pub(super) fn work(order: &[u8]) -> Vec<u8> {
     let outcome = match postcard::from_bytes(order) {
         Ok(Order::Try(attempt)) => return written(&attempt.run_without_http()),
         Ok(Order::Progress(path)) => return progress::read(&path),
+        Ok(Order::FindKeepalived(addresses)) => return written(&keepalived::find(&addresses)),
+        Ok(Order::Save(path, contents)) => return written(&persist::persist(&path, &contents)),
         Ok(Order::Keys(order)) => return written(&order.read()),
         Ok(Order::Install(path, text)) => return written(&install(&path, text.as_bytes())),
         Ok(Order::Restore(path, file)) => return written(&restore(&path, file)),

@@ -4,6 +4,7 @@ use lifesign_node::effect::{self, JobId};
 use lifesign_node::input::{Input, Outcome, Said};
 
 use super::commands::{self, End};
+use super::groups::Timeline;
 use super::jobs::Job;
 use super::loading::read_answer;
 use super::{Daemon, wording};
@@ -70,6 +71,12 @@ impl Daemon {
                 (Job::LoadGiven, Reply::Worked { part, .. }) => self.handle_given_loaded(&part),
                 (Job::WriteFile, Reply::Worked { part, .. }) => self.handle_file_written(&part),
                 (Job::LookUp, Reply::Worked { part, .. }) => self.handle_looked_up(&part),
+                (Job::FindKeepalived, Reply::Worked { part, .. }) => {
+                    rival::handle_found(&part, node);
+                }
+                (Job::SaveHistory, Reply::Worked { part, .. }) => {
+                    Timeline::handle_saved(&part, node);
+                }
                 (Job::Progress(group), Reply::Worked { part, .. }) => {
                     node.journal.progress.handle_read(group, &part);
                 }

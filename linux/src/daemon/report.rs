@@ -27,8 +27,8 @@ impl Daemon {
         self.report(now)
     }
 
-    /// Returns what goes with a report.
-    pub(super) fn overview(&mut self) -> Overview {
+    /// Returns what goes with a report, and the history unless the client `knows` its revision.
+    pub(super) fn overview(&mut self, knows: Option<u64>) -> Overview {
         let node = &self.node;
         self.groups.look_at_holders(node);
         let killed = node.settings.members().filter(|(member, _)| node.core.is_killed(*member));
@@ -36,6 +36,7 @@ impl Daemon {
             elsewhere: self.elsewhere.report(node),
             moves: self.groups.move_reports(node),
             killed: killed.map(|(member, _)| node.settings.name_of(member)).collect(),
+            history: knows.and_then(|it| self.groups.timeline.unless_known(it)),
             apply: self.given.overview(node),
             replicas: wording::replication::reports(node),
             settings_saved: node.engine().has_agreed() && node.core.has_saved_settings(),

@@ -43,7 +43,7 @@ impl Daemon {
             match self.answer(&request, now) {
                 Some(response) => {
                     let is_report = matches!(response, Response::Report { .. });
-                    let overview = is_report.then(|| self.overview());
+                    let overview = is_report.then(|| self.overview(request.since));
                     self.operators.control.answer_with(
                         connection,
                         &Extended { response, overview },

@@ -163,7 +163,7 @@ fn prepare(
         texts,
         elsewhere: Elsewhere::default(),
         given: Given::default(),
-        groups: Groups::new(&node.settings, addresses, gateway, supervisor),
+        groups: Groups::new(&node, addresses, gateway, supervisor),
         reachability,
         operators: Operators::new(control, &node.settings),
         companions,

@@ -4,6 +4,7 @@
 
 mod actions;
 mod cluster;
+mod history;
 mod text;
 mod witness;
 

@@ -5,6 +5,7 @@ use serde::{Deserialize, Serialize};
 
 use super::replication::ReplicaReport;
 use super::{CheckReport, GroupReport, PeerReport, ServiceReport};
+use crate::state::history::History;
 use crate::system::text::span;
 
 /// It goes with the answer to `status` and `why`. A daemon of an earlier release has none.
@@ -26,6 +27,9 @@ pub(crate) struct Overview {
     pub(crate) derived_keys: Vec<String>,
     /// The replicas of the groups with replicated data.
     pub(crate) replicas: Vec<ReplicaReport>,
+    /// Who has held the groups, for a request whose `since` is not its revision.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) history: Option<History>,
 }
 
 /// A file that goes to all servers.

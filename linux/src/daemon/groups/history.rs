@@ -216,7 +216,7 @@ impl Groups {
 }
 
 /// Returns when `peer` was last heard on any link.
-fn last_heard(node: &Node, peer: NodeId) -> Option<Instant> {
+pub(super) fn last_heard(node: &Node, peer: NodeId) -> Option<Instant> {
     let peer = node.engine().member().peers.get(peer)?;
     LinkId::all().filter_map(|link| peer.link(link)?.expectation.heard()).max()
 }

@@ -3,12 +3,14 @@
 use lifesign_core::engine::Condition;
 use lifesign_core::group::{GroupId, Reason, Role};
 use lifesign_core::node::{BootId, NodeId};
-use lifesign_core::time::Instant;
+use lifesign_core::time::{Duration, Instant};
 use lifesign_node::outlook;
 
-use super::Groups;
+use super::history::last_heard;
+use super::{Groups, Timeline};
 use crate::control::report::overview::Move;
 use crate::daemon::node::Node;
+use crate::state::history::Holder;
 
 /// What has become of a holder that holds no more; the later, the more it explains.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -32,7 +34,24 @@ pub(super) struct Moves {
     is_untold: bool,
     /// From whom to whom, when, and why.
     last: Option<(NodeId, NodeId, Instant, String)>,
+    /// What the timeline was last told.
+    noted: Seen,
+    /// Since when nobody has held it, if this server knows.
+    down_since: Option<Instant>,
 }
+
+/// Who holds a group.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+enum Seen {
+    Node(NodeId, BootId),
+    Nobody,
+    #[default]
+    Unknown,
+}
+
+/// For so long after the end of a holder, its successor is waited for before that counts as an
+/// entry of its own.
+const TAKEOVER: Duration = Duration::from_millis(3000);
 
 impl Moves {
     fn look(&mut self, id: GroupId, node: &Node) {
@@ -60,6 +79,46 @@ impl Moves {
         }
         self.holder = present.or(self.holder);
     }
+
+    /// Tells the timeline what has changed since the last look.
+    fn note(&mut self, id: GroupId, timeline: &mut Timeline, node: &Node) {
+        if let Seen::Node(before, boot) = self.noted
+            && self.down_since.is_none()
+            && self.holder != Some((before, boot, None))
+        {
+            let is_lost = matches!(node.engine().condition(before), Condition::Lost(_));
+            self.down_since = last_heard(node, before).filter(|_| is_lost).or(Some(node.now));
+        }
+        let seen = match self.holder {
+            Some((holder, boot, None)) => Seen::Node(holder, boot),
+            _ if node.now.since(self.down_since.unwrap_or(node.started)) < TAKEOVER => return,
+            _ if outlook::is_unheld(node.engine(), id) => Seen::Nobody,
+            _ => Seen::Unknown,
+        };
+        if seen == self.noted && (self.down_since.is_none() || !matches!(seen, Seen::Node(..))) {
+            return;
+        }
+        let since = self.down_since.unwrap_or(node.now);
+        let (holder, cause) = match (seen, self.holder) {
+            (Seen::Node(to, _), _) => {
+                let outage = self.down_since.take().map(|since| node.now.since(since));
+                let why = self.last.as_ref().filter(|_| outage.is_some()).map(|it| it.3.clone());
+                let holder = Holder::Node(node.settings.name_of(to));
+                ((holder, node.now), (why.unwrap_or_default(), outage))
+            }
+            (Seen::Nobody, Some((before, _, Some(end)))) => {
+                let why = self.reason.clone().filter(|_| end == End::Released);
+                let why = why.unwrap_or_else(|| sentence(end, &node.settings.name_of(before)));
+                ((Holder::Nobody, since), (why, None))
+            }
+            (Seen::Nobody, _) => ((Holder::Nobody, since), (String::new(), None)),
+            (Seen::Unknown, _) => ((Holder::Unknown, since), (String::new(), None)),
+        };
+        // What happens out of sight may end the outage.
+        self.down_since = (seen == Seen::Nobody).then_some(since);
+        self.noted = seen;
+        timeline.note(node.group_name(id.index()), holder, cause, node);
+    }
 }
 
 fn sentence(end: End, holder: &str) -> String {
@@ -74,7 +133,12 @@ fn sentence(end: End, holder: &str) -> String {
 
 impl Groups {
     pub(in crate::daemon) fn look_at_holders(&mut self, node: &Node) {
-        GroupId::all().zip(&mut self.all).for_each(|(id, group)| group.moves.look(id, node));
+        for (id, group) in GroupId::all().zip(&mut self.all) {
+            group.moves.look(id, node);
+            if node.settings.groups().any(|(used, _)| used == id) {
+                group.moves.note(id, &mut self.timeline, node);
+            }
+        }
     }
 
     /// Keeps the `text` of this server's reason for a new role, if it explains a move.

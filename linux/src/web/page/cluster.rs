@@ -3,12 +3,13 @@
 use core::fmt::Write;
 
 use super::text::Text;
-use super::{Verdict, heading};
+use super::{Verdict, heading, history};
 use crate::control::report::overview::Overview;
 use crate::control::report::{
     GroupReport, GroupRole, NodeState, PeerKind, PeerReport, PeerState, Report,
 };
 use crate::control::summary::{Holding, Summary};
+use crate::system::clock;
 use crate::system::text::span;
 
 /// How many moves and alerts are shown.
@@ -47,6 +48,9 @@ pub(super) fn write(html: &mut String, report: &Report, overview: &Overview) {
     }
     write_members(html, report, overview);
     write_alerts(html, report);
+    if let Some(history) = overview.history.as_ref().filter(|it| !it.entries.is_empty()) {
+        history::write(html, report, history, clock::wall_us() / 1000);
+    }
     write_moves(html, report);
     let mark = if summary.calm.is_calm { "Calm" } else { "Restless" };
     let _ = write!(html, "<footer><p>{mark}: {}.</p></footer>", Text(&summary.calm.text));

@@ -17,7 +17,8 @@
       return;
     }
     for (const { name } of [...old.attributes]) {
-      if (!now.hasAttribute(name)) old.removeAttribute(name);
+      // What the reader has unfolded stays so.
+      if (!now.hasAttribute(name) && name !== "open") old.removeAttribute(name);
     }
     for (const { name, value } of now.attributes) {
       if (old.getAttribute(name) !== value) old.setAttribute(name, value);
@@ -67,6 +68,8 @@
   if (form) {
     form.addEventListener("submit", async (event) => {
       event.preventDefault();
+      const [what, group] = [...form.querySelectorAll("select")].map((it) => it.selectedOptions[0].text);
+      if (!confirm(`${group}: ${what}?`)) return;
       const said = form.querySelector("output");
       said.textContent = "asking the daemon";
       try {
