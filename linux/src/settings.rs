@@ -60,6 +60,7 @@ pub(crate) mod fence;
 pub(crate) mod http;
 pub(crate) mod invocation;
 mod joint;
+pub(crate) mod keepalived;
 pub mod key;
 pub mod line;
 mod link;

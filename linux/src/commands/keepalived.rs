@@ -1,39 +1,51 @@
 //! Converts the configuration of keepalived to settings.
 //!
 //! Each node has a file of its own. One is enough, and every further one says more: who comes
-//! first, and which addresses the nodes have. What no file says is marked in the result.
+//! first, which addresses the nodes have, and what differs between them. What no file says is
+//! marked in the result.
+//!
+//! No word is lost in silence: whatever converts a word takes it from its statement, and `account`
+//! reports every word that is left.
 //!
 //! | file | what it is |
 //! |---|---|
-//! | `source` | the lines of a file, with what it includes and defines |
-//! | `block` | the blocks that they make |
-//! | `node` | what they say to one node |
-//! | `plan` | what several nodes say, as one cluster |
-//! | `check`, `notify` | scripts as checks, and as hooks |
-//! | `services` | what moves besides addresses, as services |
-//! | `write` | the text of the settings, with remarks |
+//! | `node`, `instance` | what a file says to one node |
+//! | `address`, `route` | virtual IPs; routes and policy rules |
+//! | `command` | a script's words and user |
+//! | `check`, `notify` | what is tracked, as health checks; notify scripts, as actions |
+//! | `servers`, `groups` | the nodes of all files as one cluster, and their instances as groups |
+//! | `election` | priorities and preemption as `prefer` and `failback` |
+//! | `write`, `write_group` | the text of the settings |
+//! | `account`, `keywords` | remarks and errors by file and line, and what is said of each keyword |
 
-mod block;
+mod account;
+mod address;
 mod check;
+mod command;
+mod election;
+mod groups;
+mod instance;
+mod keywords;
 mod node;
 mod notify;
-mod plan;
-mod services;
-mod source;
+mod route;
+mod servers;
 mod write;
+mod write_group;
 
 use core::fmt;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
-pub use self::source::Fault;
+pub(crate) use self::servers::is_stand_in;
+pub use crate::settings::keepalived::Fault;
 
-use self::node::Configuration;
-use self::plan::GroupPlan;
-use self::source::Reader;
-use self::write::Cluster;
+use self::account::Account;
+use self::node::Node;
+use self::write::{Cluster, Output};
 use crate::commands::linux_ha::Choices;
-use crate::commands::linux_ha::surroundings::{Network, Surroundings};
+use crate::commands::linux_ha::surroundings::Surroundings;
 use crate::settings::Settings;
+use crate::settings::keepalived::{Place, Reading};
 use crate::settings::mistake::Mistakes;
 
 /// Why files cannot be converted. Nothing was changed.
@@ -61,9 +73,6 @@ impl fmt::Display for ImportError {
 
 impl std::error::Error for ImportError {}
 
-/// The most faults that are told.
-const MOST_FAULTS: usize = 50;
-
 /// Converts the files of one or several nodes, and returns the text of settings which lifesign
 /// accepts.
 ///
@@ -74,86 +83,65 @@ pub fn import(
     choices: &Choices,
     surroundings: &dyn Surroundings,
 ) -> Result<String, ImportError> {
-    let (mut files, mut faults) = (Vec::new(), Vec::new());
+    let files = read(paths).map_err(|fault| ImportError::Faults(vec![fault]))?;
+    let mut account = Account::default();
+    let nodes: Vec<Node<'_>> =
+        files.iter().map(|file| Node::read(file, surroundings, &mut account)).collect();
+    account.check()?;
+    let servers = servers::of(&nodes, choices, surroundings, &mut account);
+    let groups = groups::of(&nodes, &mut account);
+    account.check()?;
+    let cluster = Cluster { paths, nodes: &nodes, servers, groups, choices, surroundings };
+    let mut output = Output::default();
+    cluster.write(&mut output, &mut account);
+    files.iter().for_each(|file| account.add_rest(&file.reading));
+    account.check()?;
+    account.write(&mut output.text);
+    output.finish(|text| Settings::parse("settings.toml", text).err())
+}
+
+/// A file, as one node reads it.
+#[derive(Debug)]
+struct File {
+    /// Its first line.
+    place: Place,
+    /// The name by which its lines with `@NAME` mean this node.
+    id: Option<String>,
+    reading: Reading,
+}
+
+/// Reads each file for each node that it is meant for.
+fn read(paths: &[PathBuf]) -> Result<Vec<File>, Fault> {
+    let mut files: Vec<File> = Vec::new();
     for path in paths {
-        let mut reader = Reader::new(None);
-        reader.read(path, None, 0);
-        let named = std::mem::take(&mut reader.named);
-        if named.is_empty() {
-            files.push((None, configuration(reader, &mut faults)));
-        }
-        // One file may be that of several nodes.
-        for name in named.into_iter().take(16) {
-            let mut reader = Reader::new(Some(&name));
-            reader.read(path, None, 0);
-            let configuration = configuration(reader, &mut faults);
-            files.push((Some(name), configuration));
-        }
-    }
-    for (_, file) in &files {
-        look_for_gaps(file, &mut faults);
-    }
-    if faults.is_empty() && files.iter().any(|(_, file)| file.instances.is_empty()) {
-        let place = source::Place { file: paths[0].display().to_string(), line: 1 };
-        let remedy = "give the file that has one";
-        faults.push(Fault::new(&place, "a file has no vrrp_instance", remedy));
-    }
-    if !faults.is_empty() {
-        let mut told: Vec<Fault> = Vec::new();
-        for fault in faults {
-            if told.len() < MOST_FAULTS && !told.contains(&fault) {
-                told.push(fault);
+        let place = Place { file: path.display().to_string().into(), line: 1 };
+        let of = |id: Option<&str>| {
+            let reading = Reading::of(path, id, Path::new("/"))?;
+            Ok::<_, Fault>(File { place: place.clone(), id: id.map(str::to_owned), reading })
+        };
+        let plain = of(None)?;
+        let (mut named, mut at) = (plain.reading.named.clone(), 0);
+        while let Some((line, name)) = named.get(at).cloned() {
+            if files.iter().any(|file| file.id.as_ref() == Some(&name)) {
+                let what = format!("an earlier file is that of {name} already");
+                return Err(Fault::new(&line, what, "give a file with `@` lines only once"));
             }
+            servers::admit(files.len(), &line)?;
+            let file = of(Some(&name))?;
+            // What only this node includes may name further ones.
+            let is_new = |it: &&(Place, String)| named.iter().all(|known| known.1 != it.1);
+            let further: Vec<_> = file.reading.named.iter().filter(is_new).cloned().collect();
+            named.extend(further);
+            files.push(file);
+            at += 1;
         }
-        return Err(ImportError::Faults(told));
+        // With a single name, the lines that it does not select are those of the other node.
+        if named.len() < 2 {
+            servers::admit(files.len(), &place)?;
+            files.push(plain);
+        }
     }
-    let cluster = Cluster {
-        names: paths.iter().map(|path| path.display().to_string()).collect(),
-        servers: plan::servers(&files, choices, surroundings),
-        networks: networks(&files, surroundings),
-        files: &files,
-        choices,
-    };
-    let text = cluster.text();
-    Settings::parse("settings.toml", &text).map_err(ImportError::Settings)?;
-    Ok(text)
-}
-
-/// Notes which instances say too little.
-fn look_for_gaps(file: &Configuration, faults: &mut Vec<Fault>) {
-    let is_empty = |group: &GroupPlan<'_>| !(group.has_addresses() || services::has_scripts(group));
-    for group in plan::groups(file).into_iter().filter(is_empty) {
-        let Some(instance) = group.instances.first() else { continue };
-        faults.push(Fault::new(
-            &instance.place,
-            format!("{} has neither an address nor a notify_master", instance.name),
-            "add what is to move, or take this block out of a copy of the file",
-        ));
-    }
-    for instance in file.instances.iter().filter(|instance| instance.adapter.is_empty()) {
-        let what = format!("{} has no `interface`", instance.name);
-        faults.push(Fault::new(&instance.place, what, "add it"));
-    }
-}
-
-fn configuration(reader: Reader<'_>, faults: &mut Vec<Fault>) -> Configuration {
-    faults.extend(reader.faults);
-    let statements = block::read(&reader.lines, faults);
-    Configuration::read(&statements, faults)
-}
-
-/// Returns the networks that the files name by an address with its prefix, then those of this
-/// machine.
-fn networks(
-    files: &[(Option<String>, Configuration)],
-    surroundings: &dyn Surroundings,
-) -> Vec<Network> {
-    let instances = files.iter().flat_map(|(_, file)| &file.instances);
-    let named = instances.flat_map(|instance| &instance.addresses).filter_map(|address| {
-        let prefix = address.prefix.filter(|prefix| (8..31).contains(prefix))?;
-        Some(Network { adapter: String::new(), ip: address.ip, prefix })
-    });
-    named.chain(surroundings.networks().into_iter().filter(|it| !it.ip.is_loopback())).collect()
+    Ok(files)
 }
 
 #[cfg(test)]

@@ -48,6 +48,16 @@ impl Mistake {
         &self.title
     }
 
+    /// Returns where in the text it begins.
+    pub(crate) const fn offset(&self) -> usize {
+        self.span.start
+    }
+
+    /// Returns what is written under the place.
+    pub(crate) fn detail(&self) -> &str {
+        &self.label
+    }
+
     fn report<'a>(&'a self, path: &'a str, source: &'a str) -> Group<'a> {
         let primary = AnnotationKind::Primary.span(within(source, &self.span)).label(&*self.label);
         let mut snippet = Snippet::source(source).path(path).annotation(primary);

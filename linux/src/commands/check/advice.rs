@@ -8,6 +8,7 @@ use lifesign_core::quorum::Module;
 
 use super::line::LineCheck;
 use super::watchdog;
+use crate::commands::keepalived::is_stand_in;
 use crate::net::address::lease::{Enforcer, EnforcerChoice};
 use crate::net::address::mac::MacOn;
 use crate::net::address::{ServiceAddress, same_subnet};
@@ -62,6 +63,7 @@ pub(super) fn warnings(settings: &Settings) -> Vec<String> {
             ));
         }
     }
+    warnings.extend(stand_ins(settings));
     warnings.extend(shared_firewall(settings));
     warnings.extend(subnets(settings));
     warnings.extend(checks_of_service_addresses(settings));
@@ -75,6 +77,18 @@ pub(super) fn warnings(settings: &Settings) -> Vec<String> {
     warnings.extend(shared_adapters(settings));
     warnings.extend(settings.groups.iter().filter_map(uncompared));
     warnings
+}
+
+/// Returns a warning for each address of a node that `lifesign import` has left to be filled in.
+fn stand_ins(settings: &Settings) -> Vec<String> {
+    let links = settings.links.iter().filter_map(Link::udp);
+    let addresses = links.flat_map(|link| {
+        settings.members().filter_map(move |(node, name)| Some((name, link.address(node)?)))
+    });
+    let warning = |(name, ip): (&str, IpAddr)| {
+        format!("{ip} is a stand-in from a range for examples: write the real address of {name}")
+    };
+    addresses.filter(|(_, ip)| is_stand_in(*ip)).map(warning).collect()
 }
 
 /// Returns a warning if nothing tells whether a replica of `group` is behind.

@@ -1,86 +1,82 @@
-//! The notify scripts of keepalived as hooks.
+//! The notify scripts of keepalived as actions.
 
-use super::block::Statement;
-use super::source::Place;
-use crate::commands::linux_ha::text::{Text, listed};
+use lifesign_node::actions::State;
 
-/// A program that is told of a change.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Program {
-    pub(super) place: Place,
-    /// `notify`, `notify_master` and so on.
-    pub(super) keyword: String,
-    pub(super) command: String,
-    /// `INSTANCE` or `GROUP`, its name, and its priority.
-    pub(super) owner: (&'static str, String, u32),
+use super::account::Account;
+use super::command::{Command, Users};
+use super::keywords::REPEATED;
+use crate::commands::linux_ha::text::{Text, listed, quoted};
+use crate::settings::action::{PRIORITY, STATE};
+use crate::settings::keepalived::{Place, Statement};
+
+/// The keywords in the order in which keepalived calls their scripts, each with its state.
+const KEYWORDS: [(&str, Option<State>); 5] = [
+    ("notify_master", Some(State::Master)),
+    ("notify_backup", Some(State::Backup)),
+    ("notify_fault", Some(State::Fault)),
+    ("notify_stop", Some(State::Stop)),
+    ("notify", None),
+];
+
+/// Whose script it is.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Owner {
+    Instance,
+    Group,
 }
 
-impl Program {
-    /// Reads the line `it` of an instance or a sync group.
-    pub(super) fn read(it: &Statement, block: &Statement) -> Self {
-        // A user and a group may follow a command in quotes.
-        let is_quoted = it.value().contains(' ');
-        let command = if is_quoted { it.value().to_owned() } else { it.values() };
-        let priority = block.inside().iter().rfind(|line| line.keyword() == "priority");
-        let (kind, priority) = match block.keyword() {
-            "vrrp_sync_group" => ("GROUP", 0),
-            _ => ("INSTANCE", priority.and_then(|line| line.value().parse().ok()).unwrap_or(100)),
-        };
-        let owner = (kind, block.value().to_owned(), priority);
-        Self { place: it.place.clone(), keyword: it.keyword().to_owned(), command, owner }
-    }
-
-    /// Returns the line for a shell that tells a `notify` script of `state`.
-    pub(super) fn called(&self, state: &str) -> String {
-        let (kind, name, priority) = &self.owner;
-        format!("{} {kind} '{}' {state} {priority}", self.command, name.replace('\'', r"'\''"))
-    }
+/// A script that is called when the state changes.
+#[derive(Clone, Debug)]
+pub(super) struct Action<'f> {
+    pub(super) place: &'f Place,
+    /// The state for which it is called; it is for all if there is none.
+    pub(super) state: Option<State>,
+    command: Command,
+    /// The priority of its instance while all health checks pass, if the script is told.
+    pub(super) priority: Option<u16>,
 }
 
-/// Writes the table that has the programs of a group called as keepalived called them.
-pub(super) fn write_programs(text: &mut Text, group: &str, programs: &[&Program]) {
-    let (mut holding, mut idle) = (Vec::new(), Vec::new());
-    let mut is_written = Vec::new();
-    for program in programs {
-        let Program { place, keyword, command, .. } = program;
-        match keyword.as_str() {
-            "notify_master" => holding.push(command.clone()),
-            "notify_backup" => idle.push(command.clone()),
-            "notify" => {
-                holding.push(program.called("MASTER"));
-                idle.push(program.called("BACKUP"));
+impl<'f> Action<'f> {
+    /// Reads the scripts of an instance or a sync group.
+    pub(super) fn read_all(
+        block: &'f Statement,
+        owner: Owner,
+        users: &Users<'_, '_>,
+        account: &mut Account,
+    ) -> Vec<Self> {
+        let mut actions = Vec::new();
+        for (keyword, state) in KEYWORDS {
+            let mut lines = block.inside().iter().filter(|it| it.keyword() == keyword);
+            let first = lines.find_map(|it| Some((it, Command::of_notify(it, users, account)?)));
+            lines.for_each(|it| account.set_aside(it, REPEATED));
+            let Some((line, mut command)) = first else { continue };
+            if state.is_none() {
+                let (kind, priority) = match owner {
+                    Owner::Instance => ("INSTANCE", PRIORITY),
+                    Owner::Group => ("GROUP", "0"),
+                };
+                command.words.extend([kind, block.peek(1), STATE, priority].map(str::to_owned));
             }
-            _ => {
-                text.remark(&format!(
-                    "{place}: {keyword} is left out: `idle` follows after a fault and after a stop, \
-                     too"
-                ));
-                continue;
-            }
+            actions.push(Self { place: &line.place, state, command, priority: None });
         }
-        is_written.push(place.to_string());
+        actions
     }
-    if holding.is_empty() && idle.is_empty() {
-        return;
+
+    /// Returns it for an instance with this priority.
+    pub(super) fn with_priority(&self, priority: u16) -> Self {
+        Self { priority: self.state.is_none().then_some(priority), ..self.clone() }
     }
-    text.table("[[notify]]");
-    text.remark(&format!(
-        "{}: called when {group} has come to a server or has left it. If a program starts or stops \
-         a service, write a [[group.service]] instead: lifesign waits for that",
-        is_written.join(", ")
-    ));
-    let case = |state, commands: &[String]| {
-        if commands.is_empty() {
-            String::new()
-        } else {
-            format!("{state}) {};; ", commands.join("; "))
-        }
-    };
-    let script = format!(
-        "[ \"$LIFESIGN_GROUP\" = \"{group}\" ] || exit 0; case $LIFESIGN_STATE in {}{}esac",
-        case("holding", &holding),
-        case("idle", &idle)
-    );
-    text.key("command", &listed(&["/bin/sh", "-c", script.as_str()]));
-    text.key("events", "[\"group\"]");
+
+    /// Returns whether `other` is the same but for its line.
+    pub(super) fn is_like(&self, other: &Self) -> bool {
+        (self.state, &self.command, self.priority) == (other.state, &other.command, other.priority)
+    }
+
+    /// Writes its keys, for the servers `nodes` or for all.
+    pub(super) fn write(&self, text: &mut Text, nodes: Option<&[&str]>) {
+        self.state.into_iter().for_each(|state| text.key("on", &quoted(state.word())));
+        self.command.write(text);
+        self.priority.into_iter().for_each(|it| text.key("priority", &it.to_string()));
+        nodes.into_iter().for_each(|nodes| text.key("nodes", &listed(nodes)));
+    }
 }

@@ -47,6 +47,11 @@ pub trait Surroundings: Debug {
 
     /// Returns the addresses of this machine's adapters.
     fn networks(&self) -> Vec<Network>;
+
+    /// Returns whether this machine has a user of this name.
+    fn has_user(&self, _name: &str) -> bool {
+        false
+    }
 }
 
 /// This machine.
@@ -81,6 +86,10 @@ impl Surroundings for Machine {
             Some(Network { adapter: address.interface_name, ip, prefix })
         });
         networks.collect()
+    }
+
+    fn has_user(&self, name: &str) -> bool {
+        nix::unistd::User::from_name(name).is_ok_and(|user| user.is_some())
     }
 }
 

@@ -2,6 +2,8 @@
 
 use core::fmt::Write;
 
+use crate::system::text::is_steering;
+
 /// The text of settings while it is written.
 #[derive(Clone, Debug, Default)]
 pub(in crate::commands) struct Text {
@@ -19,7 +21,7 @@ impl Text {
                 line = String::from("#  ");
             }
             line.push(' ');
-            line.push_str(word);
+            line.push_str(&word.replace(is_steering, "\u{fffd}"));
         }
         let _ = writeln!(self.text, "{line}");
     }
@@ -40,6 +42,11 @@ impl Text {
     /// Writes an empty line.
     pub(in crate::commands) fn gap(&mut self) {
         self.text.push('\n');
+    }
+
+    /// Returns how many bytes were written.
+    pub(in crate::commands) const fn len(&self) -> usize {
+        self.text.len()
     }
 
     /// Returns what was written.

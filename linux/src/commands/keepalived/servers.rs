@@ -1,0 +1,184 @@
+//! The servers of the cluster: those whose files there are, and those that the files and the
+//! options name.
+
+use core::net::{IpAddr, Ipv4Addr, Ipv6Addr};
+
+use lifesign_core::node::MAX_NODES;
+
+use super::account::Account;
+use super::keywords::open;
+use super::node::Node;
+use crate::commands::linux_ha::surroundings::Surroundings;
+use crate::commands::linux_ha::{Choices, NodeAddress};
+use crate::settings::keepalived::{Fault, Place};
+use crate::settings::value::name_said;
+
+/// A server of the cluster.
+#[derive(Clone, Debug)]
+pub(super) struct Server {
+    pub(super) name: String,
+    pub(super) naming: Naming,
+    /// Its address, if that is known.
+    pub(super) ip: Option<IpAddr>,
+    pub(super) interface: Option<String>,
+    /// The index of its file, if there is one.
+    pub(super) file: Option<usize>,
+}
+
+/// Where the name of a server is from; the later, the more it can be relied on.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Naming {
+    /// It stands for one that is not known.
+    Open,
+    /// `router_id`, which need not be the host name.
+    Router,
+    /// The name of this machine, on which the only file is taken to run.
+    Host,
+    Given,
+}
+
+/// Refuses one more server beside `count`, which the line at `place` would make.
+pub(super) fn admit(count: usize, place: &Place) -> Result<(), Fault> {
+    let what = format!("there can be {MAX_NODES} servers, and this is one more");
+    if count < MAX_NODES { Ok(()) } else { Err(Fault::new(place, what, "make smaller clusters")) }
+}
+
+pub(super) fn of(
+    nodes: &[Node<'_>],
+    choices: &Choices,
+    here: &dyn Surroundings,
+    account: &mut Account,
+) -> Vec<Server> {
+    let mut servers = Vec::new();
+    for at in 0..nodes.len() {
+        let server = with_file(nodes, at, &servers, (choices, here));
+        servers.push(server);
+    }
+    if let Err(fault) = add_peers(&mut servers, nodes) {
+        account.fault(fault);
+    }
+    while servers.len() < 2 {
+        servers.push(Server::unknown(servers.len(), None));
+    }
+    note_other_addresses(&servers, nodes, account);
+    let (known, further): (Vec<_>, Vec<_>) = choices.addresses.iter().partition(|address| {
+        servers.iter().any(|it| it.name == address.node || it.ip == Some(address.ip))
+    });
+    known.into_iter().chain(further).for_each(|address| assign(&mut servers, address));
+    let networks = here.networks();
+    for server in servers.iter_mut().filter(|it| it.ip.is_none() && it.name == here.host()) {
+        let all = || nodes.iter().flat_map(|node| &node.instances).flat_map(|it| &it.addresses);
+        let own = networks.iter().filter(|it| Some(&it.adapter) == server.interface.as_ref());
+        // keepalived may have a virtual IP there at this moment.
+        server.ip = own.map(|it| it.ip).find(|ip| ip.is_ipv4() && all().all(|it| it.ip != *ip));
+    }
+    servers
+}
+
+impl Server {
+    fn unknown(at: usize, ip: Option<IpAddr>) -> Self {
+        let name = format!("server{}", at + 1);
+        Self { name, naming: Naming::Open, ip, interface: None, file: None }
+    }
+}
+
+/// Returns the server of the file with the index `at`.
+fn with_file(
+    nodes: &[Node<'_>],
+    at: usize,
+    before: &[Server],
+    (choices, here): (&Choices, &dyn Surroundings),
+) -> Server {
+    let node = &nodes[at];
+    let router = |node: &Node<'_>| node.router_id.map(|line| line.peek(1).to_owned());
+    let is_unique = nodes.iter().filter(|other| router(other) == router(node)).count() == 1;
+    let is_another = |name: &String| nodes.iter().all(|it| it.file.id.as_ref() != Some(name));
+    let is_first = nodes.iter().position(|it| it.file.id.is_none()) == Some(at);
+    let names = [
+        (node.file.id.clone(), Naming::Given),
+        (choices.node.clone().filter(|name| is_first && is_another(name)), Naming::Given),
+        (router(node).filter(|_| is_unique && nodes.len() > 1), Naming::Router),
+        ((nodes.len() == 1).then(|| here.host()), Naming::Host),
+    ];
+    let is_free =
+        |name: &String| name_said(name).is_ok() && before.iter().all(|it| it.name != *name);
+    let named = names.into_iter().find_map(|(name, naming)| Some((name.filter(is_free)?, naming)));
+    let unknown = Server::unknown(at, node.instances.first().and_then(|it| Some(it.source?.1)));
+    let (name, naming) = named.unwrap_or((unknown.name, unknown.naming));
+    if let Some(line) = node.router_id.filter(|_| naming == Naming::Router) {
+        line.take_value();
+    }
+    let interface = node.instances.first().and_then(|it| it.interface).map(str::to_owned);
+    Server { name, naming, ip: unknown.ip, interface, file: Some(at) }
+}
+
+/// Gives the peers of the first instances to the servers that they mean, or makes them servers.
+fn add_peers(servers: &mut Vec<Server>, nodes: &[Node<'_>]) -> Result<(), Fault> {
+    let peers = |at: usize| nodes[at].instances.first().into_iter().flat_map(|it| &it.peers);
+    for (place, ip) in (0..nodes.len()).flat_map(peers) {
+        let is_other_family = |it: &Server| it.ip.is_some_and(|own| own.is_ipv4() != ip.is_ipv4());
+        if servers.iter().any(|it| it.ip == Some(*ip) || is_other_family(it)) {
+            continue;
+        }
+        // A server is none of its own peers, unless all files list all servers.
+        let is_own = |it: &&mut Server| {
+            it.ip.is_none() && it.file.is_some_and(|at| peers(at).all(|peer| peer.1 != *ip))
+        };
+        if let Some(server) = servers.iter_mut().find(is_own) {
+            server.ip = Some(*ip);
+        } else if nodes.len() == 1
+            || servers.iter().all(|it| it.ip.is_some())
+            || peers(0).count() < 2
+        {
+            admit(servers.len(), place)?;
+            servers.push(Server::unknown(servers.len(), Some(*ip)));
+        }
+    }
+    Ok(())
+}
+
+/// Remarks on the addresses of nodes that no server has got.
+fn note_other_addresses(servers: &[Server], nodes: &[Node<'_>], account: &mut Account) {
+    let remark = "This address of a node is not in `[[link]]`. Write it there, or into a second \
+                  link if it is on another network.";
+    for instance in nodes.iter().flat_map(|node| &node.instances) {
+        for (place, ip) in instance.source.iter().chain(&instance.peers) {
+            if servers.iter().all(|server| server.ip != Some(*ip)) {
+                account.note(place, &ip.to_string(), open(remark));
+            }
+        }
+    }
+}
+
+/// Obeys `--address`. It means the server with its name or its address, else the first whose name
+/// is not known, else a further one.
+fn assign(servers: &mut Vec<Server>, address: &NodeAddress) {
+    let find = |is_it: &dyn Fn(&Server) -> bool| servers.iter().position(is_it);
+    let found = find(&|it| it.name == address.node)
+        .or_else(|| find(&|it| it.ip == Some(address.ip) && it.naming < Naming::Given))
+        .or_else(|| find(&|it| it.naming == Naming::Open && it.ip.is_none()))
+        .or_else(|| find(&|it| it.naming == Naming::Router && it.ip.is_none()))
+        .or_else(|| find(&|it| it.naming == Naming::Open));
+    let at = found.unwrap_or_else(|| {
+        servers.push(Server::unknown(0, None));
+        servers.len() - 1
+    });
+    let server = &mut servers[at];
+    (server.name, server.naming, server.ip) =
+        (address.node.clone(), Naming::Given, Some(address.ip));
+    server.interface = address.adapter.clone().or_else(|| server.interface.take());
+}
+
+/// Returns the address that stands for that of the server number `at`, of a range for examples.
+pub(super) fn stand_in(is_ipv4: bool, at: u8) -> IpAddr {
+    if is_ipv4 {
+        Ipv4Addr::new(198, 51, 100, at).into()
+    } else {
+        Ipv6Addr::new(0x2001, 0xdb8, 0xffff, 0, 0, 0, 0, at.into()).into()
+    }
+}
+
+/// Returns whether the import writes `ip` for an address that it does not know.
+pub(crate) fn is_stand_in(ip: IpAddr) -> bool {
+    (1..).take(MAX_NODES).any(|at| stand_in(ip.is_ipv4(), at) == ip)
+}
