@@ -60,6 +60,7 @@ mod recovery;
 mod reload;
 mod report;
 mod requests;
+mod rival;
 mod serving;
 mod single_instance;
 mod startup;

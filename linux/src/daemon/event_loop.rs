@@ -17,7 +17,7 @@ use super::alert::Alert;
 use super::notes::Said;
 use super::reachability::Reachability;
 use super::wake_ups::{Ready, Source};
-use super::wording;
+use super::{rival, wording};
 use crate::net::connections::note;
 use crate::net::link::{self, Audience};
 use crate::net::texts::is_text;

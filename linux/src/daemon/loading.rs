@@ -6,6 +6,7 @@
 //! loaded once this server has accepted what it says.
 
 use std::fs;
+use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 
 use lifesign_core::group::Token;
@@ -24,6 +25,7 @@ use crate::net::link::LinkSpec;
 use crate::net::texts::{FileId, id_of};
 use crate::process::agent::inspect::Lack;
 use crate::process::agent::{Places, unit};
+use crate::process::keepalived;
 use crate::process::probe::Try;
 use crate::settings::key::ServerKeys;
 use crate::settings::quorum_disk::path_in;

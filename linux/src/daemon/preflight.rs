@@ -77,6 +77,7 @@ pub(super) fn await_others_end(
     mut manager: Option<&mut Notifier>,
 ) -> Result<(Flock<File>, SingleInstance, Vec<String>), String> {
     look_for_heartbeat(Path::new("/run"), Path::new("/proc"))?;
+    super::rival::refuse(settings)?;
     let name = &settings.name_of(me);
     let mut is_told = false;
     let mut tell = || {

@@ -7,7 +7,7 @@ use super::commands::{self, End};
 use super::groups::Timeline;
 use super::jobs::Job;
 use super::loading::read_answer;
-use super::{Daemon, wording};
+use super::{Daemon, rival, wording};
 use crate::process::agent::Action;
 use crate::process::executor::message::Reply;
 use crate::settings::Service;
@@ -104,7 +104,7 @@ impl Daemon {
 
     fn handle_program_ended(&mut self, id: JobId, job: effect::Job, end: End<'_>) {
         let (outcome, said) = commands::judge(job, self.service_of(job), end, &self.node);
-        self.node.handle(Input::Ended(id, outcome, said));
+        self.end_job(id, job, outcome, said);
     }
 
     /// Returns the service that a job is about.
