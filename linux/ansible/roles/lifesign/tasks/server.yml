@@ -13,30 +13,27 @@
     path: /etc/lifesign.toml
   register: lifesign_present
 
-# The first server that applies them gives them to the others. A new server comes after that, for
-# the cluster has to know it before it starts.
+- name: Decide whether the daemon can apply the settings
+  ansible.builtin.set_fact:
+    lifesign_applies: "{{ lifesign_was_running and lifesign_present.stat.exists and not lifesign_has_new_programs }}"
+
+# The first server that applies them gives them to the others. New and stopped servers come after
+# that, for the cluster has to know a server before it starts.
 - name: Bring changed settings into force
   ansible.builtin.shell:
     cmd: cmp -s /etc/lifesign/wanted.toml /etc/lifesign.toml || lifesign apply /etc/lifesign/wanted.toml
   register: lifesign_applied
   changed_when: lifesign_applied.stdout | length > 0
   throttle: 1
-  when: lifesign_present.stat.exists and not lifesign_has_new_programs
+  when: lifesign_applies
 
-- name: Install the settings on a new server, or those with new programs
+- name: Install the settings on a new or stopped server, or those with new programs
   ansible.builtin.copy:
-    src: /etc/lifesign/wanted.toml
+    src: "{{ lifesign_settings }}"
     dest: /etc/lifesign.toml
-    remote_src: true
     owner: root
     group: root
     mode: "0600"
   diff: false
-  when: not lifesign_present.stat.exists or lifesign_has_new_programs
-  notify: Read the settings again
-
-- name: Start the daemon, if it does not run
-  ansible.builtin.systemd_service:
-    name: lifesign
-    enabled: true
-    state: started
+  when: not lifesign_applies
+  notify: Read the key and the settings again

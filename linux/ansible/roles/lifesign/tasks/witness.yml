@@ -9,18 +9,7 @@
   diff: false
   register: lifesign_witness_written
 
-- name: Look whether the quorum server runs
-  ansible.builtin.systemd_service:
-    name: lifesign-witness
-  register: lifesign_witness_unit
-
-- name: Start the quorum server, if it does not run
-  ansible.builtin.systemd_service:
-    name: lifesign-witness
-    enabled: true
-    state: started
-
 - name: Say that changed settings wait for a restart
   ansible.builtin.debug:
     msg: "The new settings count after: systemctl restart lifesign-witness. Do it while all servers are up."
-  when: lifesign_witness_written is changed and lifesign_witness_unit.status.ActiveState == 'active'
+  when: lifesign_witness_written is changed and lifesign_was_running
