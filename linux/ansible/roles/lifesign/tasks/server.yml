@@ -23,7 +23,8 @@
   ansible.builtin.shell:
     cmd: cmp -s /etc/lifesign/wanted.toml /etc/lifesign.toml || lifesign apply /etc/lifesign/wanted.toml
   register: lifesign_applied
-  changed_when: lifesign_applied.stdout | length > 0
+  changed_when: lifesign_applied.rc == 0 and lifesign_applied.stdout | length > 0
+  failed_when: lifesign_applied.rc != 0 and 'no quorum' not in lifesign_applied.stdout
   throttle: 1
   when: lifesign_applies
 
@@ -37,3 +38,18 @@
   diff: false
   when: not lifesign_applies
   notify: Read the key and the settings again
+
+- name: Start the daemon
+  ansible.builtin.import_tasks: start.yml
+
+- name: Bring changed settings into force, if the stopped servers were needed for a quorum
+  ansible.builtin.shell:
+    cmd: cmp -s /etc/lifesign/wanted.toml /etc/lifesign.toml || lifesign apply /etc/lifesign/wanted.toml
+  register: lifesign_applied_later
+  changed_when: lifesign_applied_later.stdout | length > 0
+  # A daemon that has just started is not heard at once.
+  until: "'no quorum' not in lifesign_applied_later.stdout"
+  retries: 10
+  delay: 2
+  throttle: 1
+  when: lifesign_applied.rc | default(0) != 0

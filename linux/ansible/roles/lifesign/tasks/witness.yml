@@ -9,6 +9,9 @@
   diff: false
   register: lifesign_witness_written
 
+- name: Start the daemon
+  ansible.builtin.import_tasks: start.yml
+
 - name: Say that changed settings wait for a restart
   ansible.builtin.debug:
     msg: "The new settings count after: systemctl restart lifesign-witness. Do it while all servers are up."
