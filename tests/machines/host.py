@@ -89,7 +89,7 @@ def recipes(page):
 
 def pack(folder):
     """Returns the Debian package of the programs in a folder."""
-    for program in ["lifesign", "lifesign-web"]:
+    for program in ["lifesign", "lifesign-http", "lifesign-web"]:
         need((folder / program).is_file(), f"no {folder / program}", "cargo build --release")
     need_programs(FOR_PACKING)
     need(shutil.which("cargo"), "no cargo", "install Rust")
@@ -132,7 +132,7 @@ def enter(description, kernel, *variant, rounds=None):
     global BEGIN, ROUNDS
     parser = argparse.ArgumentParser(description=description)
     parser.add_argument("source", metavar="FOLDER", type=pathlib.Path,
-                        help="where lifesign and lifesign-web were built, or a .deb")
+                        help="where the programs were built, or a .deb")
     parser.add_argument("--begun", type=float, help=argparse.SUPPRESS)
     if rounds:
         parser.add_argument("--rounds", type=int, default=rounds, help="how many accidents")

@@ -111,8 +111,8 @@ mod tests {
         {
             assert!(server.lines().any(|it| it == line), "{line}");
         }
-        // An older systemd ignores the second type, which it does not know.
-        assert!(server.contains("\nType=notify\nType=notify-reload\n"));
+        // systemd 252 logs an error for a type that it does not know; the packages add a drop-in.
+        assert!(server.contains("\nType=notify\n") && !server.contains("\nType=notify-reload"));
         for line in ["RuntimeDirectoryPreserve=yes", "StartLimitIntervalSec=0"] {
             assert!(
                 [server, witness].iter().all(|unit| unit.lines().any(|it| it == line)),
