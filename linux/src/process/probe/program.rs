@@ -80,18 +80,19 @@ fn name_and_state(task: &Path) -> Option<(String, char)> {
     Some((before.split_once('(')?.1.to_owned(), after.trim_start().chars().next()?))
 }
 
-/// Returns whether a process is in our PID namespace, and not a namesake in a container.
+/// Returns whether a process is in our PID namespace or one around it, and not a namesake in a
+/// container.
 fn is_in_our_namespace(process: &Path) -> bool {
     let both = [process, Path::new("/proc/self")];
-    if let [Ok(its), Ok(own)] = both.map(|it| fs::read_link(it.join("ns/pid"))) {
-        return its == own;
-    }
-    // Without the right to trace it, its depth in the tree of namespaces tells.
-    let [its, own] = both.map(|it| {
+    let [its_depth, own_depth] = both.map(|it| {
         let status = fs::read_to_string(it.join("status")).unwrap_or_default();
         status.lines().find(|line| line.starts_with("NSpid:")).map(|it| it.split('\t').count())
     });
-    its == own
+    match both.map(|it| fs::read_link(it.join("ns/pid"))) {
+        [Ok(its), Ok(own)] if its_depth == own_depth => its == own,
+        // Without the right to trace it, its depth in the tree of namespaces is all that is known.
+        _ => its_depth <= own_depth,
+    }
 }
 
 #[cfg(test)]
