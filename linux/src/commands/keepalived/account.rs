@@ -39,7 +39,11 @@ impl Account {
         } else {
             format!("write {what}")
         };
-        self.fault(Fault::new(&line.place, format!("{:?} is not {what}", shown(text)), remedy));
+        let what = match text {
+            "" => format!("{what} is missing"),
+            _ => format!("{:?} is not {what}", shown(text)),
+        };
+        self.fault(Fault::new(&line.place, what, remedy));
     }
 
     /// Returns the errors so far.

@@ -78,6 +78,13 @@ pub(super) fn write(text: &mut Text, candidates: &[Candidate<'_, '_, '_>], accou
              which `lifesign import` takes as well."
         ));
     }
+    let weighted = candidates.iter().filter(|it| !it.is_known).flat_map(|it| it.part.checks());
+    for check in weighted.filter(|check| check.weight != 0) {
+        let remark = "Here any `weight` counts before `prefer`. keepalived moves the virtual IPs \
+                      only if it exceeds the difference of the priorities, which the files of all \
+                      nodes would show.";
+        account.note(check.place, "weight", open(remark));
+    }
     text.key("prefer", &listed(&ranked.iter().map(|it| it.name).collect::<Vec<_>>()));
     let standings = standings(&ranked);
     let pairs = || {

@@ -85,7 +85,11 @@ impl<'f> Node<'f> {
                     let what = "this matches no file, and there is no vrrp_instance without it";
                     Fault::new(place, what, "copy what keepalived.conf includes beside it")
                 }
-                None => Fault::new(&file.place, "a file has no vrrp_instance", "give one that has"),
+                None => Fault::new(
+                    &file.place,
+                    "this file has no vrrp_instance",
+                    "give the path of keepalived.conf",
+                ),
             });
         }
         node

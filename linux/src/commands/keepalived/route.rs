@@ -53,6 +53,11 @@ impl<'f> Route<'f> {
         {
             words = [rest, &["src", source]].concat();
         }
+        // `ip` would give a route without a gateway the scope of its link, and keepalived does not.
+        let has = |word| words.contains(&word);
+        if !is_rule && has("dev") && !has("via") && !has("scope") && !line.text.contains(':') {
+            words.extend(["scope", "global"]);
+        }
         Some(Self { place: &line.place, is_rule, words })
     }
 

@@ -6,10 +6,12 @@ use core::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use lifesign_core::node::MAX_NODES;
 
 use super::account::Account;
+use super::instance::Instance;
 use super::keywords::open;
 use super::node::Node;
 use crate::commands::linux_ha::surroundings::Surroundings;
 use crate::commands::linux_ha::{Choices, NodeAddress};
+use crate::net::address::is_link_local;
 use crate::settings::keepalived::{Fault, Place};
 use crate::settings::value::name_said;
 
@@ -49,12 +51,16 @@ pub(super) fn of(
     here: &dyn Surroundings,
     account: &mut Account,
 ) -> Vec<Server> {
-    let mut servers = Vec::new();
-    for at in 0..nodes.len() {
+    let (mut servers, links) = (Vec::new(), links(nodes, choices));
+    for (at, link) in links.iter().enumerate() {
         let server = with_file(nodes, at, &servers, (choices, here));
-        servers.push(server);
+        servers.push(Server {
+            ip: link.own,
+            interface: link.interface.map(str::to_owned),
+            ..server
+        });
     }
-    if let Err(fault) = add_peers(&mut servers, nodes) {
+    if let Err(fault) = add_peers(&mut servers, &links) {
         account.fault(fault);
     }
     while servers.len() < 2 {
@@ -82,7 +88,44 @@ impl Server {
     }
 }
 
-/// Returns the server of the file with the index `at`.
+/// What a file says of the network on which the nodes talk.
+#[derive(Debug)]
+struct Link<'f> {
+    interface: Option<&'f str>,
+    own: Option<IpAddr>,
+    peers: Vec<(&'f Place, IpAddr)>,
+}
+
+/// Returns the link of each file: that of its first instance with addresses of nodes in the family
+/// of the options, or else of the first such address.
+fn links<'f>(nodes: &[Node<'f>], choices: &Choices) -> Vec<Link<'f>> {
+    let named = |it: &Instance<'f>| {
+        let all = it.source.iter().chain(&it.peers).map(|(_, ip)| *ip);
+        all.filter(|ip| !is_link_local(*ip)).collect::<Vec<_>>()
+    };
+    let given = choices.addresses.iter().map(|it| it.ip);
+    let mut all = given
+        .chain(choices.witness.iter().filter_map(|it| it.ip))
+        .chain(nodes.iter().flat_map(|node| &node.instances).flat_map(named));
+    let is_ipv4 = all.next().is_none_or(|ip| ip.is_ipv4());
+    let fits = |ip: &IpAddr| ip.is_ipv4() == is_ipv4 && !is_link_local(*ip);
+    let link = |node: &Node<'f>| {
+        let found = node.instances.iter().find(|it| named(it).iter().any(fits));
+        Link {
+            interface: found.or_else(|| node.instances.first()).and_then(|it| it.interface),
+            own: found.and_then(|it| Some(it.source?.1)).filter(fits),
+            peers: found
+                .iter()
+                .flat_map(|it| &it.peers)
+                .filter(|it| fits(&it.1))
+                .copied()
+                .collect(),
+        }
+    };
+    nodes.iter().map(link).collect()
+}
+
+/// Returns the server of the file with the index `at`, without its link.
 fn with_file(
     nodes: &[Node<'_>],
     at: usize,
@@ -103,33 +146,28 @@ fn with_file(
     let is_free =
         |name: &String| name_said(name).is_ok() && before.iter().all(|it| it.name != *name);
     let named = names.into_iter().find_map(|(name, naming)| Some((name.filter(is_free)?, naming)));
-    let unknown = Server::unknown(at, node.instances.first().and_then(|it| Some(it.source?.1)));
+    let unknown = Server::unknown(at, None);
     let (name, naming) = named.unwrap_or((unknown.name, unknown.naming));
     if let Some(line) = node.router_id.filter(|_| naming == Naming::Router) {
         line.take_value();
     }
-    let interface = node.instances.first().and_then(|it| it.interface).map(str::to_owned);
-    Server { name, naming, ip: unknown.ip, interface, file: Some(at) }
+    Server { name, naming, ip: None, interface: None, file: Some(at) }
 }
 
-/// Gives the peers of the first instances to the servers that they mean, or makes them servers.
-fn add_peers(servers: &mut Vec<Server>, nodes: &[Node<'_>]) -> Result<(), Fault> {
-    let peers = |at: usize| nodes[at].instances.first().into_iter().flat_map(|it| &it.peers);
-    for (place, ip) in (0..nodes.len()).flat_map(peers) {
-        let is_other_family = |it: &Server| it.ip.is_some_and(|own| own.is_ipv4() != ip.is_ipv4());
-        if servers.iter().any(|it| it.ip == Some(*ip) || is_other_family(it)) {
+/// Gives the peers to the servers that they mean, or makes them servers.
+fn add_peers(servers: &mut Vec<Server>, links: &[Link<'_>]) -> Result<(), Fault> {
+    for (place, ip) in links.iter().flat_map(|link| &link.peers) {
+        if servers.iter().any(|it| it.ip == Some(*ip)) {
             continue;
         }
+        let lists_it = |at: usize| links[at].peers.iter().any(|peer| peer.1 == *ip);
+        let lacks_ip = |it: &Server| it.ip.is_none() && it.file.is_some();
         // A server is none of its own peers, unless all files list all servers.
-        let is_own = |it: &&mut Server| {
-            it.ip.is_none() && it.file.is_some_and(|at| peers(at).all(|peer| peer.1 != *ip))
-        };
-        if let Some(server) = servers.iter_mut().find(is_own) {
-            server.ip = Some(*ip);
-        } else if nodes.len() == 1
-            || servers.iter().all(|it| it.ip.is_some())
-            || peers(0).count() < 2
+        if let Some(server) =
+            servers.iter_mut().find(|it| lacks_ip(it) && !it.file.is_some_and(lists_it))
         {
+            server.ip = Some(*ip);
+        } else if links.len() == 1 || !servers.iter().any(lacks_ip) {
             admit(servers.len(), place)?;
             servers.push(Server::unknown(servers.len(), Some(*ip)));
         }

@@ -164,8 +164,8 @@ fn failback_follows_from_all_keywords_together() {
         ("", "nopreempt", &["failback = \"off\""]),
         ("", "nopreempt\nstate MASTER", &["failback = \"on\"", "0.conf:7: nopreempt"]),
         ("", "priority 50", &["failback = \"off\""]),
-        (&weighted(-20), track, &["weight = 20", "!require_ready", "!keepalived does not move"]),
-        (&weighted(5), track, &["failback = \"on\"", differs]),
+        (&weighted(-20), track, &["weight = 20", "!require_ready", "!and lifesign does"]),
+        (&weighted(5), track, &["failback = \"on\"", "and lifesign does not"]),
         (&weighted(0), "track_script { up weight -30 }\nnopreempt", &["weight = 30", differs]),
     ] {
         assert_parts(&[&file(top, inside), &backup(top, inside)], parts);
@@ -178,7 +178,8 @@ fn a_sync_group_is_one_group_with_what_it_tracks() {
     let second = file("", "track_script { soft }").replace("web", "db").replace(".100", ".101");
     let sync = "vrrp_sync_group all {\ngroup { web db }\ntrack_script { up }\nnotify /tell\n}";
     let parts = [
-        "name = \"all\"\naddresses = [\"10.1.0.100/24@eth0\", \"10.1.0.101/24@eth0\"]",
+        "name = \"all\"\n#",
+        "addresses = [\"10.1.0.100/24@eth0\", \"10.1.0.101/24@eth0\"]",
         "command = [\"/up\"]",
         "[\"/tell\", \"GROUP\", \"all\", \"{state}\", \"0\"]",
         "!command = [\"/soft\"]",
@@ -192,7 +193,7 @@ fn routes_rules_and_virtual_servers_are_carried_over() {
     let inside = "virtual_routes {\n0.0.0.0/0 gw 10.1.0.7 table 7\nsrc 10.1.0.100 10.1.0.0/24 dev eth0\n}\n\
                   virtual_rules { from 10.1.0.100 table 7 }";
     let routes = "routes = [\"0.0.0.0/0 via 10.1.0.7 table 7\", \"10.1.0.0/24 dev eth0 src 10.1.0.100 \
-                  prepend\"]\nrules = [\"from 10.1.0.100 table 7\"]";
+                  scope global prepend\"]\nrules = [\"from 10.1.0.100 table 7\"]";
     assert_parts(&[&file("virtual_server 10.1.0.100 80 { }", inside)], &[routes, "\"--check\""]);
     let scripts = file("", "notify_master /up").replace("10.1.0.100/24", "");
     assert_parts(&[&scripts], &["guard = \"stop\"", "command = [\"/up\"]"]);
@@ -245,7 +246,7 @@ fn what_cannot_be_converted_is_refused_by_its_line() {
         (file("", "track_interface { eth1 weight 2 reverse }"), "0.conf:7: `reverse`"),
         (file("", "virtual_ipaddress { $VIP/24 }"), "0.conf:7: \"$VIP/24\" is not an IP address"),
         (file("", "notify “/bin/up now”"), "0.conf:7: typographic quotes"),
-        (file("", "priority {{ rank }}"), "0.conf:7: \"\" is not a whole number; if the file is a"),
+        (file("", "priority {{ rank }}"), "0.conf:7: a whole number is missing; if the file is a"),
         (file("", &format!("unicast_peer {{\n{peers}}}")), "0.conf:23: there can be 16 servers"),
         (file(instances, ""), "0.conf:1: there can be 32 groups"),
         (file("", "") + &file("", "").replace("web", "db"), "0.conf:14: 10.1.0.100 is also in"),

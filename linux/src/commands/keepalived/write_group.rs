@@ -103,6 +103,7 @@ impl<'c, 'f> Cluster<'c, 'f> {
             });
         }
         let text = output.from(first.0.place);
+        text.remark("Beside an address of the node, `ip` shows these without their prefix.");
         text.key("addresses", &listed(&written));
         let is_on_one = all.iter().all(|copies| copies[0].1 == first.1);
         let vmacs: Vec<_> = group.instances().filter_map(|it| it.vmac).collect();
