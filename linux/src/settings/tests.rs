@@ -120,7 +120,7 @@ fn each_wrong_file_is_answered_to_the_letter() {
         let [from, to] = [from, to].map(|text| text.replace("\\n", "\n"));
         let source = if from == "*" { to } else { EXAMPLE.replacen(&from, &to, 1) };
         assert!(from == "*" || EXAMPLE.contains(&from), "the example has no {from}");
-        let mistakes = Settings::parse("test.toml", &source).unwrap_err();
+        let mistakes = Settings::parse("test.toml", &source).map(drop).expect_err(head);
         said.push_str(&format!("=== {head}\n{mistakes}\n\n"));
     }
     if std::env::var_os("LIFESIGN_BLESS").is_some() {

@@ -20,11 +20,11 @@ name = "alpha"
 [[node]]
 name = "beta"
 [[witness]]
-name = "quorum"
+name = "tiebreak"
 [[link]]
 name = "whole"
 adapter = "eth9"
-members = { alpha = "10.77.9.1", beta = "10.77.9.2", quorum = "10.77.9.9" }
+members = { alpha = "10.77.9.1", beta = "10.77.9.2", tiebreak = "10.77.9.9" }
 [[group]]
 name = "whole"
 addresses = ["10.77.9.100/24"]
@@ -67,7 +67,7 @@ fn parse(text: &str) -> Result<(), String> {
 /// Returns `part` with everything that a whole file needs besides.
 fn complete(mut part: Table) -> Table {
     let is_served = part.get("link").and_then(Value::as_array).is_some_and(|links| {
-        links.iter().any(|link| link.get("members").is_some_and(|it| it.get("quorum").is_some()))
+        links.iter().any(|link| link.get("members").is_some_and(|it| it.get("tiebreak").is_some()))
     });
     for (key, whole) in WHOLE.parse::<Table>().unwrap() {
         let (Some(own), Value::Array(whole)) = (part.get_mut(&key), &whole) else {

@@ -68,11 +68,11 @@ fn no_missing_letter_brings_a_secret_into_a_message() {
 #[test]
 fn a_wrong_value_is_quoted_without_its_secret() {
     for (line, shown) in [
-        ("webhook = \"https://chat/hush\"", "cannot be \"https://chat/****\""),
+        ("webhook = \"ftp://chat/hush\"", "cannot be \"ftp://chat/****\""),
         ("webhook = \"http://me:hush@chat\"", "http://*******@chat"),
         ("webhook = \"http://me:hush/hush@chat\"", "http://***"),
         ("webhook = \"chat/hush?next=http://a\"", "chat/***"),
-        ("webhook = \"https://chat?hush\"", "chat?****"),
+        ("webhook = \"ftp://chat?hush\"", "chat?****"),
         ("command = \"/hook hush\"", "\"/hook ****\""),
         ("command = [\"hook\", \"hush\"]", "[\"hook\", \"****\"]"),
         ("command = [\"/hook\" \"hush\"]", "command = [\"*****\" \"****\"]"),

@@ -61,15 +61,15 @@ fn the_manual_states_the_limits() {
     use lifesign_core::{group, node};
     let page = include_str!("../../../docs/settings.md");
     for (what, most) in [
-        ("servers", node::MAX_NODES),
+        ("nodes", node::MAX_NODES),
         ("witnesses", node::MAX_WITNESSES),
         ("links", node::MAX_LINKS),
         ("groups", group::MAX_GROUPS),
-        ("service addresses of all groups together", crate::net::address::MAX_ADDRESSES),
+        ("virtual IPs of all groups together", crate::net::address::MAX_ADDRESSES),
         ("services of one group", service::MOST_SERVICES),
-        ("checks of one group (`[[group.ready]]`)", ready::MOST),
-        ("letters of a name", value::LONGEST_NAME),
-        ("bytes of a settings file", usize::try_from(LONGEST_FILE).unwrap()),
+        ("health checks of one group (`[[group.ready]]`)", ready::MOST),
+        ("characters of a name", value::LONGEST_NAME),
+        ("bytes of a configuration file", usize::try_from(LONGEST_FILE).unwrap()),
         ("bytes of a key file", usize::try_from(key::LONGEST).unwrap()),
     ] {
         assert!(page.contains(&format!("\n| {what} | {most} |\n")), "{what}: {most}");
