@@ -111,6 +111,8 @@ pub struct World {
     pub counts: Counts,
     /// The longest span in which nobody answered, for each group, since it was last cleared.
     pub outage: Vec<Micros>,
+    /// The actions that have begun: on which server, for which state, and whether it held the group.
+    pub actions: Vec<(u8, lifesign_node::actions::State, bool)>,
 }
 
 impl World {
@@ -144,6 +146,7 @@ impl World {
             sight: Sight::new(&setup, begun),
             counts: Counts::default(),
             outage: vec![0; groups],
+            actions: Vec::new(),
             random,
             setup,
         };

@@ -3,6 +3,7 @@
 use lifesign_core::engine::Obstacle;
 use lifesign_core::group::{Failback, Reason};
 use lifesign_core::time::Duration;
+use lifesign_node::actions::State::{self, Backup, Fault as Failed, Master};
 use lifesign_tests::fault::{Fault, Order};
 use lifesign_tests::story::{MS, expect_holder, group};
 use lifesign_tests::world::{Setup, World};
@@ -108,4 +109,59 @@ fn a_group_does_not_return_to_a_better_server_that_is_not_ready() {
     assert_eq!(world.outage[0], 0, "{}", world.told());
     set_ready(&mut world, 0, true);
     expect_holder(&mut world, 10_000, Some(0));
+}
+
+#[test]
+fn nobody_holds_a_group_that_requires_it_while_no_server_is_ready() {
+    for seed in 0..10 {
+        let mut world = World::running(Setup { requires_ready: true, ..Setup::fast(3, 0) }, seed);
+        set_ready(&mut world, 0, false);
+        expect_holder(&mut world, 50, Some(1));
+        assert!(world.outage[0] <= 20 * MS, "{} us{}", world.outage[0], world.told());
+        set_ready(&mut world, 2, false);
+        set_ready(&mut world, 1, false);
+        expect_holder(&mut world, 2000, None);
+        let tokens =
+            |world: &World| world.engine(2).unwrap().group(group()).unwrap().largest_token();
+        let before = tokens(&world);
+        expect_holder(&mut world, 20_000, None);
+        assert_eq!(tokens(&world), before, "nobody claims it{}", world.told());
+        set_ready(&mut world, 1, true);
+        expect_holder(&mut world, 200, Some(1));
+        world.crash(1);
+        expect_holder(&mut world, 5000, None);
+    }
+}
+
+fn actions_of(world: &World, host: u8) -> Vec<State> {
+    world.actions.iter().filter(|it| it.0 == host).map(|it| it.1).collect()
+}
+
+#[test]
+fn each_change_runs_its_action_once_although_it_fails() {
+    let setup = Setup { requires_ready: true, action_us: Some(MS), ..Setup::fast(2, 1) };
+    let mut world = World::running(setup, 8);
+    set_ready(&mut world, 0, false);
+    expect_holder(&mut world, 1000, Some(1));
+    set_ready(&mut world, 0, true);
+    world.run_for(5000 * MS);
+    assert_eq!(actions_of(&world, 0), [Backup, Master, Failed, Backup]);
+    assert_eq!(actions_of(&world, 1), [Backup, Master]);
+}
+
+#[test]
+fn no_action_for_master_begins_on_a_server_that_has_lost_the_group() {
+    let mut begun = 0;
+    for seed in 0..40 {
+        let action_us = Some((20 + 7 * seed) * MS);
+        let mut world = World::running(Setup { action_us, ..Setup::fast(2, 1) }, seed);
+        for round in 1..12 {
+            world.order((round % 2) as u8, |engine, now| engine.handle_takeover(None, now));
+            world.run_for((30 + round * seed % 90) * MS);
+        }
+        let mut masters = world.actions.iter().filter(|it| it.1 == Master);
+        begun += masters.clone().count();
+        assert!(masters.all(|it| it.2), "{:?}{}", world.actions, world.told());
+    }
+    assert!(begun > 80, "{begun}");
 }

@@ -3,7 +3,7 @@
 
 use lifesign_core::engine::Engine;
 use lifesign_core::fence::AgentAnswer;
-use lifesign_core::group::{GroupId, Token};
+use lifesign_core::group::{GroupId, Role, Token};
 use lifesign_core::node::{BootId, NodeId};
 use lifesign_node::effect::{Job, JobId, Save, ServiceCommand};
 use lifesign_node::input::{Input, Outcome, Said};
@@ -36,6 +36,8 @@ enum What {
         is_good: bool,
     },
     Check(JobId, GroupId),
+    /// An action, which fails: that must change nothing.
+    Action(JobId),
     /// A task of a replica, which succeeds or not.
     Replica(JobId, GroupId, replica::Task, bool),
     /// A fence agent that reboots a start of a server.
@@ -61,6 +63,12 @@ impl World {
                 let is_well = self.hosts.at(place).sites[group.index()].is_well(self.now);
                 let span = if is_well { watch.as_micros() } else { 0 };
                 self.begin_task(place, boot, span, What::Check(id, group));
+            }
+            Job::Action(group, _, state) => {
+                let host = self.hosts.at(place);
+                let is_held = matches!(host.sites[group.index()].role.0, Role::Holding { .. });
+                self.actions.push((host.number, state, is_held));
+                self.begin_task(place, boot, self.setup.action_us.unwrap_or(0), What::Action(id));
             }
             Job::Replica(group, task, _) => {
                 let (span, is_good) = self.agent_result(place, group, task.action());
@@ -181,7 +189,7 @@ impl World {
                     let is_well = self.hosts.at(place).sites[group.index()].is_well(now);
                     ended(id, if is_well { Outcome::Good } else { Outcome::Bad })
                 }
-                What::Replica(id, .., false) => ended(id, Outcome::Bad),
+                What::Action(id) | What::Replica(id, .., false) => ended(id, Outcome::Bad),
                 What::Replica(id, group, task, true) => {
                     ended(id, self.end_replica(place, group, task))
                 }

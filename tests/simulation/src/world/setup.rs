@@ -105,6 +105,12 @@ pub struct Setup {
     /// Whether an agent can reboot each server.
     #[serde(default)]
     pub has_fence_agents: bool,
+    /// Whether only a server that is ready may hold a group.
+    #[serde(default)]
+    pub requires_ready: bool,
+    /// How long the action takes that each group has for every state, if it has one.
+    #[serde(default)]
+    pub action_us: Option<Micros>,
 }
 
 impl Setup {
@@ -138,6 +144,8 @@ impl Setup {
             has_replicas: false,
             weight: None,
             has_fence_agents: false,
+            requires_ready: false,
+            action_us: None,
         }
     }
 
@@ -236,6 +244,8 @@ impl Setup {
         (check.interval, check.timeout) = (heartbeat.times(8), heartbeat.times(20));
         (check.rise, check.fall, check.can_watch) = (1, 1, true);
         check.weight = self.weight;
+        let mut action = node::ActionConfig::default();
+        action.states = lifesign_node::actions::State::ALL.into();
         let mut replica = ReplicaConfig::default();
         (replica.has_score, replica.has_follow) = (true, true);
         replica.monitor_interval = service.monitor_interval;
@@ -250,7 +260,8 @@ impl Setup {
             group.has_addresses = true;
             group.watchdog = (self.guard == Guard::Stop).then(|| self.stop());
             group.services = if self.is_bare { Vec::new() } else { vec![service] };
-            group.checks = vec![check];
+            (group.checks, group.requires_ready) = (vec![check], self.requires_ready);
+            group.actions = self.action_us.iter().map(|_| action.clone()).collect();
             group.replica = self.has_replicas.then_some(replica);
             group
         };

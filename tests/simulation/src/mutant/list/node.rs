@@ -4,6 +4,33 @@ use crate::mutant::{Change, Mutant, caught};
 
 pub(super) const MUTANTS: &[Mutant] = &[
     caught(
+        "master-action-after-the-move",
+        "An action for MASTER begins only while the group is held.",
+        &[Change {
+            file: "core/node/src/actions.rs",
+            find: "state != State::Master || is_held && later.is_empty();",
+            replace: "state != State::Master || is_held || later.len() < 99;",
+        }],
+    ),
+    caught(
+        "unready-holder-stays",
+        "With `require_ready`, a holder whose health check has failed stops the group.",
+        &[Change {
+            file: "core/node/src/node/fitness.rs",
+            find: "if !(is_recent && has_taker) &&",
+            replace: "if is_recent && has_taker &&",
+        }],
+    ),
+    caught(
+        "unready-server-claims",
+        "With `require_ready`, a server that is not ready claims nothing.",
+        &[Change {
+            file: "core/node/src/node/fitness.rs",
+            find: "(!group.config.requires_ready || group.checks.is_ready())",
+            replace: "true",
+        }],
+    ),
+    caught(
         "frames-wait-for-a-heartbeat",
         "What follows from a frame is decided at once, also on the fast path.",
         &[Change {

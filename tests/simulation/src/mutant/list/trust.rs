@@ -134,7 +134,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "Of a URL only the server is shown, or put on a command line.",
         &[Change {
             file: "linux/src/settings/webhook.rs",
-            find: "format!(\"http://{}\", self.authority)",
+            find: "format!(\"{}://{}\", self.scheme(), self.authority)",
             replace: "self.to_string()",
         }],
     ),
