@@ -10,6 +10,7 @@ mod demo;
 mod differential;
 mod dongle;
 mod import;
+mod keepalived;
 mod laboratory;
 mod mac;
 mod names;

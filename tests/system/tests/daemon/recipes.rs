@@ -13,7 +13,7 @@ const RECOVERY: &str = include_str!("../../../../linux/docs/recovery.md");
 const OPERATIONS: &str = include_str!("../../../../linux/docs/operations.md");
 
 /// Returns the blocks of commands from a heading on.
-pub(super) fn blocks<'p>(page: &'p str, heading: &str) -> Vec<&'p str> {
+pub(crate) fn blocks<'p>(page: &'p str, heading: &str) -> Vec<&'p str> {
     let (_, rest) = page.split_once(&format!("# {heading}\n")).unwrap();
     rest.split("```\n").skip(1).step_by(2).collect()
 }
@@ -31,7 +31,7 @@ fn place(trial: &Trial, machine: &str, file: &str) -> PathBuf {
 /// Gives each command on the machine that its comment names, and returns all that is said.
 fn play(trial: &mut Trial, block: &str) -> String {
     let mut said = String::new();
-    for line in block.lines() {
+    for line in block.replace("tiebreak", WITNESS).lines() {
         let (command, on) = line.split_once("# on ").unwrap();
         match command.split_whitespace().collect::<Vec<_>>()[..] {
             ["lifesign", ref words @ ..] => said += &lifesign(trial, on, words),
@@ -128,7 +128,7 @@ fn a_server_and_then_the_witness_are_replaced() {
         let text = begin(trial);
         destroy(trial, "beta");
         change(trial, &text);
-        play(trial, blocks(RECOVERY, "Replace a server")[0]);
+        play(trial, blocks(RECOVERY, "Replace a node")[0]);
         await_good(trial);
         destroy(trial, WITNESS);
         trial.cluster_mut().lab_mut().machine(WITNESS).boot().unwrap();
