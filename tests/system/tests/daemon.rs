@@ -1,5 +1,6 @@
 //! Real daemons and a real quorum server, each cluster in a laboratory of its own.
 
+mod actions;
 mod adapters;
 mod agents;
 mod agreement;
@@ -10,6 +11,7 @@ mod database;
 mod decision_thread;
 mod drill;
 mod ether;
+mod examples;
 mod failures;
 mod fence;
 mod fence_agents;
@@ -35,7 +37,7 @@ mod promoted;
 mod proposals;
 mod quorum_disk;
 mod ready;
-mod recipes;
+pub(crate) mod recipes;
 mod record;
 mod redis;
 mod refusals;
@@ -53,6 +55,7 @@ mod switches;
 mod trust;
 mod watch;
 mod watchdog;
+mod web;
 mod wire;
 mod witness_address;
 mod word;

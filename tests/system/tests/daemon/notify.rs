@@ -146,7 +146,8 @@ fn serve(listener: TcpListener) -> Receiver<(String, Value)> {
             let mut reader = BufReader::new(stream.try_clone().unwrap());
             let mut head = String::new();
             while !head.ends_with("\r\n\r\n") && reader.read_line(&mut head).unwrap() > 0 {}
-            let len = head.lines().find_map(|line| line.strip_prefix("Content-Length: "));
+            let lower = head.to_lowercase();
+            let len = lower.lines().find_map(|line| line.strip_prefix("content-length: "));
             let mut body = vec![0; len.unwrap().parse().unwrap()];
             reader.read_exact(&mut body).unwrap();
             let event: Value = serde_json::from_slice(&body).unwrap();
@@ -170,7 +171,7 @@ fn a_web_server_is_posted_what_happens_until_it_takes_it() {
     tried(target, |trial| {
         trial.begin();
         trial.await_that("it is told that nobody is there", |trial| {
-            trial.has_alert("alpha", "notify: http://10.77.0.9:8099: exit status 1")
+            trial.has_alert("alpha", "notify: http://10.77.0.9:8099: connection refused")
         });
         let listener = trial
             .cluster_mut()
