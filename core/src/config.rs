@@ -212,12 +212,16 @@ impl core::fmt::Display for ConfigError {
                 formatter.write_str("the dead time must be at least two heartbeats")
             }
             Self::PromiseTooLong { group } => {
-                write!(formatter, "group {group} asks for a longer promise than voters make")
+                write!(
+                    formatter,
+                    "group {group} needs a longer promise than the voters' longest_promise"
+                )
             }
             Self::PromiseRange { group } => {
                 write!(
                     formatter,
-                    "the promise of group {group} must be whole milliseconds, at most {MAX_PROMISE_MILLIS}"
+                    "the promise of group {group} must be whole milliseconds, at most \
+                     {MAX_PROMISE_MILLIS}"
                 )
             }
             Self::AuthorityTooShort { group } => {
@@ -232,7 +236,7 @@ impl core::fmt::Display for ConfigError {
             Self::Ring { group } => {
                 write!(
                     formatter,
-                    "the place of group {group} depends on itself or on an unknown group"
+                    "the placement of group {group} depends on itself or on an unknown group"
                 )
             }
         }

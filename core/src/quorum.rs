@@ -244,13 +244,15 @@ impl core::fmt::Display for QuorumError {
             Self::NoVotes => "no node has a vote",
             Self::TooManyWitnesses => "more than 3 witnesses",
             Self::BadChain => {
-                "the quorum chain must be \"majority\", alone or followed by \"witness\" or \"two-nodes\""
+                "the quorum chain must be \"majority\", alone or followed by \"witness\" or \
+                 \"two-nodes\""
             }
-            Self::NoWitness => "the quorum chain asks a witness and none is configured",
+            Self::NoWitness => "`quorum` lists \"witness\", but no witness is configured",
             Self::EvenWitnesses => "an even number of witnesses can tie; configure 1 or 3",
-            Self::UnusedWitness => "a witness is configured that the quorum chain never asks",
+            Self::UnusedWitness => "a witness is configured but `quorum` does not list \"witness\"",
             Self::SplitBrainNotAccepted => {
-                "\"two-nodes\" lets both nodes hold an address when they lose each other; it needs accept_split_brain = true"
+                "\"two-nodes\" lets both nodes hold a virtual IP when they lose contact; it needs \
+                 accept_split_brain = true"
             }
         })
     }

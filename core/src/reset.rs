@@ -122,13 +122,13 @@ impl core::fmt::Display for Refusal {
         formatter.write_str(match self {
             Self::NotPromised => "the dongle has not promised the group to this node",
             Self::Alive => "the dongle still hears the node to be reset",
-            Self::OtherStart => "the dongle has heard another start of that node",
-            Self::Left => "that node has left in good order",
+            Self::OtherStart => "the dongle has heard another run of the daemon on that node",
+            Self::Left => "that node has left gracefully",
             Self::NoLine => "no reset line of the dongle leads to that node",
             Self::Busy => "the dongle is busy with another reset",
             Self::TooSoon => "the last reset was too recent",
             Self::NotArmed => "the reset line is no longer armed for this request",
-            Self::LineStuck => "the reset line did not follow when it was driven",
+            Self::LineStuck => "the reset line did not change its level when it was driven",
         })
     }
 }

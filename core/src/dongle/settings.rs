@@ -111,14 +111,14 @@ impl core::fmt::Display for NotProvisioned {
     fn fmt(&self, formatter: &mut core::fmt::Formatter<'_>) -> core::fmt::Result {
         formatter.write_str(match self {
             Self::Locked => {
-                "the dongle is locked, and its present key has not signed these settings"
+                "the dongle is locked, and its current key has not signed this configuration"
             }
-            Self::Challenge => "the challenge is out of date",
+            Self::Challenge => "the dongle's challenge has expired",
             Self::NotAWitness => "a dongle can only be a witness",
-            Self::Timing => "a time is zero, or the dead time is shorter than two heartbeats",
+            Self::Timing => "a duration is zero, or the dead time is shorter than two heartbeats",
             Self::Keys => "there is no key, or the signing key is not among them",
             Self::Ports => "more ports than the dongle has, or two reset lines for one node",
-            Self::Store => "the dongle could not store them",
+            Self::Store => "the dongle could not store the configuration",
         })
     }
 }
