@@ -25,7 +25,7 @@ fn advise(args: &AdviseArgs) -> Result<Advice, String> {
     }
     let lasting = args.lasting.unwrap_or(Duration::from_millis(60_000));
     let control = args.at.control.display();
-    eprintln!("no daemon at {control}: measuring this machine for {}", span(lasting.as_millis()));
+    eprintln!("no daemon at {control}: measuring this host for {}", span(lasting.as_millis()));
     let observed = Observation::of_machine(lasting);
-    observed.map_err(|error| format!("measure this machine: {}", error_text(&error)))?.advise()
+    observed.map_err(|error| format!("measure this host: {}", error_text(&error)))?.advise()
 }

@@ -133,7 +133,9 @@ fn provision(args: ProvisionArgs) -> Result<ExitCode, DongleError> {
         )));
     }
     print_text(plan.explain(&info, &at.device, client.line().speed()).trim_end());
-    if !yes && !is_confirmed("Store these settings in the dongle").map_err(DongleError::Unfit)? {
+    if !yes
+        && !is_confirmed("Store this configuration in the dongle").map_err(DongleError::Unfit)?
+    {
         print_text("Nothing was stored. The dongle is unchanged.");
         return Ok(ExitCode::FAILURE);
     }
@@ -181,7 +183,7 @@ fn try_reset(args: TryResetArgs) -> Result<ExitCode, DongleError> {
     };
     test.find(name_of)?;
     print_text(&format!(
-        "{target} will be reset at once, without a shutdown. If cables are swapped, another server \
+        "{target} will be reset at once, without a shutdown. If cables are swapped, another node \
          is reset."
     ));
     if !yes && !is_confirmed(&format!("Reset {target}")).map_err(DongleError::Unfit)? {
@@ -192,8 +194,8 @@ fn try_reset(args: TryResetArgs) -> Result<ExitCode, DongleError> {
     let boot = test.find(name_of)?;
     let file = test.run(boot, limit)?;
     print_text(&format!(
-        "{target} was reset and is back: its reset line works. This is noted in {}; a daemon that \
-         uses another port reads it on `systemctl reload lifesign`.",
+        "{target} was reset and is back: its reset line works. The result is saved in {}; a daemon \
+         that uses another port reads it on `systemctl reload lifesign`.",
         file.display()
     ));
     Ok(ExitCode::SUCCESS)

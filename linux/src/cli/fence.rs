@@ -20,7 +20,7 @@ pub(super) fn main(command: &FenceCommand) -> ExitCode {
 fn now(NowArgs { at, node, holding, yes }: &NowArgs) -> ExitCode {
     match if *yes { Ok(true) } else { is_confirmed(&format!("Cut the power of {node}")) } {
         Ok(true) => {}
-        Ok(false) => return fail("not confirmed; nobody is fenced"),
+        Ok(false) => return fail("not confirmed; no node is fenced"),
         Err(why) => return fail(&why),
     }
     print_text(&format!("waiting until this node holds {holding} and has fenced {node}"));

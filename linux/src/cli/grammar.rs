@@ -65,84 +65,86 @@ pub(super) struct Cli {
 
 const AFTER_HELP: &str = "\
 First steps:
-  lifesign init                           make the settings of two servers: three questions
-  lifesign check /etc/lifesign.toml       check the settings; changes nothing
-  lifesign demo                           watch failovers on this machine, without any settings
+  lifesign init                           configure two nodes: three questions
+  lifesign check /etc/lifesign.toml       check the configuration; changes nothing
+  lifesign demo                           watch failovers on this host, without any configuration
 
 When something is wrong:
   lifesign status                         the state of the cluster: GOOD, DEGRADED or DOWN, and why
   lifesign why GROUP                      why a group is where it is, and what would move it
 
-Exit status: 0 success, 1 failure, 2 wrong usage or bad settings.";
+Exit status: 0 success, 1 failure, 2 wrong usage or invalid configuration.";
 
 #[derive(Debug, Subcommand)]
 pub(super) enum Command {
-    /// Make the settings of two servers: asks three questions, and hands the files to the others
+    /// Configure two nodes: asks three questions, and sends the files to the other members
     ///
-    /// On the first server, asks for the other server, for the service address, and who decides
-    /// when the servers lose each other. Writes the settings and a key, checks them, and says what
-    /// comes next. An option answers its question beforehand.
+    /// On the first node, asks for the other node, for the virtual IP, and for the witness that
+    /// decides when the nodes lose contact. Writes the configuration and a key, checks them, and
+    /// says what comes next. Each option answers one question in advance.
     ///
-    /// Then shows a code and waits, if you agree. On each other machine, `--join` fetches settings
-    /// and key with that code, encrypted. Three wrong codes end the offer.
+    /// Then shows a code and waits, if you agree. On each other member, `--join` fetches the
+    /// configuration and the key with that code, encrypted. Three wrong codes end the offer.
     #[command(after_help = INIT_EXAMPLES)]
     Init(InitArgs),
     /// Run the daemon on this node
     ///
-    /// Checks the settings and the machine first. If something is wrong, prints one line that says
-    /// what, and ends with a non-zero exit status before it changes anything.
+    /// Checks the configuration and the host first. If something is wrong, prints one line that
+    /// says what, and exits with a non-zero exit status before it changes anything.
     ///
-    /// SIGTERM and SIGINT hand all groups over to other nodes and then end the daemon. SIGHUP reads
-    /// the settings and the key file again; what all nodes must agree on comes into force once all
-    /// have read the same file.
+    /// SIGTERM and SIGINT hand all groups over to other nodes and then stop the daemon. SIGHUP
+    /// reads the configuration and the key file again; what all nodes must agree on becomes active
+    /// once all have read the same file.
     #[command(after_help = RUN_EXAMPLES)]
     Run(RunArgs),
     /// Remove what a daemon has left in the kernel after all its processes were killed
     ///
-    /// That is the kernel lease, service addresses, MAC addresses, and the routes and rules of
-    /// groups. A daemon that stops or starts does this itself. Services are not stopped.
+    /// Removes the kernel lease, virtual IPs, MAC addresses, and the routes and rules of groups. A
+    /// daemon that stops or starts does this itself. Services are not stopped.
     #[command(after_help = "Example:\n  lifesign clean /etc/lifesign.toml")]
     Clean {
-        /// Settings file
+        /// Configuration file
         file: PathBuf,
     },
-    /// Run a quorum server: the witness that breaks a tie between equal halves of a cluster
+    /// Run a witness node, which breaks a tie between equal halves of a cluster
     ///
-    /// One quorum server can serve many clusters. It needs to know neither their nodes nor their
+    /// One witness server can serve many clusters. It needs to know neither their nodes nor their
     /// groups. SIGHUP reads the key files again.
     #[command(after_help = WITNESS_EXAMPLE)]
     Witness {
-        /// Settings file of the quorum server
+        /// Configuration file of the witness server
         file: PathBuf,
-        /// Directory for what must survive a restart, instead of `state_dir` in the settings
+        /// Directory for state that must survive a restart, instead of `state_dir` in the
+        /// configuration
         #[arg(long, value_name = "DIR", value_parser = whole_path())]
         state_dir: Option<PathBuf>,
-        /// Control socket, instead of `control` in the settings
+        /// Control socket, instead of `control` in the configuration
         #[arg(long, value_name = "PATH")]
         control: Option<PathBuf>,
     },
-    /// Check settings: mistakes, safety, and the longest outage after each kind of failure
+    /// Check a configuration: errors, safety, and the longest outage after each kind of failure
     ///
-    /// Reads the file and changes nothing. Shows every mistake with its line and a hint.
+    /// Reads the file and changes nothing. Shows every error with its line and a hint.
     ///
     /// For each group, prints the safety inequality term by term: the condition under which two
     /// nodes never answer for the group at the same time. Also prints the longest time without an
-    /// answer after a crash, after a killed daemon, and in a planned switchover. Settings that do
-    /// not satisfy the inequality are refused with exit status 2.
+    /// answer after a crash, after a killed daemon, and in a planned switchover. A configuration
+    /// that does not satisfy the inequality is refused with exit status 2.
     ///
-    /// The settings file of a quorum server can be checked too; it is recognised by its content.
+    /// The configuration file of a witness server can be checked too; it is recognised by its
+    /// content.
     #[command(after_help = CHECK_EXAMPLES)]
     Check(CheckArgs),
-    /// Recommend timing for this machine, its network and the other nodes
+    /// Recommend timing for this host, its network and the other nodes
     ///
-    /// Asks the daemon how late heartbeats were since its start. Where none runs, measures for a
-    /// minute how late this machine is by itself.
+    /// Asks the daemon how late heartbeats were since it started. Without a daemon, measures this
+    /// host's scheduling delays for a minute.
     ///
-    /// Prints for each profile how many needless moves a day that would have meant, and which
+    /// Prints for each profile how many false failovers a day those delays would cause, and which
     /// timing to use. Changes nothing.
     #[command(after_help = ADVISE_EXAMPLES)]
     Advise(AdviseArgs),
-    /// Explain the effects of the settings
+    /// Explain the effects of the configuration
     #[command(subcommand, after_help = LAYERS_EXAMPLES)]
     Explain(ExplainCommand),
     /// Show the state of the cluster, as this node sees it
@@ -155,7 +157,7 @@ pub(super) enum Command {
     /// Explain why a group is where it is, why not elsewhere, and what would change that
     #[command(after_help = WHY_EXAMPLES)]
     Why(WhyArgs),
-    /// Show the state of the cluster on the whole terminal, and act on it by keys
+    /// Show the state of the cluster full-screen, with keys for common actions
     ///
     /// The screen follows the cluster: who holds what, since when and why, what the next failure
     /// would do, members and links, and the last moves. Each action asks first.
@@ -166,34 +168,34 @@ pub(super) enum Command {
     /// Events are numbered, and come in order. If the reader is too slow, the daemon leaves events
     /// out, says how many, and then sends the whole state again.
     ///
-    /// Ends when the daemon ends: with exit status 0 after an orderly stop, else 1.
+    /// Exits when the daemon exits: with exit status 0 after a graceful stop, else 1.
     #[command(after_help = WATCH_EXAMPLES)]
     Watch(WatchArgs),
     /// Replay a recording of a daemon: show its decisions, or explain one of them
     ///
-    /// A daemon records if its settings have `record = "16MiB"`, or after `lifesign run --record
-    /// 16MiB`. It writes the input and the output of its decision engine to `NODE.record` in its
-    /// `state_dir`. When the space is used up, the oldest part is deleted.
+    /// A daemon records if its configuration has `record = "16MiB"`, or after `lifesign run
+    /// --record 16MiB`. It writes the input and the output of its decision engine to `NODE.record`
+    /// in its `state_dir`. When the space is used up, the oldest part is deleted.
     ///
     /// Replay feeds the recorded input to the same engine and prints the decisions with their
     /// times. It compares every decision and every frame that was sent with the recording, bit for
     /// bit. Exit status 1 means that something differs or cannot be read.
     ///
-    /// A recording contains no keys. Replay needs neither settings nor keys.
+    /// A recording contains no keys. Replay needs neither configuration nor keys.
     #[command(after_help = REPLAY_EXAMPLES)]
     Replay(ReplayArgs),
-    /// Move a group, or all groups, away from this node, in an orderly switchover
+    /// Move a group, or all groups, away from this node, in a graceful switchover
     ///
     /// This node offers the group, and hands it over as soon as another node can take it.
     /// Afterwards this node takes the group again only if no other node can, until `lifesign
-    /// takeover`. Without a group, that holds for all groups; the node still votes. To keep a group
-    /// stopped on all nodes, use `lifesign disable`.
+    /// takeover`. Without a group, this applies to all groups; the node still votes. To keep a
+    /// group stopped on all nodes, use `lifesign disable`.
     ///
     /// Waits for the result, then prints where the groups are and how long it took. Exit status 1
     /// means that they have not moved.
     #[command(after_help = STANDBY_EXAMPLES)]
     Standby(MoveArgs),
-    /// Move a group, or all groups, to this node, in an orderly switchover; ends standby
+    /// Move a group, or all groups, to this node, in a graceful switchover; ends standby
     ///
     /// If another node holds the group, that node gives it up first.
     ///
@@ -205,41 +207,42 @@ pub(super) enum Command {
     Cluster(ClusterCommand),
     /// Move a group to another node and back, and measure what its clients notice
     ///
-    /// Does so only if all is well. Asks the addresses of the group each millisecond from this
-    /// machine, and prints the longest time without an answer for each move.
+    /// Runs only if the cluster is healthy. Pings the virtual IPs of the group each millisecond
+    /// from this host, and prints the longest time without an answer for each move.
     ///
     /// Exit status 1 means that the group did not move, that a move took longer than promised, or
     /// that something is wrong afterwards.
     #[command(after_help = DRILL_EXAMPLES)]
     Drill(DrillArgs),
-    /// Bring a new settings file into force on all servers, while the cluster runs
+    /// Apply a new configuration file on all nodes, while the cluster runs
     ///
-    /// Every living server judges the file. If one refuses it, nothing changes anywhere. Otherwise
-    /// each installs the file in place of its own, keeps the old one beside it, and the servers
-    /// agree on it. What does not change is not touched.
+    /// Every live node validates the file. If one refuses it, nothing changes anywhere. Otherwise
+    /// each installs the file in place of its own, keeps the old one beside it, and the nodes agree
+    /// on it. What does not change is not touched.
     ///
-    /// Programs are run only if a server's own file names them: copy a file with new programs to
-    /// every server, and reload lifesign there.
+    /// Programs are run only if a node's own file names them: copy a file with new programs to
+    /// every node, and reload lifesign there.
     ///
-    /// Waits for the result, and says it for each server. Exit status 1 means that the file is not
-    /// in force. A file that has been waiting on this server for three seconds is called off first.
+    /// Waits for the result, and prints it for each node. Exit status 1 means that the file is not
+    /// active. A file that has been waiting on this node for three seconds is cancelled first.
     #[command(after_help = APPLY_EXAMPLES)]
     Apply(ApplyArgs),
-    /// Show the settings in force
+    /// Show the active configuration
     ///
-    /// They can be later than the settings file of this server, for example after it was off while
+    /// It can be newer than the configuration file of this node, for example after it was off while
     /// the others agreed on a new file.
     #[command(after_help = SETTINGS_EXAMPLES)]
     Settings(SettingsArgs),
     /// Declare members gone for good, so that the survivors serve without a quorum
     ///
     /// Run this on one survivor after a disaster. The members that you name lose their votes. If
-    /// they still run and cannot hear this server, there are two holders: switch them off first.
+    /// they still run and cannot hear this node, there are two holders (split brain): switch them
+    /// off first.
     ///
-    /// Without names, this server's settings count although the other members have lost their
-    /// disks, or know of settings that nobody has any more.
+    /// Without names, this node's configuration becomes active although the other members have lost
+    /// their disks, or know of a configuration that no node has any more.
     ///
-    /// It is refused while a named member is heard, or the cluster has a quorum.
+    /// The command is refused while a named member sends heartbeats, or the cluster has a quorum.
     #[command(after_help = RECOVER_EXAMPLES)]
     Recover(RecoverArgs),
     /// Create a key file, or rotate its keys
@@ -248,25 +251,26 @@ pub(super) enum Command {
     /// and an existing file is not replaced. Every node and witness of a cluster needs the same
     /// file.
     ///
-    /// To rotate keys, finish each step on all machines before the next: --add a key, --sign with
-    /// it, --remove the old key. After each step, copy the file and reload lifesign (SIGHUP).
-    /// The cluster keeps working meanwhile: machines that are one step apart accept each other.
+    /// To rotate keys, finish each step on all members before the next: --add a key, --sign with
+    /// it, --remove the old key. After each step, copy the file and reload lifesign (SIGHUP). The
+    /// cluster keeps working meanwhile: members that are one step apart accept each other.
     ///
     /// To encrypt what the members send each other, rotate to a key that was added with --encrypt.
     #[command(after_help = KEYGEN_EXAMPLES)]
     Keygen(KeygenArgs),
-    /// Convert the files of Linux-HA heartbeat (ha.cf, authkeys, haresources) to settings
+    /// Convert a configuration of keepalived, or of Linux-HA heartbeat (ha.cf, authkeys,
+    /// haresources)
     ///
-    /// Prints complete settings that lifesign accepts, with a comment wherever the conversion had
-    /// to choose.
+    /// Prints a complete configuration that lifesign accepts, with a comment wherever the
+    /// conversion had to choose.
     ///
-    /// If anything cannot be converted, prints every such line with what to do about it, and ends
-    /// with exit status 2. Then no settings are printed and no file is written.
+    /// If anything cannot be converted, prints every such line with what to do about it, and exits
+    /// with exit status 2. Then no configuration is printed and no file is written.
     #[command(after_help = IMPORT_EXAMPLES)]
     Import(ImportArgs),
     /// Answer like the tool `cl_status` of Linux-HA heartbeat
     ///
-    /// Exit status: 0 success, 1 failure, 11 wrong question or name.
+    /// Exit status: 0 success, 1 failure, 11 unknown query or name.
     #[command(name = "cl_status", after_help = CL_STATUS_EXAMPLES)]
     ClStatus(ClStatusArgs),
     /// Move groups away from this node, like the tool `hb_standby` of Linux-HA heartbeat
@@ -277,21 +281,21 @@ pub(super) enum Command {
     HbTakeover(SetArgs),
     /// Set up, test or emulate a dongle
     ///
-    /// A dongle is a microcontroller on serial ports of the servers. It relays heartbeats between
-    /// them, votes as their witness, and can reset a server that does not answer.
+    /// A dongle is a microcontroller on serial ports of the nodes. It relays heartbeats between
+    /// them, votes as their witness, and can reset a node that does not answer.
     #[command(subcommand, after_help = dongle::AFTER_HELP)]
     Dongle(DongleCommand),
     /// Test fence agents, or confirm that a node is off
     #[command(subcommand, after_help = fence::AFTER_HELP)]
     Fence(FenceCommand),
-    /// Prepare a shared disk as the witness of two servers
+    /// Prepare a shared disk as the witness of two nodes
     #[command(subcommand, after_help = quorum_disk::EXAMPLES)]
     QuorumDisk(QuorumDiskCommand),
-    /// Show on this machine what happens to a service address when servers fail
+    /// Show on this host what happens to a virtual IP when nodes fail
     ///
-    /// Builds two servers, a witness, a switch and a client in network namespaces, runs the real
-    /// daemons there, and makes them fail in several ways. Needs neither root nor settings, and
-    /// leaves nothing behind. Exit status 0 means that every promised limit was kept.
+    /// Builds two nodes, a witness, a switch and a client in network namespaces, runs the real
+    /// daemons there, and makes them fail in several ways. Needs neither root nor a configuration,
+    /// and leaves nothing behind. Exit status 0 means that every promised time limit was kept.
     #[command(after_help = DEMO_EXAMPLES)]
     Demo(DemoArgs),
     /// Test the hooks, mail addresses and webhooks of the configuration
@@ -305,10 +309,10 @@ pub(super) enum Command {
     },
     /// Post an event from standard input to a web server
     ///
-    /// The daemon runs this for each `webhook` in its settings.
+    /// The daemon runs this for each `webhook` in its configuration.
     #[command(hide = true, after_help = POST_EXAMPLE)]
     Post {
-        /// Address of the web server, as in the settings
+        /// Address of the web server, as in the configuration
         address: Address,
     },
     /// Run one of lifesign's own agents
@@ -322,10 +326,10 @@ pub(super) enum Command {
     /// Reserve a shared disk, as the daemon does for `agent = "lifesign:reservation"`
     #[command(hide = true, after_help = agent::RESERVATION_EXAMPLE)]
     Reservation(agent::ReservationArgs),
-    /// Stop a unit of systemd, as the daemon does for `agent = "systemd:..."`
+    /// Stop a systemd unit, as the daemon does for `agent = "systemd:..."`
     #[command(hide = true, after_help = STOP_UNIT_EXAMPLE)]
     StopUnit(UnitArgs),
-    /// Run a program as another user, as the daemon does for checks and hooks with `user`
+    /// Run a program as another user, as the daemon does for health checks and hooks with `user`
     #[command(hide = true, after_help = agent::RUN_AS_EXAMPLE)]
     RunAs(agent::RunAsArgs),
     /// Run a command of a replica after the one before it has ended, as the daemon does
@@ -360,7 +364,7 @@ Examples:
   lifesign status --watch
   lifesign status --check
   lifesign status --json | jq .groups
-  lifesign status --control /run/lifesign/witness         ask a quorum server";
+  lifesign status --control /run/lifesign/witness         ask a witness server";
 
 const WHY_EXAMPLES: &str = "\
 Examples:
@@ -369,12 +373,12 @@ Examples:
 
 const STANDBY_EXAMPLES: &str = "\
 Examples:
-  lifesign standby          before work on this machine
+  lifesign standby          before work on this host
   lifesign standby www";
 
 const TAKEOVER_EXAMPLES: &str = "\
 Examples:
-  lifesign takeover         after work on this machine
+  lifesign takeover         after work on this host
   lifesign takeover www";
 
 const MANUAL_EXAMPLE: &str = "\
@@ -387,13 +391,13 @@ Example:
 
 #[derive(Debug, Args)]
 pub(super) struct CheckArgs {
-    /// Settings file of a node or a quorum server
+    /// Configuration file of a node or a witness server
     pub(super) file: PathBuf,
     /// Print JSON, for scripts
     #[arg(long)]
     pub(super) json: bool,
-    /// Also check this machine as this node: adapters, keys, devices, agents [default: the node
-    /// with this machine's host name, if there is one]
+    /// Also check this host as this node: interfaces, keys, devices, agents [default: the node with
+    /// this host's host name, if there is one]
     #[arg(long, value_name = "NAME")]
     pub(super) node: Option<String>,
 }
@@ -438,8 +442,8 @@ pub(super) struct MoveArgs {
     pub(super) at: ControlArgs,
     /// Name of the group [default: all groups]
     pub(super) group: Option<String>,
-    /// Give up acknowledged writes: `takeover` promotes a stale replica, and `standby` then lets
-    /// the one that was passed over be overwritten
+    /// Discard acknowledged writes: `takeover` promotes a stale replica, and `standby` then lets
+    /// the replica that was passed over be overwritten
     #[arg(long, requires = "group")]
     pub(super) lose_data: bool,
 }

@@ -221,7 +221,7 @@ impl Observation {
     pub fn advise(&self) -> Result<Advice, String> {
         let observed_ms = self.observed_ms();
         if observed_ms == 0 {
-            return Err("no other node has been heard yet, so there is nothing to judge by".into());
+            return Err("no other node has been heard yet, so there is nothing to measure".into());
         }
         let is_in_force = |heartbeat_ms, dead_ms| {
             let now = self.timing.map(|timing| (timing.heartbeat_ms, timing.dead_ms));
@@ -251,10 +251,10 @@ impl Observation {
         let calm = candidates.find(|timing| self.allows(*timing));
         let recommended = calm.unwrap_or_else(|| Timing::of(Profile::Slow));
         let but = match (calm, self.source) {
-            (None, _) => ", and find out what holds this machine or its network up for seconds",
+            (None, _) => ", and find out what stalls this host or its network for seconds",
             (_, Source::Machine) => {
-                ", and ask again once lifesign has run for a day: the network and the other \
-                 servers were not measured"
+                ", and ask again once lifesign has run for a day: the network and the other nodes \
+                 were not measured"
             }
             (_, Source::Daemon) if is_long => "",
             (_, Source::Daemon) => ", and ask again once lifesign has run for a day",
@@ -295,11 +295,11 @@ fn forget(report: &mut Report, before: &Report) {
 impl fmt::Display for Advice {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let what = match self.source {
-            Source::Daemon => "the other nodes as this one hears them",
-            Source::Machine => "this machine alone",
+            Source::Daemon => "the heartbeats of the other nodes",
+            Source::Machine => "this host alone",
         };
         writeln!(f, "observed for {}: {what}\n", span(self.observed_ms))?;
-        writeln!(f, "{:<10}{:>8}  needless moves a day", "profile", "dead")?;
+        writeln!(f, "{:<10}{:>8}  false failovers a day", "profile", "dead")?;
         for row in &self.profiles {
             let count = match row.needless_moves_per_day {
                 0.0 => "none".to_owned(),
@@ -307,7 +307,7 @@ impl fmt::Display for Advice {
                 some if some < 10.0 => format!("{some:.1}"),
                 many => format!("{many:.0}"),
             };
-            let mark = if row.in_force { "  (in force)" } else { "" };
+            let mark = if row.in_force { "  (active)" } else { "" };
             writeln!(f, "{:<10}{:>8}  {count}{mark}", row.profile, span(row.dead_ms))?;
         }
         write!(f, "\n{}", self.recommendation)

@@ -25,7 +25,7 @@ const EACH: std::time::Duration = std::time::Duration::from_millis(50);
 const REPLACEABLE_MS: u64 = 3000;
 
 /// What to do where the end is not known.
-const LOOK: &str = "`lifesign settings --diff` shows on each server what is in force";
+const LOOK: &str = "`lifesign settings --diff` shows the active configuration on each node";
 
 /// What has become of a file.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -50,7 +50,7 @@ pub fn apply(
     let whole = fs::canonicalize(path)
         .map_err(|error| format!("read {}: {}", path.display(), error_text(&error)))?;
     let Some(file) = whole.to_str() else {
-        return Err(format!("{} is no path in UTF-8", whole.display()));
+        return Err(format!("{} is not a UTF-8 path", whole.display()));
     };
     let (_, before) = report_with_overview(control)?;
     if !is_trial && before.apply.is_some_and(|it| !it.is_over && it.age_ms >= REPLACEABLE_MS) {
@@ -80,10 +80,10 @@ fn follow(
     loop {
         let (report, overview) = report_with_overview(control).map_err(|why| why + "; " + LOOK)?;
         let applied =
-            report.apply.as_ref().ok_or_else(|| format!("the daemon has started anew; {LOOK}"))?;
+            report.apply.as_ref().ok_or_else(|| format!("the daemon has restarted; {LOOK}"))?;
         let more = overview.apply.unwrap_or_default();
         if *first.get_or_insert(more.begun_us) != more.begun_us {
-            return Err(format!("another file has been given since; {LOOK}"));
+            return Err(format!("another file has been applied since; {LOOK}"));
         } else if applied.stage.is_over() || more.is_over || clock::now().since(start) >= wait {
             let took = span(clock::now().since(start).as_millis());
             return Ok((outcome(&report, (applied, &more), is_trial, &took), applied.stage));
@@ -102,12 +102,12 @@ fn progress(applied: &ApplyReport) -> String {
     let names: Vec<&str> = applied.waiting.iter().map(String::as_str).collect();
     let whom = if names.is_empty() { String::new() } else { format!(": {}", list(&names)) };
     match applied.stage {
-        ApplyStage::Reading | ApplyStage::Judging => format!("the servers read the file{whom}"),
+        ApplyStage::Reading | ApplyStage::Judging => format!("the nodes read the file{whom}"),
         ApplyStage::Installing if !applied.refusals.is_empty() => {
-            format!("the servers put their old files back{whom}")
+            format!("the nodes restore their old files{whom}")
         }
-        ApplyStage::Installing => format!("the servers install the file{whom}"),
-        _ => format!("the servers agree on the file{whom}"),
+        ApplyStage::Installing => format!("the nodes install the file{whom}"),
+        _ => format!("the nodes agree on the file{whom}"),
     }
 }
 
@@ -134,16 +134,16 @@ fn outcome(
     }
     lines.push(match (applied.stage, is_trial) {
         (ApplyStage::Refused, _) if is_unchanged => "refused: nothing has changed".to_owned(),
-        (ApplyStage::Refused, _) => format!("not in force; {LOOK}"),
+        (ApplyStage::Refused, _) => format!("not active; {LOOK}"),
         (ApplyStage::Agreeing, _) if more.is_over => {
-            format!("not in force after {took}, and a vote has begun: see `lifesign status`")
+            format!("not active after {took}, and a vote has begun: see `lifesign status`")
         }
-        (ApplyStage::Done, true) => "all living servers find the file good".to_owned(),
+        (ApplyStage::Done, true) => "all live nodes accept the file".to_owned(),
         (ApplyStage::Done, false) => {
-            format!("in force as settings #{}, after {took}", report.settings.epoch)
+            format!("active as configuration #{}, after {took}", report.settings.epoch)
         }
         _ => format!(
-            "after {took}, {}; that goes on, and `lifesign status` shows it",
+            "after {took}, {}; the change continues, and `lifesign status` shows it",
             progress(applied)
         ),
     });
@@ -178,11 +178,11 @@ impl InForce {
     pub fn write(&self) -> Result<String, String> {
         let path = Path::new(&self.file);
         if fs::read(path).is_ok_and(|own| own == self.text.as_bytes()) {
-            return Ok(format!("{} has them already", self.file));
+            return Ok(format!("{} already has the active configuration", self.file));
         }
         persist::prepare(path, self.text.as_bytes())?;
         persist::install(path)?;
-        Ok(format!("written to {0}; what was there is in {0}.old", self.file))
+        Ok(format!("written to {0}; the previous file is in {0}.old", self.file))
     }
 
     /// Returns how the server's file differs, as `diff -u` shows it, or nothing if it does not.
@@ -191,7 +191,7 @@ impl InForce {
     /// What `diff` says of the file, or that there is none.
     pub fn diff(&self) -> Result<String, String> {
         let failed = |error: io::Error| format!("run diff: {}", error_text(&error));
-        let labels = ["--label", "in force", "--label", &self.file];
+        let labels = ["--label", "active", "--label", &self.file];
         let mut diff = Program::new("diff");
         diff.arg("-u").args(labels).args(["-", &self.file]);
         diff.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());

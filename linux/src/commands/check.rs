@@ -168,12 +168,12 @@ impl Check {
     pub fn on_this_machine(mut self, settings: &Settings, me: NodeId) -> Self {
         let name = settings.name_of(me);
         for adapter in missing_adapters(settings, me) {
-            self.warnings.push(format!("this machine, as {name}, has no adapter {adapter}"));
+            self.warnings.push(format!("this host, as {name}, has no interface {adapter}"));
         }
         let serial = settings.links.iter().filter_map(Link::serial);
         for device in serial.flat_map(|serial| serial.devices(me)).filter(|path| !path.exists()) {
             let device = device.display();
-            self.warnings.push(format!("this machine, as {name}, has no device {device}"));
+            self.warnings.push(format!("this host, as {name}, has no device {device}"));
         }
         self.warnings.extend(arp::unanswered(settings));
         self.warnings.extend(arp::answered_for_loopback(settings));

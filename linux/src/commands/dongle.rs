@@ -167,10 +167,10 @@ impl fmt::Display for Absence {
                  the speed",
             ),
             Self::Loopback => formatter.write_str(
-                "own data comes back: the two conductors are connected, as in a loopback plug",
+                "sent data comes back: the two conductors are connected, as in a loopback plug",
             ),
             Self::Server => formatter.write_str(
-                "heartbeats arrive, so a server is at the other end, or a dongle that receives \
+                "heartbeats arrive, so a node is at the other end, or a dongle that receives \
                  nothing from this end",
             ),
             Self::Noise { bytes } => write!(

@@ -140,7 +140,7 @@ impl Probers {
             Ok((*address, prober))
         };
         let probers: io::Result<Vec<_>> = addresses.iter().map(start).collect();
-        probers.map(Self).map_err(|error| format!("ask the addresses: {}", error_text(&error)))
+        probers.map(Self).map_err(|error| format!("ping the virtual IPs: {}", error_text(&error)))
     }
 
     /// Waits until every address has answered for a while after `since`, and returns one that does
@@ -172,7 +172,7 @@ impl Probers {
         let _silent = self.await_answers(clock::now());
         let logs = self.0.iter().map(|(address, prober)| (*address, prober.log()));
         let longest = logs.map(|(address, log)| (outage_us(&log, start), address)).max();
-        let (outage_us, address) = longest.ok_or("the group has no address")?;
+        let (outage_us, address) = longest.ok_or("the group has no virtual IP")?;
         let promised_us = promised.map(|promised| promised.as_micros());
         Ok(Switchover {
             to: node.to_owned(),
@@ -199,10 +199,10 @@ impl fmt::Display for Drill {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         for moved in &self.moves {
             let (to, outage_ms, address) = (&moved.to, moved.outage_ms, moved.address);
-            write!(formatter, "to {to}: {address} was without an answer for {outage_ms:.1} ms")?;
+            write!(formatter, "to {to}: {address} did not answer for {outage_ms:.1} ms")?;
             match moved.promised_ms {
                 Some(promised) => writeln!(formatter, " ({promised:.0} ms promised)")?,
-                None => writeln!(formatter, ", with the services' own time")?,
+                None => writeln!(formatter, ", including the services' stop and start")?,
             }
             if !moved.good {
                 writeln!(formatter, "  {}", moved.outcome)?;

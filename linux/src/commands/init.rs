@@ -131,10 +131,10 @@ fn expect_no_daemon(file: &Path) -> Result<(), InitError> {
         return Ok(());
     }
     Err(InitError::Failed(if is_witness {
-        "a quorum server runs here already: stop it first, to replace its settings".to_owned()
+        "a witness server runs here already: stop it first, to replace its configuration".to_owned()
     } else {
-        "lifesign runs here already: `lifesign apply` changes its settings while it runs; to begin \
-         anew, stop it first"
+        "lifesign runs here already: `lifesign apply` changes its configuration while it runs; to \
+         start over, stop it first"
             .to_owned()
     }))
 }
@@ -145,7 +145,7 @@ fn checked(file: &Path, is_witness: bool, more: Vec<String>) -> Result<String, I
     let shown = file.display();
     let (warnings, verdict) = if is_witness {
         let settings = WitnessSettings::load(file).map_err(InitError::Settings)?;
-        (WitnessCheck::new(&settings).warnings, "these settings are good")
+        (WitnessCheck::new(&settings).warnings, "the configuration is valid")
     } else {
         let settings = Settings::load(file).map_err(InitError::Settings)?;
         let mut check = Check::new(&settings, expected(settings.enforcer));

@@ -91,14 +91,16 @@ pub fn run(path: &Path, task: Task) -> Result<String, KeygenError> {
         Task::Remove(id) => {
             change(&|file| file.remove(id).map(|()| id))?;
             Ok(format!(
-                "{shown}: key {id} was removed, and frames under it are refused.\n\
-                 Copy the file to every node, and reload lifesign on each (SIGHUP).\n{WITNESSES}"
+                "{shown}: key {id} was removed, and frames signed with it are refused.\n\
+                 Copy the file to every node, and reload lifesign on each (SIGHUP).\n\
+                 {WITNESSES}"
             ))
         }
     }
 }
 
-const WITNESSES: &str = "A quorum server gets what `lifesign keygen --for-witness 1` makes of it.";
+const WITNESSES: &str =
+    "A witness server gets the key that `lifesign keygen --for-witness 1` derives from it.";
 
 /// Derives the key file of `witness` from the cluster's at `path`. Writes it to `output` and
 /// returns what to do next, or else returns the file's text.
@@ -116,7 +118,10 @@ pub(crate) fn for_witness(
         return Err(failed(Kind::NotOfWitness));
     }
     file.write(output, may_replace).map_err(|error| failed(Kind::Write(error)))?;
-    Ok(format!("{}: written. Copy it to the quorum server, and reload that.", output.display()))
+    Ok(format!(
+        "{}: written. Copy it to the witness server, and reload lifesign there.",
+        output.display()
+    ))
 }
 
 /// Reads a cluster's key file.
@@ -137,8 +142,8 @@ const fn warning(kind: key::Kind) -> &'static str {
     match kind {
         key::Kind::Signing => "",
         key::Kind::Encrypting => {
-            "This key encrypts. First see to it that every node and witness runs this \
-             release or a later one: earlier ones refuse the file.\n"
+            "This key encrypts. First make sure that every node and witness runs this release or a \
+             later one: earlier ones refuse the file.\n"
         }
     }
 }
@@ -172,7 +177,7 @@ impl fmt::Display for KeygenError {
             Kind::Random(error) => write!(formatter, "get a random key: {error}"),
             Kind::Load(error) => error.fmt(formatter),
             Kind::NotOfWitness => {
-                write!(formatter, "{path} is no key of a witness: name another file")
+                write!(formatter, "{path} is not a witness key: name another file")
             }
             Kind::Keys(KeyringError::NoSigner) => {
                 write!(

@@ -203,21 +203,21 @@ impl Keeps {
 fn adapters(network: &Network, dead: Duration) -> Layer {
     let dead_ms = millis(dead);
     let apart = if network.parts_taken {
-        "; after a takeover, to the standby adapter of the new holder"
+        "; after a takeover, to the standby interface of the new holder"
     } else {
         ""
     };
     Layer {
         name: "adapters",
         redirects: format!(
-            "addresses on network {}, to another adapter of their node{apart}",
+            "virtual IPs on network {}, to another interface of their node{apart}",
             network.name
         ),
         keeps: Keeps { told_ms: Some(0.0), missed_ms: Some(dead_ms), untold_ms: None },
         why: format!(
-            "a lost carrier is detected at once; an adapter that receives nothing more is \
-             detected after {dead} (`dead`); if it is not clear which adapter has failed, the \
-             addresses stay where they are"
+            "a lost carrier is detected at once; an interface that receives nothing more is \
+             detected after {dead} (`dead`); if it is not clear which interface has failed, the \
+             virtual IPs stay where they are"
         ),
     }
 }
@@ -266,7 +266,7 @@ fn route(plan: &RoutePlan) -> Layer {
         redirects: format!("routers, for {}, to the node that has the route", plan.ip),
         keeps: Keeps { told_ms, ..Keeps::always(untold_ms) },
         why: format!(
-            "a living node withdraws its route; if the daemon is frozen, its supervisor does. \
+            "a live node withdraws its route; if the daemon is frozen, its supervisor does. \
              Routers follow within {}: milliseconds with BGP, up to a second with OSPF in BIRD, \
              which computes routes once in each `tick`. Routers still follow a dead node for {}: \
              the hold time of BGP, the dead interval of OSPF, or the detection time of BFD. With \
@@ -358,7 +358,7 @@ impl fmt::Display for GroupLayers {
             }
         }
         if self.clients.is_empty() {
-            return write!(formatter, "\n  the group has no address, name or route for clients");
+            return write!(formatter, "\n  the group has no virtual IP, name or route for clients");
         }
         write!(formatter, "\n  longest time without an answer, for clients")?;
         for Client { place, worst, .. } in &self.clients {
@@ -422,8 +422,9 @@ mod tests {
     #[test]
     fn behind_a_router_its_hold_time_runs_beside_ours() {
         let routed = |more: &str| {
-            let service = "name = \"nginx\"\nstart = [\"/usr/sbin/service\", \"nginx\", \"start\"]\n\
-                           stop = [\"/usr/sbin/service\", \"nginx\", \"stop\"]\n";
+            let service = "name = \"nginx\"\n\
+                start = [\"/usr/sbin/service\", \"nginx\", \"start\"]\n\
+                stop = [\"/usr/sbin/service\", \"nginx\", \"stop\"]\n";
             let begin = EXAMPLE.find("addresses").unwrap();
             let source = format!(
                 "{}addresses = [\"192.0.2.77/32@lo\"]\n[[group.service]]\nname = \"route\"\n\
@@ -471,8 +472,9 @@ mod tests {
         let layers = explained(
             "start = [\"/usr/sbin/service\", \"nginx\", \"start\"]\n\
              stop = [\"/usr/sbin/service\", \"nginx\", \"stop\"]\n",
-            "agent = \"lifesign:dns\"\nparameters = { server = \"10.0.0.53\", ttl = \"7s\", \
-             zone = \"example.org\", name = \"www.example.org\", key_file = \"/k\", a = \"10.0.0.1\" }",
+            "agent = \"lifesign:dns\"\n\
+             parameters = { server = \"10.0.0.53\", ttl = \"7s\", zone = \"example.org\", name = \
+             \"www.example.org\", key_file = \"/k\", a = \"10.0.0.1\" }",
         );
         let group = &layers.groups[0];
         let client = group.clients.last().unwrap();

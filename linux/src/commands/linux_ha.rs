@@ -142,7 +142,10 @@ impl ImportError {
             Self::Faults(faults) => faults.render(directory),
             Self::Settings(mistakes) => {
                 let mistakes = mistakes.render(is_coloured);
-                format!("{mistakes}\n\nthese settings were converted from {}", directory.display())
+                format!(
+                    "{mistakes}\n\nthis configuration was converted from {}",
+                    directory.display()
+                )
             }
             Self::Unsafe(errors) => {
                 let place = directory.join(File::HaCf.name());

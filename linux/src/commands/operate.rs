@@ -95,7 +95,7 @@ pub(crate) fn report_with_overview(control: &Path) -> Result<(Report, Overview),
     match status_with_overview(control)? {
         (Picture::Report(report), overview) => Ok((*report, overview)),
         (Picture::Witness(_), _) => Err(format!(
-            "{} belongs to a quorum server, which holds no groups; use `lifesign status` there",
+            "{} belongs to a witness server, which holds no groups; use `lifesign status` there",
             control.display()
         )),
     }
@@ -123,7 +123,8 @@ pub(crate) fn lose_data(control: &Path, group: &str, to: Move) -> Result<Outcome
     let (before, start) = (report(control)?, clock::now());
     if to == Move::Away {
         order(control, Order::DiscardData { group: group.to_owned() })?;
-        let text = format!("the replica of {group} on {} is told to follow", before.node);
+        let text =
+            format!("the replica of {group} on {} was asked to follow the primary", before.node);
         return Ok(Outcome { has_moved: true, text });
     }
     let until = start + order(control, Order::PromoteStale { group: group.to_owned() })?;
@@ -284,7 +285,7 @@ fn outcome(
             (false, obstacle) => {
                 let still = if group.holder.is_some() { "still " } else { "" };
                 let why = match obstacle {
-                    _ if to == Move::Away && is_last_server(report) => "no other server is running",
+                    _ if to == Move::Away && is_last_server(report) => "no other node is running",
                     obstacle => obstacle.as_ref().unwrap_or(&group.reason),
                 };
                 format!("{name} is {still}{place} after {took}: {why}")
@@ -390,7 +391,7 @@ mod tests {
         let for_ever = Response::Accepted { wait_ms: 1 << 40 };
         let outcome = operated(vec![report], for_ever, None, Move::Away).unwrap();
         assert!(!outcome.has_moved);
-        assert!(outcome.text.ends_with(": no other server is running"), "{}", outcome.text);
+        assert!(outcome.text.ends_with(": no other node is running"), "{}", outcome.text);
     }
 
     #[test]

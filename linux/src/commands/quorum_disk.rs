@@ -42,8 +42,8 @@ impl Refusal {
         match self {
             Self::Unusable(unusable) => unusable.sentence(path, settings),
             Self::NotEmpty(at) => format!(
-                "quorum disk {0}: holds other data (at byte {at}), and was left alone: correct the \
-                 path; if nobody needs that data, erase it with `blkdiscard --zeroout {0}`",
+                "quorum disk {0}: holds other data (at byte {at}), and was not changed: correct \
+                 the path; if nobody needs that data, erase it with `blkdiscard --zeroout {0}`",
                 path.display()
             ),
             Self::NoRandomness => "the kernel gives no random numbers".to_owned(),

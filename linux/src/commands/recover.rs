@@ -22,17 +22,16 @@ pub(crate) fn risk(control: &Path, gone: &[String]) -> Result<String, String> {
         false => "\nA replicated group then waits for `lifesign takeover GROUP --lose-data`.",
     };
     let (me, names) = (&report.node, list(&gone.iter().map(String::as_str).collect::<Vec<_>>()));
-    let what = if report.settings.known { "the settings that it has" } else { "its own file" };
+    let what = if report.settings.known { "its saved configuration" } else { "its own file" };
     let (without, who) = match gone {
-        [] => (String::new(), "If a server that it does not know of still runs".to_owned()),
+        [] => (String::new(), "If a node unknown to it still runs".to_owned()),
         _ => (format!(", and without {names}"), format!("If {names} can still run, now or later")),
     };
     Ok(format!(
-        "{me} will put {what} into force without a vote{without}.\n\
-         {who}, and cannot hear {me}, there may be two holders: both answer for the addresses, and \
-         both write to the data.\n\
-         Writes and changes of the settings that have not reached the survivors are lost.\
-         {replicas}"
+        "{me} will activate {what} without a vote{without}.\n\
+         {who}, and cannot hear {me}, there may be two holders (split brain): both answer for the \
+         virtual IPs, and both write to the data.\n\
+         Writes and configuration changes that have not reached the survivors are lost.{replicas}"
     ))
 }
 
@@ -46,7 +45,7 @@ pub(crate) fn declare(control: &Path, gone: &[String]) -> Result<String, String>
     loop {
         std::thread::sleep(EACH);
         let (report, overview) = report_with_overview(control)?;
-        let done = format!("in force as settings #{}", report.settings.epoch);
+        let done = format!("active as configuration #{}", report.settings.epoch);
         if overview.settings_saved {
             let next = "; once they are back or replaced, `lifesign apply` gives them their votes";
             return Ok(done + if gone.is_empty() { "" } else { next });

@@ -304,10 +304,10 @@ impl Replay<'_> {
 
     fn print_ending(&mut self, player: &Player, ending: Ending) {
         match ending {
-            Ending::Left => self.print_remark(player, "the recording ends: the daemon has left"),
+            Ending::Left => self.print_remark(player, "the recording ends: the daemon has stopped"),
             Ending::Torn => self.print_remark(
                 player,
-                "the recording ends in an unfinished entry: the machine crashed, or the daemon is \
+                "the recording ends in an unfinished entry: the host crashed, or the daemon is \
                  still running",
             ),
             Ending::Open => {}

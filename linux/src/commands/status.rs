@@ -126,7 +126,7 @@ fn write_groups(text: &mut String, report: &Report, overview: &Overview, page: P
         }
         if !group.standings.is_empty() {
             let all: Vec<String> = group.standings.iter().map(|it| it.words()).collect();
-            text.push_str(&wrap("    servers   ", &all.join("; ")));
+            text.push_str(&wrap("    nodes     ", &all.join("; ")));
         }
         text.extend(overview.replication(group).map(|it| wrap("    replica   ", &it)));
         let is_elsewhere = group.holder.as_ref().is_some_and(|holder| *holder != report.node);
@@ -243,7 +243,7 @@ fn write_rest(text: &mut String, report: &Report, page: Page) {
         text.push_str(&wrap("IP side     ", &ip_side_text(side)));
     }
     write_timekeeping(text, report);
-    text.push_str(&wrap("settings    ", &settings::settings_text(report)));
+    text.push_str(&wrap("config      ", &settings::settings_text(report)));
     if let Some(recording) = &report.recording {
         text.push_str(&wrap("recording   ", &recording_text(recording)));
     }

@@ -71,8 +71,8 @@ const KEYS: &str = "s standby  t takeover  m maintenance  w why  ? help  q quit"
 
 const HELP: &str = "\
 up, down   choose a group, or all groups
-s          standby: move it away from this server
-t          takeover: move it to this server
+s          standby: move it away from this node
+t          takeover: move it to this node
 m          start maintenance for an hour, or end it
 w          why the group is where it is, and what would move it
 q          quit

@@ -30,7 +30,7 @@ pub(crate) fn render_with(
     if chosen.is_empty() {
         return Err(match group {
             Some(group) => unknown("group", group, report.groups.iter().map(|it| it.name.as_str())),
-            None => "the settings have no group".to_owned(),
+            None => "the configuration has no group".to_owned(),
         });
     }
     let texts: Vec<String> =
@@ -220,7 +220,7 @@ www is held by alpha (token 17)
         group.voters[1].why_not = Some("it is lost".to_owned());
         group.voters[2].why_not = Some("it favours the other half of the cluster".to_owned());
         group.obstacle =
-            Some("the claim has no quorum: beta and quorum do not support it".to_owned());
+            Some("the claim has no quorum: it lacks the vote of beta and quorum".to_owned());
         group.would_change = vec!["enough of beta and quorum answer".to_owned()];
         report.peers[0].state = PeerState::Lost;
         let expected = "\
@@ -233,7 +233,8 @@ www is not held yet: alpha is claiming
     beta    no: it is lost
     quorum  no: it favours the other half of the cluster
 
-  why not on alpha: the claim has no quorum: beta and quorum do not support it
+  why not on alpha: the claim has no quorum: it lacks the vote of beta and
+                    quorum
   why not on beta: beta is lost
 
   what would change that
@@ -250,6 +251,9 @@ www is not held yet: alpha is claiming
             "there is no group \"mail\"; known: www"
         );
         report.groups.clear();
-        assert_eq!(render(&report, None, Page::PLAIN).unwrap_err(), "the settings have no group");
+        assert_eq!(
+            render(&report, None, Page::PLAIN).unwrap_err(),
+            "the configuration has no group"
+        );
     }
 }

@@ -231,7 +231,7 @@ impl fmt::Display for ClusterError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Start(error) => write!(f, "start the program: {error}"),
-            Self::Refused(said) => write!(f, "the settings were refused: {}", said.trim()),
+            Self::Refused(said) => write!(f, "the configuration was refused: {}", said.trim()),
         }
     }
 }

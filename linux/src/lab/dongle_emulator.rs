@@ -116,7 +116,7 @@ fn run_with<const PORTS: usize>(
     };
     emulator.begin();
     emulator.run(stop);
-    emulator.tell("end", None, "ends, as asked".to_owned());
+    emulator.tell("end", None, "exits on a signal".to_owned());
     Ok(())
 }
 
@@ -132,7 +132,7 @@ fn lock(directory: &Path) -> Result<Flock<File>, DongleError> {
     })?;
     Flock::lock(file, FlockArg::LockExclusiveNonblock).map_err(|_| {
         DongleError::Failed(format!(
-            "another dongle is emulated in {}: say --dir with another directory",
+            "another dongle is emulated in {}: use --dir with another directory",
             directory.display()
         ))
     })
@@ -141,7 +141,7 @@ fn lock(directory: &Path) -> Result<Flock<File>, DongleError> {
 fn seed() -> Result<u64, DongleError> {
     let mut seed = [0; 8];
     getrandom::fill(&mut seed)
-        .map_err(|error| DongleError::Failed(format!("draw a random number: {error}")))?;
+        .map_err(|error| DongleError::Failed(format!("get a random number: {error}")))?;
     Ok(u64::from_le_bytes(seed))
 }
 
@@ -165,9 +165,11 @@ impl<const PORTS: usize> Emulator<'_, '_, PORTS> {
             self.tell("port", Some(id), format!("port {} is {path}", at + 1));
         }
         let state = match self.dongle.settings() {
-            Some(settings) => format!("has settings of cluster {:08x}", settings.cluster.0),
+            Some(settings) => {
+                format!("has the configuration of cluster {:08x}", settings.cluster.0)
+            }
             None => format!(
-                "has no settings: `lifesign dongle provision {} --help`",
+                "has no configuration: `lifesign dongle provision {} --help`",
                 self.ports[0].path().display()
             ),
         };

@@ -23,9 +23,13 @@ macro_rules! network {
         concat!(
             "[[link]]\nname = \"",
             $name,
-            "\"\nkind = \"udp\"\nadapter = \"",
+            "\"\nkind = \"udp\"\ninterface = \"",
             $adapter,
-            "\"\ndelivery = \"multicast\"\nmulticast = \"239.255.76.83\"\nport = 6940\nmembers = { ",
+            "\"\n\
+             delivery = \"multicast\"\n\
+             multicast = \"239.255.76.83\"\n\
+             port = 6940\n\
+             members = { ",
             $members,
             " }\n"
         )

@@ -383,9 +383,9 @@ impl fmt::Display for LabError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Netlink(error) => write!(f, "{error}"),
-            Self::NoAdapter(name) => write!(f, "find adapter {name}: no such adapter"),
+            Self::NoAdapter(name) => write!(f, "find interface {name}: no such interface"),
             Self::Switch(error) => write!(f, "start the switch: {error}"),
-            Self::Machine { name, error } => write!(f, "set up machine {name}: {error}"),
+            Self::Machine { name, error } => write!(f, "set up host {name}: {error}"),
             Self::BadAddress(address) => write!(f, "{address} is not an address"),
         }
     }

@@ -182,7 +182,7 @@ pub fn draw(view: &View) -> Picture {
     draw_cable(&mut picture, TRUNK + 1, client, false);
     let (answer, look) =
         if view.answered { ("answered", Look::Good) } else { ("no answer", Look::Bad) };
-    let lines = [("client", Look::Plain), ("1000 asks a second", Look::Faint), (answer, look)];
+    let lines = [("client", Look::Plain), ("1000 pings/s", Look::Faint), (answer, look)];
     picture.put_box(TRUNK + 2, LOWER_RIGHT, lines);
     picture.put(HEIGHT - 1, 2, &view.result, Look::Plain);
     picture
@@ -348,7 +348,7 @@ mod tests {
                            │                       │
                 ┌────────────────────┐  ┌────────────────────┐
                 │ quorum             │  │ client             │
-                │ witness            │  │ 1000 asks a second │
+                │ witness            │  │ 1000 pings/s       │
                 │ running            │  │ answered           │
                 └────────────────────┘  └────────────────────┘
 
@@ -376,7 +376,7 @@ mod tests {
                                                    │
                                         ┌────────────────────┐
                                         │ client             │
-                                        │ 1000 asks a second │
+                                        │ 1000 pings/s       │
                                         │ answered           │
                                         └────────────────────┘
 

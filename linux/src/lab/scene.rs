@@ -135,22 +135,26 @@ impl Scene {
     #[must_use]
     pub fn title(self, holder: &str, other: &str) -> String {
         match self {
-            Self::Switchover => format!("{other} takes over from {holder} in good order"),
+            Self::Switchover => format!("{other} takes over from {holder} gracefully"),
             Self::DaemonKilled => format!("the daemon on {holder} is killed"),
             Self::DaemonFrozen => format!("the daemon on {holder} is frozen for five seconds"),
-            Self::ServerCrashed => format!("{holder} crashes with its cables"),
-            Self::LinkCut => "the link between the servers is cut".to_owned(),
-            Self::LinkHealed => "the link between the servers is back".to_owned(),
+            Self::ServerCrashed => format!("{holder} crashes and its links go down"),
+            Self::LinkCut => "the link between the nodes is cut".to_owned(),
+            Self::LinkHealed => "the link between the nodes is back".to_owned(),
             Self::WitnessStopped => "the witness stops".to_owned(),
             Self::WitnessBack => "the witness is back".to_owned(),
-            Self::NetworksCut => "every network between the servers is cut".to_owned(),
-            Self::NetworksHealed => "the networks between the servers are back".to_owned(),
+            Self::NetworksCut => "every network between the nodes is cut".to_owned(),
+            Self::NetworksHealed => "the networks between the nodes are back".to_owned(),
             Self::LinesCut => "both serial lines are cut".to_owned(),
             Self::LinesHealed => "the serial lines are back".to_owned(),
             Self::UdpService => format!("{holder} crashes while a client asks by UDP"),
             Self::TcpService => format!("{holder} crashes while a client waits on TCP"),
-            Self::AdapterUnplugged => format!("the adapter by which {holder} serves is unplugged"),
-            Self::AdapterSilent => format!("nothing passes the adapter by which {holder} serves"),
+            Self::AdapterUnplugged => {
+                format!("the interface on which {holder} serves is unplugged")
+            }
+            Self::AdapterSilent => {
+                format!("no traffic passes the interface on which {holder} serves")
+            }
             Self::MachineFrozen => format!("everything on {holder} is frozen"),
         }
     }
@@ -204,7 +208,7 @@ impl Scene {
             stage.await_line_rested();
         }
         if self == Self::TcpService && !stage.await_known_client(other) {
-            let why = format!("{other} heard of no client");
+            let why = format!("{other} knows of no client");
             return Err(io::Error::new(io::ErrorKind::TimedOut, why));
         }
         let begun_us = stage.now_us();

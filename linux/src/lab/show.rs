@@ -104,12 +104,13 @@ fn table(reports: &[Report]) -> String {
         }
         if *attempts > 1 {
             text += &format!(
-                "    played {attempts} times: this machine stalled for up to {stall_ms:.1} ms\n"
+                "    played {attempts} times: this host stalled for up to {stall_ms:.1} ms\n"
             );
         }
     }
     if reports.iter().any(|report| !report.judged) {
-        text += "\nThis machine kept stalling, so some times could not be judged. Try again when it \
+        text += "\n\
+                 This host kept stalling, so some times could not be measured. Try again when it \
                  is idle.\n";
     }
     text
@@ -147,9 +148,9 @@ switchover                     1.2 ms       0.0 ms      60.0 ms  yes
     a cat was seen
 server crashed                 1.2 ms       0.0 ms      60.0 ms  NO
 link cut                       1.2 ms       0.0 ms      60.0 ms  not judged
-    played 3 times: this machine stalled for up to 9.0 ms
+    played 3 times: this host stalled for up to 9.0 ms
 
-This machine kept stalling, so some times could not be judged. Try again when it is idle.
+This host kept stalling, so some times could not be measured. Try again when it is idle.
 ";
         assert_eq!(table(&reports), expected);
     }

@@ -129,7 +129,7 @@ impl Stage {
             drawn_us: 0,
         };
         if !is_realtime {
-            stage.announce("no real-time priority here, so the spans are longer");
+            stage.announce("no real-time priority here, so the times are longer");
         }
         Ok(stage)
     }
@@ -143,7 +143,7 @@ impl Stage {
     fn start_all(&mut self) -> io::Result<()> {
         match self.arbiter {
             Arbiter::QuorumServer => {
-                self.announce("two servers and a witness start");
+                self.announce("two nodes and a witness start");
                 self.start_witness()?;
             }
             Arbiter::Dongle => {
@@ -151,7 +151,7 @@ impl Stage {
                 if let Some(missing) = dongle.missing() {
                     self.announce(&format!("the dongle is emulated: {missing}"));
                 }
-                self.announce("two servers and a dongle start");
+                self.announce("two nodes and a dongle start");
                 Dongle::provision(&self.cluster, &self.settings, &SERVERS)?;
                 self.dongle = Some(dongle);
             }

@@ -70,8 +70,8 @@ impl Form {
                 span_said(lasting).map(|lasting| request(Command::Maintain).lasting(lasting))
             }
             ["maintenance", "off"] => Ok(request(Command::Resume)),
-            _ => Err("unknown action; known: standby, takeover, move NODE, maintenance on SPAN, \
-                      maintenance off"
+            _ => Err("unknown action; known: standby, takeover, move NODE, maintenance on \
+                      DURATION, maintenance off"
                 .to_owned()),
         }
     }

@@ -30,7 +30,7 @@ pub const PORT: u16 = 6941;
 #[derive(Debug, Parser)]
 #[command(name = "lifesign-web", version, max_term_width = 100, after_help = EXAMPLES)]
 struct Arguments {
-    /// Control socket of the daemon or quorum server
+    /// Control socket of the daemon or witness server
     #[arg(long, value_name = "PATH", default_value = "/run/lifesign/control")]
     control: PathBuf,
     /// Where to listen; may be repeated [default: port 6941 of localhost]
@@ -41,7 +41,7 @@ struct Arguments {
     read_only_to_all: bool,
     /// Let whoever knows the token in this file move groups and start maintenance
     ///
-    /// The file is made if it is missing; only its owner can read it. Browsers on other machines
+    /// The file is created if it is missing; only its owner can read it. Browsers on other hosts
     /// need a tunnel or a proxy, because the token must not cross a network in the clear.
     #[arg(long, value_name = "FILE", conflicts_with = "read_only_to_all")]
     token_file: Option<PathBuf>,
@@ -70,7 +70,8 @@ pub fn main() -> ExitCode {
     let open = arguments.listen.iter().find(|address| !address.ip().is_loopback());
     if let Some(address) = open.filter(|_| !arguments.read_only_to_all) {
         eprintln!(
-            "error: others can reach {address}; add --read-only-to-all if they may see the state"
+            "error: other hosts can reach {address}; add --read-only-to-all if they may see the \
+             state"
         );
         return ExitCode::from(2);
     }

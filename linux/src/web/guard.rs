@@ -32,7 +32,7 @@ impl Names {
     /// Refuses a request that was meant for another host.
     pub(super) fn refusal(&self, request: &Request) -> Option<Response> {
         (!self.has(&request.host)).then(|| {
-            let why = "this name is not known here: start lifesign-web with --name and this name";
+            let why = "this host name is not allowed: start lifesign-web with --name and this name";
             Response::said(Status::Misdirected, why)
         })
     }

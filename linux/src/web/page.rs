@@ -73,7 +73,7 @@ pub(super) fn state(sight: &Sight, overview: &Overview) -> String {
         Sight::Picture(Picture::Witness(report)) => witness::write(&mut html, report),
         Sight::Gone(why) => {
             let verdict = Verdict { class: "down", mark: "✗", word: "NO ANSWER", why };
-            verdict.write(&mut html, "The page goes on as soon as a daemon answers.");
+            verdict.write(&mut html, "The page resumes as soon as a daemon answers.");
         }
     }
     html.push_str("</main>");
@@ -87,7 +87,7 @@ fn title(sight: &Sight) -> String {
             let (health, _) = crate::control::verdict::judge(report);
             format!("{}: {}", health.word(), report.cluster)
         }
-        Sight::Picture(Picture::Witness(_)) => "quorum server".to_owned(),
+        Sight::Picture(Picture::Witness(_)) => "witness server".to_owned(),
         Sight::Gone(_) => "NO ANSWER: lifesign".to_owned(),
     }
 }

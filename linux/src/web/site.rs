@@ -109,7 +109,7 @@ impl Site {
     fn order(&self, request: &Request) -> Answer {
         let refused = |status, why: &str| Answer::Now(Response::said(status, why));
         let Some(token) = &self.token else {
-            let why = "this page changes nothing; start lifesign-web with --token-file";
+            let why = "this page is read-only; start lifesign-web with --token-file";
             return refused(Status::Forbidden, why);
         };
         if !is_from_here(request) {
@@ -123,7 +123,7 @@ impl Site {
             return refused(Status::Unauthorized, "the token is wrong: it is in the token file");
         }
         if request.has_query {
-            return refused(Status::BadRequest, "the fields belong into the body, not the URL");
+            return refused(Status::BadRequest, "the fields belong in the body, not the URL");
         }
         match form.request() {
             Ok(order) => Answer::Order(order, form.words()),

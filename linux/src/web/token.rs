@@ -33,7 +33,8 @@ impl Token {
         match private::read(path, LEN_MAX) {
             Ok(text) if text.trim().len() >= LEN_MIN => Ok(Self::new(text.trim())),
             Ok(_) => Err(format!(
-                "token file {}: shorter than {LEN_MIN} letters; delete it, and a new one is made",
+                "token file {}: shorter than {LEN_MIN} characters; delete it, and a new one is \
+                 created",
                 path.display()
             )),
             Err(PrivateError::Open(error)) if error.kind() == std::io::ErrorKind::NotFound => {
@@ -83,12 +84,12 @@ mod tests {
         assert!(!made.is("") && !made.is(&text) && !made.is(&text[..63]));
         fs::set_permissions(&path, Permissions::from_mode(0o640)).unwrap();
         let why = Token::load(&path).unwrap_err();
-        assert!(why.contains("mode 0640 lets others in; run `chmod 600"), "{why}");
+        assert!(why.contains("mode 0640 gives other users access; run `chmod 600"), "{why}");
         fs::set_permissions(&path, Permissions::from_mode(0o600)).unwrap();
         fs::write(&path, "secret\n").unwrap();
         let why = Token::load(&path).unwrap_err();
         assert!(
-            why.ends_with("shorter than 20 letters; delete it, and a new one is made"),
+            why.ends_with("shorter than 20 characters; delete it, and a new one is created"),
             "{why}"
         );
     }

@@ -16,9 +16,9 @@ Examples:
 pub(in crate::cli) struct AdviseArgs {
     #[command(flatten)]
     pub(in crate::cli) at: ControlArgs,
-    /// Observe for so long from now on, such as 10m [default: what the daemon has seen since its
-    /// start; without a daemon, 1m]
-    #[arg(long = "for", value_name = "SPAN", value_parser = span_said)]
+    /// Observe for this duration, such as 10m [default: what the daemon has seen since its start;
+    /// without a daemon, 1m]
+    #[arg(long = "for", value_name = "DURATION", value_parser = span_said)]
     pub(in crate::cli) lasting: Option<Duration>,
     /// Print JSON, for scripts
     #[arg(long)]

@@ -31,7 +31,7 @@ pub(in crate::cli) struct AgentArgs {
     pub(in crate::cli) own: Own,
     /// The action: start, stop or monitor
     pub(in crate::cli) deed: Deed,
-    /// Parameters of the agent, as in the settings
+    /// Parameters of the agent, as in the configuration
     #[arg(value_name = "NAME=VALUE")]
     pub(in crate::cli) parameters: Vec<String>,
 }
@@ -60,7 +60,7 @@ pub(in crate::cli) struct ReplicaArgs {
     pub(in crate::cli) agent: Database,
     /// The action
     pub(in crate::cli) action: Operation,
-    /// Parameters of the agent, as in the settings
+    /// Parameters of the agent, as in the configuration
     #[arg(value_name = "NAME=VALUE")]
     pub(in crate::cli) parameters: Vec<String>,
 }
@@ -89,7 +89,7 @@ pub(in crate::cli) struct InTurnArgs {
     /// First kill all processes that earlier commands have left running
     #[arg(long)]
     pub(in crate::cli) kill: bool,
-    /// The path of the files that list the replica's processes, without their endings
+    /// The path of the files that list the replica's processes, without their extensions
     pub(in crate::cli) stem: std::path::PathBuf,
     /// The program and its arguments
     #[arg(required = true, last = true)]

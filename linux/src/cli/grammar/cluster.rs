@@ -10,10 +10,10 @@ use crate::settings::value::span_said;
 /// A command that holds for every node.
 #[derive(Debug, Subcommand)]
 pub(in crate::cli) enum ClusterCommand {
-    /// Move a group to the node that you name, in an orderly switchover
+    /// Move a group to the node that you name, in a graceful switchover
     ///
-    /// Works on any node that is in contact with that node. Waits for the result, then prints where
-    /// the group is and how long it took. Exit status 1 means that the group is not there.
+    /// Works on any node that is in contact with the target node. Waits for the result, then prints
+    /// where the group is and how long it took. Exit status 1 means that the group is not there.
     ///
     /// The group stays there, even with `failback = "on"`, until a node that it prefers has been
     /// away and is back.
@@ -26,22 +26,22 @@ pub(in crate::cli) enum ClusterCommand {
     /// node where it was started is dead. It can be ended earlier on any node.
     ///
     /// Maintenance never makes the cluster less safe. A node that loses its authority over a group
-    /// (the promises of a quorum) still stops the group. A daemon that ends still stops its groups.
-    /// A group that has stopped stays down until maintenance ends.
+    /// (the promises of a quorum) still stops the group. A daemon that exits still stops its
+    /// groups. A group that has stopped stays down until maintenance ends.
     #[command(subcommand, after_help = MAINTENANCE_EXAMPLES)]
     Maintenance(MaintenanceCommand),
     /// Stop a group on all nodes, and keep it stopped until `lifesign enable`
     ///
     /// Works on any node. The group stays disabled when daemons or the whole cluster restart.
     ///
-    /// Waits until the group has stopped and every living node knows that it must stay down. Exit
+    /// Waits until the group has stopped and every live node knows that it must stay down. Exit
     /// status 1 means that this took too long.
     #[command(after_help = DISABLE_EXAMPLES)]
     Disable(GroupArgs),
     /// Allow a disabled group to start again
     ///
-    /// Waits until a node holds the group. Exit status 0 means that every living node knows that
-    /// the group is enabled, even if none could start it yet.
+    /// Waits until a node holds the group. Exit status 0 means that every live node knows that the
+    /// group is enabled, even if none could start it yet.
     #[command(after_help = DISABLE_EXAMPLES)]
     Enable(GroupArgs),
 }
@@ -58,7 +58,7 @@ pub(in crate::cli) enum MaintenanceCommand {
         #[command(flatten)]
         at: ControlArgs,
         /// How long maintenance lasts, such as 30m or 2h; at most 168h (a week)
-        #[arg(long = "for", value_name = "SPAN", value_parser = span_said)]
+        #[arg(long = "for", value_name = "DURATION", value_parser = span_said)]
         duration: Duration,
         /// Name of the group [default: all groups]
         group: Option<String>,

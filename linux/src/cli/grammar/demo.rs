@@ -12,10 +12,10 @@ Examples:
 
 #[derive(Debug, Args)]
 pub(in crate::cli) struct DemoArgs {
-    /// Use a dongle on serial lines as the witness, instead of a quorum server
+    /// Use a dongle on serial lines as the witness, instead of a witness server
     ///
     /// Runs the real firmware in QEMU if `qemu-system-arm` is installed and `firmware/build` has
-    /// made the image. Otherwise emulates the firmware on this machine.
+    /// made the image. Otherwise emulates the firmware on this host.
     #[arg(long)]
     pub(in crate::cli) dongle: bool,
     /// Use IPv6 instead of IPv4 for addresses, links, the witness and the clients

@@ -14,60 +14,61 @@ pub(in crate::cli) enum DongleCommand {
     ///
     /// Hold the BOOTSEL button of the Pico while you plug it in. This command finds its drive,
     /// mounts that if necessary, copies the firmware, and waits until it runs. A Pico that was a
-    /// dongle before keeps its settings.
+    /// dongle before keeps its configuration.
     #[command(after_help = FLASH_EXAMPLES)]
     Flash(FlashArgs),
-    /// Show the state of a dongle: its cluster, whom it hears, its ports and its capacity
+    /// Show the state of a dongle: its cluster, the nodes that it hears, its ports and its capacity
     ///
     /// Needs no key and changes nothing. With --settings it also checks whether the dongle belongs
     /// to that cluster and is large enough for it.
     #[command(after_help = INFO_EXAMPLES, mut_arg("settings", |settings| settings.help(
-        "Settings file of the cluster to which the dongle should belong",
+        "Configuration file of the cluster to which the dongle should belong",
     )))]
     Info(QueryArgs),
     /// Store the cluster, timing, keys and port names in a dongle
     ///
-    /// Takes them from the settings and the key file, and shows them before it asks for
+    /// Takes them from the configuration and the key file, and shows them before it asks for
     /// confirmation. The dongle stores everything in one step: if that fails, it keeps what it had
     /// before, and this command says so.
     ///
-    /// The keys go over the cable in clear text. Use a machine and a cable that you trust.
+    /// The keys go over the cable in clear text. Use a host and a cable that you trust.
     ///
-    /// A new dongle accepts any settings. A dongle that belongs to a cluster accepts only settings
-    /// that are signed with a key of that cluster. Without that key, hold the dongle's unlock pin
-    /// while you run this command (connect GP22 of a Pico, or PA0 of an STM32F405, to 3.3 V).
+    /// A new dongle accepts any configuration. A dongle that belongs to a cluster accepts only a
+    /// configuration that is signed with a key of that cluster. Without that key, hold the dongle's
+    /// unlock pin while you run this command (connect GP22 of a Pico, or PA0 of an STM32F405, to
+    /// 3.3 V).
     #[command(after_help = PROVISION_EXAMPLES)]
     Provision(ProvisionArgs),
     /// Show the last 64 events of a dongle, including those before its last reset
     #[command(after_help = LOG_EXAMPLES, mut_arg("settings", |settings| settings.help(
-        "Settings file of the cluster, to show the names of its nodes",
+        "Configuration file of the cluster, to show the names of its nodes",
     )))]
     Log(QueryArgs),
     /// Test the serial line to a dongle, and the dongle's clock
     ///
     /// Measures round-trip times, throughput, losses and errors. Needs no key and changes nothing.
-    /// Recognises a loopback plug, a wrong speed, and a line
-    /// without a dongle. Exit status 0 means that nothing was lost and that the dongle's clock
-    /// keeps the `clock_error` of the settings.
+    /// Recognises a loopback plug, a wrong speed, and a line without a dongle. Exit status 0 means
+    /// that nothing was lost and that the dongle's clock keeps the `clock_error` of the
+    /// configuration.
     #[command(after_help = TEST_EXAMPLES, mut_arg("settings", |settings| settings.help(
-        "Settings file whose `clock_error` the dongle's clock must keep",
+        "Configuration file whose `clock_error` the dongle's clock must keep",
     )))]
     Test(TestArgs),
-    /// Test a reset line: reset a server that runs, and see whether it restarts
+    /// Test a reset line: reset a node that runs, and see whether it restarts
     ///
-    /// A dongle cannot see what its reset lines lead to. Only a line that was tested so counts for
-    /// groups with guard = "fence". The result is stored in `state_dir` of this server, so run the
-    /// test on each server for each other one, and again when a cable has changed.
+    /// A dongle cannot see what its reset lines lead to. Only a tested line is used for groups with
+    /// guard = "fence". The result is stored in `state_dir` of this node, so run the test on each
+    /// node for each other node, and again when a cable has changed.
     ///
-    /// The server is reset at once, without a shutdown. If cables are swapped, another server is
-    /// reset instead, perhaps this one. Exit status 0 means that the line works.
+    /// The node is reset at once, without a shutdown. If cables are swapped, another node is reset
+    /// instead, perhaps this one. Exit status 0 means that the line works.
     #[command(after_help = TRY_RESET_EXAMPLES)]
     TryReset(TryResetArgs),
-    /// Emulate a dongle on this machine, to test without hardware
+    /// Emulate a dongle on this host, to test without hardware
     ///
     /// Runs the dongle's firmware behind pseudo-terminals. Each port is a device in a directory,
     /// and is used like a serial port with a real dongle. A file replaces the dongle's flash
-    /// memory. Needs no privileges. Ends on SIGINT or SIGTERM.
+    /// memory. Needs no privileges. Exits on SIGINT or SIGTERM.
     #[command(after_help = EMULATE_EXAMPLES)]
     Emulate(EmulateArgs),
 }
@@ -82,8 +83,9 @@ First steps:
 
 Commands go through the daemon if it uses the port. Only `test` needs a port for itself.
 
-Exit status: 0 success, 1 failure, 2 wrong usage or bad settings, 3 the device cannot be used, 4 no
-dongle answers, 5 the dongle belongs to another cluster or has another protocol version.";
+Exit status: 0 success, 1 failure, 2 wrong usage or invalid configuration, 3 the device cannot be
+used, 4 no dongle answers, 5 the dongle belongs to another cluster or has another protocol
+version.";
 
 const FLASH_EXAMPLES: &str = "\
 Examples:
@@ -136,7 +138,7 @@ pub(in crate::cli) struct DeviceArgs {
 
 #[derive(Debug, Args)]
 pub(in crate::cli) struct DaemonArgs {
-    /// Control socket of a daemon that uses the device [default: `control` of the settings]
+    /// Control socket of a daemon that uses the device [default: `control` of the configuration]
     #[arg(long, value_name = "PATH")]
     pub(in crate::cli) control: Option<PathBuf>,
 }
@@ -173,7 +175,7 @@ pub(in crate::cli) struct QueryArgs {
 
 #[derive(Debug, Args)]
 pub(in crate::cli) struct OutputArgs {
-    /// Settings file of the cluster
+    /// Configuration file of the cluster
     #[arg(long, value_name = "FILE")]
     pub(in crate::cli) settings: Option<PathBuf>,
     /// Print JSON, for scripts
@@ -187,22 +189,23 @@ pub(in crate::cli) struct ProvisionArgs {
     pub(in crate::cli) at: DeviceArgs,
     #[command(flatten)]
     pub(in crate::cli) daemon: DaemonArgs,
-    /// Settings file of the cluster
+    /// Configuration file of the cluster
     #[arg(long, value_name = "FILE")]
     pub(in crate::cli) settings: PathBuf,
     /// Node that is connected to a port of the dongle, such as 1=alpha; repeat for each port
     #[arg(long = "port", value_name = "PORT=NODE", required = true, value_parser = port)]
     pub(in crate::cli) ports: Vec<(u8, String)>,
-    /// Witness in the settings that this dongle is [default: the only witness, if there is one]
+    /// Witness in the configuration that this dongle is [default: the only witness, if there is
+    /// one]
     #[arg(long, value_name = "NAME")]
     pub(in crate::cli) witness: Option<String>,
     /// Nodes that the dongle can reset by its reset lines, such as alpha,beta
     #[arg(long, value_name = "NODES", value_delimiter = ',')]
     pub(in crate::cli) resets: Vec<String>,
     /// How long a reset pulse lasts
-    #[arg(long, value_name = "SPAN", default_value = "500ms", value_parser = value::span_said)]
+    #[arg(long, value_name = "DURATION", default_value = "500ms", value_parser = value::span_said)]
     pub(in crate::cli) pulse: Duration,
-    /// Store the cluster's own key and no derived one, while a server runs an earlier release
+    /// Store the cluster's own key and no derived one, while a node runs an earlier release
     #[arg(long)]
     pub(in crate::cli) cluster_key: bool,
     /// Do not ask for confirmation
@@ -228,20 +231,20 @@ pub(in crate::cli) struct TryResetArgs {
     pub(in crate::cli) at: DeviceArgs,
     #[command(flatten)]
     pub(in crate::cli) daemon: DaemonArgs,
-    /// Server to reset
+    /// Node to reset
     #[arg(value_name = "NODE")]
     pub(in crate::cli) target: String,
-    /// Settings file of the cluster
+    /// Configuration file of the cluster
     #[arg(long, value_name = "FILE", default_value = "/etc/lifesign.toml")]
     pub(in crate::cli) settings: PathBuf,
-    /// Node that this machine is [default: the one with its host name]
+    /// Node that this host is [default: the one with its host name]
     #[arg(long, value_name = "NAME")]
     pub(in crate::cli) node: Option<String>,
-    /// Directory for the result [default: `state_dir` of the settings]
+    /// Directory for the result [default: `state_dir` of the configuration]
     #[arg(long, value_name = "DIR", value_parser = super::whole_path())]
     pub(in crate::cli) state_dir: Option<PathBuf>,
-    /// How long the server may take to restart
-    #[arg(long, value_name = "SPAN", default_value = "10m", value_parser = value::span_said)]
+    /// How long the node may take to restart
+    #[arg(long, value_name = "DURATION", default_value = "10m", value_parser = value::span_said)]
     pub(in crate::cli) limit: Duration,
     /// Do not ask for confirmation
     #[arg(long)]

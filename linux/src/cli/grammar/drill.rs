@@ -20,13 +20,13 @@ pub(in crate::cli) struct DrillArgs {
     /// Name of the group
     #[arg(value_parser = name_said)]
     pub(in crate::cli) group: String,
-    /// The node that takes the group for a moment [default: the next that can have it]
+    /// The node that takes the group for a moment [default: the next that can hold it]
     #[arg(long, value_name = "NODE")]
     pub(in crate::cli) to: Option<String>,
     /// Print JSON, for scripts
     #[arg(long)]
     pub(in crate::cli) json: bool,
-    /// Move nothing; print shell commands that install a timer of systemd for this drill
+    /// Move nothing; print shell commands that install a systemd timer for this drill
     #[arg(
         long,
         value_name = "CALENDAR",

@@ -17,7 +17,7 @@ Examples:
 pub(in crate::cli) enum ExplainCommand {
     /// Show how clients find the new node after a failover, and how long that takes at most
     ///
-    /// For each group, lists the network layers that redirect clients (adapters, MAC addresses,
+    /// For each group, lists the network layers that redirect clients (interfaces, MAC addresses,
     /// neighbour caches, routes, DNS names, TCP connections), and how long each of them can keep
     /// the old answer.
     ///
@@ -29,14 +29,14 @@ pub(in crate::cli) enum ExplainCommand {
 
 #[derive(Debug, Args)]
 pub(in crate::cli) struct LayersArgs {
-    /// Settings file
+    /// Configuration file
     pub(in crate::cli) file: PathBuf,
     /// How long hosts and routers in the subnet keep an old MAC address in their ARP or neighbour
     /// cache [default: 53s, as Linux does]
-    #[arg(long, value_name = "SPAN", value_parser = span_said)]
+    #[arg(long, value_name = "DURATION", value_parser = span_said)]
     pub(in crate::cli) neighbours: Option<Duration>,
     /// How long switches remember the port of a silent MAC address [default: 300s]
-    #[arg(long, value_name = "SPAN", value_parser = span_said)]
+    #[arg(long, value_name = "DURATION", value_parser = span_said)]
     pub(in crate::cli) switches: Option<Duration>,
     /// Print JSON, for scripts
     #[arg(long)]

@@ -10,10 +10,10 @@ use super::ControlArgs;
 pub(in crate::cli) enum FenceCommand {
     /// Test the fence agents and shared disks of a node, without switching anything
     ///
-    /// Runs each agent on this machine with the parameters in the settings. Asks the agent whether
-    /// its device answers and, if the agent can tell, whether the node has power. Tries from this
-    /// machine whether each disk of `lifesign:reservation` can fence. Exit status 0 means that all
-    /// of them work.
+    /// Runs each agent on this host with the parameters in the configuration. Asks the agent
+    /// whether its device answers and, if the agent can tell, whether the node has power. Tests
+    /// from this host whether each disk of `lifesign:reservation` can fence. Exit status 0 means
+    /// that all of them work.
     #[command(after_help = TEST_EXAMPLES)]
     Test(TestArgs),
     /// Confirm that a node is off, after you have switched it off yourself
@@ -23,15 +23,15 @@ pub(in crate::cli) enum FenceCommand {
     /// plug, then run this command on the node that waits. If the node still runs, both nodes write
     /// to the same storage and destroy its data.
     ///
-    /// The confirmation does not cover later starts of the node. It is refused if no group waits
-    /// for the node.
+    /// The confirmation does not cover later boots of the node. It is refused if no group waits for
+    /// the node.
     #[command(after_help = CONFIRM_EXAMPLES)]
     Confirm(ConfirmArgs),
     /// Fence a node now, even if it is alive, for a lock manager such as that of GFS2
     ///
     /// Runs the fence agents of the node as soon as this node holds the named group, and waits
-    /// until one has succeeded. So if two nodes ask for this against each other, only one is
-    /// fenced. Ending the command withdraws the request.
+    /// until one has succeeded. So if two nodes request each other's fencing, only one is fenced.
+    /// Ending the command withdraws the request.
     #[command(after_help = NOW_EXAMPLES)]
     Now(NowArgs),
 }
@@ -73,7 +73,7 @@ pub(in crate::cli) struct NowArgs {
 pub(in crate::cli) struct TestArgs {
     /// Name of the node that the agents switch off
     pub(in crate::cli) node: String,
-    /// Settings file
+    /// Configuration file
     #[arg(long, value_name = "FILE", default_value = "/etc/lifesign.toml")]
     pub(in crate::cli) settings: PathBuf,
 }

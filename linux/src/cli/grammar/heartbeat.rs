@@ -11,29 +11,29 @@ use crate::settings::value::{adapter_said, host_said, name_said};
 
 pub(super) const IMPORT_EXAMPLES: &str = "\
 Examples:
-  lifesign import                                   print /etc/ha.d as settings
+  lifesign import                                   convert /etc/ha.d
   lifesign import --key /etc/lifesign/key > /etc/lifesign.toml
-  lifesign import --witness quorum=10.0.0.9 --address beta=10.0.0.2 /etc/ha.d
-  lifesign import --witness quorum=10.0.0.9 /etc/keepalived/keepalived.conf backup.conf
+  lifesign import --witness tiebreak=10.0.0.9 --address beta=10.0.0.2 /etc/ha.d
+  lifesign import --witness tiebreak=10.0.0.9 /etc/keepalived/keepalived.conf backup.conf
   lifesign import --directives                      what becomes of every directive of ha.cf";
 
 #[derive(Debug, Args)]
 pub(in crate::cli) struct ImportArgs {
-    /// Directory with ha.cf, authkeys and haresources, or the keepalived.conf of this machine
+    /// Directory with ha.cf, authkeys and haresources, or the keepalived.conf of this host
     #[arg(value_name = "PATH", default_value = "/etc/ha.d")]
     pub(in crate::cli) directory: PathBuf,
-    /// The keepalived.conf of each other node; it says who comes first
+    /// The keepalived.conf of each other node; the priorities give the order of the nodes
     #[arg(value_name = "OTHER")]
     pub(in crate::cli) others: Vec<PathBuf>,
-    /// Name of this machine's node [default: as in PATH/nodeinfo, else the host name]
+    /// Name of this host's node [default: as in PATH/nodeinfo, else the host name]
     #[arg(long, value_name = "NAME")]
     pub(in crate::cli) node: Option<String>,
     #[command(flatten)]
     pub(in crate::cli) choices: ChoiceArgs,
-    /// Write the keys of authkeys to this new key file, and use it in the settings
+    /// Write the keys of authkeys to this new key file, and use it in the configuration
     ///
-    /// The same authkeys gives the same key file on every node. Without this option the settings
-    /// use authkeys itself.
+    /// The same authkeys gives the same key file on every node. Without this option the
+    /// configuration use authkeys itself.
     #[arg(long, value_name = "FILE", conflicts_with = "key_file")]
     pub(in crate::cli) key: Option<PathBuf>,
     /// Replace an existing key file
@@ -47,14 +47,14 @@ pub(in crate::cli) struct ImportArgs {
 /// Choices that the files of Linux-HA leave open.
 #[derive(Debug, Args)]
 pub(in crate::cli) struct ChoiceArgs {
-    /// IP address of a node, on the first adapter or on ADAPTER; can be given several times
-    #[arg(long = "address", value_name = "NODE[@ADAPTER]=IP", value_parser = address)]
+    /// IP address of a node, on the first interface or on INTERFACE; can be given several times
+    #[arg(long = "address", value_name = "NODE[@INTERFACE]=IP", value_parser = address)]
     addresses: Vec<NodeAddress>,
-    /// Witness that decides when the nodes lose each other: with IP a machine that runs `lifesign
+    /// Witness that decides when the nodes lose contact: with IP a host that runs `lifesign
     /// witness`, without IP a dongle on the serial line
     #[arg(long, value_name = "NAME[=IP]", value_parser = witness)]
     witness: Option<Witness>,
-    /// Use no witness: two nodes that lose each other both hold all groups, as in Linux-HA
+    /// Use no witness: two nodes that lose contact both hold all groups, as in Linux-HA
     #[arg(long, conflicts_with = "witness")]
     accept_split_brain: bool,
     /// Use this key file from `lifesign keygen`, instead of authkeys
@@ -98,9 +98,9 @@ Examples:
 pub(in crate::cli) struct ClStatusArgs {
     #[command(flatten)]
     pub(in crate::cli) at: ControlArgs,
-    /// The question and its arguments: hbstatus, listnodes, nodestatus NODE, nodetype NODE,
-    /// nodeweight NODE, listhblinks NODE, hblinkstatus NODE LINK, clientstatus NODE CLIENT,
-    /// rscstatus or hbparameter -p NAME; add -m for whole sentences
+    /// The query and its arguments: hbstatus, listnodes, nodestatus NODE, nodetype NODE, nodeweight
+    /// NODE, listhblinks NODE, hblinkstatus NODE LINK, clientstatus NODE CLIENT, rscstatus or
+    /// hbparameter -p NAME; add -m for whole sentences
     #[arg(trailing_var_arg = true, allow_hyphen_values = true, value_name = "QUESTION")]
     pub(in crate::cli) words: Vec<String>,
 }
@@ -117,7 +117,7 @@ pub(in crate::cli) struct SetArgs {
 
 /// Parses the value of `--address`.
 fn address(text: &str) -> Result<NodeAddress, String> {
-    let (place, ip) = text.split_once('=').ok_or("write NODE=IP or NODE@ADAPTER=IP")?;
+    let (place, ip) = text.split_once('=').ok_or("write NODE=IP or NODE@INTERFACE=IP")?;
     let (node, adapter) = match place.split_once('@') {
         Some((node, adapter)) => (node, Some(adapter_said(adapter)?)),
         None => (place, None),

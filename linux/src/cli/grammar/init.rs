@@ -10,43 +10,44 @@ use crate::settings::value::span_said;
 
 pub(super) const INIT_EXAMPLES: &str = "\
 Examples:
-  lifesign init                                     on the first server: asks, then offers
-  lifesign init --join 10.77.0.1                    on the other one, and on a quorum server
+  lifesign init                                     on the first node: asks, then offers
+  lifesign init --join 10.77.0.1                    on the other one, and on a witness server
   lifesign init --peer beta=10.77.0.2 --address 10.77.0.100 --witness 10.77.0.9 --offer
-  lifesign init --offer                             offer settings that are there already";
+  lifesign init --offer                             offer an existing configuration";
 
 #[derive(Debug, Args)]
 pub(in crate::cli) struct InitArgs {
-    /// Settings file [default: /etc/lifesign.toml; /etc/lifesign-witness.toml on a quorum server]
+    /// Configuration file [default: /etc/lifesign.toml; /etc/lifesign-witness.toml on a witness
+    /// server]
     #[arg(value_parser = super::whole_path())]
     file: Option<PathBuf>,
-    /// The other server: its host name, its address, or NAME=ADDRESS
-    #[arg(long, value_name = "SERVER")]
+    /// The other node: its host name, its address, or NAME=ADDRESS
+    #[arg(long, value_name = "NODE")]
     peer: Option<String>,
-    /// The service address: a free one in the servers' network
+    /// The virtual IP: an unused address in the nodes' network
     #[arg(long, value_name = "ADDRESS")]
     address: Option<String>,
-    /// Who decides when the servers lose each other: the address of a quorum server, `dongle`,
-    /// `dongle=DEVICE`, `disk=DEVICE` or `nobody`
+    /// The witness that decides when the nodes lose contact: the address of a witness server,
+    /// `dongle`, `dongle=DEVICE`, `disk=DEVICE` or `nobody`
     #[arg(long, value_name = "WHO")]
     witness: Option<String>,
-    /// Offer the settings and the key to the others over the network, without a question
+    /// Offer the configuration and the key to the other members over the network, without asking
     #[arg(long)]
     offer: bool,
-    /// How long the offer stands
+    /// How long the offer stays open
     #[arg(long, value_name = "TIME", default_value = "10m", value_parser = span_said)]
     pub(in crate::cli) wait: Duration,
-    /// Fetch settings and key from the first server, which is at this address
+    /// Fetch the configuration and the key from the first node, which is at this address
     #[arg(long, value_name = "ADDRESS",
         conflicts_with_all = ["peer", "address", "witness", "offer", "wait"])]
     pub(in crate::cli) join: Option<String>,
-    /// The code that the first server shows
+    /// The code that the first node shows
     #[arg(long, value_name = "CODE", requires = "join")]
     pub(in crate::cli) code: Option<String>,
     /// Key file
     #[arg(long, value_name = "FILE", default_value = KEY_FILE, value_parser = super::whole_path())]
     key_file: PathBuf,
-    /// Replace files that are there, and keep them with `.old` behind their names
+    /// Replace existing files, and keep the old ones with the suffix `.old`
     #[arg(long)]
     force: bool,
 }

@@ -13,7 +13,7 @@ Examples:
 
 #[derive(Debug, Subcommand)]
 pub(in crate::cli) enum NotifyCommand {
-    /// Send a test alert and its end to every hook, mail address and webhook
+    /// Send a test alert, then its resolution, to every hook, mail address and webhook
     ///
     /// Needs no running daemon. Prints one line for each target. Exit status 1 means that one of
     /// them has failed.

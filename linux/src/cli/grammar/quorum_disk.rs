@@ -13,17 +13,18 @@ Examples:
 
 #[derive(Debug, Subcommand)]
 pub(in crate::cli) enum QuorumDiskCommand {
-    /// Prepare the disk that the settings name as witness; once, on one server
+    /// Prepare the disk that the configuration names as witness; once, on one node
     ///
-    /// Writes a label with the cluster and its two servers. A disk that holds anything else is
-    /// refused and left as it is. So is one that is prepared already, with exit status 0.
+    /// Writes a label with the cluster and its two nodes. A disk that holds anything else is
+    /// refused and not changed. A disk that is already prepared is not changed either, with exit
+    /// status 0.
     #[command(after_help = EXAMPLES)]
     Prepare {
-        /// Settings file
+        /// Configuration file
         #[arg(default_value = SETTINGS)]
         file: PathBuf,
     },
-    /// Read and write the disk for the daemon, which starts this
+    /// Read and write the disk for the daemon, which runs this command
     #[command(hide = true, after_help = "Example:\n  lifesign quorum-disk serve")]
     Serve,
 }

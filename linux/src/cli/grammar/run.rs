@@ -12,31 +12,31 @@ pub(super) const RUN_EXAMPLES: &str = "\
 Examples:
   lifesign run /etc/lifesign.toml
   lifesign run --node alpha /etc/lifesign.toml
-  lifesign run --ha-d /etc/ha.d --witness quorum=10.0.0.9";
+  lifesign run --ha-d /etc/ha.d --witness tiebreak=10.0.0.9";
 
 #[derive(Debug, Args)]
 pub(in crate::cli) struct RunArgs {
-    /// Settings file
+    /// Configuration file
     #[arg(required_unless_present = "ha_d", conflicts_with = "ha_d")]
     pub(in crate::cli) file: Option<PathBuf>,
-    /// Run from the files of Linux-HA heartbeat in this directory, instead of a settings file
+    /// Run from the files of Linux-HA heartbeat in this directory, instead of a configuration file
     ///
     /// The files ha.cf, authkeys and haresources are read as by `lifesign import`. The file
     /// authkeys is the key file.
     #[arg(long, value_name = "DIR")]
     pub(in crate::cli) ha_d: Option<PathBuf>,
-    /// Name of this node in the settings [default: the host name]
+    /// Name of this node in the configuration [default: the host name]
     #[arg(long, value_name = "NAME")]
     pub(in crate::cli) node: Option<String>,
-    /// Directory for what must survive a restart, instead of `state_dir` in the settings
+    /// Directory for state that must survive a restart, instead of `state_dir` in the configuration
     #[arg(long, value_name = "DIR", value_parser = whole_path())]
     pub(in crate::cli) state_dir: Option<PathBuf>,
-    /// Control socket, instead of `control` in the settings
+    /// Control socket, instead of `control` in the configuration
     #[arg(long, value_name = "PATH")]
     pub(in crate::cli) control: Option<PathBuf>,
     /// Record for `lifesign replay`, in at most this much space, such as 16MiB
     ///
-    /// Replaces `record` in the settings; 1MiB to 64GiB. The recording is the directory
+    /// Replaces `record` in the configuration; 1MiB to 64GiB. The recording is the directory
     /// `NODE.record` in `state_dir`. It contains no keys.
     #[arg(long, value_name = "SIZE", value_parser = record_bound_said)]
     pub(in crate::cli) record: Option<u64>,

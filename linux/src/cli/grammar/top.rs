@@ -14,7 +14,7 @@ Keys:
 
 Examples:
   lifesign top
-  lifesign top --control /run/lifesign/witness            look at a quorum server";
+  lifesign top --control /run/lifesign/witness            show a witness server";
 
 #[derive(Debug, Args)]
 pub(crate) struct TopArgs {

@@ -23,7 +23,7 @@ pub(crate) struct WatchArgs {
     /// The run of the daemon that --since refers to: field `start` of the JSON snapshot
     #[arg(long, value_name = "START", requires = "since")]
     pub(crate) start: Option<String>,
-    /// When the daemon ends, wait for the next one, until interrupted
+    /// When the daemon exits, wait for the next one, until interrupted
     #[arg(long)]
     pub(crate) reconnect: bool,
 }

@@ -118,10 +118,10 @@ fn what_is_recommended_is_accepted_by_the_slowest_enforcer_that_auto_can_lead_to
 fn the_page_is_a_short_table_and_a_sentence() {
     let text = seen([0, 0, 9, 0, 0, 0]).advise().unwrap().to_string();
     let page = "\
-observed for 1 day 0 h: the other nodes as this one hears them
+observed for 1 day 0 h: the heartbeats of the other nodes
 
-profile       dead  needless moves a day
-fast         22 ms  9.0  (in force)
+profile       dead  false failovers a day
+fast         22 ms  9.0  (active)
 standard    700 ms  none
 slow         8.0 s  none
 

@@ -30,7 +30,7 @@ pub(super) fn warnings(settings: &Settings) -> Vec<String> {
     let (modules, votes) = (settings.quorum.modules(), settings.quorum.total());
     if modules.contains(&Module::TwoNodes) {
         warn(
-            "two-nodes: two nodes that lose each other both hold every address until they are in \
+            "two-nodes: two nodes that lose contact both hold every virtual IP until they are in \
              contact again",
         );
     } else if votes.is_multiple_of(2) && settings.witnesses.is_empty() {
@@ -56,9 +56,9 @@ pub(super) fn warnings(settings: &Settings) -> Vec<String> {
     for group in settings.groups.iter() {
         if group.mac.is_some_and(|mac| mac.on == MacOn::Adapter) {
             warn(&format!(
-                "group {}: with mac_on = \"adapter\" the adapter of a holder sends nothing at all \
-                 while lifesign is frozen there, or after all its processes were killed; macvlan \
-                 keeps the adapter's own traffic",
+                "group {}: with mac_on = \"interface\" the interface of a holder sends nothing at \
+                 all while lifesign is frozen there, or after all its processes were killed; \
+                 macvlan keeps the interface's own traffic",
                 group.name
             ));
         }
@@ -86,7 +86,9 @@ fn stand_ins(settings: &Settings) -> Vec<String> {
         settings.members().filter_map(move |(node, name)| Some((name, link.address(node)?)))
     });
     let warning = |(name, ip): (&str, IpAddr)| {
-        format!("{ip} is a stand-in from a range for examples: write the real address of {name}")
+        format!(
+            "{ip} is a placeholder from a documentation range: write the real address of {name}"
+        )
     };
     addresses.filter(|(_, ip)| is_stand_in(*ip)).map(warning).collect()
 }
@@ -98,8 +100,8 @@ fn uncompared(group: &Group) -> Option<String> {
         || service.replication().commands.caught_up.is_some();
     (!can_tell && group.has_data()).then(|| {
         format!(
-            "{}/{}: a replica that lacks data can be promoted: nothing tells how far it has come; \
-             add `score` or `caught_up`",
+            "{}/{}: a replica that lacks data can be promoted: nothing reports its replication \
+             position; add `score` or `caught_up`",
             group.name, service.name
         )
     })
@@ -113,8 +115,9 @@ fn shared_firewall(settings: &Settings) -> Vec<String> {
     let slow = "enforcer = \"nftables\" changes the ruleset at each renewal: with thousands of \
                 rules, nft list ruleset and iptables-save are slow on a holder, or do not end; use \
                 \"auto\" outside of containers";
-    let named = "with nftables and mac, a saved ruleset names the interface of the group, and loads \
-                 only once that exists; for a VLAN, bond or bridge, save only your own tables";
+    let named = "with enforcer nftables and `mac`, a saved ruleset names the group's macvlan \
+        interface, and loads only once that interface exists; for a VLAN, bond or bridge, save \
+        only your own tables";
     let has_mac = settings.groups.iter().any(|group| group.mac.is_some());
     [Some(slow), has_mac.then_some(named)].into_iter().flatten().map(str::to_owned).collect()
 }
@@ -143,7 +146,7 @@ fn subnets(settings: &Settings) -> Vec<String> {
             let (near, far) = (names(&near), names(&far));
             said.push(format!(
                 "group {}: {ip}/{prefix} is in the subnet of {near}, and no link of {far} is: \
-                 without another adapter there, {far} cannot serve it; clients can follow a name \
+                 without another interface there, {far} cannot serve it; clients can follow a name \
                  or a route instead (`lifesign:dns`, `lifesign:route`)",
                 group.name
             ));
@@ -161,8 +164,8 @@ fn checks_of_service_addresses(settings: &Settings) -> Vec<String> {
         for check in &group.ready {
             if let Some(ip) = named_addresses(&check.probe).into_iter().find(is_own) {
                 said.push(format!(
-                    "group {}: the check {} asks the service address {ip}, so every server tests the \
-                     holder and not itself; ask 127.0.0.1 or the server's own address",
+                    "group {}: the health check {} connects to the virtual IP {ip}, so every node \
+                     tests the holder and not itself; use 127.0.0.1 or the node's own address",
                     group.name,
                     check.probe.name(*node)
                 ));
@@ -201,8 +204,8 @@ fn networks(settings: &Settings) -> Vec<String> {
             .collect();
         if !single.is_empty() {
             said.push(format!(
-                "network {name}: only one adapter of {} on it: if the adapter or its switch port \
-                 fails, there is no standby adapter, and the groups move to another node",
+                "network {name}: only one interface of {} on it: if the interface or its switch \
+                 port fails, there is no standby interface, and the groups move to another node",
                 list(&single)
             ));
         }
@@ -215,14 +218,13 @@ fn networks(settings: &Settings) -> Vec<String> {
             links.filter(|link| !has_witness(link)).map(|link| link.name.as_str()).collect();
         if settings.nodes.len() == 2 && network.ask.is_empty() && !alone.is_empty() {
             said.push(format!(
-                "network {name}: on {} two nodes cannot tell whether an adapter has failed, and \
-                 whose, or the network; a single node cannot tell whether its own adapter works: \
-                 add `ask` with a router",
+                "network {name}: on {} two nodes cannot tell a failed interface from a failed \
+                 network, and a single node cannot test its own interface: add `ask` with a router",
                 list(&alone)
             ));
         }
         if network.services.is_empty() {
-            said.push(format!("network {name}: no group has an address on it"));
+            said.push(format!("network {name}: no group has a virtual IP on it"));
         }
     }
     said
@@ -290,7 +292,7 @@ fn absent_clients(settings: &Settings) -> impl Iterator<Item = String> {
         let program = Invocation::split(&client.command).1.first()?;
         let is_there = Path::new(program).exists();
         let program = invocation::program(&client.command);
-        (!is_there).then(|| format!("client {}: {program} is not on this machine", client.name))
+        (!is_there).then(|| format!("client {}: {program} is not on this host", client.name))
     })
 }
 
@@ -300,7 +302,7 @@ fn idle_pings(settings: &Settings) -> Option<String> {
     let is_near = addresses.any(|address| settings.ping.iter().any(|ip| address.covers(*ip)));
     let has_other_way = settings.links.len() > 1 || settings.quorum_disk().is_some();
     let is_idle = !settings.ping.is_empty() && !has_other_way && !is_near;
-    let why = "there is one link, and no target is in the subnet of a service address";
+    let why = "there is one link, and no ping target is in the subnet of a virtual IP";
     is_idle.then(|| format!("ping is not used, because {why}"))
 }
 
@@ -308,7 +310,7 @@ fn idle_pings(settings: &Settings) -> Option<String> {
 fn missing_pings(settings: &Settings) -> Option<String> {
     let has_addresses = settings.groups.iter().any(|group| !group.addresses.is_empty());
     let is_blind = settings.quorum_disk().is_some() && settings.ping.is_empty() && has_addresses;
-    let why = "with a quorum disk and no ping, a server whose switch port has failed keeps its \
+    let why = "with a quorum disk and no ping, a node whose switch port has failed keeps its \
                groups: name a router in `ping`";
     is_blind.then(|| why.to_owned())
 }
@@ -319,7 +321,7 @@ fn multicast(settings: &Settings) -> impl Iterator<Item = String> {
         |link: &&Link| link.udp().is_some_and(|udp| matches!(udp.delivery, Delivery::Multicast(_)));
     settings.links.iter().filter(by_multicast).map(|link| {
         format!(
-            "the switches of link {} pass multicast on; those with IGMP snooping remember a member \
+            "the switches of link {} forward multicast; those with IGMP snooping remember a member \
              for more than a minute (260 s is usual); delivery = \"unicast\" needs neither",
             link.name
         )
@@ -340,15 +342,15 @@ pub(super) fn assumptions(settings: &Settings) -> Vec<String> {
                 f64::from(settings.clock_error) / 10_000.0
             ),
             format!(
-                "{dongle} has its own power supply, or power from every server: with power from \
-                 only one server, it dies with that server"
+                "{dongle} has its own power supply, or power from every node: with power from only \
+                 one node, it dies with that node"
             ),
         ]
     });
     let disk = settings.quorum_disk().map(|disk| settings.name_of(disk)).map(|disk| {
         format!(
-            "{disk} is one disk for both servers, without a cache in between, and no mirror that \
-             can split; it has no vote on changes of the settings, which need both servers"
+            "{disk} is the same disk for both nodes, has no cache in between, and is not a mirror \
+             that can split; it has no vote on configuration changes, which need both nodes"
         )
     });
     said.chain(disk).chain(multicast(settings)).chain(watchdog::assumption(settings)).collect()

@@ -31,8 +31,8 @@ pub(super) fn unanswered(settings: &Settings) -> Vec<String> {
         }
         adapters_said.push(place.index);
         said.push(format!(
-            "nobody would reach {} on {}: with net.ipv4.conf.{whose}.arp_ignore = {value} this \
-             machine does not answer ARP for it; set that to 0 or 1",
+            "no client would reach {} on {}: with net.ipv4.conf.{whose}.arp_ignore = {value} this \
+             host does not answer ARP for it; set that to 0 or 1",
             service.ip, place.name
         ));
     }
@@ -53,7 +53,7 @@ pub(super) fn answered_for_loopback(settings: &Settings) -> Vec<String> {
         let place = Place::find(service, &adapters, &installed, |ip| ip == service.ip)?;
         (place.is_ethernet() && arp_ignore(&place.name).0 == 0).then(|| {
             format!(
-                "{} is on lo, so this machine answers ARP for it on {} also as a standby; set \
+                "{} is on lo, so this host answers ARP for it on {} also as a standby; set \
                  net.ipv4.conf.all.arp_ignore = 1 and arp_announce = 2, or delete it from lo",
                 service.ip, place.name
             )
@@ -117,8 +117,8 @@ mod tests {
         set("all", 8);
         assert_eq!(
             unanswered(&near),
-            ["nobody would reach 10.77.0.100 on near: with net.ipv4.conf.all.arp_ignore = 8 this \
-              machine does not answer ARP for it; set that to 0 or 1"]
+            ["no client would reach 10.77.0.100 on near: with net.ipv4.conf.all.arp_ignore = 8 \
+              this host does not answer ARP for it; set that to 0 or 1"]
         );
     }
 }

@@ -47,11 +47,11 @@ impl Check {
     #[must_use]
     pub const fn verdict(&self) -> &'static str {
         match (self.accepted, self.safe) {
-            (true, true) => "SAFE: no two nodes can answer for one address",
+            (true, true) => "SAFE: no two nodes can answer for one virtual IP",
             (true, false) => {
-                "NOT SAFE, as these settings accept: two nodes can answer for one address"
+                "NOT SAFE, as this configuration accepts: two nodes can answer for one virtual IP"
             }
-            (false, _) => "REFUSED: lifesign does not run with these settings",
+            (false, _) => "REFUSED: lifesign does not run with this configuration",
         }
     }
 }
@@ -77,9 +77,9 @@ impl GroupCheck {
         routing.iter().try_for_each(|entry| writeln!(formatter, "  {entry}"))?;
         let rho = f64::from(terms.clock_error_ppm) / 10_000.0;
         let stop = match self.guard {
-            "stop" => "stop limits and margins",
+            "stop" => "stop timeouts and margins",
             "fence" => "nodes that could still hold it are fenced",
-            _ => "the kernel silences the addresses",
+            _ => "the kernel silences the virtual IPs",
         };
         let granularity = if terms.granularity_ms == 0.0 {
             "the kernel enforces the deadline"
@@ -130,9 +130,9 @@ impl GroupCheck {
         let times = [
             ("crash of the holder", Some(bounds.crash_ms)),
             ("daemon killed", Some(bounds.daemon_killed_ms)),
-            ("orderly switchover", Some(bounds.switchover_ms)),
-            ("adapter unplugged", bounds.swap.map(|swap| swap.no_carrier_ms)),
-            ("adapter silent", bounds.swap.map(|swap| swap.silent_ms)),
+            ("graceful switchover", Some(bounds.switchover_ms)),
+            ("interface unplugged", bounds.swap.map(|swap| swap.no_carrier_ms)),
+            ("interface silent", bounds.swap.map(|swap| swap.silent_ms)),
         ];
         let times = times.into_iter().filter_map(|(what, value)| Some((what, value?)));
         for (what, value) in times {

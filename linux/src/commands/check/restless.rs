@@ -43,8 +43,8 @@ fn too_late(observed: &Observation, heartbeat: Duration, dead: Duration) -> Opti
     let moves = observed.needless_moves_per_day(heartbeat.as_millis(), dead.as_millis());
     (observed.observed_ms() >= ENOUGH_MS && moves >= 1.0).then(|| {
         format!(
-            "heartbeats were too late for dead = {dead} in the last {}: expect {moves:.0} needless \
-             moves a day; `lifesign advise` says which timing suits",
+            "heartbeats were too late for dead = {dead} in the last {}: expect {moves:.0} false \
+             failovers a day; `lifesign advise` recommends a timing",
             span(observed.observed_ms())
         )
     })
@@ -73,7 +73,10 @@ mod tests {
         lateness.buckets =
             vec![(Some(1_000), 720_000), (Some(20_000), 0), (Some(50_000), 12), (None, 1)];
         let said = judge(&fast, &report).unwrap();
-        assert!(said.contains("in the last 1 h 00 min: expect 288 needless moves a day"), "{said}");
+        assert!(
+            said.contains("in the last 1 h 00 min: expect 288 false failovers a day"),
+            "{said}"
+        );
         assert_eq!(judge(&standard, &report), None);
         report.peers[0].links[0].lateness.buckets[0].1 = 1_000;
         assert_eq!(judge(&fast, &report), None, "too short a time");

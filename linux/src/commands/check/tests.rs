@@ -18,7 +18,7 @@ heartbeat 5 ms, dead 22 ms, settle 200 ms, dispute 66 ms, longest promise 25 ms,
 group www, guard address, on alpha, beta
   L    promise                   25.000 ms  on the clock of a voter
   rho  clock drift                1.000 %   of every clock
-  S    stop budget                0.000 ms  the kernel silences the addresses
+  S    stop budget                0.000 ms  the kernel silences the virtual IPs
   g    daemon lateness            0.000 ms  the kernel enforces the deadline
   K    kernel overshoot           0.100 ms  bpf
   D    authority                 24.404 ms  what is left
@@ -27,17 +27,17 @@ group www, guard address, on alpha, beta
   longest time without an answer
     crash of the holder            46.3 ms
     daemon killed                  30.0 ms
-    orderly switchover             15.0 ms
+    graceful switchover            15.0 ms
     after a crash: 25.3 silence + 10.0 claim + 1.0 round trip + 10.0 start
     plus up to 10000 ms until its services have started
   an isolated holder is silent 24.5 ms after its last answered heartbeat
 
-assumes: the switches of link lan pass multicast on; those with IGMP snooping remember a member \
+assumes: the switches of link lan forward multicast; those with IGMP snooping remember a member \
 for more than a minute (260 s is usual); delivery = \"unicast\" needs neither
 
 warning: one link: its switch or cable is a single point of failure
 
-SAFE: no two nodes can answer for one address";
+SAFE: no two nodes can answer for one virtual IP";
     assert_eq!(check.to_string(), page.replace("DIGEST", &digest));
 }
 
@@ -81,7 +81,7 @@ fn what_is_unsafe_is_refused_and_has_no_bounds() {
              (11 ms): promise 25 ms is too short for heartbeat 5 ms with an overshoot of \
              1000 ms: raise promise to at least 1037 ms"]
     );
-    assert!(check.to_string().ends_with("REFUSED: lifesign does not run with these settings"));
+    assert!(check.to_string().ends_with("REFUSED: lifesign does not run with this configuration"));
 }
 
 #[test]
@@ -139,7 +139,7 @@ fn a_missing_adapter_and_key_are_warnings() {
     assert_eq!(
         check.warnings[1..],
         [
-            "this machine, as alpha, has no adapter lifesign-none0".to_owned(),
+            "this host, as alpha, has no interface lifesign-none0".to_owned(),
             "open key file /nonexistent/key: no such file or directory".to_owned()
         ]
     );
@@ -160,8 +160,8 @@ link wire, serial at 115200 bits/s, with the dongle dongle
 
 assumes: the clock of dongle is accurate to 1.00 %, as every clock must be: a quartz is; the RC \
 oscillator of an STM32F405 can be 4 % off, and needs clock_error = \"4%\"
-assumes: dongle has its own power supply, or power from every server: with power from only one \
-server, it dies with that server
+assumes: dongle has its own power supply, or power from every node: with power from only one \
+node, it dies with that node
 
 SAFE";
     assert!(page.contains(expected), "{page}");
@@ -192,8 +192,8 @@ fn a_heartbeat_that_a_line_cannot_carry_is_refused() {
     assert_eq!(
         check.errors,
         ["link cable: 9600 bits/s are too slow for a heartbeat every 100 ms: 106 bytes take \
-          110.417 ms of it, and at most 50 % may be filled: raise heartbeat to at least 221 ms, or \
-          speed to at least 38400"]
+          110.417 ms of the interval, and at most 50 % may be used: raise heartbeat to at least \
+          221 ms, or speed to at least 38400"]
     );
     let slow = SERIAL.replace("38400", "9600").replace("quorum =", "profile = \"slow\"\nquorum =");
     assert!(checked(&slow, Enforcer::Bpf).accepted);
@@ -221,7 +221,7 @@ fn a_client_that_is_not_here_is_named() {
         check.warnings.into_iter().find(|warning| warning.contains("client"))
     };
     assert_eq!(with("/bin/sh"), None);
-    let expected = "client mon: /no/such is not on this machine";
+    let expected = "client mon: /no/such is not on this host";
     assert_eq!(with("/no/such").as_deref(), Some(expected));
 }
 
@@ -248,7 +248,7 @@ fn a_missing_device_is_a_warning() {
     let settings = Settings::parse("test.toml", &SERIAL.replace("ttyS0", "nonexistent")).unwrap();
     let me = settings.node("beta").unwrap();
     let check = Check::new(&settings, Enforcer::Bpf).on_this_machine(&settings, me);
-    let expected = "this machine, as beta, has no device /dev/nonexistent";
+    let expected = "this host, as beta, has no device /dev/nonexistent";
     assert!(check.warnings.iter().any(|warning| warning == expected), "{:?}", check.warnings);
 }
 
@@ -292,10 +292,11 @@ fn a_watchdog_is_shown_with_what_would_be_without_it() {
     let check = checked(&watched, Enforcer::Bpf);
     let page = check.to_string();
     for expected in [
-        "  S    stop budget             5100.000 ms  stop limits and margins\n",
-        "  K    overshoot              10500.000 ms  2 W + F of the watchdog, W 5000 ms, F 500 ms\n",
+        "  S    stop budget             5100.000 ms  stop timeouts and margins\n",
+        "  K    overshoot              10500.000 ms  2 W + F of the watchdog, W 5000 ms, F 500 \
+         ms\n",
         "  without the watchdog K is 0.1 ms, and L = 5234 ms leaves the same D\n",
-        "assumes: a machine is silent 500ms after its watchdog has expired",
+        "assumes: a host is silent 500ms after its watchdog has expired",
     ] {
         assert!(page.contains(expected), "{expected}: {page}");
     }
@@ -327,10 +328,10 @@ fn a_second_adapter_bounds_what_the_failure_of_one_costs() {
     let swap = check.groups[0].bounds.as_ref().unwrap().swap.unwrap();
     assert_eq!(swap, Swap { no_carrier_ms: 20.0, silent_ms: 20.0 + 22.0 + 1.0 });
     let page = check.to_string();
-    assert!(page.contains("adapter unplugged") && page.contains("adapter silent"), "{page}");
+    assert!(page.contains("interface unplugged") && page.contains("interface silent"), "{page}");
     let check = Check::new(&settings(""), Enforcer::Bpf);
     assert_eq!(check.groups[0].bounds.as_ref().unwrap().swap, None);
-    assert!(!check.to_string().contains("adapter unplugged"));
+    assert!(!check.to_string().contains("interface unplugged"));
 }
 
 #[test]
@@ -342,14 +343,14 @@ fn what_cannot_be_told_apart_on_a_network_is_said() {
     };
     let warned = |source: &str| checked(source, Enforcer::Bpf).warnings.join("\n");
     let alone = warned(&network("\"lan\"", ""));
-    assert!(alone.contains("network front: only one adapter of alpha and beta on it"), "{alone}");
+    assert!(alone.contains("network front: only one interface of alpha and beta on it"), "{alone}");
     assert!(!alone.contains("cannot tell"), "the witness is on that link: {alone}");
     let both = warned(&network("\"lan\", \"wire\"", ""));
     assert!(both.contains("network front: on wire two nodes cannot tell"), "{both}");
     let asked = warned(&network("\"lan\", \"wire\"", "ask = [\"10.77.0.254\"]\n"));
     assert!(!asked.contains("network front"), "{asked}");
     let idle = warned(&network("\"wire\"", ""));
-    assert!(idle.contains("network front: no group has an address on it"), "{idle}");
+    assert!(idle.contains("network front: no group has a virtual IP on it"), "{idle}");
     let shared = warned(&network("\"wire\"", "").replace("eth1", "eth0"));
     assert!(
         shared.contains("links lan and wire share eth0 of beta: they fail together"),
@@ -364,7 +365,7 @@ fn a_health_check_that_asks_the_service_address_gets_a_warning() {
         let head = &EXAMPLE[..EXAMPLE.find("[[group]]").unwrap()];
         let text = format!("{head}[[group]]\nname = 'www'\n{addresses}\n[[group.ready]]\n{check}");
         let warnings = advice::warnings(&Settings::parse("test.toml", &text).unwrap());
-        warnings.iter().any(|it| it.contains("asks the service address"))
+        warnings.iter().any(|it| it.contains("connects to the virtual IP"))
     };
     for check in [
         "http = 'http://10.77.0.100:8080/health'",

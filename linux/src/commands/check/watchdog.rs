@@ -135,8 +135,8 @@ pub(super) fn assumption(settings: &Settings) -> Option<String> {
     let span = written_span(watchdog.reset_limit);
     enforces.then(|| {
         format!(
-            "a machine is silent {span} after its watchdog has expired: a hardware watchdog \
-             resets at once; softdog is a kernel timer, and does not help if the kernel hangs"
+            "a host is silent {span} after its watchdog has expired: a hardware watchdog resets at \
+             once; softdog is a kernel timer, and does not help if the kernel hangs"
         )
     })
 }

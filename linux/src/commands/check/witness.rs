@@ -62,8 +62,8 @@ fn key_warning(cluster: &WitnessedCluster) -> Option<String> {
         Err(error) => Some(error.to_string()),
         Ok(file) => file.witness().is_none().then(|| {
             format!(
-                "{} can command the servers: replace it by what `lifesign keygen --for-witness \
-                 {number}` makes, then rotate the keys",
+                "{} can command the nodes: replace it with the key that `lifesign keygen \
+                 --for-witness {number}` makes, then rotate the keys",
                 path.display()
             )
         }),
@@ -72,10 +72,10 @@ fn key_warning(cluster: &WitnessedCluster) -> Option<String> {
 
 impl fmt::Display for WitnessCheck {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        writeln!(formatter, "quorum server at {}", self.listen.join(", "))?;
+        writeln!(formatter, "witness server at {}", self.listen.join(", "))?;
         let longest = self.longest_promise_ms;
         if longest < millis(NO_LIMIT.as_micros()) {
-            writeln!(formatter, "promises last up to {longest} ms, whatever a cluster needs")?;
+            writeln!(formatter, "promises last up to {longest} ms, for every cluster")?;
         }
         for WitnessedCheck { name, witness, .. } in &self.clusters {
             writeln!(formatter, "cluster {name}: witness {witness}, with the cluster's timing")?;
@@ -96,8 +96,8 @@ mod tests {
         let settings = WitnessSettings::parse("witness.toml", source).unwrap();
         assert_eq!(
             WitnessCheck::new(&settings).to_string(),
-            "quorum server at 0.0.0.0:6940\n\
-             promises last up to 10000 ms, whatever a cluster needs\n\
+            "witness server at 0.0.0.0:6940\n\
+             promises last up to 10000 ms, for every cluster\n\
              cluster web: witness 3, with the cluster's timing\n\
              warning: open key file /nonexistent/key: no such file or directory\n"
         );

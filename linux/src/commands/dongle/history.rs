@@ -45,7 +45,7 @@ impl Entry {
             Some(micros) => WallTime { micros }.to_string(),
             // The dongle cannot count further.
             None if self.at_ms == u32::MAX => "after seven weeks".to_owned(),
-            None => "in an earlier start".to_owned(),
+            None => "in an earlier boot".to_owned(),
         }
     }
 }
@@ -110,11 +110,11 @@ pub(crate) fn sentence(what: &What, name: &dyn Fn(NodeId) -> String) -> String {
     let port = |number: &u8| u16::from(*number) + 1;
     match what {
         What::Started(why, 0) => {
-            format!("started {}; the dongle cannot count its starts", cause(*why))
+            format!("started {}; the dongle cannot count its boots", cause(*why))
         }
-        What::Started(why, number) => format!("start number {number}, {}", cause(*why)),
-        What::Provisioned => "new settings are in force".to_owned(),
-        What::NotProvisioned(why) => format!("settings were refused: {why}"),
+        What::Started(why, number) => format!("boot number {number}, {}", cause(*why)),
+        What::Provisioned => "a new configuration is active".to_owned(),
+        What::NotProvisioned(why) => format!("a configuration was refused: {why}"),
         What::Heard(node) => format!("heartbeats from {} arrive", name(*node)),
         What::Lost(node) => format!("{} is silent, or has left the cluster", name(*node)),
         What::Favours(0) => "favours no node".to_owned(),

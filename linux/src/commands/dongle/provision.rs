@@ -185,8 +185,8 @@ impl Provisioning {
             row(
                 "note",
                 &format!(
-                    "the dongle answers at {speed} baud, but the settings have {wanted} for its \
-                     link: write `speed = {speed}` there"
+                    "the dongle answers at {speed} baud, but the configuration has {wanted} for \
+                     its link: write `speed = {speed}` there"
                 ),
             );
         }
@@ -222,7 +222,8 @@ impl Provisioning {
                 Some(Ok(())) if self.is_stored(&info) => return Ok(self.report(&info, is_earlier)),
                 Some(Ok(())) => {
                     return Err(DongleError::Failed(format!(
-                        "the dongle says that it has stored the settings, but shows others: {}",
+                        "the dongle says that it has stored the configuration, but shows a \
+                         different one: {}",
                         self.state(&info)
                     )));
                 }
@@ -231,8 +232,8 @@ impl Provisioning {
                 }
                 None if self.is_stored(&info) => {
                     return Err(DongleError::Failed(
-                        "the dongle did not say whether it has stored the settings, and shows the \
-                         same ones as before: run the command again"
+                        "the dongle did not say whether it has stored the configuration, and shows \
+                         the same one as before: run the command again"
                             .to_owned(),
                     ));
                 }
@@ -311,7 +312,7 @@ impl Provisioning {
     /// Returns what the dongle has stored, according to its own report.
     fn state(&self, info: &Info) -> String {
         match info.member {
-            None => "The dongle has no settings and forwards nothing.".to_owned(),
+            None => "The dongle has no configuration and forwards nothing.".to_owned(),
             Some((id, me)) if (id, me) == (self.stored.cluster, self.stored.me) => {
                 format!("The dongle is the witness {} of cluster {}.", self.witness, self.cluster)
             }
@@ -329,7 +330,7 @@ impl Provisioning {
             NotProvisioned::Store => format!("; {FLASH_FAILS}"),
             _ => String::new(),
         };
-        let mut text = format!("the dongle has not accepted the settings: {why}{advice}.");
+        let mut text = format!("the dongle has not accepted the configuration: {why}{advice}.");
         let _ = write!(text, " {}", self.state(info));
         DongleError::Failed(text)
     }
@@ -346,8 +347,9 @@ const UNLOCK: &str = "hold its unlock pin (connect GP22 of a Pico, or PA0 of an 
      3.3 V) and run the command again";
 
 /// What a dongle cannot do that takes no extension.
-const EARLIER: &str = "Its firmware is an earlier one, which has only two keys, cannot encrypt, and \
-     lets no settings change while the cluster runs: flash that of this release.";
+const EARLIER: &str = "Its firmware is an earlier release, which holds only two keys, cannot \
+     encrypt, and allows no configuration change while the cluster runs: flash the firmware of \
+     this release.";
 
 fn millis(millis: u64) -> u32 {
     u32::try_from(millis).unwrap_or(u32::MAX)

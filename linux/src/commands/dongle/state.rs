@@ -169,14 +169,14 @@ impl DongleState {
                 "promises",
                 &match (self.promises, self.starts) {
                     (true, _) => format!("yes, up to {wait}"),
-                    (false, Some(_)) => format!("not yet: the dongle waits {wait} after its start"),
-                    (false, None) => "never: the dongle cannot count its starts".to_owned(),
+                    (false, Some(_)) => format!("not yet: the dongle waits {wait} after booting"),
+                    (false, None) => "never: the dongle cannot count its boots".to_owned(),
                 },
             );
         }
         let starts = self.starts.map_or_else(
-            || "cannot count its starts".to_owned(),
-            |starts| format!("start number {starts}"),
+            || "cannot count its boots".to_owned(),
+            |starts| format!("boot number {starts}"),
         );
         row("running", &format!("{}, {starts}, {}", span(self.uptime_ms), self.cause));
         let Room { nodes, groups, frame_len } = self.room;
@@ -206,7 +206,7 @@ impl DongleState {
                 format!("{cluster} (id {id}), as witness {witness}, number {number}")
             }
             _ if self.is_foreign => {
-                format!("not the cluster of the settings (id {id}), as witness {number}")
+                format!("not the configured cluster (id {id}), as witness {number}")
             }
             _ => format!("id {id}, as witness {number}; use --settings to see its name"),
         }
@@ -214,9 +214,9 @@ impl DongleState {
 
     fn meaning(&self) -> &'static str {
         match self.lock {
-            "unprovisioned" => "open: accepts the first settings that it gets",
-            "unlocked" => "unlocked by hand: accepts any settings; release the unlock pin",
-            _ => "locked: accepts only settings signed with a key of its cluster",
+            "unprovisioned" => "open: accepts the first configuration that it receives",
+            "unlocked" => "unlocked by hand: accepts any configuration; release the unlock pin",
+            _ => "locked: accepts only a configuration signed with a key of its cluster",
         }
     }
 
@@ -316,12 +316,13 @@ fn faults(info: &Info, settings: &Settings) -> Vec<String> {
         return faults;
     }
     if !settings.members().any(|(member, _)| member == me) {
-        faults.push(format!("the settings have no witness number {}", place_of_witness(me)));
+        faults.push(format!("the configuration has no witness number {}", place_of_witness(me)));
     }
     let needed = settings.timing.longest_promise;
     if !is_current(info) && u64::from(info.longest_promise_ms) * 1000 < needed.as_micros() {
         faults.push(format!(
-            "its longest promise is {}, but the settings need {needed}: provision the dongle again",
+            "its longest promise is {}, but the configuration needs {needed}: provision the dongle \
+             again",
             span(u64::from(info.longest_promise_ms))
         ));
     }
@@ -349,8 +350,8 @@ fn missing_lines(info: &Info, me: NodeId, settings: &Settings) -> Vec<String> {
     let said = missing.iter().map(|node| {
         let node = settings.name_of(node);
         format!(
-            "the dongle has no reset line to {node}, but the settings name one: provision the \
-             dongle with `--resets`"
+            "the dongle has no reset line to {node}, but the configuration names one: provision \
+             the dongle with `--resets`"
         )
     });
     said.collect()
@@ -362,7 +363,8 @@ pub(super) fn room_faults(info: &Info, settings: &Settings) -> Vec<String> {
     let mut faults = Vec::new();
     let mut weigh = |what: &str, room: usize, needed: usize| {
         if needed > room {
-            faults.push(format!("it has room for {room} {what}, but the settings have {needed}"));
+            faults
+                .push(format!("it has room for {room} {what}, but the configuration has {needed}"));
         }
     };
     weigh("nodes", usize::from(nodes), settings.nodes.len());
@@ -390,7 +392,9 @@ pub const fn cause(cause: Cause) -> &'static str {
         Cause::Pin => "after a reset by its button or pin",
         Cause::Watchdog => "after a reset by its watchdog: the firmware had hung",
         Cause::Fault => "after an internal fault",
-        Cause::Software => "after a restart by the firmware itself, as for new settings",
+        Cause::Software => {
+            "after a restart by the firmware itself, such as for a new configuration"
+        }
         _ => "for an unknown reason",
     }
 }

@@ -211,8 +211,8 @@ fn the_log_is_read_in_pieces_and_told_in_words() {
     assert_eq!(both[0].wall_us, Some(wall), "noted while the log was read");
     assert_eq!((both[1].wall_us, both[1].when().as_str()), (None, "after seven weeks"));
     let page = history.render();
-    assert!(page.contains("in an earlier start"), "{page}");
-    assert!(page.contains("+0.800 s  start number 3, after a reset by its watchdog"), "{page}");
+    assert!(page.contains("in an earlier boot"), "{page}");
+    assert!(page.contains("+0.800 s  boot number 3, after a reset by its watchdog"), "{page}");
     assert!(page.contains("+1.900 s  the reset line of node 1 is active"), "{page}");
     let state = DongleState::of(&fresh(), &other.device(), None).with_pulses(&history);
     assert_eq!(state.resets.len(), 18);
@@ -243,5 +243,5 @@ fn a_line_is_tried_and_a_fast_clock_found_out() {
     assert!(trial.faults.iter().any(|fault| fault.ends_with("raise clock_error")));
     assert!(trial.sizes.iter().all(|size| size.sent > 2 && size.wrong == 0), "{trial:?}");
     let page = trial.render(Page::PLAIN);
-    assert!(page.contains("outside the 10000 ppm that the settings allow"), "{page}");
+    assert!(page.contains("outside the 10000 ppm that the configuration allows"), "{page}");
 }

@@ -116,14 +116,14 @@ fn search(client: Client, heard: Received) -> DongleError {
         if (0..2).any(|_| matches!(client.reading(), Ok(Some(_)))) {
             return DongleError::Failed(format!(
                 "the dongle on {} answers at {other} baud, not at {speed}: use --speed {other}, \
-                 and write `speed = {other}` in the settings",
+                 and write `speed = {other}` in the configuration",
                 path.display()
             ));
         }
         if Absence::of(client.received()) == Absence::Server {
             return DongleError::Failed(format!(
                 "heartbeats arrive on {} at {other} baud, not at {speed}: the speed is wrong, and \
-                 a server is at the other end",
+                 a node is at the other end",
                 path.display()
             ));
         }
@@ -298,7 +298,7 @@ impl Trial {
         if self.garbage > 0 {
             let garbage = self.garbage;
             faults
-                .push(format!("{garbage} runs of bytes were not a message: noise, or lost bytes"));
+                .push(format!("{garbage} byte sequences were not a message: noise, or lost bytes"));
         }
         let Some(clock) = self.clock else {
             let why = if has_restarted {
@@ -311,8 +311,8 @@ impl Trial {
         };
         if let (Some(false), Some(allowed)) = (clock.is_within, clock.allowed_ppm) {
             faults.push(format!(
-                "the dongle's clock is {:+.0} ppm off, but the settings allow only {allowed} ppm: \
-                 raise clock_error",
+                "the dongle's clock is {:+.0} ppm off, but the configuration allows only {allowed} \
+                 ppm: raise clock_error",
                 clock.error_ppm
             ));
         }
@@ -335,7 +335,7 @@ impl Trial {
         }
         let _ = writeln!(
             text,
-            "  {:.0} bytes/s of payload; garbage {}; frames of servers {}",
+            "  {:.0} bytes/s of payload; garbage {}; frames of nodes {}",
             self.bytes_per_second, self.garbage, self.frames
         );
         if let Some(clock) = self.clock {
@@ -343,15 +343,15 @@ impl Trial {
             let _ = write!(text, "  clock {error_ppm:+.0} ppm, to within {uncertainty_ppm:.0}");
             text.push_str(&match (clock.allowed_ppm, clock.is_within) {
                 (Some(allowed), Some(true)) => {
-                    format!("; within the {allowed} ppm that the settings allow")
+                    format!("; within the {allowed} ppm that the configuration allows")
                 }
                 (Some(allowed), Some(false)) => {
-                    format!("; outside the {allowed} ppm that the settings allow")
+                    format!("; outside the {allowed} ppm that the configuration allows")
                 }
                 (Some(allowed), None) => {
                     format!(
                         "; a longer test is needed to compare it with the {allowed} ppm that the \
-                         settings allow"
+                         configuration allows"
                     )
                 }
                 (None, _) => String::new(),

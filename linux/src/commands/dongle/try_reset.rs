@@ -128,7 +128,7 @@ impl ResetTest {
         let (own, name) = (settings.name_of(me), settings.name_of(target));
         if me == target {
             return Err(DongleError::Unfit(format!(
-                "{name} is this machine, which cannot see its own reset: run this on another server"
+                "{name} is this host, which cannot see its own reset: run this on another node"
             )));
         }
         let keys =
@@ -169,13 +169,14 @@ impl ResetTest {
             let names: Vec<String> = held.into_iter().map(name_of).collect();
             let names: Vec<&str> = names.iter().map(String::as_str).collect();
             return Err(DongleError::Failed(format!(
-                "{} holds {}: move that to another server first (`lifesign standby` there)",
+                "{} holds {}: move it to another node first (`lifesign standby` there)",
                 self.name,
                 list(&names)
             )));
         }
         Err(DongleError::Failed(format!(
-            "{} is not heard over the dongle: start lifesign there, and see `lifesign dongle info`",
+            "{} sends no heartbeats over the dongle: start lifesign there, and see `lifesign \
+             dongle info`",
             self.name
         )))
     }
@@ -190,7 +191,9 @@ impl ResetTest {
         self.tested.set(&self.name, false).map_err(DongleError::Failed)?;
         let (mut watch, is_pulled) = self.pull(boot)?;
         if !is_pulled {
-            return Err(self.fails("the dongle's own pin does not follow: see its wiring"));
+            return Err(
+                self.fails("the dongle's reset pin does not change its level: check its wiring")
+            );
         }
         let until = watch.pulsed + limit;
         let (mut asked, mut hears) = (watch.pulsed, false);
@@ -200,7 +203,7 @@ impl ResetTest {
                 Some(Verdict::Works) => break,
                 Some(Verdict::NotReset) => {
                     return Err(self.fails(
-                        "it goes on as before: the cable is loose, or leads to another server",
+                        "it is still running: the cable is loose, or leads to another node",
                     ));
                 }
                 Some(Verdict::Left) => {
@@ -208,7 +211,8 @@ impl ResetTest {
                 }
                 None if now.has_reached(until) => {
                     return Err(self.fails(
-                        "it has not come back in time: start it, and test again with a longer --limit",
+                        "it has not come back in time: start it, and test again with a longer \
+                         --limit",
                     ));
                 }
                 None => {}
@@ -245,7 +249,8 @@ impl ResetTest {
                 Some(Outcome::Refused(Refusal::TooSoon | Refusal::Busy | Refusal::NotArmed)) => {}
                 Some(Outcome::Refused(Refusal::NotPromised)) => {
                     return Err(DongleError::Failed(
-                        "this dongle cannot test its reset lines: flash the firmware of this release"
+                        "this dongle cannot test its reset lines: flash the firmware of this \
+                         release"
                             .to_owned(),
                     ));
                 }
@@ -289,7 +294,7 @@ impl ResetTest {
     fn fails(&self, why: &str) -> DongleError {
         let name = &self.name;
         DongleError::Failed(format!(
-            "{name} was not seen to be reset, so its line counts for nothing: {why}"
+            "{name} was not seen to be reset, so its reset line is not used for fencing: {why}"
         ))
     }
 

@@ -36,17 +36,20 @@ impl Plan {
         let found = found.ok_or_else(|| unknown("group", group, names))?;
         let (health, why) = judge(report);
         if health != Health::Good {
-            return Err(format!("no drill unless all is well; {}: {why}", health.word()));
+            return Err(format!(
+                "no drill unless the cluster is healthy; {}: {why}",
+                health.word()
+            ));
         }
         let Some(home) = found.holder.clone() else {
-            return Err(format!("nobody holds {group}; `lifesign why {group}` says why"));
+            return Err(format!("no node holds {group}; `lifesign why {group}` says why"));
         };
         if let Some(leader) = &found.with {
             return Err(format!("{group} goes where {leader} goes: try `lifesign drill {leader}`"));
         }
         let mut others = found.nodes.iter().filter(|node| **node != home);
         let away = match to {
-            None => others.next().ok_or_else(|| format!("no other node can have {group}"))?,
+            None => others.next().ok_or_else(|| format!("no other node can hold {group}"))?,
             Some(to) if to == home => return Err(format!("{to} holds {group} already")),
             Some(to) => others.find(|node| *node == to).ok_or_else(|| {
                 unknown("other node for this group", to, found.nodes.iter().map(String::as_str))
@@ -56,7 +59,7 @@ impl Plan {
         let addresses: Vec<IpAddr> =
             found.addresses.iter().filter_map(address).take(MOST_ASKED).collect();
         if addresses.is_empty() {
-            return Err(format!("{group} has no address that could be asked"));
+            return Err(format!("{group} has no virtual IP to ping"));
         }
         let heartbeat = Duration::from_millis(report.timing.heartbeat_ms);
         let has_no_service = found.services.iter().all(|it| it.as_routing().is_some());
@@ -85,16 +88,21 @@ mod tests {
         let mut report = good();
         report.groups[0].holder = None;
         report.groups[0].role = GroupRole::Idle;
-        assert!(refused(&report, None).starts_with("no drill unless all is well; DOWN: nobody"));
+        assert!(
+            refused(&report, None)
+                .starts_with("no drill unless the cluster is healthy; DOWN: no node")
+        );
         report.groups[0].disabled = true;
-        assert!(refused(&report, None).contains("no drill unless all is well; DEGRADED: "));
+        assert!(
+            refused(&report, None).contains("no drill unless the cluster is healthy; DEGRADED: ")
+        );
         let report = good();
         assert_eq!(refused(&report, Some("alpha")), "alpha holds www already");
         assert!(refused(&report, Some("gamma")).contains("gamma"));
         assert!(Plan::new(&report, "ww", None).unwrap_err().contains("www"));
         let mut report = good();
         report.groups[0].nodes = vec!["alpha".to_owned()];
-        assert_eq!(refused(&report, None), "no other node can have www");
+        assert_eq!(refused(&report, None), "no other node can hold www");
         report.groups.push(held("mail", "alpha", GroupRole::Holding));
         report.groups[1].with = Some("www".to_owned());
         let why = Plan::new(&report, "mail", None).unwrap_err();

@@ -17,7 +17,7 @@ pub fn commands(program: &Path, group: &str, times: &str, control: Option<&Path>
         "\
 cat > {unit}.service <<'END'
 [Unit]
-Description=lifesign: moves {group} to another server and back
+Description=lifesign: moves {group} to another node and back
 After=lifesign.service
 
 [Service]
@@ -55,7 +55,7 @@ pub fn times(text: &str) -> Result<String, String> {
     if text.chars().all(is_time) && !text.trim().is_empty() {
         return Ok(text.trim().to_owned());
     }
-    Err(format!("this is no time of systemd's calendar, such as \"{MONTHLY}\""))
+    Err(format!("this is not a systemd calendar expression, such as \"{MONTHLY}\""))
 }
 
 #[cfg(test)]

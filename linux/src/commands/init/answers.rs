@@ -24,7 +24,7 @@ pub struct Question {
 /// Who else serves.
 pub(super) const PEER: Question = Question {
     option: "--peer",
-    text: "The other server",
+    text: "The other node",
     help: "its host name, its address, or NAME=ADDRESS",
 };
 
@@ -32,24 +32,24 @@ pub(super) const PEER: Question = Question {
 pub(super) const PEER_NAME: Question = Question {
     option: "--peer NAME=ADDRESS",
     text: "Its host name",
-    help: "as `hostname` says it there",
+    help: "as `hostname` prints it there",
 };
 
 /// What is served.
 pub(super) const ADDRESS: Question = Question {
     option: "--address",
-    text: "The service address",
-    help: "a free address in the servers' network; one of both answers for it at any time",
+    text: "The virtual IP",
+    help: "a free address in the nodes' network; one of the two answers for it at any time",
 };
 
 /// Who decides a tie.
 pub(super) const WITNESS: Question = Question {
     option: "--witness",
-    text: "Who decides when the servers lose each other",
-    help: "ADDRESS      a quorum server: a third machine that both reach; a small one does\n\
-           dongle       a Raspberry Pi Pico with a cable to each server, in place of that\n\
-           disk=DEVICE  an empty disk of 1 MiB or more that both servers share\n\
-           nobody       safe, but nobody takes over from a server that has crashed",
+    text: "Which witness decides when the nodes lose contact",
+    help: "ADDRESS      a witness server: a third host that both reach; a small one does\n\
+           dongle       a Raspberry Pi Pico with a cable to each node, in place of that\n\
+           disk=DEVICE  an empty disk of 1 MiB or more that both nodes share\n\
+           nobody       safe, but no node takes over from a node that has crashed",
 };
 
 /// The other server.
@@ -68,10 +68,10 @@ pub(super) struct Peer {
 pub(super) fn peer(answer: &str, own: &Facts, around: &dyn Surroundings) -> Result<Peer, String> {
     let (name, ips) = member(answer, around)?;
     if let Some(name) = name.as_deref().filter(|name| is_same_host(name, &own.host)) {
-        return Err(format!("{name} is this server"));
+        return Err(format!("{name} is this node"));
     }
     if let Some(ip) = ips.iter().find(|ip| own.has(**ip) || ip.is_loopback()) {
-        return Err(format!("{ip} is this server"));
+        return Err(format!("{ip} is this node"));
     }
     let mut links: Vec<[End; 2]> = Vec::new();
     for (ip, network) in ips.iter().filter_map(|ip| Some((*ip, own.network_of(*ip)?))) {
@@ -84,7 +84,7 @@ pub(super) fn peer(answer: &str, own: &Facts, around: &dyn Surroundings) -> Resu
     }
     if links.is_empty() {
         return Err(format!(
-            "{} is in no network of this server ({}): an address moves only within one",
+            "{} is in no network of this node ({}): a virtual IP moves only within a subnet",
             ips.iter().map(IpAddr::to_string).collect::<Vec<_>>().join(", "),
             own.listed()
         ));
@@ -107,21 +107,23 @@ pub(super) fn service(
         Some((ip, _)) => {
             let whole = service_address_said(answer)?;
             if !whole.adapter.is_empty() {
-                return Err(format!("write it without the adapter: {ip}/{}", whole.prefix));
+                return Err(format!("write it without the interface: {ip}/{}", whole.prefix));
             }
             (whole.ip, Some(whole.prefix))
         }
     };
     let Some(network) = own.network_of(ip) else {
-        return Err(format!("{ip} is in no network of this server ({})", own.listed()));
+        return Err(format!("{ip} is in no network of this node ({})", own.listed()));
     };
     let prefix = prefix.unwrap_or(network.prefix);
     service_address_said(&format!("{ip}/{prefix}"))?;
     if own.has(ip) {
-        return Err(format!("{ip} belongs to this server: the service needs one of its own"));
+        return Err(format!("{ip} belongs to this node: the virtual IP must be an unused address"));
     }
     if links.iter().any(|[_, far]| far.ip == ip) {
-        return Err(format!("{ip} belongs to the other server: the service needs one of its own"));
+        return Err(format!(
+            "{ip} belongs to the other node: the virtual IP must be an unused address"
+        ));
     }
     // Without the right to ask, the daemon asks before it takes the address.
     match around.holder_of(ip, &network.adapter) {
@@ -164,14 +166,12 @@ pub(super) fn witness(
     let is_ipv4 = links.first().is_none_or(|[near, _]| near.ip.is_ipv4());
     let Some(ip) = ips.iter().find(|ip| ip.is_ipv4() == is_ipv4) else {
         let family = if is_ipv4 { "IPv4" } else { "IPv6" };
-        return Err(format!(
-            "the servers use {family}, so the quorum server needs such an address"
-        ));
+        return Err(format!("the nodes use {family}, so the witness server needs such an address"));
     };
     if own.has(*ip) || ip.is_loopback() || links.iter().any(|[_, far]| far.ip == *ip) {
-        return Err(format!("{ip} is one of both servers: it takes a third machine"));
+        return Err(format!("{ip} is one of the two nodes: the witness must be a third host"));
     }
-    Ok(Witness::QuorumServer { name: name.unwrap_or_else(|| "quorum".to_owned()), ip: *ip })
+    Ok(Witness::QuorumServer { name: name.unwrap_or_else(|| "tiebreak".to_owned()), ip: *ip })
 }
 
 /// Judges an answer to [`WITNESS`] if it names a quorum disk.
@@ -190,7 +190,7 @@ pub(super) fn disk(answer: &str) -> Option<Result<PathBuf, String>> {
 pub(super) fn peer_name(answer: &str, own: &Facts) -> Result<String, String> {
     let name = name_said(answer)?;
     if is_same_host(&name, &own.host) {
-        return Err(format!("{name} is this server"));
+        return Err(format!("{name} is this node"));
     }
     Ok(name)
 }
@@ -223,8 +223,8 @@ pub(super) fn lent(own: &Facts, links: &[[End; 2]]) -> Vec<String> {
     let lent = own.networks.iter().filter(|it| it.is_lent).filter(is_used);
     let said = lent.map(|it| {
         format!(
-            "{} on {} is lent, as by DHCP: if it changes, the servers lose each other; give this \
-             server a fixed address",
+            "{} on {} is a dynamic address (DHCP): if it changes, the nodes lose contact; give \
+             this node a static address",
             it.ip, it.adapter
         )
     });
@@ -281,10 +281,10 @@ mod tests {
         assert_eq!(found("10.77.0.3"), Ok((None, "eth0 10.77.0.3".to_owned())));
         assert_eq!(found("c=10.78.0.3"), Ok((Some("c".to_owned()), "eth1 10.78.0.3".to_owned())));
         for (wrong, why) in [
-            ("alpha", "alpha is this server"),
-            ("10.77.0.1", "10.77.0.1 is this server"),
+            ("alpha", "alpha is this node"),
+            ("10.77.0.1", "10.77.0.1 is this node"),
             ("gamma", "no address is known for gamma: write gamma=ADDRESS"),
-            ("far", "192.0.2.1 is in no network of this server (10.77.0.1/24 on eth0, 10.78"),
+            ("far", "192.0.2.1 is in no network of this node (10.77.0.1/24 on eth0, 10.78"),
             ("be ta", "a name is 1 to 64 letters"),
             ("beta=here", "not an IP address"),
             ("", "a name is 1 to 64 letters"),
@@ -301,12 +301,12 @@ mod tests {
         assert_eq!(judged("10.77.0.100"), good);
         assert_eq!(judged("10.77.0.100/24"), good);
         for (wrong, why) in [
-            ("10.79.0.100", "10.79.0.100 is in no network of this server (10.77.0.1/24 on eth0"),
-            ("10.77.0.1", "belongs to this server"),
-            ("10.77.0.2", "belongs to the other server"),
+            ("10.79.0.100", "10.79.0.100 is in no network of this node (10.77.0.1/24 on eth0"),
+            ("10.77.0.1", "belongs to this node"),
+            ("10.77.0.2", "belongs to the other node"),
             ("10.77.0.50", "10.77.0.50 is in use: 02:00:00:00:00:07 answers for it on eth0"),
             ("10.77.0.255", "the address of the network or its broadcast address"),
-            ("10.77.0.100/24@eth0", "write it without the adapter: 10.77.0.100/24"),
+            ("10.77.0.100/24@eth0", "write it without the interface: 10.77.0.100/24"),
             ("www", "not an IP address"),
         ] {
             let said = judged(wrong).unwrap_err();
@@ -323,13 +323,13 @@ mod tests {
         let server = |name: &str, ip: [u8; 4]| {
             Ok(Witness::QuorumServer { name: name.to_owned(), ip: ip.into() })
         };
-        assert_eq!(judged(&own, "10.9.0.9"), server("quorum", [10, 9, 0, 9]));
+        assert_eq!(judged(&own, "10.9.0.9"), server("tiebreak", [10, 9, 0, 9]));
         assert_eq!(judged(&own, "tie=10.9.0.9"), server("tie", [10, 9, 0, 9]));
         assert_eq!(judged(&own, "far"), server("far", [192, 0, 2, 1]));
         for (wrong, why) in [
-            ("10.77.0.2", "10.77.0.2 is one of both servers: it takes a third machine"),
-            ("alpha", "127.0.1.1 is one of both servers"),
-            ("fd00::9", "the servers use IPv4, so the quorum server needs such an address"),
+            ("10.77.0.2", "10.77.0.2 is one of the two nodes: the witness must be a third host"),
+            ("alpha", "127.0.1.1 is one of the two nodes"),
+            ("fd00::9", "the nodes use IPv4, so the witness server needs such an address"),
             ("dongle", "no serial adapter was found: write dongle=/dev/ttyS0"),
             ("nobodi", "no address is known for nobodi"),
         ] {
@@ -356,6 +356,6 @@ mod tests {
         assert_eq!(lent(&own, &links()), [""; 0]);
         own.networks[0].is_lent = true;
         let [said] = &lent(&own, &links())[..] else { panic!() };
-        assert!(said.starts_with("10.77.0.1 on eth0 is lent, as by DHCP"), "{said}");
+        assert!(said.starts_with("10.77.0.1 on eth0 is a dynamic address (DHCP"), "{said}");
     }
 }

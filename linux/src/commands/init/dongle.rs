@@ -30,7 +30,7 @@ const RESTART: Duration = Duration::from_millis(600_000);
 
 const RESET: Question = Question {
     option: "dongle try-reset",
-    text: "Test the reset line of the other server",
+    text: "Test the reset line of the other node",
     help: "reset    resets it at once, without a shutdown; lifesign has to run there\n\
            later    until the test, the line does not count for groups with guard = \"fence\"",
 };
@@ -86,7 +86,7 @@ impl Setup<'_> {
     ) -> bool {
         let ([device, _], file) = (self.devices, self.file.display());
         let is_pico = flash::is_pico(Path::new(device));
-        let question = format!("\nStore the settings and the key in the dongle on {device}");
+        let question = format!("\nStore the configuration and the key in the dongle on {device}");
         if has_devices && (is_pico || (administrator.is_there() && administrator.agrees(&question)))
         {
             match self.store(administrator) {
@@ -97,7 +97,8 @@ impl Setup<'_> {
         let ports = self.ports(if is_pico { USB_PORT } else { 1 });
         let ports = ports.map(|(port, name)| format!("--port {port}={name}")).join(" ");
         administrator.say(&format!(
-            "\nNext, on this server, once:\n  lifesign dongle provision {device} --settings {file} \
+            "\n\
+             Next, on this node, once:\n  lifesign dongle provision {device} --settings {file} \
              {ports}"
         ));
         false
@@ -144,7 +145,8 @@ impl Setup<'_> {
         let mut client = Client::new(self.line()?);
         let info = client.info()?;
         if info.lock != Lock::Unprovisioned {
-            let why = "the dongle has settings already, and keeps them until it is provisioned";
+            let why =
+                "the dongle already has a configuration, and keeps it until it is provisioned";
             return Err(DongleError::OtherCluster(why.to_owned()));
         }
         let ports = self.ports(info.port.saturating_add(1)).into();

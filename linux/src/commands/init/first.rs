@@ -58,7 +58,7 @@ pub fn run(
     administrator.say(&format!("\nWritten: {written}\n"));
     administrator.say(&checked(&file, false, answers::lent(own, &plan.links))?);
     let question = format!(
-        "\nOffer these settings and the key to {} over the network, for {}",
+        "\nOffer this configuration and the key to {} over the network, for {}",
         others(&plan),
         said(span)
     );
@@ -91,7 +91,7 @@ fn plan(
 ) -> Result<(Plan, Option<PathBuf>), InitError> {
     let name = node_name(&own.host)?;
     if own.networks.is_empty() {
-        let why = "this server has no address on an Ethernet adapter that is up; see `ip address`";
+        let why = "this node has no address on an Ethernet interface that is up; see `ip address`";
         return Err(InitError::Failed(why.to_owned()));
     }
     let answers = [(&given.peer, PEER), (&given.address, ADDRESS), (&given.witness, WITNESS)];
@@ -99,9 +99,11 @@ fn plan(
     let missing: Vec<&str> = missing.map(|(_, question)| question.option).collect();
     if !missing.is_empty() && !administrator.is_there() {
         let options = list(&missing);
-        return Err(InitError::Answer(format!("nobody is here to ask: answer with {options}")));
+        return Err(InitError::Answer(format!(
+            "not a terminal, so no questions can be asked: answer with {options}"
+        )));
     }
-    administrator.say(&format!("This server is {name}: {}", own.listed()));
+    administrator.say(&format!("This node is {name}: {}", own.listed()));
     let judge = |answer: &str| answers::peer(answer, own, around);
     let peer = ask(given.peer.as_deref(), &PEER, administrator, &judge)?;
     let judge = |answer: &str| answers::peer_name(answer, own);
@@ -109,7 +111,7 @@ fn plan(
         Some(name) => name,
         None if administrator.is_there() => ask(None, &PEER_NAME, administrator, &judge)?,
         None => {
-            let why = format!("the name of that server is missing: write {}", PEER_NAME.option);
+            let why = format!("the name of that node is missing: write {}", PEER_NAME.option);
             return Err(InitError::Answer(why));
         }
     };
@@ -242,7 +244,11 @@ fn offer(
     let ip = plan.links[0][0].ip;
     let offer = Offer::open(SocketAddr::new(ip, PORT), span)?;
     administrator.say(&format!(
-        "\n{}\n\nOn {}:\n  lifesign init --join {ip}\n\nThe code is {}\nWaiting for them, for {} ..",
+        "\n\
+         {}\n\n\
+         On {}:\n  lifesign init --join {ip}\n\n\
+         The code is {}\n\
+         Waiting for them, for {} ..",
         steps::firewall(true),
         others(&plan),
         offer.code(),
@@ -255,11 +261,11 @@ fn offer(
     if let Err(why) = served {
         let waiting: Vec<&str> = waiting.iter().map(String::as_str).collect();
         return Err(InitError::Failed(format!(
-            "{why}; still without settings: {}; `lifesign init --offer` offers them again",
+            "{why}; still without a configuration: {}; `lifesign init --offer` offers it again",
             list(&waiting)
         )));
     }
-    conclude(&plan, file, "this server", around, administrator)
+    conclude(&plan, file, "this node", around, administrator)
 }
 
 /// Gives settings and key to the others.

@@ -29,7 +29,7 @@ use crate::system::{clock, error_text};
 const CODE: Question = Question {
     option: "--code",
     text: "The code",
-    help: "8 digits, which `lifesign init` shows on the first server",
+    help: "8 digits, which `lifesign init` shows on the first node",
 };
 
 /// How long the first server may take to accept a connection.
@@ -104,7 +104,7 @@ fn first_server(from: &str, own: &Facts, around: &dyn Surroundings) -> Result<So
     let near = ips.iter().find(|ip| own.network_of(**ip).is_some()).or_else(|| ips.first());
     match near {
         None => Err(format!("no address is known for {from}: write --join ADDRESS")),
-        Some(ip) if own.has(*ip) => Err(format!("{ip} is this server: name the first one")),
+        Some(ip) if own.has(*ip) => Err(format!("{ip} is this node: name the first node")),
         Some(ip) => Ok(SocketAddr::new(*ip, PORT)),
     }
 }
@@ -188,7 +188,9 @@ impl Taken {
             let settings = Settings::parse(&name, &self.text).map_err(|wrong| refused(&wrong))?;
             if settings.node_of_host(&own.host).is_none() {
                 let name = node_name(&own.host)?;
-                return Err(refused(&format!("no server in them is called {name}")));
+                return Err(refused(&format!(
+                    "no node in the offered configuration is called {name}"
+                )));
             }
         }
         let key = KeyFile::parse(Path::new("key"), &parcel.key).map_err(|wrong| refused(&wrong))?;
@@ -204,7 +206,7 @@ impl Taken {
 }
 
 fn refused(why: &dyn ToString) -> InitError {
-    InitError::Failed(format!("the files of the first server are refused: {}", why.to_string()))
+    InitError::Failed(format!("the files of the first node are refused: {}", why.to_string()))
 }
 
 #[cfg(test)]

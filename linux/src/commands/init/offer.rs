@@ -97,7 +97,7 @@ impl Offer {
             connections += 1;
             match self.serve_one(stream, from.ip(), giver) {
                 Ok(name) => {
-                    giver.say(&format!("{name} has its settings and the key."));
+                    giver.say(&format!("{name} has its configuration and the key."));
                     if !giver.note(&name) {
                         return Ok(());
                     }
@@ -115,7 +115,7 @@ impl Offer {
                 return Err(format!("{CONNECTIONS} connections ended the offer"));
             }
         }
-        Err("the time of the offer is over".to_owned())
+        Err("the offer has expired".to_owned())
     }
 
     /// Waits for the next connection, or for the end of the time.
@@ -131,7 +131,9 @@ impl Offer {
                 // Whoever has gone before it was heard is no reason to end.
                 Err(error) if error.kind() == io::ErrorKind::ConnectionAborted => continue,
                 Err(error) if error.kind() == io::ErrorKind::Interrupted => continue,
-                Err(error) => return Err(format!("wait for others: {}", error_text(&error))),
+                Err(error) => {
+                    return Err(format!("wait for the other members: {}", error_text(&error)));
+                }
             }
             let wait = PollTimeout::try_from(rest.as_millis().max(1)).unwrap_or(PollTimeout::MAX);
             // The next look at the listener tells what came of it.
@@ -161,7 +163,10 @@ impl Offer {
         let name = name?;
         match session.receive::<Receipt>()? {
             Ok(()) => Ok(name),
-            Err(why) => Err(Failure::Other(format!("{name} has not taken it: {}", plain(&why)))),
+            Err(why) => Err(Failure::Other(format!(
+                "{name} has not accepted the configuration: {}",
+                plain(&why)
+            ))),
         }
     }
 }

@@ -75,9 +75,10 @@ impl Plan {
     /// They are of other servers, or these have no UDP link.
     pub(super) fn of(settings: &Settings, host: &str) -> Result<Self, String> {
         let me = settings.node_of_host(host);
-        let me = me.ok_or_else(|| format!("no server in these settings is called {host}"))?;
+        let me = me.ok_or_else(|| format!("no node in this configuration is called {host}"))?;
         let peer = NodeId::at(1 - me.index().min(1)).filter(|_| settings.nodes.len() == 2);
-        let peer = peer.ok_or("only settings of two servers can be offered: copy these")?;
+        let peer =
+            peer.ok_or("only a configuration of two nodes can be offered: copy the file instead")?;
         let both = [me, peer];
         let ends = |link: &Link| {
             let end = |node| {
@@ -88,7 +89,7 @@ impl Plan {
         };
         let links: Vec<[End; 2]> = settings.links.iter().filter_map(ends).collect();
         if links.is_empty() {
-            return Err("these settings have no UDP link: copy them".to_owned());
+            return Err("this configuration has no UDP link: copy the file instead".to_owned());
         }
         let quorum_server = NodeId::witness(0).and_then(|witness| {
             let ip = settings.links.iter().find_map(|link| link.udp()?.address(witness))?;
@@ -125,7 +126,7 @@ impl Plan {
         found.map(|(role, ..)| *role).ok_or_else(|| {
             let named = others.iter().map(|(_, name, ip)| format!("{name} at {ip}"));
             let named: Vec<String> = named.collect();
-            format!("the settings do not name this machine, but {}", named.join(" and "))
+            format!("the configuration does not name this host, but {}", named.join(" and "))
         })
     }
 
@@ -198,9 +199,9 @@ fn further_links(own: &Facts, peer: &Facts, links: &[[End; 2]]) -> Vec<[End; 2]>
 /// # Errors
 /// Says what is wrong with it and how to change it.
 pub(super) fn node_name(host: &str) -> Result<String, String> {
-    let rename = "give this server another one: `hostnamectl set-hostname NAME`";
+    let rename = "give this node another host name: `hostnamectl set-hostname NAME`";
     if host.is_empty() || is_same_host(host, "localhost") {
-        return Err(format!("the host name {host:?} is not a name of its own; {rename}"));
+        return Err(format!("the host name {host:?} is not unique; {rename}"));
     }
     name_said(host).map_err(|why| format!("the host name {host:?} cannot be used: {why}; {rename}"))
 }
@@ -212,7 +213,7 @@ pub(super) fn node_name(host: &str) -> Result<String, String> {
 fn peer_name(host: &str, own: &str) -> Result<String, String> {
     let name = node_name(host)?;
     if is_same_host(&name, own) {
-        return Err(format!("both servers are called {own}: give one of them another host name"));
+        return Err(format!("both nodes are called {own}: give one of them another host name"));
     }
     Ok(name)
 }
@@ -288,7 +289,7 @@ pub(super) mod tests {
         };
         let names = ["alpha", "beta"].map(str::to_owned);
         assert_eq!(named("beta.example.com"), Ok((0, names)));
-        assert!(named("Alpha").unwrap_err().contains("both servers are called alpha"));
+        assert!(named("Alpha").unwrap_err().contains("both nodes are called alpha"));
         for wrong in ["", "localhost", "localhost.localdomain", "be ta", "b\u{e4}ta"] {
             assert!(named(wrong).unwrap_err().contains("hostnamectl"), "{wrong}");
         }
@@ -306,7 +307,8 @@ pub(super) mod tests {
         let why = plan.role_of(&at("10.77.0.3"), nowhere).unwrap_err();
         assert_eq!(
             why,
-            "the settings do not name this machine, but beta at 10.77.0.2 and quorum at 10.9.0.9"
+            "the configuration does not name this host, but beta at 10.77.0.2 and quorum at \
+             10.9.0.9"
         );
     }
 }

@@ -245,7 +245,7 @@ impl fmt::Display for SessionError {
             Self::WrongCode => "the code is wrong",
             Self::Foreign => "the other side is not `lifesign init` of this version",
             Self::TooLong => "a message is too long",
-            Self::Garbled => "a message makes no sense",
+            Self::Garbled => "a message is malformed",
             Self::Slow => "the other side is too slow",
             Self::Gone => "the other side has closed the connection",
             Self::Io(error) => return formatter.write_str(&error_text(error)),

@@ -43,7 +43,8 @@ impl Firewall {
                 )
             }
             (Self::Unknown, true) => format!(
-                "nft insert rule inet filter input meta l4proto {{ tcp, udp }} th dport {PORT} accept"
+                "nft insert rule inet filter input meta l4proto {{ tcp, udp }} th dport {PORT} \
+                 accept"
             ),
             (Self::Unknown, false) => {
                 format!("nft insert rule inet filter input udp dport {PORT} accept")
@@ -80,7 +81,7 @@ pub(super) fn start(file: &Path, role: Role) -> String {
     };
     match role {
         Role::Server => {
-            format!("  {start}\n  lifesign status                     # GOOD once all of them run")
+            format!("  {start}\n  lifesign status                     # GOOD once all members run")
         }
         Role::QuorumServer => format!("  {start}"),
     }
@@ -120,7 +121,7 @@ pub(super) fn copies(plan: &Plan, file: &Path) -> String {
 /// Starts lifesign with these settings if systemd can, and the administrator agrees.
 pub(super) fn offer_start(file: &Path, administrator: &mut dyn Administrator) {
     let can_ask = is_usual(file) && has_systemd() && administrator.is_there();
-    if can_ask && administrator.agrees("\nEnable and start lifesign on this server now") {
+    if can_ask && administrator.agrees("\nEnable and start lifesign on this node now") {
         let status = Command::new(SYSTEMCTL).args(["enable", "--now", "lifesign"]).status();
         administrator.say(match status {
             Ok(status) if status.success() => "lifesign runs.",

@@ -20,7 +20,7 @@ impl Plan {
     pub(super) fn text_with(&self, disk: Option<&Path>) -> String {
         let mut text = Text::default();
         text.remark(
-            "Made by `lifesign init`. Both servers have the same file. To change it while they run, \
+            "Made by `lifesign init`. Both nodes have the same file. To change it while they run, \
              give a changed copy to `lifesign apply`.",
         );
         text.key("version", "1");
@@ -33,8 +33,8 @@ impl Plan {
         match self.witness {
             Witness::Nobody if disk.is_none() => {
                 text.remark(
-                    "Nobody decides when the servers lose each other, so neither takes over from \
-                     one that has crashed. A [[witness]] does.",
+                    "There is no witness to decide when the nodes lose contact, so neither takes \
+                     over from one that has crashed. Add a [[witness]] for that.",
                 );
                 text.key("quorum", &listed(&["majority"]));
             }
@@ -43,7 +43,7 @@ impl Plan {
         if self.needs_ping() || disk.is_some() {
             text.remark(
                 "Name a router of the clients' network, as in ping = [\"192.0.2.1\"]. Without it, \
-                 a server cannot tell that its switch port has failed, and keeps the address.",
+                 a node cannot tell that its switch port has failed, and keeps the virtual IP.",
             );
         }
         for name in &self.names {
@@ -56,7 +56,9 @@ impl Plan {
         text.key("name", &quoted("www"));
         let (ip, prefix) = self.service;
         text.key("addresses", &listed(&[format!("{ip}/{prefix}")]));
-        text.remark("A [[group.service]] starts a program only where the address is.");
+        text.remark(
+            "A [[group.service]] starts a program only on the node that has the virtual IP.",
+        );
         text.into_text()
     }
 
@@ -64,7 +66,7 @@ impl Plan {
     #[must_use]
     pub fn witness_text(&self) -> String {
         let mut text = Text::default();
-        text.remark("The quorum server of two servers. Made by `lifesign init`.");
+        text.remark("The witness server of two nodes. Made by `lifesign init`.");
         text.key("version", "1");
         let is_ipv4 = self.links.first().is_none_or(|ends| ends[0].ip.is_ipv4());
         let all = if is_ipv4 { "0.0.0.0" } else { "[::]" };
@@ -97,7 +99,7 @@ impl Plan {
         match &self.witness {
             Witness::QuorumServer { name, .. } => {
                 text.table("[[witness]]");
-                text.remark("A third machine with `lifesign witness`.");
+                text.remark("A third host with `lifesign witness`.");
                 text.key("name", &quoted(name));
             }
             Witness::Dongle(_) => {
@@ -112,13 +114,13 @@ impl Plan {
         for (ends, number) in self.links.iter().zip(1..) {
             text.table("[[link]]");
             if self.links.len() == 1 {
-                text.remark("Another [[link]] keeps the servers in contact when this one fails.");
+                text.remark("Another [[link]] keeps the nodes in contact when this one fails.");
             }
             text.key(
                 "name",
                 &quoted(&if number == 1 { "lan".to_owned() } else { format!("lan{number}") }),
             );
-            text.key("adapter", &self.each(ends.clone().map(|end| end.adapter)));
+            text.key("interface", &self.each(ends.clone().map(|end| end.adapter)));
             let mut members: Vec<String> = self
                 .names
                 .iter()
@@ -138,7 +140,10 @@ impl Plan {
             text.key("kind", &quoted("serial"));
             text.key("device", &self.each(devices.clone()));
             text.key("witness", &quoted(DONGLE));
-            text.remark("A reset line counts once `lifesign dongle try-reset` has seen it work.");
+            text.remark(
+                "A reset line is used for fencing once `lifesign dongle try-reset` has seen it \
+                 work.",
+            );
             text.key("resets", &listed(&self.names));
         }
     }

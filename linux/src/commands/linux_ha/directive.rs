@@ -87,8 +87,9 @@ const NO_CRM: &str = "belongs to Pacemaker, which lifesign does not run; remove 
 const NO_CLIENTS: &str = "lifesign has no client API; only root can use its control socket";
 const LOGS: &str = "the log goes to standard error, and the service manager stores it";
 const FRAMES: &str = "there is only one frame format, small and signed";
-const MEMORY: &str = "the daemon locks all its memory and allocates no more";
-const GENERATION: &str = "each start has a random id, and tokens are stored in state_dir";
+const MEMORY: &str = "the daemon locks all its memory and allocates none later";
+const GENERATION: &str =
+    "each run of the daemon has a random id, and tokens are stored in state_dir";
 
 /// Every directive.
 pub const DIRECTIVES: &[Directive] = &[
@@ -102,18 +103,18 @@ pub const DIRECTIVES: &[Directive] = &[
         "late heartbeats are counted for each link; see `lifesign status`",
     ),
     implemented("initdead", ha_cf::initdead, "how long a starting node waits for the others"),
-    implemented("deadping", ha_cf::deadping, "replaced: the limit for pings follows from deadtime"),
+    implemented("deadping", ha_cf::deadping, "replaced: the ping timeout follows from deadtime"),
     accepted("hopfudge", line::note_number, "a serial ring forwards each frame once"),
     implemented("udpport", medium::udp_port, "UDP port of the media on later lines"),
     implemented("baud", medium::baud, "speed of the serial lines on later lines"),
-    implemented("bcast", medium::broadcast, "UDP broadcast on these adapters"),
-    implemented("mcast", medium::multicast, "UDP multicast on an adapter"),
+    implemented("bcast", medium::broadcast, "UDP broadcast on these interfaces"),
+    implemented("mcast", medium::multicast, "UDP multicast on an interface"),
     implemented("mcast6", medium::multicast6, "UDP multicast over IPv6"),
     implemented("ucast", medium::unicast, "UDP unicast to a peer"),
     implemented("ucast6", medium::unicast6, "UDP unicast to a peer over IPv6"),
     implemented("serial", medium::serial, "null modem cables, also as a ring"),
     alias("udp", medium::udp, "same as bcast"),
-    implemented("ping", ha_cf::ping, "machines that show whether this node's network works"),
+    implemented("ping", ha_cf::ping, "hosts that show whether this node's network works"),
     alias("ping6", ha_cf::ping, "same as ping"),
     implemented("ping_group", ha_cf::ping_group, "same as ping; one answer is enough"),
     refused("hbaping", "pings over Fibre Channel are not supported; use ping, and a dongle"),
@@ -156,7 +157,11 @@ pub const DIRECTIVES: &[Directive] = &[
     accepted("use_logd", line::note_boolean, LOGS),
     accepted("conn_logd_time", line::note_span, LOGS),
     accepted("syslogmsgfmt", line::note_boolean, LOGS),
-    accepted("debug", line::note_number, "use `record` in the settings, which stores every detail"),
+    accepted(
+        "debug",
+        line::note_number,
+        "use `record` in the configuration, which stores every detail",
+    ),
     accepted("coredumps", line::note_boolean, "use LimitCORE of the service manager"),
     accepted("coreroot", line::note, "use core_pattern of the kernel"),
     accepted(

@@ -112,8 +112,8 @@ fn note_twice(
     let ip = address.ip;
     match taken.iter().find(|(other, _)| *other == ip) {
         Some((_, first)) => {
-            let what = format!("{ip} is already at {first}");
-            faults.add(resource.place, what, "an address can belong to only one group");
+            let what = format!("{ip} is already used at {first}");
+            faults.add(resource.place, what, "a virtual IP can belong to only one group");
         }
         None => taken.push((ip, resource.place)),
     }
@@ -135,8 +135,7 @@ impl GroupPlan<'_> {
         let place = resource.place;
         let Some(prefix) = address.prefix.or_else(|| self.guess(place, address, networks)) else {
             let what = format!(
-                "{}: the prefix length is missing, and this machine has no network with this \
-                 address",
+                "{}: the prefix length is missing, and this host has no subnet with this address",
                 shown(&resource.text)
             );
             let bits = if address.ip.is_ipv4() { 24 } else { 64 };
@@ -163,8 +162,8 @@ impl GroupPlan<'_> {
         }
         if !self.services.is_empty() {
             self.remarks.push(format!(
-                "{place}: {} came after a service; lifesign starts addresses first, so clients \
-                 may be refused until the services are up",
+                "{place}: {} came after a service; lifesign adds virtual IPs first, so clients may \
+                 be refused until the services are up",
                 address.ip
             ));
         }
@@ -182,7 +181,7 @@ impl GroupPlan<'_> {
         let found = networks.filter(|network| network.contains(address.ip));
         let network = found.max_by_key(|network| network.prefix)?;
         self.remarks.push(format!(
-            "{place}: the prefix length is missing; {} on this machine has /{}",
+            "{place}: the prefix length is missing; {} on this host has /{}",
             network.adapter, network.prefix
         ));
         Some(network.prefix)

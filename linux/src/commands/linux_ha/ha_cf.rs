@@ -154,7 +154,7 @@ impl HaCf {
         }
         if let Some(said) = self.deadping.as_ref().filter(|said| said.value <= keepalive.times(2)) {
             let what = format!("deadping {} is not more than twice keepalive", said.value);
-            faults.add(said.place, what, "raise it");
+            faults.add(said.place, what, "raise deadping");
         }
         if let Some(said) = self.initdead.as_ref().filter(|said| said.value < dead) {
             let what = format!("initdead {} is shorter than deadtime {dead}", said.value);
@@ -237,7 +237,7 @@ pub(super) fn ping_group(ha: &mut HaCf, line: &Line<'_>, faults: &mut Faults) {
         }
         _ => line.wrong(
             faults,
-            "the name of the group or its machines are missing",
+            "the name of the ping group or its hosts are missing",
             "write ping_group NAME HOST ..",
         ),
     }

@@ -99,7 +99,7 @@ impl<'a> Links<'a> {
             faults.add(
                 place,
                 format!("the witness {name} is one of the nodes"),
-                "use a third machine",
+                "use a third host",
             );
             return;
         }
@@ -235,7 +235,7 @@ impl Finder<'_> {
         if node == self.me
             && let Some(network) = own.first()
         {
-            return Some((network.ip, "from this machine"));
+            return Some((network.ip, "from this host"));
         }
         let fits = |ip: &&IpAddr| match own.as_slice() {
             [] => at == 0,

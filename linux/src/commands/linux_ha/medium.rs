@@ -135,12 +135,12 @@ pub(super) fn multicast6(ha: &mut HaCf, line: &Line<'_>, faults: &mut Faults) {
 
 fn join(ha: &mut HaCf, line: &Line<'_>, is_ipv6: bool, faults: &mut Faults) {
     let hint = if is_ipv6 {
-        "write mcast6 ADAPTER ff02::4c53 694 1 0"
+        "write mcast6 INTERFACE ff02::4c53 694 1 0"
     } else {
-        "write mcast ADAPTER 225.0.0.1 694 1 0"
+        "write mcast INTERFACE 225.0.0.1 694 1 0"
     };
     let [name, group, port, rest @ ..] = line.words.as_slice() else {
-        line.wrong(faults, "adapter, multicast address or port is missing", hint);
+        line.wrong(faults, "interface, multicast address or port is missing", hint);
         return;
     };
     let group = match multicast_said(group) {
@@ -186,8 +186,8 @@ pub(super) fn unicast6(ha: &mut HaCf, line: &Line<'_>, faults: &mut Faults) {
 fn send(ha: &mut HaCf, line: &Line<'_>, is_ipv6: bool, faults: &mut Faults) {
     let name = line.directive.name;
     let [word, peer] = line.words.as_slice() else {
-        let hint = format!("write {name} ADAPTER ADDRESS, one line for each peer");
-        line.wrong(faults, "adapter or peer is missing", hint);
+        let hint = format!("write {name} INTERFACE ADDRESS, one line for each peer");
+        line.wrong(faults, "interface or peer is missing", hint);
         return;
     };
     if peer.parse::<IpAddr>().is_ok_and(|peer| peer.is_ipv6() != is_ipv6) {

@@ -25,9 +25,9 @@ const IPFAIL: &str = "built in: with `ping` and a serial link, a node that has l
 const KNOWN: [(&str, &str); 9] = [
     (
         "dopd",
-        "it marks the peer's copy as outdated, or stale data could be promoted: keep `fencing` and a \
-         fence-peer handler in drbd.conf, with one that needs no heartbeat, such as `drbdadm \
-         outdate` by SSH; then remove the line. guard = \"fence\" does not replace it",
+        "it marks the peer's copy as outdated, and without that stale data could be promoted: keep \
+         `fencing` and a fence-peer handler in drbd.conf, with one that needs no heartbeat, such \
+         as `drbdadm outdate` by SSH; then remove the line. guard = \"fence\" does not replace it",
     ),
     ("ccm", "membership is built in; remove the line"),
     ("cib", NO_PACEMAKER),
@@ -97,7 +97,7 @@ pub(super) fn failfast(ha: &mut HaCf, line: &Line<'_>, faults: &mut Faults) {
         Some("ipfail") => line.remark(ha, IPFAIL),
         Some(_) => line.wrong(
             faults,
-            "lifesign does not restart a machine because a program has died",
+            "lifesign does not restart a host because a program has died",
             "make the program a service of a group, which moves when the service fails, or use \
              `respawn`",
         ),

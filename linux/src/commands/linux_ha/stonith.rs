@@ -81,7 +81,7 @@ const IN_C: &[PlugIn] = &[
     plug_in(
         "suicide",
         &[],
-        Nothing("a node that nobody reaches cannot switch itself off; use another device"),
+        Nothing("an unreachable node cannot switch itself off; use another device"),
     ),
     plug_in("apcmaster", &["ipaddr", "login", "password"], APC),
     plug_in("apcmastersnmp", &["ipaddr", "port", "community"], APC_SNMP),
@@ -102,7 +102,7 @@ const APC: Same = Agent("fence_apc", &["ip", "username", "password", "plug"]);
 const APC_SNMP: Same = Agent("fence_apc_snmp", &["ip", "udpport", "community", "plug"]);
 const DRAC: Same = Agent("fence_drac", &["ip", "username", "password"]);
 
-const NO_SUCH: &str = "add a `[[node.fence]]` to each node, with an agent of this machine: \
+const NO_SUCH: &str = "add a `[[node.fence]]` to each node, with an agent of this host: \
     \"fence_NAME\" or \"external/NAME\"; `lifesign check` lists its parameters";
 
 /// Returns the plug-in with the name `kind`.

@@ -203,7 +203,7 @@ fn all_mistakes_of_all_files_are_told() {
     let said = error.render(&folder.path, false);
     for expected in [
         "ha.cf:1: unknown directive \"keepalve\"; did you mean \"keepalive\"?",
-        "authkeys: mode 0640 lets others in; run `chmod 600 ",
+        "authkeys: mode 0640 gives other users access; run `chmod 600 ",
         "authkeys:2: key 1 is crc",
         "haresources:1: no resources for node three",
     ] {
@@ -213,7 +213,7 @@ fn all_mistakes_of_all_files_are_told() {
     let said = refused(HA_CF, "three 10.0.0.100/24\none 10.0.0.100/24 10.0.0.255/24 10.9.0.1\n");
     for expected in [
         "haresources:1: three is not a node in ha.cf; the nodes are one, two",
-        "haresources:2: 10.0.0.100 is already at haresources:1",
+        "haresources:2: 10.0.0.100 is already used at haresources:1",
         "haresources:2: 10.0.0.255/24: ",
         "haresources:2: 10.9.0.1: the prefix length is missing",
     ] {
@@ -344,7 +344,7 @@ fn scripts_become_services_in_their_order() {
         "agent = \"ocf:heartbeat:Filesystem\"\nparameters = { device = \"/dev/drbd0\", directory = \
          \"/srv\", fstype = \"ext3\" }",
         "agent = \"heartbeat:/opt/run\"\narguments = [\"a\", \"b\", \"c\"]",
-        "haresources:2: 10.0.0.100 came after a service; lifesign starts addresses first",
+        "haresources:2: 10.0.0.100 came after a service; lifesign adds virtual IPs first",
         "drbddisk must have stopped before it starts elsewhere",
     ] {
         let text = imported.text.replace("\n#  ", "").replace("\n# ", " ");
@@ -356,7 +356,7 @@ fn scripts_become_services_in_their_order() {
 fn order_masks_labels_and_broadcasts_are_remarked_upon() {
     let text = good(HA_CF, "one 10.0.0.100 10.0.0.101/24/eth0:1/10.0.0.7\n").text;
     for expected in [
-        "haresources:1: the prefix length is missing; eth0 on this machine has /24",
+        "haresources:1: the prefix length is missing; eth0 on this host has /24",
         "haresources:1: the label is left out",
         "haresources:1: the broadcast address 10.0.0.7 is left out",
     ] {

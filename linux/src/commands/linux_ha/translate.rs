@@ -32,10 +32,10 @@ pub(super) struct Translation<'a> {
 /// The warning for two nodes without a witness.
 pub(super) const NO_WITNESS: &str = "two nodes and no witness: if one node crashes or is cut off, \
     the other has no majority and stops serving until both are in contact again. That is safe, but \
-    the service is down; Linux-HA would have served twice after a split. An orderly stop still \
-    hands the groups over. Use --witness NAME=IP for a third machine that runs `lifesign witness`, \
-    or --witness NAME for a dongle on the serial line: then the node that the witness favours \
-    keeps serving. --accept-split-brain behaves like Linux-HA";
+    the service is down; Linux-HA would have served twice after a split. A graceful stop still \
+    hands the groups over. Use --witness NAME=IP for a third host that runs `lifesign witness`, or \
+    --witness NAME for a dongle on the serial line: then the node that the witness favours keeps \
+    serving. --accept-split-brain behaves like Linux-HA";
 
 impl Translation<'_> {
     /// Returns the settings, with promises of this length.
@@ -63,7 +63,7 @@ impl Translation<'_> {
         respawn::write(&mut text, &self.ha.clients);
         if !self.ha.remarks.is_empty() {
             text.gap();
-            text.remark("Lines that need no key in these settings:");
+            text.remark("Lines that need no key in this configuration:");
             for remark in &self.ha.remarks {
                 text.remark(&format!("{}: {}", remark.place, remark.text));
             }
@@ -115,8 +115,8 @@ impl Translation<'_> {
             text.key("quorum", &listed(&["majority", "witness"]));
         } else if self.choices.accept_split_brain {
             text.remark(
-                "As in Linux-HA: two nodes that lose each other both serve until they are in \
-                 contact again.",
+                "As in Linux-HA: two nodes that lose contact both serve until they are in contact \
+                 again.",
             );
             text.key("quorum", &listed(&["majority", "two-nodes"]));
             text.key("accept_split_brain", "true");
@@ -173,10 +173,10 @@ impl Translation<'_> {
             text.table("[[witness]]");
             let is_dongle = self.links.serial.iter().any(|link| link.witness.is_some());
             text.remark(if is_dongle {
-                "A dongle: store these settings in it with `lifesign dongle provision`."
+                "A dongle: store this configuration in it with `lifesign dongle provision`."
             } else {
-                "Run `lifesign witness` on this machine. `lifesign keygen --for-witness 1` makes \
-                 its key."
+                "Run `lifesign witness` on this host. `lifesign keygen --for-witness 1` makes its \
+                 key."
             });
             text.key("name", &quoted(&witness.value));
         }
@@ -216,12 +216,12 @@ impl Translation<'_> {
         } else if let Some(storage) = &group.storage {
             text.remark(&format!(
                 "{storage} must have stopped before it starts elsewhere, so a takeover waits for \
-                 the stop limits; guard = \"fence\" is safer, and needs a `[[node.fence]]` for \
+                 the stop timeouts; guard = \"fence\" is safer, and needs a `[[node.fence]]` for \
                  each node"
             ));
         } else if group.is_guarded_by_stop() {
             text.remark(
-                "the group has no address, so its services must have stopped before they start \
+                "the group has no virtual IP, so its services must have stopped before they start \
                  elsewhere",
             );
         }
@@ -255,8 +255,8 @@ impl Translation<'_> {
                 text.key("arguments", &listed(&service.arguments));
             }
         }
-        text.key("start_limit", &quoted("60s"));
-        text.key("stop_limit", &quoted(stop_limit));
+        text.key("start_timeout", &quoted("60s"));
+        text.key("stop_timeout", &quoted(stop_limit));
     }
 
     /// Returns the path of a script in the `resource.d` of the directory, if that is not the
@@ -311,7 +311,7 @@ fn ocf_parameters(script: &str, arguments: &[String]) -> Option<Vec<String>> {
 
 const NO_WITNESS_OF_MANY: &str = "an even number of nodes and no witness: if half of the nodes \
     lose the other half, no node serves until they are in contact again; use --witness NAME=IP for \
-    a machine that runs `lifesign witness`";
+    a host that runs `lifesign witness`";
 
 /// Writes a comment with the source of a time.
 fn remark_span(
@@ -350,10 +350,10 @@ fn write_udp(text: &mut Text, link: &UdpPlan<'_>) {
     text.key("kind", &quoted("udp"));
     for place in &link.idle {
         text.remark(&format!(
-            "{place}: left out: a second medium on the same adapter adds no redundancy"
+            "{place}: left out: a second medium on the same interface adds no redundancy"
         ));
     }
-    text.key("adapter", &quoted(&medium.adapter));
+    text.key("interface", &quoted(&medium.adapter));
     match &medium.way {
         Delivery::Broadcast => text.key("delivery", &quoted("broadcast")),
         Delivery::Unicast(_) => text.key("delivery", &quoted("unicast")),

@@ -20,7 +20,7 @@ pub(super) fn step(player: &Player, step: &Step) -> Option<(String, Option<Event
         Step::Standby(group) => view.standby_text(*group),
         Step::Takeover(group) => view.takeover_text(*group),
         Step::Said(saying) => view.saying_text(saying),
-        Step::Leave => "leaving in good order, as asked by a signal".to_owned(),
+        Step::Leave => "leaving gracefully on a signal".to_owned(),
         Step::Keys(keys) => {
             let ids: Vec<String> = keys.ids.iter().map(|id| id.0.to_string()).collect();
             format!("accepts the keys {} and signs with {}", ids.join(", "), keys.signer.0)
@@ -33,7 +33,7 @@ pub(super) fn step(player: &Player, step: &Step) -> Option<(String, Option<Event
 fn unlogged_event(player: &Player, event: &Event) -> Option<String> {
     let view = player.view();
     match event {
-        Event::Reserve(token) => Some(format!("has tokens up to {} saved as used", token.0)),
+        Event::Reserve(token) => Some(format!("has saved tokens up to {} as used", token.0)),
         Event::FenceNeeded { group, node, .. } => Some(format!(
             "{}: {} must be fenced before the group can start on this node",
             view.group_name(*group),

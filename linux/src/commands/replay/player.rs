@@ -244,7 +244,7 @@ impl Player {
             let text = |wrote: Option<Wrote>| match wrote {
                 None => "nothing".to_owned(),
                 Some(Wrote { link, len, check }) => {
-                    format!("{len} bytes for link {link} with the check {check:08x}")
+                    format!("{len} bytes for link {link} with the checksum {check:08x}")
                 }
             };
             return Err(Difference {
@@ -263,7 +263,7 @@ impl Player {
             recorded: format!("{entry:?}"),
             came_out: match &self.pending {
                 Some(_) => "an input without a result".to_owned(),
-                None => "nothing to which this entry belongs".to_owned(),
+                None => "no input for this entry".to_owned(),
             },
         }
     }

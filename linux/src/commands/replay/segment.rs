@@ -188,7 +188,7 @@ impl fmt::Display for ReadError {
             ),
             Self::Settings(program) => write!(
                 formatter,
-                "lifesign {program} accepted its settings, but this lifesign {own} does not"
+                "lifesign {program} accepted its configuration, but this lifesign {own} does not"
             ),
             Self::Contradiction => formatter.write_str("its state is inconsistent"),
         }

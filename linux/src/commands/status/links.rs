@@ -11,7 +11,7 @@ pub(super) fn write(text: &mut String, report: &Report, page: Page) {
     let names = column("LINK", report.links.iter().map(|link| link.name.as_str()), 10);
     let heading = format!(
         "{:names$}{:16}{:>11}{:>11}{:>9}{:>10}  STATE",
-        "LINK", "ADAPTER", "SENT", "RECEIVED", "DROPPED", "REJECTED"
+        "LINK", "INTERFACE", "SENT", "RECEIVED", "DROPPED", "REJECTED"
     );
     let _ = writeln!(text, "{}", page.paint(Paint::Heading, &heading));
     for link in &report.links {

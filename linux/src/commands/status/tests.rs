@@ -22,13 +22,13 @@ alpha   this node
 beta    alive      *
 quorum  alive      *    witness
 
-LINK  ADAPTER                SENT   RECEIVED  DROPPED  REJECTED  STATE
+LINK  INTERFACE              SENT   RECEIVED  DROPPED  REJECTED  STATE
 lan   eth0                5475210    5474988        0         0  up
 
 quorum      yes, 2 of 2 votes (majority have, witness not asked)
 lease       bpf, at most 0.1 ms late
 scheduling  fifo 50, memory locked
-settings    24687572
+config      24687572
 
 LATELY
   2 h 03 min ago  www: holding, because the group has started
@@ -82,11 +82,11 @@ fn what_has_failed_is_told_with_the_way_out() {
     let failures = group.failures.as_mut().unwrap();
     (failures.count, failures.next_attempt_ms, failures.restarts) = (2, Some(500_000), Vec::new());
     let text = render(&report, Page::PLAIN);
-    let expected = "DOWN: nobody holds www: it has failed here 2 times within 10 min 00 s\n";
+    let expected = "DOWN: no node holds www: it has failed here 2 times within 10 min 00 s\n";
     assert!(text.starts_with(expected), "{text}");
     let words: Vec<&str> = text.split_whitespace().collect();
-    let expected = "failures failed here 2 times within 10 min 00 s; next attempt in 8 min 20 s, or by \
-                    `lifesign takeover www` on this node";
+    let expected = "failures failed here 2 times within 10 min 00 s; next attempt in 8 min 20 s, \
+        or by `lifesign takeover www` on this node";
     assert!(words.join(" ").contains(expected), "{text}");
 }
 
@@ -98,7 +98,7 @@ fn bad_day() -> Report {
     report.groups[1].holder = None;
     report.groups[1].since_ms = 4100;
     report.groups[1].obstacle =
-        Some("the claim has no quorum: beta and quorum do not support it".to_owned());
+        Some("the claim has no quorum: it lacks the vote of beta and quorum".to_owned());
     report.groups[1].addresses.push("fd00::100/64".to_owned());
     report.quorum.have = false;
     report.quorum.votes = 1;
@@ -136,8 +136,8 @@ fn bad_day() -> Report {
 #[test]
 fn a_bad_day() {
     let expected = "\
-DOWN: nobody holds mail: the claim has no quorum: beta and quorum do not support
-      it
+DOWN: no node holds mail: the claim has no quorum: it lacks the vote of beta and
+      quorum
 cluster web, seen from alpha (online, up 3 days 4 h)
 
 GROUP  HOLDER  SINCE         ADDRESSES
@@ -150,7 +150,7 @@ beta    lost       x    -
 quorum  one-way    /    -       witness
         * heard both ways, / one way, x silent
 
-LINK    ADAPTER                SENT   RECEIVED  DROPPED  REJECTED  STATE
+LINK    INTERFACE              SENT   RECEIVED  DROPPED  REJECTED  STATE
 lan     eth0                5475210    5474988        3        12  up
     rejected: 12 wrong tag
 direct  eth1                5475210    5474988        3         0  down
@@ -160,7 +160,7 @@ quorum      no, 1 of 2 votes (majority tie, witness no)
 lease       nftables, at most 8 ms late
             without bpf: load program: operation not permitted
 scheduling  fifo 50, memory locked
-settings    24687572
+config      24687572
 
 ALERT 12 frames with a wrong tag on link lan: somebody may be trying to break
       in, or a member has another key (since 1 min 05 s)
@@ -192,14 +192,14 @@ fn the_first_line_names_the_worst() {
     );
     assert_eq!(
         said(&|report| report.peers[0].settings_agree = Some(false)),
-        "DEGRADED: beta has other settings"
+        "DEGRADED: beta has another configuration"
     );
     assert_eq!(said(&|report| report.state = NodeState::Standby), "DEGRADED: alpha is on standby");
     let unheld = |report: &mut Report| {
         report.groups[0].holder = None;
         report.groups[0].role = GroupRole::Claiming;
     };
-    assert_eq!(said(&unheld), "DOWN: nobody holds www (alpha is claiming)");
+    assert_eq!(said(&unheld), "DOWN: no node holds www (alpha is claiming)");
     assert_eq!(
         said(&|report| {
             unheld(report);
@@ -245,7 +245,7 @@ fn the_page_is_no_wider_than_a_screen() {
 fn colours_mark_words_and_change_none() {
     let page = Page { is_coloured: true, is_ascii: true };
     let mut plain = render(&bad_day(), page);
-    assert!(plain.starts_with("\x1b[1;31mDOWN\x1b[0m: nobody holds mail"), "{plain}");
+    assert!(plain.starts_with("\x1b[1;31mDOWN\x1b[0m: no node holds mail"), "{plain}");
     for code in ["\x1b[1;31m", "\x1b[1;32m", "\x1b[1;33m", "\x1b[2m", "\x1b[0m"] {
         plain = plain.replace(code, "");
     }
@@ -330,7 +330,7 @@ fn wired_day() -> Report {
 fn serial_links_show_their_ports_and_their_dongle() {
     let text = render(&wired_day(), Page::PLAIN);
     let expected = "
-LINK  ADAPTER                SENT   RECEIVED  DROPPED  REJECTED  STATE
+LINK  INTERFACE              SENT   RECEIVED  DROPPED  REJECTED  STATE
 lan   eth0                5475210    5474988        0         0  up
 wire  serial 115200          9000       8990        0         0  up
     /dev/serial/by-id/usb-FTDI_FT232R_USB_UART_A10K-if00-port0: good

@@ -17,8 +17,8 @@ pub fn render(report: &WitnessReport, page: Page) -> String {
     let _ = writeln!(text, "{}: {why}", page.paint(health.paint(), word));
     let (up, longest) = (span(report.uptime_ms), span(report.longest_promise_ms));
     let _ = match report.longest_promise_ms == NO_LIMIT.as_millis() {
-        true => writeln!(text, "quorum server, up {up}"),
-        false => writeln!(text, "quorum server, up {up}, promises at most {longest}"),
+        true => writeln!(text, "witness server, up {up}"),
+        false => writeln!(text, "witness server, up {up}, promises at most {longest}"),
     };
     for cluster in &report.clusters {
         text.push('\n');
@@ -90,7 +90,7 @@ mod tests {
         };
         let expected = "\
 GOOD: makes promises to 1 cluster
-quorum server, up 1 min 01 s, promises at most 10 s
+witness server, up 1 min 01 s, promises at most 10 s
 
 CLUSTER web, witness 1
   node 0   alive     favoured       10.77.0.1:6940           hears 16
@@ -103,6 +103,9 @@ foreign     3 frames of other clusters
 ";
         assert_eq!(render(&report, Page::PLAIN), expected);
         report.clusters[0].nodes.iter_mut().for_each(|node| node.state = "lost".to_owned());
-        assert!(render(&report, Page::PLAIN).starts_with("DEGRADED: hears no server of web\n"));
+        assert!(
+            render(&report, Page::PLAIN)
+                .starts_with("DEGRADED: is in contact with no node of web\n")
+        );
     }
 }

@@ -113,8 +113,7 @@ fn add_members(lines: &mut Vec<Line>, report: &Report, overview: &Overview, page
         heading.push_str(&page.fit(&link.name, *width));
     }
     lines.push(Line::painted(Paint::Heading, &heading));
-    lines
-        .push(Line::from(format!("  {}  this server", page.fit(&report.node, names - 2)).as_str()));
+    lines.push(Line::from(format!("  {}  this node", page.fit(&report.node, names - 2)).as_str()));
     for peer in &report.peers {
         let mut line = Line::from(format!("  {}  ", page.fit(&peer.name, names - 2)).as_str());
         let paint = match peer.state {

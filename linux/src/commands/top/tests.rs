@@ -34,7 +34,7 @@ SURVIVES the next failure
   if alpha fails, beta takes www
 
   MEMBER             lan
-  alpha   this server
+  alpha   this node
   beta    alive      *
   quorum  alive      *    witness
   calm: no heartbeats have arrived yet

@@ -88,7 +88,7 @@ impl Runner<'_> {
                 return Ok(report);
             }
             self.show.note(&format!(
-                "this machine stalled for up to {longest_ms:.1} ms: {} is played again ({} of \
+                "this host stalled for up to {longest_ms:.1} ms: {} is played again ({} of \
                  {MOST_ATTEMPTS})",
                 scene.name(),
                 attempts + 1
@@ -160,7 +160,7 @@ fn aborted(scene: Scene, error: &DemoError) -> Played {
         _ => Course::Unfinished,
     };
     let why = match error {
-        DemoError::Stage(StageError::NotReady(_)) => "the servers did not get ready".to_owned(),
+        DemoError::Stage(StageError::NotReady(_)) => "the nodes did not get ready".to_owned(),
         error => error.to_string(),
     };
     Played { outcome: Outcome::unmeasured(scene, why), course, outage: 0..0 }

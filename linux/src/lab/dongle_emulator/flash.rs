@@ -34,7 +34,7 @@ impl Flash {
                     .map_err(|error| failed(error_text(&error)))?;
                 if bytes.len() != 2 * AREA_LEN {
                     return Err(failed(
-                        "not what an emulated dongle has stored; remove it, or say --state with \
+                        "not what an emulated dongle has stored; remove it, or use --state with \
                          another file"
                             .to_owned(),
                     ));

@@ -85,10 +85,10 @@ impl Observation {
         let pulled = stage.pulled_adapter(holder);
         let swapped_us = pulled.and_then(|it| stage.first_elsewhere_us(holder, it, begun_us));
         let swapped = swapped_us.map_or_else(
-            || format!("{holder} did not answer by its other adapter"),
+            || format!("{holder} did not answer on its other interface"),
             |at_us| {
                 let after = milliseconds(at_us.saturating_sub(begun_us));
-                format!("{holder} answered by its other adapter after {after:.1} ms")
+                format!("{holder} answered on its other interface after {after:.1} ms")
             },
         );
         let is_expected = swapped_us.is_some() && !has_moved;
@@ -117,17 +117,17 @@ impl Observation {
     fn of_call(stage: &Stage, holder: &str, begun_us: u64) -> Self {
         let calls = stage.traffic().map(Traffic::calls).unwrap_or_default();
         let Some((told_us, greeted_us)) = calls.after(begun_us) else {
-            let told = vec!["the client that waits still waits".to_owned()];
+            let told = vec!["the waiting client still waits".to_owned()];
             return Self { told, is_expected: false, outage: None };
         };
         let other = Stage::other(holder);
         let since = |at_us: u64| milliseconds(at_us.saturating_sub(begun_us));
-        let mut text = format!("the client that waits was told at {:.1} ms", since(told_us));
+        let mut text = format!("the waiting client got a reset at {:.1} ms", since(told_us));
         if let Some(at_us) = stage.first_seen_us(0, other, begun_us) {
             let after = milliseconds(told_us.saturating_sub(at_us));
             text += &format!(", {after:.1} ms after {other} answered");
         }
-        let told = vec![text, format!("it was connected anew at {:.1} ms", since(greeted_us))];
+        let told = vec![text, format!("it reconnected at {:.1} ms", since(greeted_us))];
         let length_us = greeted_us.saturating_sub(begun_us);
         let outage = Outage { time: begun_us..greeted_us, length_us };
         Self { told, is_expected: true, outage: Some(outage) }

@@ -20,7 +20,7 @@ pub enum Arbiter {
 }
 
 /// The machine of the quorum server.
-const QUORUM_SERVER: &str = "quorum";
+const QUORUM_SERVER: &str = "tiebreak";
 
 impl Arbiter {
     /// Returns the name of its machine, which is also its name in the settings.

@@ -28,7 +28,7 @@ impl fmt::Display for StageError {
             Self::Settings(error) => write!(f, "{error}"),
             Self::Program(what) => write!(f, "the program's answer is not understood: {what}"),
             Self::NotReady(journals) => {
-                write!(f, "no server serves; the daemons wrote:\n{journals}")
+                write!(f, "no node serves; the daemons wrote:\n{journals}")
             }
         }
     }

@@ -22,12 +22,12 @@ quorum = ["majority", "witness"]
 TIMING
 "#,
     servers!(),
-    "[[witness]]\nname = \"quorum\"\n",
-    network!("lan", "eth0", r#"alpha = "10.77.0.1", beta = "10.77.0.2", quorum = "10.77.0.9""#),
+    "[[witness]]\nname = \"tiebreak\"\n",
+    network!("lan", "eth0", r#"alpha = "10.77.0.1", beta = "10.77.0.2", tiebreak = "10.77.0.9""#),
     r#"[[link]]
 name = "spare"
 kind = "ether"
-adapter = "eth1"
+interface = "eth1"
 [[network]]
 name = "front"
 links = ["lan", "spare"]

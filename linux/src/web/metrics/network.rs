@@ -27,17 +27,17 @@ pub(super) fn families<'r>(report: &'r Report) -> [Family<'r>; 4] {
     [
         Family::gauge(
             "lifesign_peer_alive",
-            "Whether heartbeats go both ways between this server and another member.",
+            "Whether heartbeats go both ways between this node and another member.",
             peers().map(|peer| (of_peer(peer), (peer.state == PeerState::Alive).into())),
         ),
         Family::gauge(
             "lifesign_link_up",
-            "Whether a link carries heartbeats both ways between this server and another member.",
+            "Whether a link carries heartbeats both ways between this node and another member.",
             ways().map(|(labels, way)| (labels, (way.heard && way.hears_us).into())),
         ),
         Family::counter(
             "lifesign_frames_rejected",
-            "How many frames this server has rejected on a link, by reason.",
+            "How many frames this node has rejected on a link, by reason.",
             frames,
         ),
         Family::histogram(

@@ -24,28 +24,28 @@ pub(super) fn families<'r>(report: &'r WitnessReport) -> [Family<'r>; 6] {
         ),
         Family::gauge(
             "lifesign_witness_node_alive",
-            "Whether heartbeats go both ways between this quorum server and a server, which has \
-             this number.",
+            "Whether heartbeats go both ways between this witness server and the node with this \
+             number.",
             nodes().map(|(cluster, node)| (of_node(cluster, node), (node.state == "alive").into())),
         ),
         Family::gauge(
             "lifesign_witness_promises",
-            "How many groups this quorum server promises to a server now.",
+            "How many groups this witness server promises to a node now.",
             nodes().map(|(cluster, node)| (of_node(cluster, node), promises(cluster, node))),
         ),
         Family::gauge(
             "lifesign_witness_starting_seconds",
-            "How much longer this quorum server promises nothing after its start.",
+            "How much longer this witness server makes no promises after starting.",
             clusters().map(|cluster| (of(cluster), Number::millis(cluster.booting_ms))),
         ),
         Family::counter(
             "lifesign_witness_frames_rejected",
-            "How many frames of a cluster this quorum server has rejected, by reason.",
+            "How many frames of a cluster this witness server has rejected, by reason.",
             frames,
         ),
         Family::counter(
             "lifesign_witness_frames_unserved",
-            "How many frames have come from clusters that this quorum server does not serve.",
+            "How many frames have come from clusters that this witness server does not serve.",
             [(Vec::new(), report.strangers)].into_iter(),
         ),
     ]

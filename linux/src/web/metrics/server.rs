@@ -27,28 +27,28 @@ pub(super) fn of_itself(report: &Report) -> [Family<'_>; 6] {
         ),
         gauge(
             "lifesign_verdict",
-            "The first word of the status of this server: 0 is GOOD, 1 DEGRADED, 2 DOWN.",
+            "The overall status of this node: 0 is GOOD, 1 DEGRADED, 2 DOWN.",
             Some(Number::Whole(judge(report).0.number().into())),
         ),
         gauge(
             "lifesign_quorum",
-            "Whether this server and the members that it hears have a quorum.",
+            "Whether this node and the members that it hears have a quorum.",
             Some(report.quorum.have.into()),
         ),
         gauge(
             "lifesign_failures_survivable",
-            "How many more members may fail, whichever they are, before a group has no quorum or \
-             no server left.",
+            "How many more members, in the worst case, may fail before a group has no quorum or no \
+             node left.",
             survivable(report).map(Number::Whole),
         ),
         gauge(
             "lifesign_settings_agree",
-            "Whether this server and all that it hears have the same settings.",
+            "Whether this node and all members in contact with it have the same configuration.",
             Some(do_settings_agree(report).into()),
         ),
         gauge(
             "lifesign_alerts",
-            "How many alerts the status of this server shows.",
+            "How many alerts the status of this node shows.",
             Some(Number::of(report.alerts.len())),
         ),
     ]
@@ -72,33 +72,35 @@ pub(super) fn of_groups<'r>(report: &'r Report) -> [Family<'r>; 7] {
     [
         Family::gauge(
             "lifesign_group_held",
-            "Whether the group is up on this server.",
+            "Whether the group is up on this node.",
             groups().map(|group| (of(group), is_held(group).into())),
         ),
         Family::gauge(
             "lifesign_group_down",
-            "Whether the group is up nowhere, as far as this server knows; 0 for a disabled group.",
+            "Whether the group is down on all nodes, as far as this node knows; 0 for a disabled \
+             group.",
             groups().map(|group| (of(group), is_down(group).into())),
         ),
         Family::gauge(
             "lifesign_group_ready",
-            "Whether the health checks of the group are well on this server, which may hold it.",
+            "Whether the health checks of the group pass on this node, if it is allowed to hold \
+             the group.",
             groups().filter_map(|group| Some((of(group), is_ready(report, group)?.into()))),
         ),
         Family::counter(
             "lifesign_group_moves",
-            "How often the group was started on this server, by the reason to take it.",
+            "How often the group was started on this node, by reason.",
             moves,
         ),
         Family::histogram(
             "lifesign_group_outage_seconds",
-            "How long the group was up nowhere after a failure, until it was started on this \
-             server.",
+            "How long the group was down on all nodes after a failure, until it was started on \
+             this node.",
             outages,
         ),
         Family::gauge(
             "lifesign_authority_remaining_seconds",
-            "How long this server may hold the group without new promises.",
+            "How long this node may hold the group without new promises.",
             authority.map(|(group, left)| (of(group), Number::precise_millis(left))),
         ),
         Family::gauge(

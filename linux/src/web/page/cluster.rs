@@ -67,7 +67,7 @@ fn write_list(html: &mut String, class: &str, lines: &[String]) {
 fn write_groups(html: &mut String, report: &Report, overview: &Overview) {
     heading(html, "groups", "Who holds what");
     if report.groups.is_empty() {
-        html.push_str("<p>The settings have no group.</p></section>");
+        html.push_str("<p>The configuration has no group.</p></section>");
         return;
     }
     html.push_str(
@@ -83,7 +83,7 @@ fn write_groups(html: &mut String, report: &Report, overview: &Overview) {
         };
         let (since, why) = match Holding::with(report, overview, group) {
             Some(known) => (format!("for {}", span(known.since_ms)), known.why.to_owned()),
-            None => (String::new(), format!("{holder} knows why: see its page")),
+            None => (String::new(), format!("{holder} shows the reason on its own page")),
         };
         let _ = write!(
             html,
@@ -108,7 +108,7 @@ fn write_services(html: &mut String, report: &Report, overview: &Overview) {
         );
     }
     if !lines.is_empty() {
-        heading(html, "services", "Services and checks");
+        heading(html, "services", "Services and health checks");
         write_list(html, "", &lines);
         html.push_str("</section>");
     }
@@ -152,7 +152,7 @@ fn write_members(html: &mut String, report: &Report, overview: &Overview) {
     }
     let _ = write!(
         html,
-        "</tr></thead><tbody><tr><th scope=\"row\">{}</th><td>this server</td>{}</tr>",
+        "</tr></thead><tbody><tr><th scope=\"row\">{}</th><td>this node</td>{}</tr>",
         Text(&report.node),
         "<td></td>".repeat(report.links.len())
     );

@@ -11,8 +11,8 @@ use crate::system::text::span;
 /// Writes the state of a quorum server.
 pub(super) fn write(html: &mut String, report: &WitnessReport) {
     let (health, why) = judge_witness(report);
-    let why = format!("this quorum server {why}");
-    let seen = format!("Quorum server, up {}", span(report.uptime_ms));
+    let why = format!("this witness server {why}");
+    let seen = format!("Witness server, up {}", span(report.uptime_ms));
     Verdict::new(health, &why).write(html, &seen);
     for (number, cluster) in report.clusters.iter().enumerate() {
         write_cluster(html, number, cluster);
@@ -22,8 +22,8 @@ pub(super) fn write(html: &mut String, report: &WitnessReport) {
 fn write_cluster(html: &mut String, number: usize, cluster: &ClusterReport) {
     heading(html, &format!("cluster{number}"), &format!("Cluster {}", cluster.name));
     html.push_str(
-        "<table><thead><tr><th scope=\"col\">Server</th><th scope=\"col\">State</th>\
-         <th scope=\"col\">Has promises for</th></tr></thead><tbody>",
+        "<table><thead><tr><th scope=\"col\">Node</th><th scope=\"col\">State</th><th \
+         scope=\"col\">Has promises for</th></tr></thead><tbody>",
     );
     for node in &cluster.nodes {
         let class = if node.state == "alive" { "good" } else { "down" };
@@ -42,7 +42,7 @@ fn write_cluster(html: &mut String, number: usize, cluster: &ClusterReport) {
     }
     html.push_str("</tbody></table>");
     if cluster.nodes.is_empty() {
-        html.push_str("<p>No server has been in contact yet.</p>");
+        html.push_str("<p>No node has been in contact yet.</p>");
     }
     html.push_str("</section>");
 }

@@ -79,8 +79,8 @@ impl fmt::Display for FlashError {
             ),
             Self::BadImage(path) => write!(
                 f,
-                "{path:?} is no whole UF2 image of the dongle's firmware for an RP2040: use the \
-                 one from the package"
+                "{path:?} is not a complete UF2 image of the dongle's firmware for an RP2040: use \
+                 the one from the package"
             ),
             Self::Interrupted(drive, error) => write!(
                 f,

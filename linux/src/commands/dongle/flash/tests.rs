@@ -96,12 +96,12 @@ fn an_image_that_is_cut_or_foreign_is_not_copied() {
     let machine = Machine::new();
     let copy = machine.mount("RPI-RP2");
     for len in [0, 511, 512, 1023] {
-        machine.refuses(&image()[..len], "no whole UF2 image");
+        machine.refuses(&image()[..len], "not a complete UF2 image");
     }
     for at in (0..47).chain(508..544) {
         let mut changed = image();
         changed[at] ^= 0x81;
-        machine.refuses(&changed, "no whole UF2 image");
+        machine.refuses(&changed, "not a complete UF2 image");
     }
     assert!(!copy.exists());
 }

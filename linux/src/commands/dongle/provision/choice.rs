@@ -17,7 +17,7 @@ pub(super) fn witness(settings: &Settings, name: Option<&str>) -> Result<NodeId,
         settings.members().filter(|(member, _)| member.is_witness()).collect();
     let names: Vec<&str> = witnesses.iter().map(|(_, name)| *name).collect();
     if names.is_empty() {
-        return Err("the settings have no witness: add a [[witness]] for the dongle".to_owned());
+        return Err("the configuration has no witness: add a [[witness]] for the dongle".to_owned());
     }
     if let Some(name) = name {
         let found = witnesses.iter().find(|(_, known)| *known == name);

@@ -107,8 +107,8 @@ fn the_firmware_takes_settings_and_keeps_them() {
     dongle.provision(&settings).expect("the present key opens it");
     let happenings = dongle.end();
     let texts: Vec<&str> = happenings.iter().map(|it| it.text.as_str()).collect();
-    assert!(texts.contains(&"new settings are in force"), "{texts:?}");
-    assert_eq!(texts.last(), Some(&"ends, as asked"));
+    assert!(texts.contains(&"a new configuration is active"), "{texts:?}");
+    assert_eq!(texts.last(), Some(&"exits on a signal"));
     let dongle = Emulated::start(&folder, false);
     let info = dongle.info(2);
     assert_eq!((info.lock, info.port, info.starts), (Lock::Locked, 1, 2));

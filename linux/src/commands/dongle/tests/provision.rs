@@ -107,7 +107,7 @@ fn a_fresh_dongle_takes_settings_and_shows_them() {
     unwired.ports[1].resets = None;
     let state = DongleState::of(&unwired, &other.device(), Some(&settings));
     assert!(state.faults[0].contains("no reset line to beta"), "{:?}", state.faults);
-    assert!(page.contains("start number 3, after a reset by its watchdog"), "{page}");
+    assert!(page.contains("boot number 3, after a reset by its watchdog"), "{page}");
     // The dongle accepts the present key, and also the one that will sign next.
     provision(&other, &settings, &provision_options()).unwrap();
     keygen::run(&folder.path.join("key"), Task::Sign(3)).unwrap();
@@ -195,14 +195,18 @@ fn what_is_stored_is_told_when_the_answer_is_lost() {
         _ => Some(Reply::Info(fresh())),
     });
     let error = provision(&liar, &settings, &provision_options()).unwrap_err();
-    assert!(error.to_string().ends_with("The dongle has no settings and forwards nothing."));
+    assert!(error.to_string().ends_with("The dongle has no configuration and forwards nothing."));
     let full = Other::dongle(|request| match request {
         Request::Provision(_) => Some(Reply::Provisioned(Err(NotProvisioned::Store))),
         _ => Some(Reply::Info(fresh())),
     });
     let error = provision(&full, &settings, &provision_options()).unwrap_err();
-    assert!(error.to_string().contains("the dongle could not store them; its journal in flash"));
-    assert!(error.to_string().ends_with("The dongle has no settings and forwards nothing."));
+    assert!(
+        error
+            .to_string()
+            .contains("the dongle could not store the configuration; its journal in flash")
+    );
+    assert!(error.to_string().ends_with("The dongle has no configuration and forwards nothing."));
 }
 
 #[test]

@@ -90,10 +90,11 @@ fn three_answers_make_settings_and_a_key() {
     assert_eq!(questions.len(), 5, "a wrong answer is asked for again: {questions:?}");
     let said = by.said.join("\n");
     for part in [
-        "This server is alpha: 10.77.0.1/24 on eth0",
+        "This node is alpha: 10.77.0.1/24 on eth0",
         "  no address is known for gamma: write gamma=ADDRESS",
-        "SAFE: no two nodes can answer for one address",
-        "Offer these settings and the key to beta and quorum over the network, for 10 minutes",
+        "SAFE: no two nodes can answer for one virtual IP",
+        "Offer this configuration and the key to beta and tiebreak over the network, for 10 \
+         minutes",
         "scp -p ",
         "ssh root@10.77.0.9 'cat > /etc/lifesign-witness.toml'",
         "lifesign status",
@@ -130,10 +131,15 @@ fn whatever_is_missing_or_wrong_is_one_line_and_nothing_is_written() {
         (
             Given::default(),
             alpha(),
-            "nobody is here to ask: answer with --peer, --address and --witness",
+            "not a terminal, so no questions can be asked: answer with --peer, --address and \
+             --witness",
         ),
-        (given("beta", "10.77.0.100"), alpha(), "nobody is here to ask: answer with --witness"),
-        (given("beta", "10.77.0.100"), lent, "no address on an Ethernet adapter that is up"),
+        (
+            given("beta", "10.77.0.100"),
+            alpha(),
+            "not a terminal, so no questions can be asked: answer with --witness",
+        ),
+        (given("beta", "10.77.0.100"), lent, "no address on an Ethernet interface that is up"),
         (given("beta", "10.77.0.100"), unnamed, "hostnamectl set-hostname"),
     ] {
         let said = begin(&given, &places, &own, &mut absent).unwrap_err();
@@ -141,7 +147,7 @@ fn whatever_is_missing_or_wrong_is_one_line_and_nothing_is_written() {
     }
     let witness = Some("nobody".to_owned());
     for (peer, address, why) in [
-        ("beta", "10.79.0.1", "--address 10.79.0.1: 10.79.0.1 is in no network of this server"),
+        ("beta", "10.79.0.1", "--address 10.79.0.1: 10.79.0.1 is in no network of this node"),
         ("10.77.0.2", "10.77.0.100", "write --peer NAME=ADDRESS"),
     ] {
         let given = Given { witness: witness.clone(), ..given(peer, address) };
@@ -160,7 +166,10 @@ fn a_quorum_disk_is_an_answer_and_is_prepared() {
     let mut by = Scripted::with(&["beta", "10.77.0.100", "disk", "disk=/dev/null", answer.leak()]);
     begin(&Given::default(), &places, &alpha(), &mut by).unwrap();
     let said = by.said.join("\n");
-    assert!(said.contains("/dev/disk/by-id/") && said.contains("/dev/null is no disk"), "{said}");
+    assert!(
+        said.contains("/dev/disk/by-id/") && said.contains("/dev/null is not a disk"),
+        "{said}"
+    );
     let (settings, source) = Settings::load_with_source(places.file.as_ref().unwrap()).unwrap();
     assert_eq!(path_in(&source).as_ref(), Some(&image.0));
     assert_eq!(quorum_disk::prepare(&image.0, &settings), Ok(quorum_disk::Prepared::Before));

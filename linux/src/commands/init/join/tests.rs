@@ -30,7 +30,10 @@ fn only_a_server_that_the_settings_name_keeps_them() {
     let places = places(&folder);
     let parcel = parcel("web", false);
     let why = take(&parcel, "gamma", &places).unwrap_err();
-    assert!(why.ends_with("are refused: no server in them is called gamma"), "{why}");
+    assert!(
+        why.ends_with("are refused: no node in the offered configuration is called gamma"),
+        "{why}"
+    );
     let broken = Parcel { key: "no key".to_owned(), ..parcel.clone() };
     assert!(take(&broken, "beta", &places).unwrap_err().contains("not TOML"));
     assert_eq!(fs::read_dir(&folder.path).unwrap().count(), 0);

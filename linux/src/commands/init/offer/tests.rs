@@ -109,9 +109,9 @@ fn whoever_knows_the_code_gets_the_files_one_after_the_other() {
         said,
         [
             "127.0.0.1: not for\u{7} you",
-            "beta has its settings and the key.",
+            "beta has its configuration and the key.",
             "127.0.0.1: the other side is too slow",
-            "quorum has its settings and the key."
+            "quorum has its configuration and the key."
         ]
     );
 }
@@ -181,7 +181,7 @@ fn an_offer_ends_with_its_time_and_with_too_many_connections() {
         return;
     }
     let (outcome, said) = Standing::begin(1, 200).end();
-    assert_eq!((outcome.unwrap_err().as_str(), said.len()), ("the time of the offer is over", 0));
+    assert_eq!((outcome.unwrap_err().as_str(), said.len()), ("the offer has expired", 0));
     let offer = Standing::begin(1, 60_000);
     let until = clock::now() + Duration::from_millis(20_000);
     while !offer.thread.is_finished() && !clock::now().has_reached(until) {

@@ -22,7 +22,7 @@ pub struct AddressText {
 
 /// The hint for a wrong address.
 pub(super) const HINT: &str =
-    "write ADDRESS/BITS or ADDRESS/BITS/ADAPTER, as in 10.0.0.100/24/eth0";
+    "write ADDRESS/BITS or ADDRESS/BITS/INTERFACE, as in 10.0.0.100/24/eth0";
 
 impl AddressText {
     /// Returns whether a resource is an address by itself, without the name of a script.
