@@ -37,7 +37,7 @@ pub(super) fn read(
     }
     for key in COMMANDS {
         let what = "a service with an `agent`";
-        table.refuse(key, what, "the agent does this: leave out one of the two", mistakes);
+        table.refuse(key, what, "the agent replaces this command: remove one of the two", mistakes);
     }
     let kind = table.parsed("agent", mistakes, kind_of);
     let takes_arguments =
@@ -76,7 +76,7 @@ pub(super) fn read_check_level(
         |agent| matches!(agent.kind, Kind::Ocf { .. }),
     );
     if !has_levels {
-        let hint = "only agents of kind `ocf` look at different depths";
+        let hint = "only agents of kind `ocf` have check levels";
         table.refuse("check_level", "a service without such an agent", hint, mistakes);
         return 0;
     }
@@ -98,13 +98,13 @@ fn read_parameters(table: &mut Table<'_>, mistakes: &mut Mistakes) -> Vec<Parame
                 .label("its name has letters, digits and `_` only");
         } else if name.starts_with("CRM_meta_") {
             mistakes
-                .add(span, format!("`{name}` is no parameter"))
-                .label("lifesign says this by itself")
-                .hint("write start_limit, stop_limit, monitor_limit or monitor_interval");
+                .add(span, format!("`{name}` is not a parameter"))
+                .label("lifesign sets this itself")
+                .hint("write start_timeout, stop_timeout, monitor_timeout or monitor_interval");
         } else if name == "OCF_CHECK_LEVEL" {
             mistakes
-                .add(span, format!("`{name}` is no parameter"))
-                .label("it is a key of the service")
+                .add(span, format!("`{name}` is not a parameter"))
+                .label("this is a key of `[[group.service]]`")
                 .hint(format!("write check_level = {} beside `parameters`", text.get_ref()));
         } else if text.get_ref().contains('\0') {
             mistakes.add(text.span(), format!("`{name}` has a NUL"));
@@ -129,7 +129,7 @@ pub(super) fn check_length(
     if len > most {
         mistakes
             .add(span, "the parameters are too long")
-            .label(format!("{len} bytes; there can be {most}"));
+            .label(format!("{len} bytes; the maximum is {most}"));
     }
 }
 
@@ -149,7 +149,7 @@ fn read_arguments(table: &mut Table<'_>, mistakes: &mut Mistakes) -> Vec<String>
     if len > MOST_BYTES {
         mistakes
             .add(words.span(), "the arguments are too long")
-            .label(format!("{len} bytes; there can be {MOST_BYTES}"));
+            .label(format!("{len} bytes; the maximum is {MOST_BYTES}"));
     }
     words.into_inner().into_iter().map(|word| (*word.get_ref()).to_owned()).collect()
 }
@@ -169,7 +169,7 @@ pub(super) fn check_instance(
             .add(agent.span.clone(), format!("two agents would keep their state as {instance}"))
             .label("the second")
             .other(first.span(), "the first")
-            .hint("that is the group's name, `_` and the service's: change one of them");
+            .hint("that is the group's name, `_` and the service's name: change one of them");
     }
     taken.push(Spanned::new(agent.span.clone(), instance));
 }
@@ -198,19 +198,19 @@ fn kind_of(text: &str) -> Result<Kind, Misfit> {
             let (provider, name) =
                 rest.split_once(':').ok_or_else(|| misfit("the type is missing"))?;
             if !is_file_name(provider) || !is_file_name(name) {
-                return Err(misfit("this is no name of an agent"));
+                return Err(misfit("this is not a valid agent name"));
             }
             Kind::Ocf { provider: provider.to_owned(), name: name.to_owned() }
         }
         "systemd" if is_unit(rest) => Kind::Systemd { unit: rest.to_owned() },
-        "systemd" => return Err(misfit("this is no name of a unit")),
+        "systemd" => return Err(misfit("this is not a valid unit name")),
         "lifesign" => Kind::Lifesign(rest.parse().map_err(|_| unknown_own(rest))?),
         "lsb" => Kind::Lsb { script: script(rest, misfit)? },
         _ => Kind::Heartbeat { script: script(rest, misfit)? },
     };
     if adds_address(&kind) {
         return Err(Misfit::new(
-            "the kernel lease does not guard an address that an agent adds",
+            "the kernel lease does not guard a virtual IP that an agent adds",
             "write it in the group, addresses = [\"10.0.0.100/24\"], and leave this service out",
         ));
     }

@@ -30,7 +30,7 @@ const LABEL: &[u8] = b"lifesign key from authkeys 1\0";
 
 /// What to do about `crc`.
 const CRC_HINT: &str = "run `lifesign keygen /etc/lifesign/key`, copy that file to all nodes, and \
-    say --key-file /etc/lifesign/key";
+    use --key-file /etc/lifesign/key";
 
 /// A line with a key.
 struct Entry<'t> {
@@ -58,13 +58,13 @@ impl Authkeys {
                         found.add(place, format!("`auth` is at {first} already"), "keep one");
                     }
                     (Some(id), None) => signer = Some((place, id)),
-                    (None, _) => found.add(place, "this is no number of a key", ID_HINT),
+                    (None, _) => found.add(place, "this is not a key number", ID_HINT),
                 },
                 ["auth", ..] => found.add(place, "`auth` takes one number", ID_HINT),
                 [id, method, rest @ ..] => {
                     let entry = entry(place, id, method, rest, &mut found);
                     if rest.len() > 1 {
-                        warnings.push(format!("{place}: a key is one word; the rest is left out"));
+                        warnings.push(format!("{place}: a key is one word; the rest is ignored"));
                     }
                     entries.extend(entry);
                 }
@@ -74,14 +74,17 @@ impl Authkeys {
         let keys = made(signer, &entries, &mut found);
         for entry in entries.iter().filter(|entry| entry.word.is_none()) {
             if signer.is_some_and(|(_, id)| id != entry.id) {
-                warnings.push(format!("{}: crc proves nothing and is not accepted", entry.place));
+                warnings.push(format!(
+                    "{}: crc authenticates nothing and is not accepted",
+                    entry.place
+                ));
             }
         }
         for entry in entries.iter().filter(|entry| entry.word.is_some_and(is_short)) {
             let (place, id) = (entry.place, entry.id);
             warnings.push(format!(
-                "{place}: the word of key {id} is so short that it can be found by trying; make a \
-                 random one with `lifesign keygen`"
+                "{place}: the secret of key {id} is short enough to be guessed; make a random one \
+                 with `lifesign keygen`"
             ));
         }
         let is_good = found.is_empty();
@@ -155,7 +158,7 @@ fn entry<'t>(
         }
         ("md5" | "sha1", Some(word)) => Some(Entry { place, id, word: Some(word) }),
         ("md5" | "sha1", None) => {
-            found.add(place, "the key is missing", "write it behind the method");
+            found.add(place, "the key is missing", "write it after the method");
             None
         }
         _ => {
@@ -183,7 +186,7 @@ fn made(signer: Option<(Place, u8)>, entries: &[Entry<'_>], found: &mut Faults) 
     match entries.iter().find(|entry| entry.id == sign) {
         None => found.add(place, format!("there is no key {sign}"), "add its line"),
         Some(entry) if entry.word.is_none() => {
-            let what = format!("key {sign} is crc, with which anybody could claim the addresses");
+            let what = format!("key {sign} is crc, with which anybody could claim the virtual IPs");
             found.add(entry.place, what, CRC_HINT);
         }
         Some(_) => {}
@@ -194,7 +197,7 @@ fn made(signer: Option<(Place, u8)>, entries: &[Entry<'_>], found: &mut Faults) 
         .collect();
     if let Some(extra) = entries.iter().filter(|entry| entry.word.is_some()).nth(MAX_KEYS) {
         let what = format!("there are more than {MAX_KEYS} keys");
-        found.add(extra.place, what, "take out those that nobody signs with any more");
+        found.add(extra.place, what, "remove the keys that no node signs with any more");
     }
     KeyFile::of(sign, keys)
 }
@@ -266,7 +269,7 @@ mod tests {
         assert!(said.contains("lifesign keygen /etc/lifesign/key"), "{said}");
         let mixed = parsed(&format!("auth 2\n1 crc\n2 sha1 {WORD}\n"));
         assert_eq!(mixed.keys.ids().collect::<Vec<_>>(), [2]);
-        assert_eq!(mixed.warnings, ["authkeys:2: crc proves nothing and is not accepted"]);
+        assert_eq!(mixed.warnings, ["authkeys:2: crc authenticates nothing and is not accepted"]);
     }
 
     #[test]

@@ -33,7 +33,7 @@ impl Callers {
         let has_addresses = !addresses.is_empty();
         if !has_addresses && !table.has("addresses") {
             for key in ["refresh", "tickle"] {
-                let hint = "nobody can be connected with a group that has no `addresses`";
+                let hint = "no client can connect to a group that has no `addresses`";
                 table.refuse(key, "a group without addresses", hint, mistakes);
             }
             return Self::default();
@@ -52,7 +52,7 @@ fn read_refresh(
     if let Some(text) = texts.get_ref().get(MOST_REFRESHED) {
         mistakes
             .add(text.span(), "too many hosts to refresh for one group")
-            .label(format!("there can be {MOST_REFRESHED}"));
+            .label(format!("the maximum is {MOST_REFRESHED}"));
     }
     let mut hosts: Vec<Spanned<IpAddr>> = Vec::new();
     for text in texts.get_ref().iter().take(MOST_REFRESHED) {
@@ -68,9 +68,12 @@ fn read_refresh(
         }
         if !addresses.is_empty() && !addresses.iter().any(|address| address.covers(ip)) {
             mistakes
-                .add(text.span(), format!("{ip} is in no subnet of this group's addresses"))
-                .label("it learns nothing: its router does")
-                .hint("name hosts and routers of the same subnet; whoever is beyond needs nothing");
+                .add(text.span(), format!("{ip} is in no subnet of this group's virtual IPs"))
+                .label("announcements do not reach it, only its router")
+                .hint(
+                    "name hosts and routers of the same subnet; hosts behind a router need no \
+                     refresh",
+                );
             continue;
         }
         hosts.push(host);

@@ -69,7 +69,7 @@ impl Change {
         let agreed = in_force.agreement();
         let is_agreed = |needs: Needs| needs >= Needs::RestartOfEach;
         if agreed != file.agreement() && !waiting.iter().any(|it| is_agreed(it.needs)) {
-            let what = "what all servers must agree upon".to_owned();
+            let what = "the keys that all nodes must agree on".to_owned();
             waiting.push(Waiting { what, needs: Needs::ClusterStop });
         }
         // Safety rests on this: an engine goes on with what it was told at its start.
@@ -124,7 +124,7 @@ impl Merge<'_> {
     /// Takes how servers are fenced and the programs beside the daemon.
     fn take_members(&mut self) {
         let (file, is_same) = (self.file, self.has_same_members());
-        self.wait_if(!is_same, "servers and witnesses", Needs::ClusterStop);
+        self.wait_if(!is_same, "nodes and witnesses", Needs::ClusterStop);
         let is_counted_alike = self.settings.quorum.modules() == file.quorum.modules();
         self.wait_if(!is_counted_alike, "quorum", Needs::ClusterStop);
         for at in 0..self.settings.nodes.len() {
@@ -153,7 +153,7 @@ impl Merge<'_> {
         let (own, new) = (&self.settings.links, &file.links);
         let needs = order_needs(own.iter().map(|it| &it.name), new.iter().map(|it| &it.name));
         if let Some(needs) = needs {
-            self.wait_if(true, "which links there are", needs);
+            self.wait_if(true, "the list of links", needs);
         }
         for at in 0..self.settings.links.len() {
             let Some(own) = self.settings.links.get(at) else { continue };
@@ -165,7 +165,7 @@ impl Merge<'_> {
             if is_same && !is_alike {
                 self.wait_if(true, what, Needs::RestartOfEach);
             } else if is_moved && carries_services {
-                self.wait_if(true, format!("{what}: adapter"), Needs::Restart);
+                self.wait_if(true, format!("{what}: interface"), Needs::Restart);
             } else if is_same && let Some(own) = self.settings.links.get_mut(at) {
                 own.clone_from(new);
             }
@@ -203,7 +203,7 @@ impl Merge<'_> {
         let (own, new) = (&self.settings.groups, &file.groups);
         let needs = order_needs(own.iter().map(|it| &it.name), new.iter().map(|it| &it.name));
         if let Some(needs) = needs {
-            self.wait_if(true, "which groups there are", needs);
+            self.wait_if(true, "the list of groups", needs);
         }
         for id in GroupId::all().take(self.settings.groups.len()) {
             let Some(own) = self.settings.groups.get(id.index()) else { continue };
@@ -248,10 +248,10 @@ impl Merge<'_> {
         let differing = differences.iter().filter(|(differs, _)| *differs);
         let names: Vec<&str> = differing.map(|(_, name)| *name).collect();
         let what = |names: &str| format!("group {}: {names}", own.name);
-        let (all, moved) = (what(&names.join(", ")), what("an address of another group"));
+        let (all, moved) = (what(&names.join(", ")), what("a virtual IP of another group"));
         let has_other_adapters = own.addresses != new.addresses && has_same_addresses;
         let is_tied = has_other_adapters && self.are_tied(&own);
-        let adapters = what("the adapter of an address");
+        let adapters = what("the interface of a virtual IP");
         self.wait_if(!names.is_empty(), all, Needs::RestartOfEach);
         self.wait_if(comes_from_another, moved, Needs::ClusterStop);
         self.wait_if(is_tied, adapters, Needs::Restart);

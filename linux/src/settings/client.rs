@@ -65,8 +65,8 @@ pub(super) fn read_nodes(
     let Some(names) = table.texts("nodes", mistakes) else { return Vec::new() };
     if names.get_ref().is_empty() {
         mistakes
-            .add(names.span(), "`nodes` names nobody")
-            .hint("leave the key out if the command runs on all of them");
+            .add(names.span(), "`nodes` names no node")
+            .hint("leave the key out if the command runs on all nodes");
     }
     names.get_ref().iter().filter_map(|name| members.node(name, mistakes)).collect()
 }
@@ -76,7 +76,7 @@ pub(super) fn user_of(text: &str) -> Result<String, Misfit> {
     if is_user(text) {
         Ok(text.to_owned())
     } else {
-        Err(Misfit::new("no user is called so", "write it as in \"hacluster\""))
+        Err(Misfit::new("this is not a valid user name", "write it as in \"hacluster\""))
     }
 }
 
@@ -127,9 +127,9 @@ mod tests {
         for (text, said) in [
             ("", "has no `command`"),
             ("command = [\"mon\"]\n", "absolute path"),
-            ("command = [\"/mon\"]\nuser = \"a:b\"\n", "no user is called so"),
-            ("command = [\"/mon\"]\nuser = \"\"\n", "no user is called so"),
-            ("command = [\"/mon\"]\nnodes = []\n", "`nodes` names nobody"),
+            ("command = [\"/mon\"]\nuser = \"a:b\"\n", "this is not a valid user name"),
+            ("command = [\"/mon\"]\nuser = \"\"\n", "this is not a valid user name"),
+            ("command = [\"/mon\"]\nnodes = []\n", "`nodes` names no node"),
             ("command = [\"/mon\"]\nnodes = [\"gamma\"]\n", "there is no node \"gamma\""),
             ("command = [\"/mon\"]\nusr = \"a\"\n", "did you mean \"user\"?"),
         ] {

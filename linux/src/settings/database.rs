@@ -39,7 +39,12 @@ pub(super) fn read(
     let what = format!("a service with {database}");
     let span = table.value("agent").map(Spanned::span).unwrap_or_default();
     for key in COMMANDS {
-        table.refuse(key, &what, "the agent does this: leave out one of the two", mistakes);
+        table.refuse(
+            key,
+            &what,
+            "the agent replaces this command: remove one of the two",
+            mistakes,
+        );
     }
     for key in ["arguments", "check_level", "restarts"] {
         table.refuse(key, &what, "leave it out", mistakes);
@@ -95,7 +100,9 @@ fn check_form(form: Form, text: &str) -> Result<(), Misfit> {
         Form::Address => value::host(text).map(drop),
         Form::Path => value::path(text).map(drop),
         Form::Name if agent::is_file_name(text) => Ok(()),
-        Form::Name => Err(Misfit::new("this is no name", "use letters, digits and `_.+-`")),
+        Form::Name => {
+            Err(Misfit::new("this is not a valid name", "use letters, digits and `_.+-`"))
+        }
     }
 }
 

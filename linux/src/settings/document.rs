@@ -112,7 +112,7 @@ fn read_ping(
     if let Some(text) = texts.get_ref().get(MOST_PINGED) {
         mistakes
             .add(text.span(), "too many addresses to ping")
-            .label(format!("there can be {MOST_PINGED}"));
+            .label(format!("the maximum is {MOST_PINGED}"));
     }
     let mut targets: Vec<Spanned<IpAddr>> = Vec::new();
     for text in texts.get_ref().iter().take(MOST_PINGED) {
@@ -128,13 +128,13 @@ fn read_ping(
         } else if let Some(member) = members.addresses.iter().find(|other| *other.get_ref() == ip) {
             mistakes
                 .add(target.span(), format!("{ip} is a member's address"))
-                .label("it says nothing of the network beyond the cluster")
+                .label("it does not test the network beyond the cluster")
                 .other(member.span(), "there")
                 .hint("name a router or a name server");
         } else if served.any(|address| address.ip == ip) {
             mistakes
-                .add(target.span(), format!("{ip} is a group's address"))
-                .label("whoever holds it would answer itself")
+                .add(target.span(), format!("{ip} is a virtual IP"))
+                .label("the holder would answer its own ping")
                 .hint("name a router or a name server");
         } else {
             targets.push(target);
@@ -237,7 +237,7 @@ impl Chain {
                         "add a `[[witness]]` with a name, or take \"witness\" out of the chain",
                     ),
                     QuorumError::SplitBrainNotAccepted => {
-                        Some("safer, with a third machine: quorum = [\"majority\", \"witness\"]")
+                        Some("safer, with a third host: quorum = [\"majority\", \"witness\"]")
                     }
                     QuorumError::NoVotes => Some("give a node `votes = 1`"),
                     _ => None,
@@ -320,7 +320,7 @@ impl RawTiming {
     fn check(&self, heartbeat: Range<usize>, dead: Range<usize>, mistakes: &mut Mistakes) {
         if self.heartbeat < SHORTEST_HEARTBEAT {
             mistakes
-                .add(heartbeat, format!("a heartbeat every {} is too much", self.heartbeat))
+                .add(heartbeat, format!("a heartbeat every {} is too frequent", self.heartbeat))
                 .label(format!("must be at least {SHORTEST_HEARTBEAT}"));
         }
         if self.dead < self.heartbeat.times(2) {
@@ -364,7 +364,7 @@ pub(super) fn check_promise(promise: &Spanned<Duration>, mistakes: &mut Mistakes
     let span = *promise.get_ref();
     if !span.as_micros().is_multiple_of(1000) || span.as_millis() > MAX_PROMISE_MILLIS {
         mistakes
-            .add(promise.span(), "a promise of this length fits no frame")
+            .add(promise.span(), "a promise of this length does not fit in a frame")
             .label(format!("must be whole milliseconds, at most {MAX_PROMISE_MILLIS} ms"));
     }
 }

@@ -77,10 +77,12 @@ fn check_levels(levels: &[(Range<usize>, Option<u64>)], fences: &[Fence], mistak
     let with = levels.iter().find(|(_, level)| level.is_some());
     if let (Some((span, _)), Some((other, _))) = (without, with) {
         mistakes
-            .add(span.clone(), "this fence has no `level`, and another of the node has one")
-            .label("when does its turn come?")
-            .other(other.clone(), "this one has a level")
-            .hint("write `level` in all of them, or in none: then they come in order");
+            .add(span.clone(), "this fence has no `level`, and another fence of the node has one")
+            .label("its order is unclear")
+            .other(other.clone(), "this fence has a level")
+            .hint(
+                "write `level` in all fences of the node, or in none: then they run in file order",
+            );
     }
     let mut by_level: BTreeMap<u8, Vec<&Fence>> = BTreeMap::new();
     for fence in fences {
@@ -89,7 +91,7 @@ fn check_levels(levels: &[(Range<usize>, Option<u64>)], fences: &[Fence], mistak
     for together in by_level.values().filter(|together| together.len() > 1) {
         if let Some(line) = together.iter().find(|fence| fence.kind == Kind::Dongle) {
             mistakes
-                .add(line.span.clone(), "a dongle does not act together with others")
+                .add(line.span.clone(), "a dongle cannot share a level with other fences")
                 .label("its reset line is enough by itself")
                 .hint("give it a level of its own");
         }
@@ -102,21 +104,19 @@ fn read_told(
     is_plug_in: bool,
     mistakes: &mut Mistakes,
 ) -> [Vec<Parameter>; 2] {
-    let parameters = read_pairs(
-        table,
-        ("parameters", is_plug_in),
-        mistakes,
-        |name, text, mistakes| {
+    let parameters =
+        read_pairs(table, ("parameters", is_plug_in), mistakes, |name, text, mistakes| {
             if is_secret(name) {
                 mistakes
-                .add(text.span(), format!("`{}` does not belong into the settings", printable(name)))
-                .label("whoever reads them would know it")
+                .add(text.span(), format!("`{}` does not belong in the \
+                    configuration", printable(name)))
+                .label("anyone who reads the file would know the secret")
                 .hint(format!(
-                    "write it into a file of mode 600, and secrets = {{ {name} = \"/path/of/file\" }}"
+                    "write it into a file of mode 600, and secrets = {{ {name} = \"/path/of/file\" \
+                     }}"
                 ));
             }
-        },
-    );
+        });
     let secrets = read_pairs(table, ("secrets", is_plug_in), mistakes, |_, text, mistakes| {
         check_secret_file(text, mistakes);
     });
@@ -143,14 +143,14 @@ fn read_pairs(
         let (span, name) = (name.span(), *name.get_ref());
         let hint = match name {
             "action" | "option" | "method_action" => Some("write action = \"off\" or \"reboot\""),
-            "nodename" if !is_plug_in => Some("it is the node to be fenced"),
-            _ if name.starts_with("pcmk_") => Some("those are words of Pacemaker"),
+            "nodename" if !is_plug_in => Some("lifesign sets it to the node to be fenced"),
+            _ if name.starts_with("pcmk_") => Some("those parameters belong to Pacemaker"),
             _ => None,
         };
         if let Some(hint) = hint {
             mistakes
-                .add(span, format!("`{name}` is no parameter"))
-                .label("lifesign says this by itself")
+                .add(span, format!("`{name}` is not a parameter"))
+                .label("lifesign sets this itself")
                 .hint(hint);
         } else if !is_parameter(name) {
             mistakes
@@ -195,12 +195,12 @@ fn manner_of(text: &str) -> Result<FenceMethod, Misfit> {
 
 /// Agents that make nothing silent by themselves, with what to do.
 const NO_FENCES: [(&str, &str); 4] = [
-    ("fence_ack_manual", "a person says it when asked: `lifesign fence confirm NODE`"),
+    ("fence_ack_manual", "the operator confirms manual fencing: `lifesign fence confirm NODE`"),
     (
         "fence_heuristics_ping",
-        "it makes nothing silent; a witness or a `ping` decides who may fence",
+        "it does not switch a node off; a witness or a `ping` decides who may fence",
     ),
-    ("fence_watchdog", "it makes nothing silent; Pacemaker waits in its place"),
+    ("fence_watchdog", "it does not switch a node off; Pacemaker only waits"),
     ("fence_legacy", "name the plug-in itself: \"external/NAME\""),
 ];
 
@@ -212,7 +212,7 @@ fn kind_of(text: &str) -> Result<Kind, Misfit> {
     }
     let kind = match (text.strip_prefix("external/"), text.rsplit_once('/')) {
         (Some(name), _) if is_file_name(name) => Kind::External(name.to_owned()),
-        (Some(_), _) => return Err(misfit("this is no name of a plug-in")),
+        (Some(_), _) => return Err(misfit("this is not a valid plug-in name")),
         (None, Some((folder, name))) if text.starts_with('/') => {
             value::path(text)?;
             if name.starts_with("fence_") {
@@ -220,7 +220,7 @@ fn kind_of(text: &str) -> Result<Kind, Misfit> {
             } else if folder.ends_with("/external") {
                 Kind::External(text.to_owned())
             } else {
-                return Err(misfit("which kind of agent is this?"));
+                return Err(misfit("the kind of agent is missing"));
             }
         }
         (None, None) if text.starts_with("fence_") && is_file_name(text) => {
@@ -230,7 +230,7 @@ fn kind_of(text: &str) -> Result<Kind, Misfit> {
     };
     let file = text.rsplit('/').next().unwrap_or_default();
     if let Some((_, hint)) = NO_FENCES.iter().find(|(name, _)| *name == file) {
-        return Err(Misfit::new("this agent fences nobody", *hint));
+        return Err(Misfit::new("this agent does not fence", *hint));
     }
     Ok(kind)
 }
@@ -252,9 +252,10 @@ pub(super) fn check_storage(nodes: &[Node], mistakes: &mut Mistakes) {
             _ if fence.manner != FenceMethod::Off => {
                 ("cannot reboot a node".to_owned(), "leave `action` out")
             }
-            (Some(other), ..) => {
-                (format!("is missing for {}", other.name), "give it to every node, or to none")
-            }
+            (Some(other), ..) => (
+                format!("is missing for {}", other.name),
+                "add this fence to every node, or to none",
+            ),
             _ if value("devices").is_none() => {
                 ("needs the parameter `devices`".to_owned(), "name the disks, with commas")
             }
@@ -289,7 +290,10 @@ pub(super) fn check_lines(nodes: &[Node], links: &[Link], mistakes: &mut Mistake
             mistakes
                 .add(fence.span.clone(), format!("no dongle has a reset line to {}", node.name))
                 .label("which dongle?")
-                .hint("a serial link with a dongle as `witness` says whom it can reset: `resets`");
+                .hint(
+                    "a serial link with a dongle as `witness` lists the nodes that it can reset in \
+                     `resets`",
+                );
         }
     }
 }

@@ -70,13 +70,18 @@ pub(super) fn read_check(table: &mut Table<'_>, mistakes: &mut Mistakes) -> Opti
     let skips_verification = !table.boolean("verify", true, mistakes);
     let mut address = read_tls(table, "http", address, mistakes);
     if !table.has("http") {
-        refuse(table, &["host", "status", "text", "verify"], "a check without `http`", mistakes);
+        refuse(
+            table,
+            &["host", "status", "text", "verify"],
+            "a health check without `http`",
+            mistakes,
+        );
     }
     let options = &mut address.as_mut()?.options;
     if !options.is_tls {
         refuse(table, &["verify"], "a URL without https", mistakes);
     } else if skips_verification {
-        refuse(table, &["ca_file"], "a check with `verify = false`", mistakes);
+        refuse(table, &["ca_file"], "a health check with `verify = false`", mistakes);
     }
     (options.host, options.statuses) = (host, statuses);
     (options.text, options.skips_verification) =
@@ -139,7 +144,7 @@ fn local_address(text: &str) -> Result<Address, Misfit> {
         text.parse().map_err(|why| Misfit::new(why, "as in \"http://127.0.0.1:8080/health\""))?;
     if address.host != "localhost" && address.host.parse::<IpAddr>().is_err() {
         return Err(Misfit::new(
-            "its server is a name, which could not be resolved while the network is down",
+            "the URL has a host name, which cannot be resolved while the network is down",
             "write the IP address of the server here, and its name in `host`",
         ));
     }

@@ -108,7 +108,7 @@ impl<'w> Invocation<'w> {
                 mistakes
                     .add(
                         name.span(),
-                        format!("no secret is called `{}`", printable(name.get_ref())),
+                        format!("`{}` is not a valid name for a secret", printable(name.get_ref())),
                     )
                     .hint("name a variable, as in PGPASSWORD; LIFESIGN_.. are lifesign's own");
             }
@@ -213,10 +213,10 @@ mod tests {
             ("[[group.ready]]\ntcp = \"80\"\nuser = \"a\"", "`user` does not belong here"),
             ("[[notify]]\nmail = \"a@b\"\nuser = \"a\"", "`user` does not belong here"),
             (agent, "`secrets` does not belong here"),
-            (&hook("user = \"\""), "no user is called so"),
+            (&hook("user = \"\""), "this is not a valid user name"),
             (&hook("secrets = { A = \"word\" }"), "the path of a file"),
-            (&hook("secrets = { \"A=\" = \"/a\" }"), "no secret is called"),
-            (&hook("secrets = { LIFESIGN_TOKEN = \"/a\" }"), "no secret is called"),
+            (&hook("secrets = { \"A=\" = \"/a\" }"), "is not a valid name for a secret"),
+            (&hook("secrets = { LIFESIGN_TOKEN = \"/a\" }"), "is not a valid name for a secret"),
             (&hook(&format!("secrets = {{ {} = \"/a\" }}", "A".repeat(3000))), "too long"),
         ] {
             let said = Settings::parse("", &format!("{EXAMPLE}{text}")).unwrap_err().summary();

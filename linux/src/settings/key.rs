@@ -371,8 +371,8 @@ impl fmt::Display for KeyError {
             }
             KeyErrorKind::OfWitness(witness) => write!(
                 formatter,
-                "key file {path}: this is the key of witness {}, and nobody else can use it; a \
-                 server needs the cluster's key file, from which `lifesign keygen --for-witness` \
+                "key file {path}: this is the key of witness {}, and no other member can use it; a \
+                 node needs the cluster's key file, from which `lifesign keygen --for-witness` \
                  derives those of witnesses",
                 place_of_witness(*witness)
             ),
@@ -409,7 +409,7 @@ mod tests {
             assert_eq!(
                 error,
                 format!(
-                    "key file {0}: mode {mode:04o} lets others in; run `chmod 600 {0}`",
+                    "key file {0}: mode {mode:04o} gives other users access; run `chmod 600 {0}`",
                     path.display()
                 )
             );

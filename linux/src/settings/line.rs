@@ -86,8 +86,8 @@ impl fmt::Display for Overload {
         let load = &self.load;
         write!(
             formatter,
-            "link {}: {} bits/s are too slow for a heartbeat every {}: {} bytes take {} of it, and \
-             at most {MOST_PERCENT} % may be filled: raise heartbeat to at least {}",
+            "link {}: {} bits/s are too slow for a heartbeat every {}: {} bytes take {} of the \
+             interval, and at most {MOST_PERCENT} % may be used: raise heartbeat to at least {}",
             self.link,
             load.speed,
             load.heartbeat,

@@ -190,7 +190,7 @@ fn note_same_dongle(
     let hint = if link.serial().is_some() && other.serial().is_some() {
         "a dongle is one link: list all of a node's ports to it as one `device`"
     } else {
-        "a dongle has no address; another machine needs a `[[witness]]` of its own"
+        "a dongle has no address; another host needs a `[[witness]]` of its own"
     };
     mistakes
         .add(place.clone(), format!("the dongle {name:?} is on two links"))

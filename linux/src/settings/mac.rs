@@ -43,16 +43,19 @@ impl RawMac {
         let first = addresses.first();
         if first.is_none() {
             mistakes
-                .add(place.clone(), "a group without addresses has no use for a MAC address")
+                .add(place.clone(), "a group without virtual IPs needs no a MAC address")
                 .hint("add addresses = [\"10.0.0.100/24\"], or leave `mac` out");
         }
         let other = addresses.iter().find(|one| first.is_some_and(|it| it.adapter != one.adapter));
         if let (Some(other), Some(first)) = (other, first) {
             let (ip, first) = (other.ip, first.ip);
             mistakes
-                .add(place.clone(), format!("{ip} and {first} name different adapters"))
-                .label("one adapter has the MAC address, and must have all addresses of the group")
-                .hint("name the same adapter for all of them, or make two groups");
+                .add(place.clone(), format!("{ip} and {first} name different interfaces"))
+                .label(
+                    "all virtual IPs of the group must be on the interface that has its MAC \
+                     address",
+                )
+                .hint("name the same interface for all of them, or make two groups");
         }
         let on = on.map_or(MacOn::Macvlan, Spanned::into_inner);
         Some(Self { address: address.into_inner(), on, place })
@@ -75,7 +78,7 @@ pub(super) fn settle(
                 .add(raw.place.clone(), format!("two groups have {}", written(address)))
                 .label("the second")
                 .other(first.clone(), "the first")
-                .hint("groups move one by one: each needs a MAC address of its own");
+                .hint("groups move independently: each needs a MAC address of its own");
         }
         taken.push((address, raw.place.clone()));
         group.mac = Some(GroupMac { address, on: raw.on });
@@ -91,7 +94,7 @@ fn address_of(text: &str) -> Result<Option<[u8; 6]>, Misfit> {
     match GroupMac::read(text) {
         None => Err(Misfit::new("a MAC address is six bytes in hexadecimal, with colons", HINT)),
         Some(address) if !GroupMac::is_allowed(address) => Err(Misfit::new(
-            "only addresses that no maker gives: the second digit is 2, 6, a or e",
+            "it must be a locally administered address: the second digit is 2, 6, a or e",
             HINT,
         )),
         Some(address) => Ok(Some(address)),

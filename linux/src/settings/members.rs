@@ -153,7 +153,7 @@ pub(super) fn read(top: &mut Table<'_>, mistakes: &mut Mistakes) -> Members {
         table.finish(mistakes);
     }
     if members.nodes.is_empty() {
-        mistakes.add(top.span(), "the file has no `[[node]]`").hint("add one for each server");
+        mistakes.add(top.span(), "the file has no `[[node]]`").hint("add one for each node");
     }
     let witnesses = (0..).map_while(NodeId::witness);
     for (mut table, id) in top.tables("witness", MAX_WITNESSES, mistakes).into_iter().zip(witnesses)

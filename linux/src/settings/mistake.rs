@@ -137,7 +137,7 @@ impl Mistakes {
         let said = format!("{}:{line}: {}{label}{}", self.path, first.title, first.label);
         match self.list.len() {
             1 => said,
-            more => format!("{said}; and {} more mistakes", more - 1),
+            more => format!("{said}; and {} more errors", more - 1),
         }
     }
 
@@ -154,7 +154,7 @@ impl Mistakes {
             .map(|mistake| renderer.render(&[mistake.report(&self.path, &self.source)]))
             .collect();
         if self.list.len() > MOST_SHOWN {
-            texts.push(format!("error: and {} more mistakes", self.list.len() - MOST_SHOWN));
+            texts.push(format!("error: and {} more errors", self.list.len() - MOST_SHOWN));
         }
         texts.join("\n\n")
     }

@@ -128,7 +128,7 @@ fn read_links(
     if names.get_ref().is_empty() {
         mistakes
             .add(names.span(), "this network has no link")
-            .hint("name the link of the service adapters, then those of the standby adapters");
+            .hint("name the link of the primary interfaces, then those of the standby interfaces");
     }
     let mut links = Vec::new();
     for name in names.get_ref() {
@@ -142,7 +142,7 @@ fn read_links(
         if link.serial().is_some() {
             mistakes
                 .add(name.span(), format!("link {:?} is serial", link.name))
-                .label("no address can sit there")
+                .label("it cannot carry a virtual IP")
                 .hint("a network consists of links of kind udp and ether");
         } else if let Some(first) = taken.iter().find(|other| *other.get_ref() == id) {
             mistakes
@@ -161,8 +161,8 @@ fn read_ask(table: &mut Table<'_>, members: &Members, mistakes: &mut Mistakes) -
     let Some(texts) = table.texts("ask", mistakes) else { return Vec::new() };
     if let Some(text) = texts.get_ref().get(MOST_ASKED) {
         mistakes
-            .add(text.span(), "too many stations to ask")
-            .label(format!("there can be {MOST_ASKED}"));
+            .add(text.span(), "too many hosts in `ask`")
+            .label(format!("the maximum is {MOST_ASKED}"));
     }
     let mut stations: Vec<IpAddr> = Vec::new();
     for text in texts.get_ref().iter().take(MOST_ASKED) {
@@ -171,9 +171,9 @@ fn read_ask(table: &mut Table<'_>, members: &Members, mistakes: &mut Mistakes) -
         if let Some(member) = members.addresses.iter().find(|other| *other.get_ref() == ip) {
             mistakes
                 .add(text.span(), format!("{ip} is a member's address"))
-                .label("it is no third station")
+                .label("it is a cluster node, not a third host")
                 .other(member.span(), "there")
-                .hint("name a router or another machine on this network");
+                .hint("name a router or another host on this network");
         } else if stations.contains(&ip) {
             mistakes.add(text.span(), format!("{ip} appears twice"));
         } else {
@@ -187,7 +187,7 @@ fn taken_over_of(text: &str) -> Result<bool, Misfit> {
     match text {
         "standby" => Ok(true),
         "service" => Ok(false),
-        _ => Err(unknown_word("adapter", text, &["standby", "service"])),
+        _ => Err(unknown_word("interface", text, &["standby", "service"])),
     }
 }
 
@@ -197,13 +197,13 @@ fn check_adapters(table: &Table<'_>, members: &Members, links: &[LinkId], mistak
         let links = links.iter().filter_map(|id| members.links.get(id.index()));
         let adapters: Vec<&str> = links.filter_map(|link: &Link| link.adapter(node)).collect();
         if adapters.is_empty() {
-            mistakes.add(table.span(), format!("node {name:?} has no adapter on this network"));
+            mistakes.add(table.span(), format!("node {name:?} has no interface on this network"));
         }
         let twice = adapters.iter().enumerate().find(|(at, one)| adapters[..*at].contains(one));
         if let Some((_, adapter)) = twice.filter(|(_, adapter)| !adapter.is_empty()) {
             mistakes
                 .add(table.span(), format!("{adapter} of {name} is on this network twice"))
-                .hint("an adapter that fails takes all its links along: name each once");
+                .hint("an interface that fails takes all its links down: name each interface once");
         }
     }
 }
@@ -229,8 +229,8 @@ pub(super) fn seat(
     let mut seated = Vec::new();
     for address in addresses {
         if let Some(asked) = networks.iter().find(|network| network.ask.contains(&address.ip)) {
-            let what = format!("{} is asked on network {:?}", address.ip, asked.name);
-            mistakes.add(table.span(), what).label("whoever holds it would answer itself");
+            let what = format!("{} is in `ask` of network {:?}", address.ip, asked.name);
+            mistakes.add(table.span(), what).label("the holder would answer its own ping");
         }
         if address.adapter.is_empty() {
             let near = || near(address, members, networks);
@@ -240,16 +240,16 @@ pub(super) fn seat(
             let stays = matches!(table.peek("mac_on"), Some("interface" | "adapter"));
             if stays && network.as_ref().is_some_and(|it| it.links.len() > 1) {
                 mistakes
-                    .add(table.span(), "the MAC address of this group stays on one adapter")
-                    .label(format!("{} may sit on one of several", address.ip))
-                    .hint("leave `mac_on` out, or name an adapter: \"IP/24@eth0\"");
+                    .add(table.span(), "the MAC address of this group stays on one interface")
+                    .label(format!("{} can move between several interfaces", address.ip))
+                    .hint("leave `mac_on` out, or name an interface: \"IP/24@eth0\"");
             }
             network.into_iter().for_each(|network| network.services.push(address.ip));
         } else if let Some(named) = &named {
             mistakes
-                .add(named.span(), format!("{} also names an adapter", address.ip))
-                .label("the network has its own")
-                .hint("take the `@` away from the address, or `network` from the group");
+                .add(named.span(), format!("{} also names an interface", address.ip))
+                .label("the network chooses the interface")
+                .hint("remove the `@` from the address, or `network` from the group");
         }
     }
     let is_several = |at: &Option<usize>| {
@@ -259,13 +259,13 @@ pub(super) fn seat(
     let is_apart = seated.iter().any(|at| Some(at) != seated.first());
     if table.has("mac") && is_apart && seated.iter().any(is_several) {
         mistakes
-            .add(table.span(), "one MAC address, and addresses that are not on one network")
-            .label("some may move to another adapter, and the others stay")
+            .add(table.span(), "one MAC address, and virtual IPs that are not on one network")
+            .label("some virtual IPs could move to another interface while the others stay")
             .hint("name the network of all of them: network = \"front\"");
     }
     if let Some(named) = named.filter(|_| addresses.is_empty()) {
         mistakes
-            .add(named.span(), "this group has no address for a network")
+            .add(named.span(), "this group has no virtual IP for a network")
             .hint("leave `network` out");
     }
 }

@@ -72,7 +72,7 @@ pub(super) fn read(top: &mut Table<'_>, mistakes: &mut Mistakes) -> Vec<Target> 
         let limit = table.parsed("limit", mistakes, value::span);
         let named = ["command", "mail", "webhook"].into_iter().filter(|key| table.has(key)).count();
         if named != 1 {
-            let what = if named == 0 { "tells nobody" } else { "tells in several ways" };
+            let what = if named == 0 { "has no target" } else { "has several targets" };
             mistakes
                 .add(table.span(), format!("this `[[notify]]` {what}"))
                 .hint("write one of `command`, `mail` and `webhook` in each");
@@ -113,7 +113,7 @@ fn mail_address(text: &str) -> Result<String, Misfit> {
     if is_right {
         Ok(text.to_owned())
     } else {
-        Err(Misfit::new("not one address", "write it as in \"root@localhost\""))
+        Err(Misfit::new("not a single mail address", "write it as in \"root@localhost\""))
     }
 }
 
@@ -156,10 +156,10 @@ mod tests {
     #[test]
     fn what_cannot_be_told_to_is_refused() {
         for (text, said) in [
-            ("", "tells nobody"),
-            ("mail = \"a@b\"\nwebhook = \"http://a/\"\n", "tells in several ways"),
-            ("mail = \"a@b\\nBcc: c@d\"\n", "not one address"),
-            ("mail = \"-oQ/tmp\"\n", "not one address"),
+            ("", "has no target"),
+            ("mail = \"a@b\"\nwebhook = \"http://a/\"\n", "has several targets"),
+            ("mail = \"a@b\\nBcc: c@d\"\n", "not a single mail address"),
+            ("mail = \"-oQ/tmp\"\n", "not a single mail address"),
             ("webhook = \"ftp://a/\"\n", "it must begin with http://"),
             ("command = [\"hook\"]\n", "absolute path"),
             ("mail = \"a@b\"\nevents = []\n", "`events` names nothing"),

@@ -61,7 +61,7 @@ impl Numbers {
     /// There is no room for the names of both.
     pub fn after(&self, file: &Self) -> Result<Self, String> {
         Ok(Self {
-            nodes: carried("servers", &self.nodes, &file.nodes, MAX_NODES)?,
+            nodes: carried("nodes", &self.nodes, &file.nodes, MAX_NODES)?,
             links: carried("links", &self.links, &file.links, MAX_LINKS)?,
             groups: carried("groups", &self.groups, &file.groups, MOST_GROUPS)?,
         })
@@ -125,8 +125,8 @@ fn carried(
         };
         let Some(at) = (0..room).find(is_free) else {
             return Err(format!(
-                "the old and the new settings together have more than {room} {what}: first take \
-                 out those that go, and add the new ones afterwards"
+                "the old and the new configuration together have more than {room} {what}: apply \
+                 the removals first, and the additions in a second change"
             ));
         };
         after.resize(after.len().max(at + 1), "");

@@ -95,7 +95,7 @@ pub(super) fn check(
             let other = &other.name;
             mistakes
                 .add(agent.span.clone(), format!("{} comes before {other:?}", agent.kind))
-                .label("it would lead clients to what has not started")
+                .label("it would direct clients to a service that has not started")
                 .hint("move it to the end of the group: it starts last and stops first");
         }
         match own {
@@ -125,21 +125,26 @@ fn check_dns(
         if plan.addresses_of(name).is_empty() {
             mistakes
                 .add(agent.span.clone(), format!("{name:?} has no address for {}", plan.name))
-                .label("it may hold the group")
-                .hint(format!("say `a` or `aaaa` for {name}"));
+                .label("this node may hold the group")
+                .hint(format!("write `a` or `aaaa` for {name}"));
         }
     }
     let limits = [
-        ("start_limit", service.start_limit),
-        ("stop_limit", service.stop_limit),
-        ("monitor_limit", service.monitor_limit),
+        ("start_timeout", service.start_limit),
+        ("stop_timeout", service.stop_limit),
+        ("monitor_timeout", service.monitor_limit),
     ];
     if let Some((key, limit)) = limits.iter().find(|(_, limit)| *limit <= plan.patience) {
         let patience = plan.patience;
         mistakes
-            .add(agent.span.clone(), format!("its patience of {patience} does not end in time"))
+            .add(
+                agent.span.clone(),
+                format!("its `patience` of {patience} is not shorter than the action's timeout"),
+            )
             .label(format!("{key} is {limit}"))
-            .hint(format!("write `patience` or `{key}` so that it can say what is wrong"));
+            .hint(format!(
+                "lower `patience` or raise `{key}`, so that the agent can report its error"
+            ));
     }
 }
 
@@ -152,8 +157,8 @@ fn check_route(agent: &Agent, addresses: &[ServiceAddress], mistakes: &mut Mista
         let ip = plan.ip;
         let bits = if ip.is_ipv4() { 32 } else { 128 };
         mistakes
-            .add(agent.span.clone(), format!("{ip} is no address of this group"))
-            .label("the kernel lease would not guard what it leads to")
+            .add(agent.span.clone(), format!("{ip} is not a virtual IP of this group"))
+            .label("the kernel lease would not guard this address")
             .hint(format!("write it into the group, addresses = [\"{ip}/{bits}@lo\"]"));
     }
 }

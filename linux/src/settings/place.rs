@@ -132,9 +132,10 @@ impl All<'_> {
         let names: Vec<&str> = ring.iter().map(|at| self.groups[*at].name.as_str()).collect();
         let second = names.get(1).copied().unwrap_or_default();
         let (named, others) = self.word(first, second);
-        let mistake = mistakes.add(named, format!("{} decide each other's place", list(&names)));
+        let mistake =
+            mistakes.add(named, format!("{} depend on each other's placement", list(&names)));
         mistake.label("here").hint(
-            "one of two groups comes first: leave `with` or `apart` out where it comes first",
+            "one of the groups must be placed first: remove `with` or `apart` from that group",
         );
         if let Some(other) = others {
             mistake.other(other, "and here");
@@ -182,7 +183,7 @@ impl All<'_> {
                 mistakes
                     .add(name.span(), format!("{own} runs where {} runs", name.get_ref()))
                     .label("so they cannot be apart")
-                    .hint(format!("both go where {root} goes, by `with`: leave one of them out"));
+                    .hint(format!("both groups follow {root} by `with`: remove `with` or `apart`"));
             }
         }
         is_wrong
@@ -208,7 +209,10 @@ impl All<'_> {
                 let span = self.places[*at].apart.first().map(Spanned::span).unwrap_or_default();
                 let verb = if firsts.len() == 1 { "comes" } else { "come" };
                 mistakes
-                    .add(span, format!("{} has no place even when every node is up", group.name))
+                    .add(
+                        span,
+                        format!("{} has no node to run on even when every node is up", group.name),
+                    )
                     .label(format!("{} {verb} first wherever it may run", list(&firsts)))
                     .hint("let `prefer` of one of them name another node");
             }

@@ -99,7 +99,9 @@ impl Settings {
                 all.insert(program, format!("service {} of group {}", service.name, group.name));
             }
             let checks = group.ready.iter().map(ToString::to_string);
-            all.extend(checks.map(|check| (check, format!("a check of group {}", group.name))));
+            all.extend(
+                checks.map(|check| (check, format!("a health check of group {}", group.name))),
+            );
         }
         for target in &self.notify {
             let name = Action::of(target).map(|it| format!("an action of group {}", it.group));

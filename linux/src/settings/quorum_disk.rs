@@ -52,7 +52,7 @@ pub(super) fn read(table: &mut Table<'_>, mistakes: &mut Mistakes) -> Option<Spa
 
 fn path_of(text: &str) -> Result<PathBuf, Misfit> {
     if !text.starts_with('/') || text.ends_with('/') || text.contains(char::is_control) {
-        let hint = "write \"/dev/disk/by-id/..\", which is the same on both servers";
+        let hint = "write \"/dev/disk/by-id/..\", which is the same on both nodes";
         return Err(Misfit::new("not the absolute path of a device", hint));
     }
     value::path(text)
@@ -74,7 +74,7 @@ pub(super) fn check(members: &Members, groups: &[Group], dead: Duration, mistake
     refuse(
         !matches!(&members.nodes[..], [one, other] if one.votes == other.votes),
         "is a witness for two nodes with equal votes only",
-        "use a quorum server; an odd number of votes needs no witness",
+        "use a witness server; an odd number of votes needs no witness",
     );
     refuse(members.witnesses.len() > 1, "must be the only witness", "remove the other witnesses");
     refuse(
@@ -84,7 +84,7 @@ pub(super) fn check(members: &Members, groups: &[Group], dead: Duration, mistake
     );
     refuse(
         is_fenced(path.get_ref(), members, groups),
-        "must not be reserved: the server that is fenced there could never vote again",
+        "must not be reserved: a node fenced from it could never vote again",
         "give the witness a disk of its own, of 1 MiB or more",
     );
     refuse(

@@ -97,7 +97,7 @@ impl Probe {
             Self::Http(address) => address.server(),
             Self::File(path) => format!("file {}", path.display()),
             Self::Adapter(names) => {
-                format!("adapter {}", names.get(me.index()).map_or("", String::as_str))
+                format!("interface {}", names.get(me.index()).map_or("", String::as_str))
             }
         }
     }
@@ -153,7 +153,10 @@ pub(super) fn read(
     for mut table in group.tables("ready", MOST, mistakes) {
         if follows {
             mistakes
-                .add(table.span(), "a group that runs with another one has no checks of its own")
+                .add(
+                    table.span(),
+                    "a group that runs with another one has no health checks of its own",
+                )
                 .hint("move this `[[group.ready]]` to the group that it follows");
         }
         let probe = read_probe(&mut table, members, mistakes);
@@ -203,8 +206,8 @@ fn read_probe(table: &mut Table<'_>, members: &Members, mistakes: &mut Mistakes)
     let present: Vec<&str> = present.map(|key| table.spelling(key)).collect();
     if present.len() != 1 {
         let title = match present.as_slice() {
-            [first, second, ..] => format!("this check has both `{first}` and `{second}`"),
-            _ => "this check does not say what to look at".to_owned(),
+            [first, second, ..] => format!("this health check has both `{first}` and `{second}`"),
+            _ => "this health check does not say what to test".to_owned(),
         };
         let keys = SUBJECTS.map(usual_name).join("`, `");
         mistakes.add(table.span(), title).hint(format!("write one of `{keys}`"));
@@ -234,7 +237,8 @@ fn process_of(text: &str) -> Result<Probe, Misfit> {
         ));
     }
     let is_wrong = text.trim().is_empty() || text.contains(char::is_control) || text.len() > 255;
-    let misfit = || Misfit::new("no program is called so", "write its name, such as \"haproxy\"");
+    let misfit =
+        || Misfit::new("this is not a valid program name", "write its name, such as \"haproxy\"");
     (!is_wrong).then(|| Probe::Process(text.to_owned())).ok_or_else(misfit)
 }
 
@@ -242,7 +246,10 @@ fn unit_of(text: &str) -> Result<Probe, Misfit> {
     let is_letter = |letter: char| letter.is_ascii_alphanumeric() || ":-_.\\@".contains(letter);
     let is_unit = text.len() <= 255 && text.chars().all(is_letter) && !text.starts_with('-');
     if !is_unit || text.is_empty() {
-        return Err(Misfit::new("no unit is called so", "write it as in \"nginx.service\""));
+        return Err(Misfit::new(
+            "this is not a valid unit name",
+            "write it as in \"nginx.service\"",
+        ));
     }
     let is_whole = KINDS_OF_UNIT.iter().any(|kind| text.ends_with(kind));
     Ok(Probe::Unit(if is_whole { text.to_owned() } else { format!("{text}.service") }))
@@ -255,7 +262,7 @@ fn tcp_of(text: &str) -> Result<SocketAddr, Misfit> {
     address.filter(|address| address.port() != 0).ok_or_else(|| {
         Misfit::new(
             "not an address with a port",
-            "write \"10.0.0.1:80\", \"[fd00::1]:80\", or \"80\" for this machine",
+            "write \"10.0.0.1:80\", \"[fd00::1]:80\", or \"80\" for this host",
         )
     })
 }
@@ -292,12 +299,12 @@ mod tests {
             ("tcp = \"localhost:80\"", "tcp 127.0.0.1:80", 2),
             ("unit = \"srv.automount\"", "unit srv.automount", 1),
             ("http = \"https://[::1]/up\"", "https://[::1]", 2),
-            ("interface = \"eth1\"", "adapter eth1", 1),
+            ("interface = \"eth1\"", "interface eth1", 1),
             ("tcp = \"[::1]:53\"", "tcp [::1]:53", 2),
             ("http = \"http://localhost:81/up\"", "http://localhost:81", 2),
             ("file = \"/run/ready\"", "file /run/ready", 1),
-            ("adapter = \"eth1\"", "adapter eth1", 1),
-            ("adapter = { alpha = \"eth2\", beta = \"eth3\" }", "adapter eth2", 1),
+            ("adapter = \"eth1\"", "interface eth1", 1),
+            ("adapter = { alpha = \"eth2\", beta = \"eth3\" }", "interface eth2", 1),
         ] {
             let check = checked(keys).unwrap();
             assert_eq!(
@@ -311,7 +318,7 @@ mod tests {
     #[test]
     fn a_mistake_is_one_clear_line() {
         for (keys, part) in [
-            ("", "does not say what to look at"),
+            ("", "does not say what to test"),
             ("process = \"a\"\nfile = \"/b\"", "has both `process` and `file`"),
             ("process = \"/usr/sbin/haproxy\"", "`process` cannot be"),
             ("unit = \"a b\"", "`unit` cannot be"),
@@ -359,6 +366,6 @@ mod tests {
         assert_eq!(with.digest(), example().digest());
         let own = example();
         let unknown = with.unknown_program([&own].into_iter());
-        assert_eq!(unknown.as_deref(), Some("a check of group www"));
+        assert_eq!(unknown.as_deref(), Some("a health check of group www"));
     }
 }

@@ -31,18 +31,18 @@ pub(super) fn read(
 ) {
     if !table.boolean("promotable", false, mistakes) {
         for key in COMMANDS.into_iter().chain(OPTIONAL) {
-            let what = "a service that runs on one server";
+            let what = "a service that runs on one node";
             table.refuse(key, what, "add `promotable = true`", mistakes);
         }
         return;
     }
-    let hint = "leave it out: when it fails, another replica is promoted";
+    let hint = "leave it out: when this replica fails, another one is promoted";
     table.refuse("restarts", "a promotable service", hint, mistakes);
     let mut replica =
         Replica { score: read_command(table, "score", mistakes), ..Replica::default() };
     if table.has("agent") {
         for key in COMMANDS {
-            let hint = "the agent does this: leave out one of the two";
+            let hint = "the agent replaces this command: remove one of the two";
             table.refuse(key, "a service with an `agent`", hint, mistakes);
         }
     } else {
@@ -96,7 +96,7 @@ pub(super) fn check_group(
     let (what, hint) = if at > 0 {
         ("is not the first of its group", "put it first, or into a group of its own")
     } else if follows {
-        ("is in a group with `with`", "let the other group follow this one")
+        ("is in a group with `with`", "let the other group follow this group")
     } else if keeps_data && group.peek("guard") == Some("address") {
         ("could be promoted twice with guard = \"address\"", "write guard = \"stop\" or \"fence\"")
     } else if keeps_data && prefer.len() > 1 && members.links.iter().all(|it| it.serial().is_some())

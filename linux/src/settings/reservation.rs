@@ -54,7 +54,7 @@ fn check_name(text: &str) -> Result<(), Misfit> {
     let id = NAMES.iter().find_map(|start| text.strip_prefix(start)).filter(|id| !id.is_empty());
     let Some(id) = id.filter(|id| id.chars().all(|it| it.is_ascii_graphic() && it != '/')) else {
         return Err(Misfit::new(
-            "this name can mean another disk on another server",
+            "this name can refer to another disk on another node",
             format!("write its name that begins with {} or {}", NAMES[0], NAMES[1]),
         ));
     };
@@ -77,21 +77,24 @@ pub(super) fn check_group(
     };
     let (title, hint) = match disks.iter().enumerate().find(is_taken) {
         _ if disks.is_empty() => return,
-        Some((_, disk)) if !disk.is_empty() => {
-            (format!("{disk:?} is reserved twice"), "put all that uses it into one group")
-        }
+        Some((_, disk)) if !disk.is_empty() => (
+            format!("{disk:?} is reserved twice"),
+            "put all services that use the disk into one group",
+        ),
         _ if guard != Guard::Fence => {
             (format!("{AGENT} is the fence of this group"), "leave `guard` out")
         }
-        _ if services.iter().any(|it| it.replica.is_some()) => {
-            (format!("{AGENT} cannot guard a promotable service"), "give that a group of its own")
-        }
-        _ if services[..disks.len()].iter().any(|it| it.disk().is_none()) => {
-            (format!("{AGENT} comes after another service"), "put it first: it guards the others")
-        }
+        _ if services.iter().any(|it| it.replica.is_some()) => (
+            format!("{AGENT} cannot guard a promotable service"),
+            "give that service a group of its own",
+        ),
+        _ if services[..disks.len()].iter().any(|it| it.disk().is_none()) => (
+            format!("{AGENT} comes after another service"),
+            "put it first: it guards the other services",
+        ),
         _ if follows => (
             format!("{AGENT} is in a group that runs with another one"),
-            "move the service to the group that this one follows",
+            "move the service to the group that this group follows",
         ),
         _ => return,
     };

@@ -144,12 +144,13 @@ fn check_content(table: &mut Table<'_>, guard: Guard, mistakes: &mut Mistakes) {
             .add(table.span(), "this group is empty")
             .hint("add addresses = [\"10.0.0.100/24\"] or a `[[group.service]]`");
     } else if guard == Guard::Address && !has_address {
-        mistakes.add(table.span(), "the guard of this group is its address, and it has none").hint(
+        mistakes.add(table.span(), "guard = \"address\" needs a virtual IP, and this group has \
+            none").hint(
             "write guard = \"stop\": the services must have stopped before they start elsewhere",
         );
     } else if guard == Guard::Stop && !has_service {
         mistakes
-            .add(table.span(), "the guard of this group is stopping, and it has nothing to stop")
+            .add(table.span(), "guard = \"stop\" needs a service, and this group has none")
             .hint("leave `guard` out, or add a `[[group.service]]`");
     }
 }
@@ -166,9 +167,9 @@ fn group_tables<'t>(top: &mut Table<'t>, mistakes: &mut Mistakes) -> Vec<Table<'
     });
     if let Some(group) = first {
         mistakes
-            .add(group.span(), format!("{total} service addresses are too many"))
+            .add(group.span(), format!("{total} virtual IPs are too many"))
             .label(format!("all groups together can have {MAX_ADDRESSES}"))
-            .hint("run a second cluster on other servers for the rest");
+            .hint("run a second cluster on other nodes for the rest");
     }
     groups
 }
@@ -188,17 +189,17 @@ fn read_addresses(
         let ip = address.get_ref().ip;
         if let Some(first) = taken.iter().find(|it| is_same(it.get_ref(), address.get_ref())) {
             let mistake = mistakes
-                .add(text.span(), format!("the service address {ip} appears twice"))
+                .add(text.span(), format!("the virtual IP {ip} appears twice"))
                 .label("the second")
                 .other(first.span(), "the first");
             if is_link_local(ip) {
-                mistake.hint("it can be once on each interface: add `@INTERFACE` to each");
+                mistake.hint("it may appear once per interface: add `@INTERFACE` to each");
             }
         } else if let Some(member) = members.addresses.iter().find(|other| *other.get_ref() == ip) {
             mistakes
-                .add(text.span(), format!("the service address {ip} is a member's own"))
-                .label("a service needs an address of its own")
-                .other(member.span(), "the member's");
+                .add(text.span(), format!("the virtual IP {ip} is a member's own address"))
+                .label("a virtual IP must be an unused address")
+                .other(member.span(), "the member's address");
         } else {
             taken.push(address.clone());
         }
@@ -229,8 +230,8 @@ fn read_prefer(table: &mut Table<'_>, members: &Members, mistakes: &mut Mistakes
     };
     if names.get_ref().is_empty() {
         mistakes
-            .add(names.span(), "`prefer` names nobody")
-            .hint("name the nodes that may hold the group, or leave the key out for all of them");
+            .add(names.span(), "`prefer` names no node")
+            .hint("name the nodes that may hold the group, or leave the key out for all nodes");
     }
     let mut order: Vec<NodeId> = Vec::new();
     for name in names.get_ref() {
@@ -266,7 +267,7 @@ fn read_moves(table: &mut Table<'_>, place: &Place, nodes: usize, mistakes: &mut
     if number < least {
         mistakes
             .add(moves.span(), format!("`moves` is less than the {least} nodes of this group"))
-            .label("each node must be able to try once")
+            .label("each node must be able to try the group once")
             .hint(format!("write {least} or more, or let `prefer` name fewer nodes"));
     }
     number

@@ -150,7 +150,7 @@ impl Reader {
             if let Some(text) = texts.get(MOST_ENTRIES) {
                 mistakes
                     .add(text.span(), format!("too many {key} for one group"))
-                    .label(format!("there can be {MOST_ENTRIES}"));
+                    .label(format!("the maximum is {MOST_ENTRIES}"));
             }
             for (position, text) in texts.iter().take(MOST_ENTRIES).enumerate() {
                 let entry = parsed_of(text, key, mistakes, |text| match key {

@@ -230,7 +230,7 @@ impl<'t> Table<'t> {
         let value = self.value(key)?;
         let DeValue::Array(array) = value.get_ref() else {
             wrong_kind(value, key, "an array of strings", mistakes)
-                .hint(format!("put each word or address in quotes: {key} = [\"..\", \"..\"]"));
+                .hint(format!("put each argument or address in quotes: {key} = [\"..\", \"..\"]"));
             return None;
         };
         let texts = array.iter().filter_map(|item| text_of(item, key, mistakes)).collect();
@@ -265,7 +265,7 @@ impl<'t> Table<'t> {
             let count = array.iter().count();
             mistakes
                 .add(item.span(), format!("{count} tables `[[{key}]]` are too many"))
-                .label(format!("there can be {most}"));
+                .label(format!("the maximum is {most}"));
         }
         let mut tables = Vec::new();
         for item in array.iter().take(most) {
@@ -289,7 +289,7 @@ impl<'t> Table<'t> {
                 && let Some(name) = dotted_name(key.get_ref(), rest)
             {
                 mistakes
-                    .add(key.span(), format!("`{name}` is read as tables within each other"))
+                    .add(key.span(), format!("`{name}` is read as nested tables"))
                     .hint(format!("put a name with dots in quotes: \"{name}\" = .."));
                 return None;
             }
@@ -430,7 +430,7 @@ pub(super) fn wrong_kind<'m>(
         DeValue::String(_) => "a string",
         DeValue::Integer(_) => "a whole number",
         DeValue::Float(_) => "a number",
-        DeValue::Boolean(_) => "a truth value",
+        DeValue::Boolean(_) => "a boolean",
         DeValue::Datetime(_) => "a date",
         DeValue::Array(_) => "an array",
         DeValue::Table(_) => "a table",

@@ -161,7 +161,7 @@ fn too_many_of_anything_is_refused() {
 fn a_file_of_another_kind_is_answered_in_short() {
     let source: String = (0..60_000).map(|line| format!("key{line} = {line}\n")).collect();
     let said = Settings::parse("test.toml", &source).unwrap_err().to_string();
-    assert!(said.ends_with("\n\nerror: and 59985 more mistakes"), "{}", said.len());
+    assert!(said.ends_with("\n\nerror: and 59985 more errors"), "{}", said.len());
     assert!(said.lines().count() < 200);
 }
 
@@ -238,7 +238,7 @@ fn groups_may_have_one_link_local_address_on_different_interfaces() {
     assert_eq!(change::Change::new(&own, &own, &here).waiting, []);
     let change = change::Change::new(&own, &swapped, &here);
     assert_eq!(change.settings, own);
-    assert_eq!(change.waiting[0].what, "group www: an address of another group");
+    assert_eq!(change.waiting[0].what, "group www: a virtual IP of another group");
 }
 
 #[test]

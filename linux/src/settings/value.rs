@@ -85,7 +85,7 @@ pub(super) fn record_bound(text: &str) -> Result<u64, Misfit> {
     let bytes = scaled(number, scale).ok_or_else(|| misfit("not a number of this unit"))?;
     match bytes {
         LEAST_BOUND..=MOST_BOUND => Ok(bytes),
-        0..LEAST_BOUND => Err(misfit("less than 1 MiB is too little to see anything in")),
+        0..LEAST_BOUND => Err(misfit("less than 1 MiB is too small for a useful recording")),
         _ => Err(misfit("more than 64 GiB")),
     }
 }
@@ -115,7 +115,8 @@ pub(super) fn name(text: &str) -> Result<String, Misfit> {
         return Ok(text.to_owned());
     }
     if text.len() > LONGEST_NAME {
-        let why = format!("{} letters are too many: a name has {LONGEST_NAME} at most", text.len());
+        let why =
+            format!("{} characters are too many: a name has {LONGEST_NAME} at most", text.len());
         return Err(Misfit { why, hint: None });
     }
     Err(Misfit { why: "a name is 1 to 64 letters, digits, `_`, `.` or `-`".to_owned(), hint: None })
@@ -130,7 +131,7 @@ pub(super) fn adapter(text: &str) -> Result<String, Misfit> {
         |letter: char| letter.is_whitespace() || letter.is_control() || "/:".contains(letter);
     if text.is_empty() || text.len() > 15 || text == "." || text == ".." || text.contains(is_wrong)
     {
-        let why = "an adapter's name has 1 to 15 letters, and no space, slash or colon";
+        let why = "an interface name has 1 to 15 characters, and no space, slash or colon";
         return Err(Misfit { why: why.to_owned(), hint: None });
     }
     Ok(text.to_owned())
@@ -140,7 +141,7 @@ pub(super) fn adapter(text: &str) -> Result<String, Misfit> {
 pub(super) fn path(text: &str) -> Result<PathBuf, Misfit> {
     let path = PathBuf::from(text);
     if text.contains('\0') {
-        Err(Misfit { why: "a path has no NUL".to_owned(), hint: None })
+        Err(Misfit { why: "a path cannot contain a NUL".to_owned(), hint: None })
     } else if path.is_absolute() {
         Ok(path)
     } else {
@@ -154,7 +155,10 @@ pub(super) fn path(text: &str) -> Result<PathBuf, Misfit> {
 /// Returns `text` as the path of a serial device.
 pub(super) fn device(text: &str) -> Result<PathBuf, Misfit> {
     if text.contains(char::is_control) {
-        return Err(Misfit { why: "a device's path has no such letters".to_owned(), hint: None });
+        return Err(Misfit {
+            why: "a device path cannot contain these characters".to_owned(),
+            hint: None,
+        });
     }
     if !text.starts_with('/') {
         let hint = match text {
@@ -164,7 +168,7 @@ pub(super) fn device(text: &str) -> Result<PathBuf, Misfit> {
         return Err(Misfit::new("not an absolute path", hint));
     }
     if text.ends_with('/') {
-        return Err(Misfit::new("this is a folder", "see `ls /dev/serial/by-id/`"));
+        return Err(Misfit::new("this is a directory", "see `ls /dev/serial/by-id/`"));
     }
     path(text)
 }
@@ -173,12 +177,13 @@ pub(super) fn device(text: &str) -> Result<PathBuf, Misfit> {
 pub(super) fn ping_target(text: &str) -> Result<IpAddr, Misfit> {
     let ip = host(text)?;
     if ip.is_loopback() {
-        return Err(Misfit::new("this machine itself", "name a router or a name server"));
+        return Err(Misfit::new("this is a loopback address", "name a router or a name server"));
     }
     match ip {
-        IpAddr::V6(ip) if ip.is_unicast_link_local() => {
-            Err(Misfit::new("every adapter has such a network", "name an address beyond the link"))
-        }
+        IpAddr::V6(ip) if ip.is_unicast_link_local() => Err(Misfit::new(
+            "every interface has a link-local network",
+            "name an address that is not link-local",
+        )),
         IpAddr::V4(_) | IpAddr::V6(_) => Ok(ip),
     }
 }
@@ -188,7 +193,7 @@ pub(super) fn socket(text: &str) -> Result<PathBuf, Misfit> {
     const LONGEST: usize = 107; // sun_path of unix(7), less its NUL
     let socket = path(text)?;
     if text.len() > LONGEST {
-        let why = format!("a socket's path has at most {LONGEST} letters");
+        let why = format!("a socket's path has at most {LONGEST} characters");
         return Err(Misfit { why, hint: None });
     }
     Ok(socket)
@@ -200,14 +205,14 @@ pub(super) fn host(text: &str) -> Result<IpAddr, Misfit> {
         .parse()
         .map_err(|_| Misfit::new("not an IP address", "write \"10.0.0.1\" or \"fd00::1\""))?;
     let why = if ip.is_unspecified() {
-        "no machine has the unspecified address"
+        "no host has the unspecified address"
     } else if ip.is_multicast() {
-        "a multicast address belongs to no machine"
+        "a multicast address belongs to no host"
     } else if ip == IpAddr::V4(Ipv4Addr::BROADCAST) {
-        "the broadcast address belongs to no machine"
+        "the broadcast address belongs to no host"
     } else if ip != ip.to_canonical() {
         return Err(Misfit::new(
-            "an IPv4 address in IPv6 clothes",
+            "an IPv4-mapped IPv6 address",
             format!("write \"{}\"", ip.to_canonical()),
         ));
     } else {
@@ -239,7 +244,7 @@ pub(super) fn service_address(text: &str) -> Result<ServiceAddress, Misfit> {
     let Some((ip, prefix)) = rest.split_once('/') else {
         let example = if host(rest)?.is_ipv4() { 24 } else { 64 };
         return Err(Misfit::new(
-            "the length of the network's prefix is missing",
+            "the prefix length is missing",
             format!("write \"{rest}/{example}\" if the network has {example} bits"),
         ));
     };
@@ -256,7 +261,7 @@ pub(super) fn service_address(text: &str) -> Result<ServiceAddress, Misfit> {
         let host_bits = ip.to_bits() << prefix;
         if host_bits == 0 || host_bits == u32::MAX << prefix {
             let why = "this is the address of the network or its broadcast address";
-            return Err(Misfit::new(why, "a service needs the address of a machine in it"));
+            return Err(Misfit::new(why, "a virtual IP must be a host address in the subnet"));
         }
     }
     Ok(ServiceAddress { ip, prefix, adapter })

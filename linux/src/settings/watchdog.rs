@@ -82,7 +82,7 @@ fn timeout_of(text: &str) -> Result<Duration, Misfit> {
         return Ok(timeout);
     }
     Err(Misfit::new(
-        "drivers count whole seconds, and none of use more than ten minutes",
+        "a watchdog timeout must be whole seconds, and at most ten minutes",
         "write \"5s\", or \"1s\" for the shortest failover",
     ))
 }
@@ -118,7 +118,7 @@ fn read_devices(
 fn device_of(text: &str) -> Result<PathBuf, Misfit> {
     let misfit = |why: &str| Misfit::new(why, format!("write {EXAMPLE}"));
     if text.contains(char::is_control) {
-        Err(misfit("a device's path has no such letters"))
+        Err(misfit("a device path cannot contain these characters"))
     } else if !text.starts_with('/') || text.ends_with('/') {
         Err(misfit("not the absolute path of a device"))
     } else {
@@ -142,7 +142,7 @@ pub(super) fn read_guarded(
     let is_guarded = table.boolean("watchdog", guard == Guard::Stop, mistakes);
     if is_guarded && watchdog.is_none() && table.has("watchdog") {
         mistakes
-            .add(table.span(), "this group wants a watchdog, and there is none")
+            .add(table.span(), "this group requires a watchdog, and none is configured")
             .hint(format!("add a table `[watchdog]` with device = {EXAMPLE}"));
     }
     is_guarded && watchdog.is_some()
@@ -221,8 +221,11 @@ mod tests {
         for (table, expected) in [
             ("", "has no `device`"),
             ("device = \"watchdog\"", "not the absolute path of a device"),
-            ("device = \"/dev/watchdog\"\ntimeout = \"1500ms\"", "drivers count whole seconds"),
-            ("device = \"/dev/watchdog\"\ntimeout = \"1h\"", "none of use more than ten minutes"),
+            (
+                "device = \"/dev/watchdog\"\ntimeout = \"1500ms\"",
+                "a watchdog timeout must be whole seconds",
+            ),
+            ("device = \"/dev/watchdog\"\ntimeout = \"1h\"", "at most ten minutes"),
             ("device = \"/dev/watchdog\"\ntimeout = 5", "put it in quotes, with its unit"),
             ("device = \"/dev/watchdog\"\nrequired = \"yes\"", "must be true or false"),
             ("device = \"/dev/watchdog\"\ntime_out = \"5s\"", "unknown key `time_out`"),
@@ -233,6 +236,6 @@ mod tests {
         }
         let source = FILE.replace("guard = \"address\"", "watchdog = true");
         let said = Settings::parse("test.toml", &source).unwrap_err().to_string();
-        assert!(said.contains("this group wants a watchdog, and there is none"), "{said}");
+        assert!(said.contains("this group requires a watchdog, and none is configured"), "{said}");
     }
 }

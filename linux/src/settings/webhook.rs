@@ -79,12 +79,12 @@ impl FromStr for Address {
             None => (rest, "/"),
         };
         if authority.contains('@') {
-            return Err("it has a login, which belongs into an `Authorization` header");
+            return Err("it has a login, which belongs in an `Authorization` header");
         }
         let (host, port) = match authority.rsplit_once(':') {
             // The colons within brackets are those of the address.
             Some((host, port)) if !port.ends_with(']') => {
-                (host, port.parse().map_err(|_| "its port is no number")?)
+                (host, port.parse().map_err(|_| "its port is not a number")?)
             }
             _ => (authority, if is_tls { 443 } else { 80 }),
         };

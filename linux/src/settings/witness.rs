@@ -139,7 +139,7 @@ fn read_listen(top: &mut Table<'_>, mistakes: &mut Mistakes) -> Vec<SocketAddr> 
     if let Some(text) = texts.get_ref().get(MOST_ADDRESSES) {
         mistakes
             .add(text.span(), "too many addresses to listen on")
-            .label(format!("there can be {MOST_ADDRESSES}"));
+            .label(format!("the maximum is {MOST_ADDRESSES}"));
     }
     for text in texts.get_ref().iter().take(MOST_ADDRESSES) {
         let Some(address) = parsed_of(text, "listen", mistakes, socket_address) else { continue };

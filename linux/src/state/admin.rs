@@ -115,8 +115,8 @@ pub fn machine() -> io::Result<String> {
     fs::read_to_string("/proc/sys/kernel/random/boot_id").map(|text| text.trim().to_owned())
 }
 
-const ADVICE: &str = "it says which groups are disabled: remove it and start again, and disable \
-                      once more what is to stay down";
+const ADVICE: &str =
+    "it lists the disabled groups: remove it, start lifesign again, and disable those groups again";
 
 #[cfg(test)]
 mod tests {

@@ -69,7 +69,8 @@ pub(crate) enum Memory {
 }
 
 const HEAD: &str = "lifesign settings, version 1\n";
-const ADVICE: &str = "the other members say what is in force, and it is written anew";
+const ADVICE: &str =
+    "the other members report the active configuration, and the file is written again";
 
 impl AgreedFile {
     /// Returns the file of the member `name` in the directory `state`.

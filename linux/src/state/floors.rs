@@ -12,7 +12,7 @@ use serde::de::DeserializeOwned;
 
 use super::tokens::{StateError, checked, read};
 
-const ADVICE: &str = "remove it and start again; the holder of each group fills it anew";
+const ADVICE: &str = "remove it and start again; the holder of each group fills it again";
 
 /// What such a file has for each group.
 pub(crate) trait Value: Serialize + DeserializeOwned {

@@ -22,8 +22,7 @@ pub const ASSUMED: Duration = Duration::from_millis(10_000);
 const RETRY: Duration = Duration::from_millis(60_000);
 
 const HEAD: &str = "lifesign promises, version 1\n";
-const ADVICE: &str = "remove it and start again once every promise that this machine made has \
-                      expired";
+const ADVICE: &str = "remove it and start again once every promise that this host made has expired";
 
 /// The longest promise of one voter of a cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -108,8 +107,8 @@ impl LongestPromise {
         self.retry = now + RETRY;
         let (saved, longest) = (self.saved, self.longest);
         Some(format!(
-            "cannot save that promises last at most {longest}, so the next start waits for {saved}: \
-             {reason}"
+            "cannot save that promises last at most {longest}, so the next run of the daemon waits \
+             for {saved}: {reason}"
         ))
     }
 }

@@ -74,5 +74,5 @@ pub fn needs_stop(in_force: &Settings, next: &Settings) -> Option<String> {
     };
     let (own, new) = groups.find(is_tied)?;
     let name = if own.name.is_empty() { &new.name } else { &own.name };
-    Some(format!("the addresses of group {name}, which has a MAC address or several adapters"))
+    Some(format!("the virtual IPs of group {name}, which has a MAC address or several interfaces"))
 }

@@ -16,7 +16,7 @@ pub fn effects(in_force: &Settings, next: &Settings) -> Vec<String> {
     };
     let (gone, come) = (others(&old, &new), others(&new, &old));
     effects.extend(come.iter().map(|name| format!("{name} becomes a member")));
-    effects.extend(gone.iter().map(|name| format!("{name} is no member any more")));
+    effects.extend(gone.iter().map(|name| format!("{name} is no longer a member")));
     for (_, group) in next.groups() {
         let name = &group.name;
         let own = in_force.groups().map(|(_, own)| own).find(|own| own.name == *name);
@@ -46,7 +46,7 @@ pub fn effects(in_force: &Settings, next: &Settings) -> Vec<String> {
     }
     let ended = in_force.groups().filter(|(_, own)| next.group(&own.name).is_none());
     effects.extend(ended.map(|(_, own)| format!("{} ends", own.name)));
-    let place = if next.quorum_disk().is_some() { "a disk" } else { "another machine" };
+    let place = if next.quorum_disk().is_some() { "a disk" } else { "another host" };
     let moved = replaced_witnesses(in_force, next).iter().map(|it| next.name_of(it));
     effects.extend(moved.map(|name| format!("{name} moves to {place}")));
     effects.extend(service_effects(in_force, next));
@@ -57,7 +57,7 @@ fn service_effects(in_force: &Settings, next: &Settings) -> Vec<String> {
     let restarted = restarted_groups(in_force, next);
     let restarts = in_force.groups().filter(|(id, _)| restarted.contains(*id));
     let mut effects: Vec<String> = restarts
-        .map(|(_, it)| format!("{} stops, with its addresses, and starts again", it.name))
+        .map(|(_, it)| format!("{} stops, with its virtual IPs, and starts again", it.name))
         .collect();
     for (these, those, what) in [(in_force, next, "leaves"), (next, in_force, "comes")] {
         for (group, service) in only_in(these, those) {

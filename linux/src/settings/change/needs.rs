@@ -38,21 +38,21 @@ impl Needs {
 impl fmt::Display for Needs {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         formatter.write_str(match self {
-            Self::GroupStart => "in force when the group next starts here",
-            Self::Restart => "restart lifesign on this server",
+            Self::GroupStart => "active when the group next starts here",
+            Self::Restart => "restart lifesign on this node",
             Self::Agreement => {
-                "in force once all living servers have read the same file: install it there, and \
-                 reload lifesign"
+                "active once all live nodes have read the same file: install it there, and reload \
+                 lifesign"
             }
             Self::Outdated => {
-                "the servers have agreed on later settings: `lifesign settings --write` puts them \
-                 into the file"
+                "the nodes have agreed on a newer configuration: `lifesign settings --write` \
+                 writes it to the file"
             }
             Self::RestartOfEach => {
-                "install the same file on all servers, and restart lifesign on one after the other"
+                "install the same file on all nodes, and restart lifesign on one after the other"
             }
             Self::ClusterStop => {
-                "install the same file on all servers, stop lifesign on all of them, and start it \
+                "install the same file on all nodes, stop lifesign on all of them, and start it \
                  again"
             }
         })

@@ -63,7 +63,7 @@ fn what_all_must_agree_upon_stays_and_is_named_with_what_it_needs() {
         ("0.100/24", "0.101/24", "group www: addresses", RestartOfEach),
         ("failback = \"off\"", "failback = \"on\"", "group www: failback", RestartOfEach),
         ("[\"alpha\", \"beta\"]", "[\"beta\", \"alpha\"]", "group www: prefer", RestartOfEach),
-        ("[[group]]\nname = \"www\"", another, "which groups there are", ClusterStop),
+        ("[[group]]\nname = \"www\"", another, "the list of groups", ClusterStop),
         ("votes = 1", "votes = 2", "node alpha: votes", ClusterStop),
         ("version = 1", "version = 1\nstate_dir = \"/srv\"", "state_dir", Restart),
         ("profile = \"fast\"", "profile = \"standard\"", "timing", RestartOfEach),
@@ -73,10 +73,10 @@ fn what_all_must_agree_upon_stays_and_is_named_with_what_it_needs() {
     }
     let tied = EXAMPLE.replace("prefer = ", "mac = \"auto\"\nprefer = ");
     let moved = change(&tied, &tied.replace("0.100/24", "0.100/24@eth1"), GroupSet::EMPTY);
-    assert_eq!(moved.waiting[0].what, "group www: the adapter of an address");
+    assert_eq!(moved.waiting[0].what, "group www: the interface of a virtual IP");
     let renamed = EXAMPLE.replace("beta", "gamma");
     let change = change(EXAMPLE, &renamed, GroupSet::EMPTY);
-    assert_eq!(change.waiting[0].what, "servers and witnesses");
+    assert_eq!(change.waiting[0].what, "nodes and witnesses");
     assert_eq!(change.settings, parse(EXAMPLE), "numbers may mean others there");
 }
 

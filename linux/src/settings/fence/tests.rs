@@ -24,7 +24,7 @@ fn a_plug_in_may_have_a_parameter_for_the_name_of_a_node() {
     assert_eq!(plug_in[0].parameters[0].name, "nodename");
     let lines = format!("[[node.fence]]\nagent = \"fence_ipmilan\"\n{told}");
     let said = with(EXAMPLE, &lines).unwrap_err();
-    assert!(said.contains("it is the node to be fenced"), "{said}");
+    assert!(said.contains("lifesign sets it to the node to be fenced"), "{said}");
 }
 
 #[test]
@@ -80,8 +80,8 @@ fn wrong_fences_are_said_where_they_stand() {
     for (lines, expected) in [
         ("[[node.fence]]\nlevel = 1", "has no `agent`"),
         ("[[node.fence]]\nagent = \"ipmilan\"", "there is no such kind of fence agent"),
-        ("[[node.fence]]\nagent = \"/opt/one\"", "which kind of agent is this?"),
-        ("[[node.fence]]\nagent = \"external/a b\"", "this is no name of a plug-in"),
+        ("[[node.fence]]\nagent = \"/opt/one\"", "the kind of agent is missing"),
+        ("[[node.fence]]\nagent = \"external/a b\"", "this is not a valid plug-in name"),
         ("[[node.fence]]\nagent = \"fence_ack_manual\"", "lifesign fence confirm NODE"),
         ("[[node.fence]]\nagent = \"dongle\"", "no dongle has a reset line to alpha"),
         (&format!("{fence}action = \"reset\""), "write \"reboot\""),
@@ -89,8 +89,11 @@ fn wrong_fences_are_said_where_they_stand() {
         (&format!("{fence}level = 10"), "must be 1 to 9"),
         (&format!("{fence}limit = 5"), "put it in quotes, with its unit"),
         (&format!("{fence}paramters = {{}}"), "did you mean \"parameters\"?"),
-        (&format!("{fence}parameters = {{ action = \"off\" }}"), "lifesign says this by itself"),
-        (&format!("{fence}parameters = {{ pcmk_delay = \"1\" }}"), "words of Pacemaker"),
+        (&format!("{fence}parameters = {{ action = \"off\" }}"), "lifesign sets this itself"),
+        (
+            &format!("{fence}parameters = {{ pcmk_delay = \"1\" }}"),
+            "parameters belong to Pacemaker",
+        ),
         (&format!("{fence}parameters = {{ \"a b\" = \"1\" }}"), "no parameter is called"),
         (&format!("{fence}parameters = {{ a = \"1\\n2\" }}"), "more than one line"),
         (&format!("{fence}parameters = {{ a = 1 }}"), "`a` must be a string in quotes"),
@@ -105,7 +108,7 @@ fn wrong_fences_are_said_where_they_stand() {
         (&format!("{fence}level = 1\n{fence}"), "this fence has no `level`"),
         (
             &format!("{fence}level = 1\n[[node.fence]]\nagent = \"dongle\"\nlevel = 1"),
-            "a dongle does not act together with others",
+            "a dongle cannot share a level with other fences",
         ),
         (&fence.repeat(MOST + 1), "are too many"),
     ] {

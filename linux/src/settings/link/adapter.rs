@@ -30,7 +30,7 @@ pub(in crate::settings) fn read(
             for (_, node) in members.node_ids().filter(|(_, node)| !node.is_empty()) {
                 if !named_nodes.iter().any(|(name, _)| *name.get_ref() == node) {
                     mistakes
-                        .add(named.span(), format!("no adapter for node {node:?}"))
+                        .add(named.span(), format!("no interface for node {node:?}"))
                         .hint(format!("add `{node} = \"eth0\"`"));
                 }
             }

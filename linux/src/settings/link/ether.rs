@@ -76,7 +76,7 @@ pub(super) fn read(
     for (key, hint) in [
         ("members", no_address),
         ("port", "raw Ethernet has no ports: leave it out, or write `ethertype`"),
-        ("multicast", "the nodes' group address is always the same: leave it out"),
+        ("multicast", "the nodes' multicast address is always the same: leave it out"),
         ("device", only_serial),
         ("speed", only_serial),
         ("low_latency", only_serial),
@@ -111,9 +111,12 @@ pub(super) fn note_same_wire(
     };
     if let Some((_, node)) = members.node_ids().find(|(id, _)| is_shared(*id)) {
         mistakes
-            .add(place.clone(), format!("two links share raw Ethernet on one adapter of {node:?}"))
+            .add(
+                place.clone(),
+                format!("two links share raw Ethernet on one interface of {node:?}"),
+            )
             .label("this link")
             .other(first.clone(), "and this")
-            .hint("give one of them another adapter: one cable is one way to reach a peer");
+            .hint("give one of them another interface: one cable is only one path to reach a peer");
     }
 }

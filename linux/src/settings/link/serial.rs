@@ -68,12 +68,15 @@ pub(super) fn read(
     let witness = witness.and_then(|name| members.witness(&name, mistakes));
     let resets = read_resets(table, members, mistakes);
     for (key, hint) in [
-        ("members", "whoever has a `device` is on this link, and its `witness`"),
-        ("adapter", "a serial line has no adapter: write `device`"),
+        (
+            "members",
+            "the members of a serial link are the nodes with a `device`, and its `witness`",
+        ),
+        ("adapter", "a serial line has no interface: write `device`"),
         ("port", "a serial line has no port numbers: write `device`"),
         ("delivery", "a serial line has two ends, or a dongle that relays: leave it out"),
-        ("ethertype", "a serial line is no Ethernet: leave it out"),
-        ("vlan", "a serial line is no Ethernet: leave it out"),
+        ("ethertype", "a serial line is not Ethernet: leave it out"),
+        ("vlan", "a serial line is not Ethernet: leave it out"),
         ("multicast", "a serial line has two ends, or a dongle that relays: leave it out"),
     ] {
         table.refuse(key, "a serial link", hint, mistakes);
@@ -144,7 +147,7 @@ fn devices_of(value: &Spanned<DeValue<'_>>, mistakes: &mut Mistakes) -> Vec<Span
                 let count = array.iter().count();
                 mistakes
                     .add(item.span(), format!("{count} ports of one link are too many"))
-                    .label(format!("there can be {MAX_PORTS} on a node"));
+                    .label(format!("the maximum is {MAX_PORTS} on a node"));
             }
             let items = array.iter().take(MAX_PORTS);
             items.filter_map(|item| text_of(item, "device", mistakes)).collect()
@@ -189,7 +192,7 @@ fn note_absent(members: &Members, named: &Table<'_>, mistakes: &mut Mistakes) {
         if !named.has(node) {
             mistakes
                 .add(named.span(), format!("node {node:?} is not on this link"))
-                .label("every node must be")
+                .label("every node must be on it")
                 .hint(format!("add `{node} = \"/dev/ttyS0\"`"));
         }
     }
@@ -201,7 +204,7 @@ fn read_resets(table: &mut Table<'_>, members: &Members, mistakes: &mut Mistakes
     if !table.has("witness") {
         mistakes
             .add(names.span(), "`resets` needs a dongle that is a witness")
-            .label("nobody is there to reset")
+            .label("this link has no dongle")
             .hint("add `witness = \"..\"`, the name of the dongle's `[[witness]]`");
     }
     let mut resets = NodeSet::EMPTY;

@@ -169,7 +169,7 @@ fn read_addresses(
         if !mentioned.contains(&node) {
             mistakes
                 .add(named.span(), format!("node {node:?} is not on this link"))
-                .label("every node must be")
+                .label("every node must be on it")
                 .hint(format!("add `{node} = \"IP\"` to its members"));
         }
     }
@@ -197,7 +197,7 @@ fn note_clash(
             .add(address.span(), "a link's members must be all IPv4 or all IPv6")
             .label(family(ip))
             .other(first.span(), family(*first.get_ref()))
-            .hint("make two links of it");
+            .hint("split it into two links");
     } else if let Some((owner, first)) = owner_elsewhere(members, ip)
         && owner != member
     {
@@ -252,7 +252,10 @@ fn read_multicast(
         Some(group) => {
             if is_ipv6.is_some_and(|is_ipv6| is_ipv6 != group.get_ref().is_ipv6()) {
                 mistakes
-                    .add(group.span(), "the multicast group is of another family than the members")
+                    .add(
+                        group.span(),
+                        "the multicast group is of another IP version than the members",
+                    )
                     .label(family(*group.get_ref()));
             }
             Delivery::Multicast(group.into_inner())

@@ -18,7 +18,7 @@ const NEED_PACEMAKER: [&str; 11] = [
     "SAPHana",
     "SAPHanaController",
 ];
-const KEEPS_STATE: &str = "it keeps the state of its replicas in Pacemaker";
+const KEEPS_STATE: &str = "this agent keeps the state of its replicas in Pacemaker";
 const OWN_COMMANDS: &str =
     "write `start`, `stop`, `monitor`, `promote` and `demote` in place of `agent`";
 
@@ -26,9 +26,10 @@ pub(super) fn check_agent(agent: &Agent, mistakes: &mut Mistakes) {
     let (why, hint) = match &agent.kind {
         Kind::Ocf { provider, name } => match (provider.as_str(), name.as_str()) {
             (_, "pgsql" | "pgsqlms") => (KEEPS_STATE, "write agent = \"lifesign:postgres\""),
-            ("linbit" | "heartbeat", "drbd") => {
-                ("it bans a stale replica through Pacemaker", "write agent = \"lifesign:drbd\"")
-            }
+            ("linbit" | "heartbeat", "drbd") => (
+                "this agent bans a stale replica through Pacemaker",
+                "write agent = \"lifesign:drbd\"",
+            ),
             (_, name) if NEED_PACEMAKER.contains(&name) => (KEEPS_STATE, OWN_COMMANDS),
             _ => return check_parameters(agent, mistakes),
         },

@@ -44,7 +44,7 @@ impl<'t> Words<'t> {
 
     fn set<T>(&self, place: &mut Option<T>, value: T) -> Result<(), Misfit> {
         let why =
-            || format!("`{}` repeats or contradicts an earlier word", printable(self.keyword));
+            || format!("`{}` repeats or contradicts an earlier keyword", printable(self.keyword));
         place.replace(value).map_or(Ok(()), |_| Err(Misfit::new(why(), "leave one of them out")))
     }
 }
@@ -104,7 +104,7 @@ fn contradiction(route: &Route) -> Option<Misfit> {
     } else if route.is_onlink && !(has_via && has_dev) {
         ("`onlink` needs a gateway and an interface", "add `via` and `dev`")
     } else if route.via.is_some_and(is_link_local) && !has_dev {
-        ("every interface may have this link-local gateway", "add `dev INTERFACE`")
+        ("a link-local gateway can be on any interface", "add `dev INTERFACE`")
     } else if has_via && route.scope.is_some_and(|scope| scope != Scope::Global) {
         ("a route with a gateway has global scope", "leave `scope` out")
     } else {
@@ -181,7 +181,7 @@ fn prefix(word: &str) -> Result<Option<Prefix>, Misfit> {
     }
     let misfit = || {
         let hint = "write it like 192.0.2.0/24 or 2001:db8::/32";
-        Misfit::new(format!("{} is no prefix", shown(word)), hint)
+        Misfit::new(format!("{} is not a prefix", shown(word)), hint)
     };
     let (ip, len) = word.split_once('/').map_or((word, None), |(ip, len)| (ip, Some(len)));
     let ip: IpAddr = ip.parse().map_err(|_| misfit())?;
@@ -198,13 +198,14 @@ fn prefix(word: &str) -> Result<Option<Prefix>, Misfit> {
 fn address(word: &str) -> Result<IpAddr, Misfit> {
     let ip = word.parse().ok().filter(|ip: &IpAddr| !ip.is_unspecified() && !ip.is_multicast());
     let hint = "write it like 192.0.2.1 or 2001:db8::1";
-    ip.ok_or_else(|| Misfit::new(format!("{} is no address of a host", shown(word)), hint))
+    ip.ok_or_else(|| Misfit::new(format!("{} is not a host address", shown(word)), hint))
 }
 
 /// Reads a decimal number, or a hexadecimal one behind `0x`.
 pub(super) fn number(word: &str) -> Result<u32, Misfit> {
     let (digits, radix) = word.strip_prefix("0x").map_or((word, 10), |digits| (digits, 16));
-    let misfit = || Misfit::new(format!("{} is no number", shown(word)), "write 0 to 4294967295");
+    let misfit =
+        || Misfit::new(format!("{} is not a number", shown(word)), "write 0 to 4294967295");
     u32::from_str_radix(digits, radix).map_err(|_| misfit())
 }
 

@@ -35,7 +35,7 @@ impl TableNames {
             }
         };
         let unknown = || {
-            let why = format!("this machine has no table {}", printable(name));
+            let why = format!("this host has no table {}", printable(name));
             Misfit::new(why, "add it to /etc/iproute2/rt_tables, or write its number")
         };
         Ok(Table { number: number.ok_or_else(unknown)?, name: Some(name.to_owned()) })

@@ -50,7 +50,7 @@ fn a_mistake_is_shown_with_its_remedy() {
         (r#"routes = ["default via"]"#, "`via` has no value", "add it"),
         (r#"routes = ["default gw 10.0.0.1"]"#, "unknown word \"gw\"", "via, dev"),
         (r#"routes = ["10.0.0.1/8 dev a"]"#, "has host bits", "write 10.0.0.0/8"),
-        (r#"routes = ["10.0.0.0/33 dev a"]"#, "is no prefix", "192.0.2.0/24"),
+        (r#"routes = ["10.0.0.0/33 dev a"]"#, "is not a prefix", "192.0.2.0/24"),
         (r#"routes = ["::/0 via 10.0.0.1"]"#, "are mixed", "each family"),
         (r#"routes = ["default via fe80::1"]"#, "link-local", "add `dev"),
         (r#"routes = ["default dev a dev b"]"#, "`dev` repeats", "leave one"),

@@ -226,11 +226,11 @@ pub enum FormatError {
 impl fmt::Display for FormatError {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Foreign => formatter.write_str("this is no recording of lifesign"),
+            Self::Foreign => formatter.write_str("this is not a lifesign recording"),
             Self::Version(version) => write!(
                 formatter,
-                "a recording of version {version}; this lifesign reads versions up to {VERSION}, so \
-                 use the one that made it"
+                "a recording of version {version}; this lifesign reads versions up to {VERSION}, \
+                 so use the one that made it"
             ),
             Self::Damaged { at } => write!(formatter, "damaged at byte {at}"),
         }

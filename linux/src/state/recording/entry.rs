@@ -238,8 +238,8 @@ pub fn judgement_text(judgement: u8) -> String {
         2 => "a copy",
         _ => "a farewell",
     };
-    let promised = if judgement & 1 == 1 { ", and a promise changed hands" } else { "" };
-    format!("taken in: {accepted}{promised}")
+    let promised = if judgement & 1 == 1 { ", and a promise went to another node" } else { "" };
+    format!("accepted: {accepted}{promised}")
 }
 
 /// Returns the check that guards what is written.

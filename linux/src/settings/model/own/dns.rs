@@ -84,7 +84,7 @@ impl Plan {
             return Err(Fault::of("name", why, "write a name that ends with that of the zone"));
         }
         let beside = DomainName::from_str(&format!("{LABEL}.{name}.")).map_err(|_| {
-            Fault::of("name", "it is too long", format!("{LABEL}. stands before it"))
+            Fault::of("name", "it is too long", format!("{LABEL}. is prepended to it"))
         })?;
         let ttl = span("ttl", TTL)?;
         if ttl.as_micros() % 1_000_000 != 0 || ttl > TTL_MOST {
@@ -126,7 +126,7 @@ fn server(text: &str) -> Result<SocketAddr, Fault> {
         return Ok(SocketAddr::new(ip, PORT));
     }
     text.parse().map_err(|_| {
-        let why = format!("{text:?} is no address");
+        let why = format!("{text:?} is not an IP address");
         Fault::of("server", why, "write \"10.0.0.53\", \"10.0.0.53:5353\" or \"[fd00::53]:53\"")
     })
 }
@@ -137,7 +137,7 @@ fn domain_name(parameter: &str, text: &str) -> Result<DomainName, Fault> {
     match name {
         Some(Ok(name)) if !name.is_root() => Ok(name),
         _ => {
-            let why = format!("{text:?} is no name of a domain");
+            let why = format!("{text:?} is not a domain name");
             Err(Fault::of(parameter, why, "write \"www.example.org\""))
         }
     }
@@ -153,7 +153,7 @@ fn addresses(parameters: &[Parameter]) -> Result<Vec<(Option<String>, IpAddr)>, 
         let not = |what: &str, example: &str| {
             Fault::of(
                 name,
-                format!("{value:?} is no address of {what}"),
+                format!("{value:?} is not an address of {what}"),
                 format!("write {example}"),
             )
         };

@@ -46,11 +46,12 @@ impl RoutePlan {
         };
         let prefix = text("prefix").ok_or_else(|| Fault::missing("prefix", "\"192.0.2.77/32\""))?;
         let not = |why: &str| Fault::of("prefix", why, "write \"192.0.2.77/32\"");
-        let (ip, bits) = prefix.split_once('/').ok_or_else(|| not("its length is missing"))?;
-        let ip: IpAddr = ip.parse().map_err(|_| not("this is no address"))?;
+        let (ip, bits) =
+            prefix.split_once('/').ok_or_else(|| not("its prefix length is missing"))?;
+        let ip: IpAddr = ip.parse().map_err(|_| not("this is not an IP address"))?;
         let host = if ip.is_ipv4() { "32" } else { "128" };
         if bits != host {
-            return Err(not(&format!("it must lead to one address: its length is {host}")));
+            return Err(not(&format!("it must be a host route: its prefix length is {host}")));
         }
         let key = if text("adapter").is_some() { "adapter" } else { "interface" };
         if key == "adapter" && text("interface").is_some() {
@@ -59,8 +60,8 @@ impl RoutePlan {
         let adapter = value::adapter_said(text(key).unwrap_or("lo"));
         let adapter = adapter.map_err(|why| Fault::of(key, why, "write \"lo\""))?;
         let metric = text("metric").map_or(Ok(METRIC), str::parse);
-        let metric =
-            metric.map_err(|_| Fault::of("metric", "this is no whole number", "write \"100\""))?;
+        let metric = metric
+            .map_err(|_| Fault::of("metric", "this is not a whole number", "write \"100\""))?;
         let span = |name| {
             let span = text(name).map(value::span_said).transpose();
             span.map_err(|why| Fault::of(name, why, "write \"3s\""))

@@ -103,7 +103,7 @@ impl fmt::Display for DomainName {
 }
 
 /// What is wrong with a text that is no name.
-const NO_NAME: &str = "no name of a domain";
+const NO_NAME: &str = "not a domain name";
 
 /// Labels between dots, with or without a dot at the end. `\.` is a dot in a label, and `\046` the
 /// byte with that number.

@@ -58,14 +58,14 @@ fn what_is_wrong_has_one_line() {
         (
             "server",
             Some("ns"),
-            "server: \"ns\" is no address; \
-         write \"10.0.0.53\", \"10.0.0.53:5353\" or \"[fd00::53]:53\"",
+            "server: \"ns\" is not an IP address; write \"10.0.0.53\", \"10.0.0.53:5353\" or \
+         \"[fd00::53]:53\"",
         ),
-        ("zone", Some("."), "zone: \".\" is no name of a domain; write \"www.example.org\""),
+        ("zone", Some("."), "zone: \".\" is not a domain name; write \"www.example.org\""),
         (
             "zone",
             Some("a b.org"),
-            "zone: \"a b.org\" is no name of a domain; write \"www.example.org\"",
+            "zone: \"a b.org\" is not a domain name; write \"www.example.org\"",
         ),
         (
             "name",
@@ -79,8 +79,12 @@ fn what_is_wrong_has_one_line() {
             "ttl: 1500 ms is not in whole seconds, up to 86400 s; write \"5s\"",
         ),
         ("key_file", Some("dns.key"), "key_file: it must be an absolute path; begin it with /"),
-        ("aaaa", Some("10.0.0.1"), "aaaa: \"10.0.0.1\" is no address of IPv6; write \"fd00::100\""),
-        ("a.alpha", Some("x"), "a.alpha: \"x\" is no address of IPv4; write \"10.0.0.100\""),
+        (
+            "aaaa",
+            Some("10.0.0.1"),
+            "aaaa: \"10.0.0.1\" is not an address of IPv6; write \"fd00::100\"",
+        ),
+        ("a.alpha", Some("x"), "a.alpha: \"x\" is not an address of IPv4; write \"10.0.0.100\""),
     ] {
         assert_eq!(Plan::read(&with(name, value)).unwrap_err().to_string(), expected);
     }
