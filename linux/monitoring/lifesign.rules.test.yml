@@ -26,10 +26,10 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, cluster: web, group: www}
             exp_annotations:
-              summary: www is up on 2 servers of web
+              summary: www is up on 2 nodes of web
               description: >-
-                This breaks a guarantee unless the settings have accept_split_brain. Stop lifesign
-                on the server that clients should not reach, and keep the recordings of both.
+                This breaks a guarantee unless the configuration has accept_split_brain. Stop
+                lifesign on the node that clients should not reach, and keep the recordings of both.
 
   # In "web" alpha has died with www, and beta cannot take it. In "slow" alpha takes long to start
   # it. In "cut", beta hears nobody while alpha holds it. In "work" there is maintenance.
@@ -65,11 +65,11 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, cluster: web, group: www}
             exp_annotations:
-              summary: www of web is up on no server
+              summary: www of web is up on no node
               description: 'Run: lifesign why www'
           - exp_labels: {severity: critical, cluster: slow, group: www}
             exp_annotations:
-              summary: www of slow is up on no server
+              summary: www of slow is up on no node
               description: 'Run: lifesign why www'
 
   # Beta of "web" stays away. That of "calm" restarts.
@@ -110,7 +110,7 @@ tests:
           - exp_labels: {severity: warning, cluster: web, group: www}
             exp_annotations:
               summary: www of web has moved 4 times in an hour
-              description: 'The log of each server says why: journalctl -u lifesign'
+              description: 'The log of each node says why: journalctl -u lifesign'
 
   # In "web" beta keeps other settings. In "calm" they come into force one after the other.
   - interval: 15s
@@ -127,7 +127,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, cluster: web}
             exp_annotations:
-              summary: The servers of web have different settings
+              summary: The nodes of web have different configurations
               description: 'Bring one file to all of them: lifesign apply /etc/lifesign.toml'
 
   # Alpha does not hear the witness, nor the other server, which is no witness.
@@ -149,7 +149,7 @@ tests:
             exp_annotations:
               summary: alpha of web does not hear quorum
               description: >-
-                Without a witness, two servers that lose each other both stop. Look at the witness
+                Without a witness, two nodes that lose contact both stop. Check the witness
                 and at the network on the way to it.
 
   # Alpha is not reached. Beta is, and what another job does not reach is no matter of lifesign.
@@ -171,7 +171,7 @@ tests:
             exp_annotations:
               summary: Nothing is known of lifesign on alpha:6941
               description: >-
-                The machine, lifesign or lifesign-web does not run there, or a firewall is on the
+                The host, lifesign or lifesign-web does not run there, or a firewall is on the
                 way.
 
   # In "web" the checks fail everywhere. In "half" they fail on one server. In "work" there is maintenance.
@@ -197,7 +197,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, cluster: web, group: www}
             exp_annotations:
-              summary: The health checks of www fail on every server of web
+              summary: The health checks of www fail on every node of web
               description: 'Run: lifesign why www'
 
   # In "web" both servers go. In "half" one stays.
@@ -219,8 +219,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, cluster: web}
             exp_annotations:
-              summary: No server of web reports
-              description: Its groups may be down. Look whether lifesign and lifesign-web run on the servers.
+              summary: No node of web reports
+              description: Its groups may be down. Check whether lifesign and lifesign-web run on the nodes.
 
   # No server has ever reported.
   - interval: 15s
@@ -233,5 +233,5 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical}
             exp_annotations:
-              summary: No server of any cluster reports
-              description: Its groups may be down. Look whether lifesign and lifesign-web run on the servers.
+              summary: No node of any cluster reports
+              description: Its groups may be down. Check whether lifesign and lifesign-web run on the nodes.

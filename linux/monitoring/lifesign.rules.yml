@@ -11,10 +11,10 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: '{{ $labels.group }} is up on {{ $value }} servers of {{ $labels.cluster }}'
+          summary: '{{ $labels.group }} is up on {{ $value }} nodes of {{ $labels.cluster }}'
           description: >-
-            This breaks a guarantee unless the settings have accept_split_brain. Stop lifesign on
-            the server that clients should not reach, and keep the recordings of both.
+            This breaks a guarantee unless the configuration has accept_split_brain. Stop lifesign
+            on the node that clients should not reach, and keep the recordings of both.
 
       - alert: LifesignGroupDown
         expr: |
@@ -25,7 +25,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: '{{ $labels.group }} of {{ $labels.cluster }} is up on no server'
+          summary: '{{ $labels.group }} of {{ $labels.cluster }} is up on no node'
           description: 'Run: lifesign why {{ $labels.group }}'
 
       - alert: LifesignNoServerReady
@@ -36,7 +36,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: 'The health checks of {{ $labels.group }} fail on every server of {{ $labels.cluster }}'
+          summary: 'The health checks of {{ $labels.group }} fail on every node of {{ $labels.cluster }}'
           description: 'Run: lifesign why {{ $labels.group }}'
 
       - alert: LifesignNoServerReports
@@ -48,8 +48,8 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: 'No server of {{ or $labels.cluster "any cluster" }} reports'
-          description: 'Its groups may be down. Look whether lifesign and lifesign-web run on the servers.'
+          summary: 'No node of {{ or $labels.cluster "any cluster" }} reports'
+          description: 'Its groups may be down. Check whether lifesign and lifesign-web run on the nodes.'
 
       - alert: LifesignNextFailureIsOutage
         expr: min by (cluster) (lifesign_failures_survivable) == 0
@@ -70,7 +70,7 @@ groups:
           summary: >-
             {{ $labels.group }} of {{ $labels.cluster }} has moved {{ printf "%.0f" $value }} times
             in an hour
-          description: 'The log of each server says why: journalctl -u lifesign'
+          description: 'The log of each node says why: journalctl -u lifesign'
 
       - alert: LifesignSettingsDiffer
         expr: min by (cluster) (lifesign_settings_agree) == 0
@@ -78,7 +78,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: 'The servers of {{ $labels.cluster }} have different settings'
+          summary: 'The nodes of {{ $labels.cluster }} have different configurations'
           description: 'Bring one file to all of them: lifesign apply /etc/lifesign.toml'
 
       - alert: LifesignWitnessLost
@@ -89,7 +89,7 @@ groups:
         annotations:
           summary: '{{ $labels.node }} of {{ $labels.cluster }} does not hear {{ $labels.peer }}'
           description: >-
-            Without a witness, two servers that lose each other both stop. Look at the witness and
+            Without a witness, two nodes that lose contact both stop. Check the witness and
             at the network on the way to it.
 
       - alert: LifesignNotScraped
@@ -100,4 +100,4 @@ groups:
         annotations:
           summary: 'Nothing is known of lifesign on {{ $labels.instance }}'
           description: >-
-            The machine, lifesign or lifesign-web does not run there, or a firewall is on the way.
+            The host, lifesign or lifesign-web does not run there, or a firewall is on the way.

@@ -25,5 +25,5 @@ pub mod watchdog;
 pub mod webhook;
 
 /// Why a process ends that may not go on.
-pub(crate) const SET_BACK: &str = "this machine was set back to an earlier state, such as a \
+pub(crate) const SET_BACK: &str = "this host was rolled back to an earlier state, such as a \
      snapshot, or runs twice: start lifesign again";

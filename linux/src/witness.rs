@@ -121,7 +121,7 @@ struct Server {
 }
 
 const NO_EXECUTOR: &str =
-    "the executor has ended, so nothing can be saved: start the quorum server again";
+    "the executor has ended, so nothing can be saved: start the witness server again";
 const RETRY: Duration = Duration::from_millis(500);
 /// The most datagrams that are read from one socket at each wake-up.
 const BATCH: usize = 256;
@@ -202,7 +202,7 @@ impl Server {
             if has(SIGNALS) && self.is_asked_to_end() {
                 self.logger.write(Level::Info, format_args!("stops after a signal"));
                 self.tell_watchers(now);
-                self.control.end("the quorum server stops after a signal", now);
+                self.control.end("the witness server stops after a signal", now);
                 return Ok(());
             }
             self.wants_keys = self.wants_keys && self.executor.submit(&READ_KEYS).is_err();

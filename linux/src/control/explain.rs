@@ -52,7 +52,7 @@ pub fn reason(reason: Reason, names: Names<'_>) -> String {
         Reason::HolderLost(node) => format!("the holder {} fell silent on every link", name(node)),
         Reason::Released(node) => format!("{} released the group", name(node)),
         Reason::Asked => "the operator asked this node to take the group".to_owned(),
-        Reason::Granted => "a quorum supports the claim, and every living node agrees".to_owned(),
+        Reason::Granted => "a quorum supports the claim, and every live node agrees".to_owned(),
         Reason::Disputed(node) => format!(
             "a quorum supports the claim; {} withheld its consent for the whole dispute time",
             name(node)
@@ -61,7 +61,7 @@ pub fn reason(reason: Reason, names: Names<'_>) -> String {
         Reason::StartFailed => "the group could not be started".to_owned(),
         Reason::Failed => "a resource of the group has failed".to_owned(),
         Reason::Unable => {
-            "an adapter that the group needs on this node is missing or has no carrier".to_owned()
+            "an interface that the group needs on this node is missing or has no carrier".to_owned()
         }
         Reason::AuthorityLost => {
             "no quorum renewed its promises, so the authority of this node ended".to_owned()
@@ -89,12 +89,12 @@ pub fn reason(reason: Reason, names: Names<'_>) -> String {
             group(first)
         ),
         Reason::Occupied(other) => format!(
-            "{} should have made room for the group, but could not be stopped",
+            "{} had to stop so that this group could run here, but could not be stopped",
             group(other)
         ),
         Reason::Disabled => "the operator has disabled the group".to_owned(),
         Reason::Unready => UNREADY.to_owned(),
-        Reason::Settings => "the next settings move or restart the group".to_owned(),
+        Reason::Settings => "the next configuration moves or restarts the group".to_owned(),
         Reason::Stale => STALE.to_owned(),
         Reason::Ready => "this node is ready again".to_owned(),
         Reason::Maintenance => "the group is in maintenance, so it is not moved".to_owned(),
@@ -109,16 +109,17 @@ pub fn obstacle(obstacle: &Obstacle, names: Names<'_>, now: Instant) -> Explanat
     let left = |until: Instant| span(until.since(now).as_millis());
     let (what, would_change) = match obstacle {
         Obstacle::NotInOrder => (
-            "the settings do not allow the group on this node".to_owned(),
+            "the configuration does not allow the group on this node".to_owned(),
             vec!["`prefer` of the group includes this node".to_owned()],
         ),
         Obstacle::Leaving => (
             "this node is leaving the cluster".to_owned(),
-            vec!["the daemon on this node is started again".to_owned()],
+            vec!["the daemon on this node is restarted".to_owned()],
         ),
         Obstacle::Unable => (
-            "an adapter that the group needs on this node is missing or has no carrier".to_owned(),
-            vec!["the adapter works again".to_owned()],
+            "an interface that the group needs on this node is missing or has no carrier"
+                .to_owned(),
+            vec!["the interface works again".to_owned()],
         ),
         Obstacle::Settling(until) => (
             "this node has just started and is waiting for its peers".to_owned(),
@@ -146,7 +147,10 @@ pub fn obstacle(obstacle: &Obstacle, names: Names<'_>, now: Instant) -> Explanat
         Obstacle::Consent(node, until) => (
             format!("a quorum supports the claim; {} is alive and does not agree", name(*node)),
             vec![
-                format!("{} agrees, because it no longer hears another holder", name(*node)),
+                format!(
+                    "{} agrees, because it is no longer in contact with another holder",
+                    name(*node)
+                ),
                 format!("another {} pass; then the quorum decides without it", left(*until)),
             ],
         ),
@@ -168,7 +172,7 @@ fn floor_unknown(voters: NodeSet, name: &dyn Fn(NodeId) -> String) -> (String, V
             "too few voters know which replicas are current, so the group waits for {}",
             names.join(" or ")
         ),
-        vec!["enough of them answer, with their `state_dir` and this release".to_owned()],
+        vec!["enough voters answer, with their `state_dir` and this release".to_owned()],
     )
 }
 
@@ -176,13 +180,15 @@ fn unagreed(obstacle: &Obstacle, name: &dyn Fn(NodeId) -> String) -> (String, Ve
     match obstacle {
         Obstacle::OtherBindings(node) => (
             format!("{} has another witness, or other services in a guarded group", name(*node)),
-            vec!["the operator gives both the same file, by `lifesign apply`".to_owned()],
+            vec!["the operator gives both nodes the same file, by `lifesign apply`".to_owned()],
         ),
         _ => (
-            "this node does not have the settings in force".to_owned(),
+            "this node does not have the active configuration".to_owned(),
             vec![
-                "a server that has them is heard, with enough other members".to_owned(),
-                "the operator copies the file in force here, and restarts lifesign".to_owned(),
+                "a node with the active configuration is in contact, with enough other members"
+                    .to_owned(),
+                "the operator copies the active configuration here, and restarts lifesign"
+                    .to_owned(),
             ],
         ),
     }
@@ -204,20 +210,20 @@ fn forbidden(obstacle: &Obstacle, now: Instant) -> (String, Vec<String>) {
         Obstacle::Unready => (
             UNREADY.to_owned(),
             vec![
-                "the checks of the group (`[[group.ready]]`) are well on this node".to_owned(),
-                "no other living node takes the group".to_owned(),
+                "the health checks of the group (`[[group.ready]]`) pass on this node".to_owned(),
+                "no other live node takes the group".to_owned(),
             ],
         ),
         Obstacle::Standby => (
             "the operator has put this node on standby for the group".to_owned(),
             vec![
-                "no other living node can have the group".to_owned(),
+                "no other live node can hold the group".to_owned(),
                 "the operator runs `lifesign takeover` on this node".to_owned(),
             ],
         ),
         Obstacle::Stale => (
             STALE.to_owned(),
-            vec!["a server with all data holds the group, and this replica catches up".to_owned()],
+            vec!["a node with all data holds the group, and this replica catches up".to_owned()],
         ),
         Obstacle::Disabled => (
             "the operator has disabled the group on every node".to_owned(),
@@ -253,16 +259,20 @@ pub fn unsaid(unsaid: &CommandRefusal, node: &str, now: Instant) -> String {
              command on another node",
             span(until.since(now).as_millis())
         ),
-        CommandRefusal::NotInOrder => format!("the settings do not allow the group on {node}"),
+        CommandRefusal::NotInOrder => {
+            format!("the configuration does not allow the group on {node}")
+        }
         CommandRefusal::NotAlive => {
-            format!("{node} is not alive, has just started, or has other settings")
+            format!("{node} is not alive, has just started, or has another configuration")
         }
         CommandRefusal::Standby => {
             format!("{node} is on standby; run `lifesign takeover` there first")
         }
         CommandRefusal::Disabled => "the group is disabled; run `lifesign enable` first".to_owned(),
         CommandRefusal::Maintenance(until) => maintenance(*until, now),
-        CommandRefusal::Exhausted => "this cluster has used up the numbers for commands".to_owned(),
+        CommandRefusal::Exhausted => {
+            "this cluster has used up the sequence numbers for operator commands".to_owned()
+        }
         other => format!("{other:?}"),
     }
 }
@@ -272,7 +282,7 @@ pub fn unsaid(unsaid: &CommandRefusal, node: &str, now: Instant) -> String {
 pub fn cut_off(what: String) -> Explanation {
     let would_change = [
         "a peer or a witness is heard on an IP link again, or a ping is answered",
-        "no peer is alive on a link without IP: then no other node could serve",
+        "no peer is alive on a link without IP either, so that no other node could serve",
     ];
     Explanation { what, would_change: would_change.map(str::to_owned).to_vec() }
 }
@@ -291,7 +301,7 @@ pub fn unplaced(what: String) -> Explanation {
 
 /// Returns the explanation for a node whose replica could not be promoted, as `what` says.
 pub(super) fn unpromotable(what: String) -> Explanation {
-    let runs = "it runs, not promoted; an alert says what has failed".to_owned();
+    let runs = "the replica runs unpromoted; an alert says what has failed".to_owned();
     Explanation { what, would_change: vec![runs] }
 }
 
@@ -306,7 +316,8 @@ pub(super) fn unready(why: String) -> Explanation {
 pub fn unguarded(what: String) -> Explanation {
     let would_change = [
         "the watchdog device can be opened; this node tries again every few seconds",
-        "the settings have `required = false` in `[watchdog]`, or `watchdog = false` in the group",
+        "the configuration has `required = false` in `[watchdog]`, or `watchdog = false` in the \
+         group",
     ];
     Explanation { what, would_change: would_change.map(str::to_owned).to_vec() }
 }
@@ -318,10 +329,10 @@ pub fn penalised(penalty: &Penalty, group: &str, now: Instant) -> Explanation {
     let would_change = vec![
         format!("another {left} pass; then this node tries again"),
         format!(
-            "the operator runs `lifesign takeover {group}` on this node, which forgets these \
+            "the operator runs `lifesign takeover {group}` on this node, which clears these \
              failures"
         ),
-        "no other living node can take the group; then this node tries once".to_owned(),
+        "no other live node can take the group; then this node tries once".to_owned(),
     ];
     Explanation { what: penalty.what.clone(), would_change }
 }
@@ -388,9 +399,8 @@ fn unfenced(node: &str) -> (String, Vec<String>) {
 fn no_quorum(missing: NodeSet, name: &dyn Fn(NodeId) -> String) -> (String, Vec<String>) {
     let names: Vec<String> = missing.iter().map(name).collect();
     let names: Vec<&str> = names.iter().map(String::as_str).collect();
-    let verb = if names.len() > 1 { "do" } else { "does" };
     (
-        format!("the claim has no quorum: {} {verb} not support it", list(&names)),
+        format!("the claim has no quorum: it lacks the vote of {}", list(&names)),
         vec![format!("enough of {} answer and promise the group to this node", list(&names))],
     )
 }
@@ -429,7 +439,7 @@ mod tests {
         let promise = Promise { to, renewed_by: 9, until: LATER };
         let voters = [beta(), NodeId::witness(0).unwrap()].into_iter().collect();
         for (given, expected) in [
-            (Obstacle::NotInOrder, "the settings do not allow the group on this node"),
+            (Obstacle::NotInOrder, "the configuration does not allow the group on this node"),
             (Obstacle::Leaving, "this node is leaving the cluster"),
             (Obstacle::Standby, "the operator has put this node on standby for the group"),
             (Obstacle::Disabled, "the operator has disabled the group on every node"),
@@ -446,7 +456,7 @@ mod tests {
             (Obstacle::Rank(LATER), "a node that the group prefers gets time to claim it first"),
             (
                 Obstacle::NoQuorum(voters),
-                "the claim has no quorum: beta and quorum do not support it",
+                "the claim has no quorum: it lacks the vote of beta and quorum",
             ),
             (
                 Obstacle::Consent(beta(), LATER),

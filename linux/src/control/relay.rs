@@ -109,7 +109,7 @@ impl Gate {
         BufReader::new(stream.take(LONGEST_REQUEST as u64)).read_until(b'\n', &mut text)?;
         let request = serde_json::from_slice::<Request>(&text).ok();
         let last = match request.filter(|request| self.access.allows(request.command)) {
-            None => line(&Response::refused("the web page may not ask for this")),
+            None => line(&Response::refused("the web page may not make this request")),
             Some(request) => match self.pass_on(&request, stream) {
                 Ok(()) => None,
                 Err(error) => line(&Unanswered { message: error.to_string() }),
@@ -155,7 +155,8 @@ mod tests {
             let commands = all.split(' ').map(|word| format!("\"command\":\"{word}\""));
             for (at, fields) in commands.chain(["\"dongle\":\"line\"".to_owned()]).enumerate() {
                 let said = answer(access, Pid::this(), &fields);
-                let expected = if at < count { "no lifesign daemon" } else { "may not ask" };
+                let expected =
+                    if at < count { "no lifesign daemon" } else { "may not make this request" };
                 assert!(said.contains(expected), "{access:?}, {fields}: {said}");
             }
         }

@@ -390,7 +390,8 @@ impl fmt::Display for ControlError {
             }
             Kind::NotASocket => write!(
                 formatter,
-                "{path} exists and is not a socket; remove it, or change `control` in the settings"
+                "{path} exists and is not a socket; remove it, or change `control` in the \
+                 configuration"
             ),
             Kind::Io(what, error) => write!(formatter, "{what} {path}: {}", error_text(error)),
         }

@@ -69,7 +69,7 @@ pub fn judge(report: &Report) -> (Health, String) {
             let first = &report.groups[groups[0]];
             let role = || format!(" ({me} is {})", first.role.word());
             let why = first.obstacle.as_ref().map_or_else(role, |it| format!(": {it}"));
-            (Health::Down, format!("nobody holds {}{why}", names(&groups)))
+            (Health::Down, format!("no node holds {}{why}", names(&groups)))
         }
         Verdict::Degraded(problems) => {
             let mut all = Vec::new();
@@ -102,7 +102,7 @@ pub(crate) fn judge_witness(report: &WitnessReport) -> (Health, String) {
     } else if gone.is_empty() {
         (Health::Good, format!("makes promises to {clusters}"))
     } else {
-        (Health::Degraded, format!("hears no server of {}", list(&gone)))
+        (Health::Degraded, format!("is in contact with no node of {}", list(&gone)))
     }
 }
 
@@ -179,7 +179,7 @@ fn sentence(problem: Problem, report: &Report) -> Option<String> {
             format!("{} has just started and makes no promises yet", peer(at)?.name)
         }
         Problem::Impaired(at) => impaired(&peer(at)?.name, report),
-        Problem::Disagrees(at) => format!("{} has other settings", peer(at)?.name),
+        Problem::Disagrees(at) => format!("{} has another configuration", peer(at)?.name),
         Problem::Leaving => format!("{me} is leaving the cluster"),
         Problem::Booting => format!("{me} has just started"),
         Problem::Standby => format!("{me} is on standby"),

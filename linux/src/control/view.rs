@@ -156,7 +156,7 @@ impl View<'_> {
         } else {
             said.join(", ")
         };
-        format!("operator command {} from {by} is in force: {said}", stamp.number)
+        format!("operator command {} from {by} is active: {said}", stamp.number)
     }
 
     fn names(&self, groups: GroupSet) -> String {

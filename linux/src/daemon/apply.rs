@@ -21,22 +21,23 @@ impl Daemon {
     pub(super) fn begin_apply(&mut self, path: &str, is_trial: bool) -> Response {
         if self.reload.options.text.is_some() {
             return Response::refused(
-                "this daemon runs with the files of heartbeat, not with its own",
+                "this daemon runs with the files of Linux-HA heartbeat, not with a lifesign \
+                 configuration",
             );
         }
         let (engine, links) = (self.node.engine(), &self.reachability.links);
         let others = engine.config().quorum.nodes().intersection(engine.member().peers.alive());
         if !links.iter().any(Link::is_network) && !others.is_empty() {
             return Response::refused(
-                "serial links carry no files: copy the file to every server, and reload lifesign",
+                "serial links carry no files: copy the file to every node, and reload lifesign",
             );
         }
         if !Path::new(path).is_absolute() {
-            return Response::refused("say the whole path of the file");
+            return Response::refused("give the absolute path of the file");
         }
         if let Err(server) = self.node.core.begin_apply(is_trial, self.node.now) {
             return Response::refused(format!(
-                "another file is just being applied on {}: wait for it, or run `lifesign apply \
+                "another file is being applied on {}: wait for it, or run `lifesign apply \
                  --cancel` there",
                 self.node.settings.name_of(server)
             ));
@@ -54,11 +55,11 @@ impl Daemon {
     /// Calls off the file that was given to this server.
     pub(super) fn call_off_apply(&mut self) -> Response {
         if self.node.core.application().is_none_or(apply::Application::is_over) {
-            Response::refused("no file is being applied on this server")
+            Response::refused("no file is being applied on this node")
         } else if self.node.core.call_off_apply(self.node.now) {
             Response::Accepted { wait_ms: TIMEOUT.times(2).as_millis() }
         } else {
-            Response::refused("the servers have begun to vote: wait, then apply the old file")
+            Response::refused("the nodes have begun to vote: wait, then apply the old file")
         }
     }
 
@@ -80,14 +81,14 @@ impl Daemon {
     pub(super) fn takeable(&self, file: &Loaded) -> Result<Known, String> {
         let known = self.numbered(file).map_err(|unfit| unfit.to_string())?;
         if self.node.quorum_disk.needs_restart_for(file) {
-            let why = "a quorum disk needs a restart: copy the file to both servers, and restart \
+            let why = "a quorum disk needs a restart: copy the file to both nodes, and restart \
                        lifesign on one after the other";
             return Err(why.to_owned());
         }
         let in_force = &self.agreement.in_force;
         let stop = needs_stop(&in_force.numbered.settings, &known.agreed);
         if let Some(what) = stop.filter(|_| known.digest() != in_force.digest()) {
-            return Err(format!("{what} can change only while lifesign is stopped on all servers"));
+            return Err(format!("{what} can change only while lifesign is stopped on all nodes"));
         }
         let candidate = known.candidate(self.node.id, self.overshoot())?;
         let names = in_force.agreed.with_members_of(&known.agreed);
@@ -103,7 +104,8 @@ impl Daemon {
             [&self.given.source, &self.given.offered].into_iter().find(|it| id_of(it) == file);
         match text.cloned() {
             Some(text) => self.write_file(&Order::Install(self.reload.options.file.clone(), text)),
-            None => self.tell_apply(apply::Input::Written(Err("another file has come".to_owned()))),
+            None => self
+                .tell_apply(apply::Input::Written(Err("another file has replaced it".to_owned()))),
         }
     }
 

@@ -21,7 +21,7 @@ pub(crate) fn clean(file: &Path) -> Result<(), StartError> {
     preflight::check_rights().map_err(StartError::Refused)?;
     let mut wait = Wait { longest: longest_end(&settings), tell: &mut || () };
     let Ok(_instance @ SingleInstance::Yes(_)) = SingleInstance::claim(&mut wait) else {
-        return Err(refused("lifesign is running on this machine; stop it first"));
+        return Err(refused("lifesign is running on this host; stop it first"));
     };
     Gateway::open().and_then(|mut gateway| gateway.remove_leftovers()).map_err(refused)?;
     let groups: Vec<Vec<ServiceAddress>> =

@@ -183,7 +183,7 @@ fn judge_task(task: Task, (ended, output): End<'_>) -> (Outcome, String) {
         _ if !ended.is_success() => Outcome::Bad,
         (Task::Score, _) => {
             let score = promotable::score(output).map_or(Outcome::Bad, Outcome::Score);
-            return (score, "no whole number".to_owned());
+            return (score, "not a whole number".to_owned());
         }
         (Task::Copy, _) => {
             let last = output.trim().lines().last().unwrap_or_default();

@@ -53,8 +53,8 @@ impl Disk {
         let promises = LongestPromise::open(&settings.state_dir, name, reserved, longest)?;
         let tested_lines = TestedLines::new(&settings.state_dir, name).load(settings);
         let tested_lines = tested_lines.map_err(|error| error.to_string())?;
-        let machine = admin::machine()
-            .map_err(|error| format!("read which start of this machine this is: {error}"))?;
+        let machine =
+            admin::machine().map_err(|error| format!("read the boot id of this host: {error}"))?;
         let admin_file = Keep::new(&settings.state_dir, name, &machine);
         let admin_state = admin_file.load(settings).map_err(|error| error.to_string())?;
         let floor_files = FloorFiles::new(&settings.state_dir, name);
@@ -85,7 +85,9 @@ impl Disk {
     /// Returns warnings about what was there at the start.
     pub(super) fn warnings(&self) -> impl Iterator<Item = String> {
         self.admin_state.unknown.iter().map(|name| {
-            format!("the operator's word speaks of \"{name}\", which the settings do not have")
+            format!(
+                "the saved operator commands name \"{name}\", which is not in the configuration"
+            )
         })
     }
 

@@ -28,7 +28,8 @@ use crate::system::clock;
 const LOOK: Duration = Duration::from_millis(1000);
 
 /// Why a daemon ends that cannot go on: a frame would say that it has given up an address.
-const NOT_LOST: &str = "an address that other settings take from this server cannot be taken down";
+const NOT_LOST: &str =
+    "a virtual IP that the new configuration removes from this node cannot be taken down";
 
 impl Daemon {
     /// Runs until the node has left gracefully, and returns why it is to start anew, if it is.
@@ -117,9 +118,9 @@ impl Daemon {
             Exit::SetBack => SET_BACK,
             Exit::AddressKept => NOT_LOST,
             Exit::Unkillable => {
-                "a promoted replica cannot be killed: the daemon ends, to be fenced"
+                "a promoted replica cannot be killed: the daemon exits so that this node is fenced"
             }
-            _ => "the daemon leaves what it cannot stop to its supervisor",
+            _ => "the daemon exits, and its supervisor stops the remaining services",
         };
         self.leave_to_supervisor(why);
         if exit == Exit::Stuck { Ok(None) } else { Err(why) }
@@ -222,12 +223,12 @@ impl Daemon {
                 pid if pid == Some(self.groups.supervisor.process()) => (
                     Alert::SupervisorDead,
                     "the supervisor is dead: if the daemon is killed too, only the kernel lease \
-                     silences its addresses",
+                     silences its virtual IPs",
                 ),
                 pid if pid == Some(self.executor) => (
                     Alert::ExecutorDead,
                     "the executor is dead: no service can be started or stopped, no token saved; \
-                     restart this daemon, and its supervisor stops what is up",
+                     restart this daemon, and its supervisor stops the running services",
                 ),
                 // The sockets of the others tell it as well.
                 _ => continue,

@@ -211,12 +211,12 @@ impl Daemon {
             .then(|| "the quorum disk".to_owned());
         match (received, disk.or_else(|| self.unknown_program(&parsed.settings))) {
             (Received::Offer(_), Some(program)) => Some(format!(
-                "{program} is not in its own file, and programs come from there alone: copy the \
-                 file there, and reload lifesign"
+                "{program} is not in that node's configuration file, and only programs named there \
+                 are run: copy the file there, and reload lifesign"
             )),
             (Received::Settings(_), Some(program)) => Some(format!(
-                "{program} is not in this server's own file, and programs come from there alone: \
-                 copy the file from another server, and reload lifesign"
+                "{program} is not in this node's own file, and only programs named there are run: \
+                 copy the file from another node, and reload lifesign"
             )),
             // The names of witnesses are looked up when it is loaded.
             (Received::Offer(_), None) => {
@@ -257,7 +257,7 @@ impl Daemon {
                     self.texts.rests_until = self.node.now + REST;
                 }
                 let text =
-                    error.map(|why| format!("the settings in force cannot be used here: {why}"));
+                    error.map(|why| format!("the active configuration cannot be used here: {why}"));
                 self.node.set_alert(Alert::SettingsUnusable, text);
             }
             Received::Offer(file) => {
@@ -274,7 +274,7 @@ impl Daemon {
         let name = self.node.name();
         let known = Known::new(loaded, text.numbers.clone(), (self.node.id, &name));
         if known.digest() != text.digest {
-            return Err("its text is another one".to_owned());
+            return Err("the received configuration differs from the agreed one".to_owned());
         }
         Ok(known)
     }

@@ -55,7 +55,7 @@ impl Reload {
         let engine = node.engine();
         let remedy = match (needs, engine.change_obstacle()) {
             (Needs::Agreement, None) if engine.present_wish() == Wish::Consent => {
-                "in force once `lifesign apply` has brought it to all servers".to_owned()
+                "active once `lifesign apply` has sent it to all nodes".to_owned()
             }
             (Needs::Agreement, Some(obstacle))
                 if !matches!(obstacle, ChangeObstacle::Unread(_)) =>

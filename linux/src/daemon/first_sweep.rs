@@ -41,8 +41,8 @@ pub(super) fn sweep(
     }
     sweep.finish().map_err(|(group, service)| {
         format!(
-            "{} may run here and cannot be stopped: stop it by hand, or mend its agent, and start \
-             lifesign again",
+            "{} may be running here and cannot be stopped: stop it by hand, or fix its agent, and \
+             start lifesign again",
             name(group, service)
         )
     })

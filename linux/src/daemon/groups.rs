@@ -142,7 +142,7 @@ impl Groups {
         if !self.is_unsupervised {
             node.set_alert(Alert::Unsupervised, None);
         }
-        let text = "the supervisor does not listen: it does not know the changed settings";
+        let text = "the supervisor does not respond: it does not know the changed configuration";
         node.set_alert(
             Alert::SupervisorUnaware,
             (!self.supervisor.tell_rest()).then(|| text.into()),
@@ -157,7 +157,8 @@ impl Groups {
     fn note_told(&mut self, is_told: bool, node: &mut Node) {
         if !is_told {
             self.is_unsupervised = true;
-            let text = "the supervisor does not listen: a killed daemon would not be cleaned up";
+            let text =
+                "the supervisor does not respond: nothing would clean up after a killed daemon";
             node.set_alert(Alert::Unsupervised, Some(text.to_owned()));
         }
     }

@@ -63,7 +63,8 @@ impl Daemon {
         let tested =
             tested_lines.map(|all| all.iter().filter_map(|it| settings.node(it)).collect());
         let lines = tested.map(|tested| self.node.handle(Input::TestedLines(tested)));
-        let text = lines.err().map(|why| format!("tested reset lines stay as they were: {why}"));
+        let text =
+            lines.err().map(|why| format!("the list of tested reset lines is not reloaded: {why}"));
         self.node.set_alert(Alert::OldLines, text);
     }
 

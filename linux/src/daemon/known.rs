@@ -49,8 +49,8 @@ impl fmt::Display for Unfit {
             Self::Unresolved(name) => formatter.write_str(&name.unresolved()),
             Self::Swapped { group, service } => write!(
                 formatter,
-                "service {service} of group {group} takes the program of another group's service, \
-                 which could then run twice: give both services new names"
+                "service {service} of group {group} uses the program of another group's service, \
+                 so that program could run twice: give both services new names"
             ),
         }
     }

@@ -39,10 +39,10 @@ impl Daemon {
         self.await_jobs(LAST_DELIVERIES, |daemon| daemon.jobs.find(is_record).is_none());
         let now = clock::now();
         self.tell_watchers(now);
-        self.operators.control.end("the daemon has left in good order", now);
+        self.operators.control.end("the daemon has left gracefully", now);
         self.groups.supervisor.dismiss();
         self.companions.manager.handle_end();
-        self.node.journal.log(Level::Info, format_args!("has left in good order"));
+        self.node.journal.log(Level::Info, format_args!("has left gracefully"));
     }
 
     /// Runs the actions that are left, of which those for STOP are the last.

@@ -46,15 +46,15 @@ impl fmt::Display for LinkFault {
         write!(f, "link {}: ", self.0)?;
         match &self.1 {
             Fault::Address(ip) => {
-                write!(f, "this server has no address {ip}: correct it, or add it first")
+                write!(f, "this node has no address {ip}: correct it, or add it first")
             }
-            Fault::Interface(name) => write!(f, "this server has no interface {name}"),
-            Fault::Device(path) => write!(f, "this server has no device {}", path.display()),
+            Fault::Interface(name) => write!(f, "this node has no interface {name}"),
+            Fault::Device(path) => write!(f, "this node has no device {}", path.display()),
             Fault::Socket(at, error) => write!(f, "use {at}: {}", error_text(error)),
             Fault::NoWitness(at) => write!(
                 f,
                 "no witness of this cluster answers at {at}: correct the address, or start the \
-                 quorum server there first"
+                 witness server there first"
             ),
             Fault::ShortPromise { at, most, needed } => write!(
                 f,

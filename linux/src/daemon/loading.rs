@@ -182,7 +182,7 @@ fn install(path: &Path, text: &[u8]) -> Result<(), String> {
 
 fn restore(path: &Path, file: FileId) -> Result<(), String> {
     if fs::read_to_string(path).is_ok_and(|text| id_of(&text) != file) {
-        return Err(format!("somebody else has changed {} meanwhile", path.display()));
+        return Err(format!("another program has changed {} meanwhile", path.display()));
     }
     let old = persist::with_ending(path, ".old");
     let text = fs::read(&old)
@@ -197,7 +197,7 @@ pub(super) fn read_outcome(said: &[u8]) -> Outcome {
 
 /// Reads all that the executor has said, or says in one line why that cannot be done.
 pub(super) fn read_reply<T: DeserializeOwned>(said: &[u8]) -> Result<T, String> {
-    postcard::from_bytes(said).map_err(|error| format!("the executor has said {error}"))
+    postcard::from_bytes(said).map_err(|error| format!("the executor reported {error}"))
 }
 
 /// Returns what has come of a check: whether it is well, and what there is to say.
@@ -205,7 +205,7 @@ pub(super) fn read_answer(said: &[u8]) -> (bool, String) {
     match postcard::from_bytes::<Result<String, String>>(said) {
         Ok(Ok(said)) => (true, said),
         Ok(Err(said)) => (false, said),
-        Err(_) => (false, "could not be tried: out of memory or threads".to_owned()),
+        Err(_) => (false, "could not be validated: out of memory or threads".to_owned()),
     }
 }
 

@@ -94,7 +94,7 @@ pub(super) fn choose_node(settings: &Settings, named: Option<&str>) -> Result<No
     settings.node_of_host(&name).ok_or_else(|| {
         let names: Vec<&str> = settings.nodes.iter().map(|node| node.name.as_str()).collect();
         refused(format!(
-            "no node is called \"{name}\" like this machine; say --node with one of {}",
+            "no node has this host's name \"{name}\"; use --node with one of {}",
             names.join(", ")
         ))
     })

@@ -61,8 +61,8 @@ fn look_for_heartbeat(run: &Path, processes: &Path) -> Result<(), String> {
         return Ok(());
     }
     Err(format!(
-        "Linux-HA heartbeat is running here (process {process}) and could have the same addresses: \
-         stop and disable heartbeat.service on all servers, then start lifesign"
+        "Linux-HA heartbeat is running here (process {process}) and could hold the same virtual \
+         IPs: stop and disable heartbeat.service on all nodes, then start lifesign"
     ))
 }
 
@@ -85,7 +85,7 @@ pub(super) fn await_others_end(
             manager.extend(MORE_TIME);
         }
         if !is_told {
-            let text = "waits for the lifesign before this one, which still stops what is up";
+            let text = "waits for the previous lifesign, which is still stopping its groups";
             log::write_directly(name, Level::Info, text);
         }
         is_told = true;

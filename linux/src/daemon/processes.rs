@@ -112,17 +112,16 @@ pub(super) fn clean_up(
 ) -> Result<(), StartError> {
     let count = gateway.remove_leftovers().map_err(refused)?;
     if count > 0 {
-        let text = format_args!("deleted routes and rules left by an earlier start: {count}");
+        let text = format_args!("deleted routes and rules left by an earlier run: {count}");
         logger.write(Level::Warning, text);
     }
     for leftover in addresses.remove_leftovers().map_err(refused)? {
-        logger
-            .write(Level::Warning, format_args!("took down {leftover}, left by an earlier start"));
+        logger.write(Level::Warning, format_args!("took down {leftover}, left by an earlier run"));
     }
     for adapter in addresses.prepare_macs().map_err(refused)? {
         logger.write(
             Level::Warning,
-            format_args!("put {adapter} right, whose MAC address an earlier start had left"),
+            format_args!("restored the MAC address of {adapter}, which an earlier run had changed"),
         );
     }
     Ok(())
@@ -133,7 +132,7 @@ fn open_link(settings: &Settings, link: &settings::Link, me: NodeId) -> Result<L
         return Ok(Link::vacant());
     }
     let missing =
-        || refused(format!("link \"{}\" has no address or adapter for this node", link.name));
+        || refused(format!("link \"{}\" has no address or interface for this node", link.name));
     let spec = settings.spec_of(link, me).ok_or_else(missing)?;
     Link::open_or_wait(&spec, clock::now())
         .map_err(|error| refused(format!("link \"{}\": {error}", link.name)))

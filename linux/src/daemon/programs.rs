@@ -25,7 +25,7 @@ impl Daemon {
             None => commands::without_command(job),
             Some(Ok(())) => return wording::tell_begun(job, &mut self.node),
             Some(Err(_)) => {
-                let why = "is not run: the executor takes no command";
+                let why = "is not run: the executor accepts no command";
                 (Outcome::Refused, Said::new(why.to_owned(), String::new()))
             }
         };

@@ -68,8 +68,8 @@ impl QuorumDisk {
         match self.path() {
             Some(path) => unusable.sentence(path, settings),
             None => {
-                "the witness is a quorum disk, which this server's file does not name: copy the \
-                     file from the other server, and restart lifesign"
+                "the witness is a quorum disk, which this node's file does not name: copy the file \
+                     from the other node, and restart lifesign"
                     .to_owned()
             }
         }

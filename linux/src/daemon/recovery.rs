@@ -21,7 +21,11 @@ impl Daemon {
         };
         match self.offer(known, None) {
             Ok(true) => self.node.core.recover(self.node.now),
-            Ok(false) => return Response::refused("the settings have just changed; look again"),
+            Ok(false) => {
+                return Response::refused(
+                    "the configuration has just changed; check `lifesign status` and try again",
+                );
+            }
             Err(why) => return Response::refused(why),
         }
         self.node.decided(format!("operator command: recover {}", gone.join(" ")));
@@ -48,7 +52,9 @@ impl Daemon {
         let file =
             self.numbered(&self.reload.file).map_err(|it| Response::refused(it.to_string()))?;
         if file.file.settings.node(&name).is_none() || in_force.compare(&file).is_renamed {
-            return Err(Response::refused("this server's file does not have it in this cluster"));
+            return Err(Response::refused(
+                "this node's file does not list this node in this cluster",
+            ));
         }
         Ok(file.marked(gone, (self.node.id, &name)))
     }

@@ -162,8 +162,8 @@ impl Daemon {
             Err(_) => self.agreement.read = None,
         }
         result.map_err(|_| {
-            "the old and the new settings together have more members or groups than a cluster can \
-             have"
+            "the old and the new configuration together have more members or groups than a cluster \
+             can have"
                 .to_owned()
         })
     }
@@ -182,7 +182,7 @@ impl Daemon {
         self.agreement.in_force = known;
         self.agreement.in_force.numbered.settings = settings;
         self.adopt();
-        self.node.decided(format!("the servers have agreed on settings #{}", version.epoch));
+        self.node.decided(format!("the nodes have agreed on configuration #{}", version.epoch));
         self.node.core.engine_mut().set_settings(&self.node.settings);
         // There may be other links.
         self.groups.leave_farewells(&mut self.node);
@@ -239,7 +239,7 @@ impl Daemon {
     fn tell_taken_up(&mut self) {
         let text = match self.reload.report(&self.node) {
             Some(pending) => pending.sentence(),
-            None => format!("{} is in force", self.reload.options.file.display()),
+            None => format!("{} is active", self.reload.options.file.display()),
         };
         self.node.decided(text);
     }

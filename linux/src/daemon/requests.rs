@@ -108,11 +108,11 @@ impl Daemon {
             }
             Command::Apply | Command::Judge => match request.file.as_deref() {
                 Some(file) => self.begin_apply(file, request.command == Command::Judge),
-                None => Response::refused("say which file"),
+                None => Response::refused("no file is named"),
             },
-            Command::Settings if !self.node.engine().settings_in_force().1 => {
-                Response::refused("this server does not have the settings in force: ask another")
-            }
+            Command::Settings if !self.node.engine().settings_in_force().1 => Response::refused(
+                "this node does not have the active configuration: ask another node",
+            ),
             Command::Settings => Response::Settings {
                 epoch: self.node.engine().settings_in_force().0.epoch,
                 file: self.reload.options.file.display().to_string(),
@@ -158,7 +158,7 @@ impl Daemon {
     fn promote_stale(&mut self, id: GroupId) -> Response {
         let result = self.node.core.order_lossy_takeover(id, self.node.now);
         if result.is_ok() {
-            self.node.decided(self.view().takeover_text(Some(id)) + ", whatever data that loses");
+            self.node.decided(self.view().takeover_text(Some(id)) + ", even if data is lost");
         }
         self.answer_takeover(result, Some(id))
     }
@@ -194,7 +194,9 @@ impl Daemon {
         Response::refused(match (refusal, group) {
             (Refusal::Follows(leader), Some(group)) => {
                 let (name, leader) = (name(group), name(leader));
-                format!("{name} follows {leader}: `lifesign standby {leader}` sends both away")
+                format!(
+                    "{name} follows {leader}: `lifesign standby {leader}` moves both groups away"
+                )
             }
             (Refusal::Obstacle(obstacle), Some(group)) => {
                 self.view().explained(group, &obstacle).what
@@ -206,16 +208,20 @@ impl Daemon {
                 format!("{} has no replica here: leave --lose-data out", name(group))
             }),
             (Refusal::Held(holder), Some(group)) => format!(
-                "{} holds {} with all its data; to give that up, first stop lifesign there",
+                "{} holds {} with all its data; to discard that data, first stop lifesign there",
                 self.node.settings.name_of(holder),
                 name(group)
             ),
             (Refusal::NotOverruled, Some(group)) => {
-                format!("no replica of {} waits for that here: leave --lose-data out", name(group))
+                format!(
+                    "no replica of {} waits to be overwritten here: leave --lose-data out",
+                    name(group)
+                )
             }
             (Refusal::Maintenance(until), _) => explain::maintenance(until, self.node.now),
             (Refusal::Standby, _) => {
-                "this node is in standby as a whole; `lifesign takeover` without a group ends that"
+                "this node is on standby for all groups; `lifesign takeover` without a group ends \
+                 that"
                     .to_owned()
             }
             _ => "this node is leaving".to_owned(),
@@ -234,11 +240,11 @@ impl Daemon {
             Ok(true) => Response::Accepted { wait_ms: 0 },
             Ok(false) => Response::Accepted { wait_ms: REQUEST_LIFE.as_millis() / 10 },
             Err(Refusal::NotFenced) => Response::refused(format!(
-                "{holding} fences no servers; name a group with guard = \"fence\" and no reservation"
+                "{holding} fences no nodes; name a group with guard = \"fence\" and no reservation"
             )),
             Err(_) => Response::refused(format!(
-                "this node cannot switch {name} off; that takes another node with an agent in \
-                 `[[node.fence]]`, and without fence_scsi or fence_mpath"
+                "this node cannot switch {name} off; name another node, whose `[[node.fence]]` has \
+                 an agent other than fence_scsi or fence_mpath"
             )),
         }
     }
@@ -255,7 +261,7 @@ impl Daemon {
         };
         if wording::fencing::boot_text(target.operation.boot()) != boot {
             return Response::refused(format!(
-                "{name} has started again since you were asked; look, and confirm again"
+                "{name} has restarted since you were asked; check it, and confirm again"
             ));
         }
         self.node.core.confirm_fenced(server, self.node.now);
@@ -298,17 +304,17 @@ fn admin_command(
     group: Option<GroupId>,
     settings: &Settings,
 ) -> Result<AdminCommand, String> {
-    let one = || group.ok_or_else(|| "say which group".to_owned());
+    let one = || group.ok_or_else(|| "no group is named".to_owned());
     Ok(match request.command {
         Command::Maintain => {
-            let millis = request.for_ms.ok_or("say for how long")?;
+            let millis = request.for_ms.ok_or("no duration is given")?;
             AdminCommand::Maintain(group, Duration::from_millis(millis))
         }
         Command::Resume => AdminCommand::Resume(group),
         Command::Disable => AdminCommand::Disable(one()?),
         Command::Enable => AdminCommand::Enable(one()?),
         _ => {
-            let name = request.node.as_deref().ok_or("say to which node")?;
+            let name = request.node.as_deref().ok_or("no target node is named")?;
             AdminCommand::Move(one()?, settings.known_node(name)?)
         }
     })

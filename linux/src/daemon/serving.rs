@@ -113,7 +113,8 @@ impl Surroundings for Daemon {
     fn penalty(&self, group: GroupId) -> Option<Penalty> {
         let mut penalty = wording::failures::penalty(group, &self.node)?;
         if !self.groups.has_adapters(group) {
-            penalty.what += "; an adapter it needs here is gone or has no carrier, too";
+            penalty.what +=
+                "; an interface that the group needs here is also missing or has no carrier";
         }
         Some(penalty)
     }

@@ -44,7 +44,7 @@ pub(super) fn lock(
 ) -> Result<Flock<File>, String> {
     let fails = |error: io::Error, path: &Path| {
         let (path, error) = (path.display(), error_text(&error));
-        format!("open {path}: {error}; make the directory, writable for the daemon")
+        format!("open {path}: {error}; create the directory, writable for the daemon")
     };
     fs::create_dir_all(state_dir).map_err(|error| fails(error, state_dir))?;
     let path = state_dir.join(format!("{name}.lock"));
@@ -123,7 +123,7 @@ impl SingleInstance {
         match wait.until_free(take) {
             Ok(name) => Ok(Self::Yes(name)),
             Err(Errno::EADDRINUSE) => judge(owner().ok()),
-            Err(errno) => Err(format!("take the name @{NAME}: {}", errno.desc().to_lowercase())),
+            Err(errno) => Err(format!("bind the socket @{NAME}: {}", errno.desc().to_lowercase())),
         }
     }
 
@@ -151,15 +151,15 @@ fn judge(owner: Option<Owner>) -> Result<SingleInstance, String> {
     match owner {
         Some((user, process)) if user != geteuid().as_raw() => {
             Ok(SingleInstance::Unknown(format!(
-                "cannot tell whether another lifesign is running on this machine: process {process} of \
-             user {user} has the name @{NAME}"
+                "cannot tell whether another lifesign is running on this host: process {process} \
+             of user {user} has bound the socket @{NAME}"
             )))
         }
         owner => {
             let process = owner.map(|(_, process)| format!(", process {process}"));
             Err(format!(
-                "another lifesign is running on this machine{}: it would lose its kernel lease; \
-                 make one cluster of both, or give this one a network namespace of its own",
+                "another lifesign is running on this host{}: it would lose its kernel lease; merge \
+                 the two clusters, or give this daemon a network namespace of its own",
                 process.unwrap_or_default()
             ))
         }
@@ -239,7 +239,7 @@ mod tests {
         let (refused, told) = claim(60_000);
         let said = refused.unwrap_err();
         assert_eq!(told, 0, "it does not end");
-        let me = format!("running on this machine, process {}: ", std::process::id());
+        let me = format!("running on this host, process {}: ", std::process::id());
         assert!(said.contains(&me), "{said}");
         let elsewhere = std::thread::spawn(move || {
             unshare(CloneFlags::CLONE_NEWNET).unwrap();
@@ -285,7 +285,9 @@ mod tests {
     fn a_stranger_with_the_name_keeps_nobody_from_starting() {
         let other = geteuid().as_raw() + 1;
         let Ok(SingleInstance::Unknown(said)) = judge(Some((other, 77))) else { panic!("refused") };
-        assert!(said.contains(&format!("process 77 of user {other} has the name @lifesign")));
+        assert!(
+            said.contains(&format!("process 77 of user {other} has bound the socket @lifesign"))
+        );
         assert!(judge(None).is_err() && judge(Some((other - 1, 77))).is_err());
     }
 }

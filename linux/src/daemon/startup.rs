@@ -96,7 +96,7 @@ pub(crate) fn run_once(options: &Options) -> Result<Option<&'static str>, StartE
 /// Reads the settings on which the servers had agreed before this start of the server `name`. An
 /// agent of theirs may be gone, and the file that does without it must get its chance.
 fn remembered(text: &str, name: &str) -> Result<Loaded, StartError> {
-    let place = "the settings in force";
+    let place = "the active configuration";
     let mut settings = Settings::parse(place, text).map_err(wrong)?;
     if let Some(me) = settings.node(name) {
         let _mistakes = preflight::inspect_agents(&mut settings, me, (place, text), Lack::Noted);
@@ -236,7 +236,7 @@ fn obtainable(choice: EnforcerChoice) -> Result<Enforcer, StartError> {
             Err(error) => reasons.push(format!("{enforcer}: {error}")),
         }
     }
-    Err(refused(format!("no kernel lease can be had here: {}", reasons.join("; "))))
+    Err(refused(format!("no kernel lease is available on this host: {}", reasons.join("; "))))
 }
 
 fn configure(outset: &Outset, enforcer: Enforcer) -> Result<Config, StartError> {
@@ -246,7 +246,7 @@ fn configure(outset: &Outset, enforcer: Enforcer) -> Result<Config, StartError> 
 
 fn draw_boot() -> Result<BootId, StartError> {
     let bits =
-        getrandom::u64().map_err(|error| refused(format!("draw a random boot id: {error}")))?;
+        getrandom::u64().map_err(|error| refused(format!("get a random boot id: {error}")))?;
     Ok(BootId::new(bits))
 }
 

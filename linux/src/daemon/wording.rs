@@ -34,10 +34,10 @@ fn alert(alert: Kind, said: &str, node: &Node) -> Option<String> {
     Some(match alert {
         Kind::ServiceFailed(id, at, action) => format!("{}: {action} {said}", service(id, at)),
         Kind::ServiceUnanswered(group, at) => {
-            format!("{}: systemd gives no answer: {said}", service(group, at))
+            format!("{}: systemd does not answer: {said}", service(group, at))
         }
         Kind::ServiceUnmonitored(group, at) => {
-            service(group, at) + ": its script does not say that it runs: it is not monitored"
+            service(group, at) + ": its script does not report running: it is not monitored"
         }
         Kind::Stray(group, at) => {
             format!("may run here without its group, and cannot be stopped: {}", service(group, at))
@@ -47,7 +47,7 @@ fn alert(alert: Kind, said: &str, node: &Node) -> Option<String> {
         Kind::Conflict(group) => format!("{}: {said}", node.group_name(group.index())),
         Kind::ActionBlocked(group) => actions::blocked(group, node),
         Kind::Unfed(group) => format!(
-            "watchdog: not fed any more, the machine will be reset: {} has not stopped",
+            "watchdog: not fed any more, the host will be reset: {} has not stopped",
             node.group_name(group.index())
         ),
         Kind::CheckUnanswered(..)
@@ -81,7 +81,7 @@ fn alert(alert: Kind, said: &str, node: &Node) -> Option<String> {
         | Kind::AdminStateUnsaved
         | Kind::FloorsUnsaved
         | Kind::StampsUnsaved => format!("{}: {said}", unsaved(alert)),
-        Kind::FileWrong => format!("the old settings stay in force: {said}"),
+        Kind::FileWrong => format!("the old configuration stays active: {said}"),
         Kind::SettingsUnknown
         | Kind::OtherBindings(_)
         | Kind::OtherWitness(_)
@@ -94,10 +94,16 @@ fn alert(alert: Kind, said: &str, node: &Node) -> Option<String> {
 const fn unsaved(alert: Kind) -> &'static str {
     match alert {
         Kind::TokensUnsaved => "tokens cannot be saved, so no group with services can be claimed",
-        Kind::RecordUnsaved => "a change of the settings cannot be saved, so it waits",
-        Kind::FloorsUnsaved => "floors cannot be saved, so this server has no vote on replicas",
-        Kind::StampsUnsaved => "stamps cannot be saved, so no replica here follows or is promoted",
-        _ => "the operator's word cannot be saved, and a restart here would forget it",
+        Kind::RecordUnsaved => "a configuration change cannot be saved, so it waits",
+        Kind::FloorsUnsaved => {
+            "the record of stale replicas (floors) cannot be saved, so this node has no vote on \
+             replicas"
+        }
+        Kind::StampsUnsaved => {
+            "the versions of replicas (stamps) cannot be saved, so no replica here follows or is \
+             promoted"
+        }
+        _ => "operator commands cannot be saved, and a restart of this node would lose them",
     }
 }
 
@@ -108,14 +114,14 @@ pub(super) const KILLED: &str = "its daemon was killed or has crashed";
 pub(super) fn news(news: &News, node: &Node) -> Option<String> {
     let name = |group: &GroupId| node.group_name(group.index());
     match news {
-        News::Leaving(None) => Some("leaving in good order, as asked by a signal".to_owned()),
+        News::Leaving(None) => Some("leaving gracefully on a signal".to_owned()),
         News::Leaving(Some(why)) => Some(restart(*why).to_owned()),
         News::Restarting(group, at) => failures::restarting(*group, *at, node),
         News::PenaltyOver(group) => {
-            Some(format!("tries {} again: its failures here are long ago", name(group)))
+            Some(format!("tries {} again: its failures here have expired", name(group)))
         }
         News::LastResort(group) => Some(format!(
-            "tries {} in spite of its failures here: nobody else is alive who could take it",
+            "tries {} in spite of its failures here: no other live node can take it",
             name(group)
         )),
         News::Swept(group, at, fate) => {
@@ -152,12 +158,10 @@ pub(super) fn tell_begun(job: Job, node: &mut Node) {
 /// Returns why a daemon ends that is to be started again at once.
 pub(super) const fn restart(restart: Restart) -> &'static str {
     match restart {
-        Restart::Numbers => {
-            "the servers name each other by other numbers than this one: it starts anew"
-        }
+        Restart::Numbers => "the other nodes use different member ids: this daemon restarts",
         _ => {
-            "the settings in force have other networks, MAC addresses or watchdogs: this server \
-             starts anew"
+            "the active configuration has other networks, MAC addresses or watchdogs: this daemon \
+             restarts"
         }
     }
 }
@@ -167,7 +171,8 @@ pub(super) fn swept(name: &str, fate: Fate) -> String {
     match fate {
         Fate::Stopped => format!("stopped {name}: its group is not up here"),
         Fate::AlwaysWell => format!(
-            "the monitor of {name} succeeds after its stop, so it is asked only where its group is"
+            "the monitor of {name} succeeds after its stop, so it is monitored only on the holder \
+             of its group"
         ),
         _ => format!("could not stop {name}"),
     }

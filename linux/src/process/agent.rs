@@ -119,7 +119,7 @@ impl Places {
         made.map_err(|error| {
             let folder = self.temporary.display();
             format!(
-                "make {folder}: {}; agents keep their state there, or where HA_RSCTMP says",
+                "create {folder}: {}; agents keep their state there, or where HA_RSCTMP says",
                 error_text(&error)
             )
         })

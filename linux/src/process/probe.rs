@@ -51,7 +51,7 @@ impl Try {
                 look_at_adapter(names.get(self.me.index()).map_or("", String::as_str))
             }
             Probe::Command(_) | Probe::Unit(_) | Probe::Http(_) => {
-                Err("this needs a program".to_owned())
+                Err("this health check needs a program".to_owned())
             }
         }
     }
@@ -89,7 +89,7 @@ fn look_at_adapter(name: &str) -> Result<String, String> {
     match fs::read_to_string(Path::new("/sys/class/net").join(name).join("carrier")) {
         Ok(carrier) if carrier.trim() == "1" => Ok("has a carrier".to_owned()),
         Err(error) if error.kind() == io::ErrorKind::NotFound => {
-            Err("there is no such adapter".to_owned())
+            Err("there is no such interface".to_owned())
         }
         Ok(_) | Err(_) => Err("has no carrier".to_owned()),
     }
@@ -117,6 +117,6 @@ mod tests {
         assert!(tried(Probe::File("/proc/self/stat".into())).is_ok());
         assert!(tried(Probe::File("/proc/self/nothing".into())).is_err());
         let adapter = |name: &str| tried(Probe::Adapter(vec![name.to_owned()]));
-        assert_eq!(adapter("none0").unwrap_err(), "there is no such adapter");
+        assert_eq!(adapter("none0").unwrap_err(), "there is no such interface");
     }
 }

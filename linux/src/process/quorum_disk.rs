@@ -196,13 +196,14 @@ fn fault_text(fault: Fault, settings: &Settings) -> String {
             "is not prepared: correct the path, or run `lifesign quorum-disk prepare`".to_owned()
         }
         Fault::OtherCluster => "belongs to another cluster: correct the path".to_owned(),
-        Fault::OtherServers => format!("was prepared for other servers: {ANEW}"),
+        Fault::OtherServers => format!("was prepared for other nodes: {ANEW}"),
         Fault::Unmet(server) => format!(
-            "has no vote until {0} has used it: start {0}, with the same disk in its settings",
+            "has no vote until {0} has used it: start {0}, with the same disk in its configuration",
             name(server)
         ),
         Fault::OtherSettings(version) => format!(
-            "knows other settings (#{}): connect the servers; if they were installed anew, {ANEW}",
+            "knows another configuration (#{}): connect the nodes; if they were reinstalled, \
+             {ANEW}",
             version.epoch
         ),
         Fault::UnusedBy(server) => {

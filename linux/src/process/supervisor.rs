@@ -256,25 +256,29 @@ fn watch(post: &Post, tools: &mut Tools, log: &Logger) {
         (Ok(count), true) => log.write(
             Level::Error,
             format_args!(
-                "the daemon is dead; took {count} addresses down and said farewell for it in {took}"
+                "the daemon is dead; took {count} virtual IPs down and sent its leave message in \
+                 {took}"
             ),
         ),
         (Ok(_), false) => log.write(
             Level::Error,
             format_args!(
-                "the daemon is dead; a service did not stop, so its group is not given free"
+                "the daemon is dead; a service did not stop, so its group is not released"
             ),
         ),
         (Err(error), _) => log.write(
             Level::Error,
-            format_args!("the daemon is dead; {error}: the kernel lease silences its addresses"),
+            format_args!("the daemon is dead; {error}: the kernel lease silences its virtual IPs"),
         ),
     }
     if let Some(feeding) = &tools.feeding {
         release(feeding, &running);
     }
     if is_taken && let Err(error) = tools.take_down.remove_lease() {
-        log.write(Level::Error, format_args!("{error}: the next start removes the kernel lease"));
+        log.write(
+            Level::Error,
+            format_args!("{error}: the next run of the daemon removes the kernel lease"),
+        );
     }
 }
 

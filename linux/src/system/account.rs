@@ -64,7 +64,7 @@ impl fmt::Display for AccountError {
         match self {
             Self::Unknown(name) => write!(
                 formatter,
-                "{VARIABLE}: this machine has no user {name:?}; add it with `useradd --system`"
+                "{VARIABLE}: this host has no user {name:?}; add it with `useradd --system`"
             ),
             Self::Refused(user, errno) => write!(
                 formatter,

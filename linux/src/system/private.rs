@@ -85,5 +85,5 @@ pub(crate) fn read(path: &Path, most: u64) -> Result<String, PrivateError> {
 /// Returns what is wrong with the mode of a file of secrets, if others may read or run it, or its
 /// owner may run it.
 pub(crate) fn openness(mode: u32) -> Option<String> {
-    (mode & 0o177 != 0).then(|| format!("mode {:04o} lets others in", mode & 0o7777))
+    (mode & 0o177 != 0).then(|| format!("mode {:04o} gives other users access", mode & 0o7777))
 }

@@ -198,8 +198,8 @@ impl fmt::Display for Obtained {
         write!(formatter, "{}", self.scheduling)?;
         let wishes = [
             ("memory locked", "memory not locked", &self.memory),
-            ("exact timers", "timers may be put off", &self.timers),
-            ("spared when memory runs out", "may be ended when memory runs out", &self.survival),
+            ("exact timers", "timers may be delayed", &self.timers),
+            ("protected from the OOM killer", "not protected from the OOM killer", &self.survival),
         ];
         for (granted, refused, outcome) in wishes {
             match outcome {
@@ -242,8 +242,8 @@ mod tests {
         };
         assert_eq!(
             obtained.to_string(),
-            "real-time (FIFO 50) in the root control group; memory not locked: the limit on \
-             locked memory is 8192 KiB; exact timers; spared when memory runs out"
+            "real-time (FIFO 50) in the root control group; memory not locked: the limit on locked \
+             memory is 8192 KiB; exact timers; protected from the OOM killer"
         );
     }
 }

@@ -325,7 +325,7 @@ pub(crate) fn keep_heap() {
 /// only the calling one, and locks held by the others would stay locked in it for ever.
 pub(crate) fn fork() -> io::Result<Option<Pid>> {
     if std::fs::read_dir("/proc/self/task")?.count() != 1 {
-        return Err(io::Error::other("a process with several threads cannot be divided"));
+        return Err(io::Error::other("a process with several threads cannot fork"));
     }
     // SAFETY: the process has one thread, as was just checked, so that nothing in the child is left
     // half done by another.

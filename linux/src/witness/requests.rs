@@ -13,7 +13,7 @@ use crate::control::report::witness::{ClusterReport, LivePromise, WitnessReport,
 use crate::control::report::{RELEASE, VERSION, millis};
 use crate::settings::witness::place_of_witness;
 
-const NO_SERVER: &str = "this is a quorum server, which holds no groups";
+const NO_SERVER: &str = "this is a witness server, which holds no groups";
 
 impl Server {
     /// Answers the requests on the control socket.

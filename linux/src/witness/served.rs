@@ -188,7 +188,10 @@ impl ServedCluster {
                 return None;
             };
             self.raising = Some((revision, Some(now + RETRY)));
-            return Some(format!("floors cannot be saved, so replicas get no vote: {reason}"));
+            return Some(format!(
+                "the record of stale replicas (floors) cannot be saved, so replicas get no vote: \
+                 {reason}"
+            ));
         }
         if id == self.job(AGREEMENT) {
             let (record, _) = self.agreeing.take()?;
@@ -197,9 +200,7 @@ impl ServedCluster {
                 return None;
             };
             self.agreeing = Some((record, Some(now + RETRY)));
-            return Some(format!(
-                "a change of the settings cannot be saved, so it waits: {reason}"
-            ));
+            return Some(format!("a configuration change cannot be saved, so it waits: {reason}"));
         }
         let (token, _) = self.reserving.filter(|_| id == self.job(TOKENS))?;
         let Some(reason) = failure else {

@@ -98,7 +98,7 @@ impl Storage {
             Request::Persist { id, path, contents } => {
                 let failure = match self.state.get(Path::new(&path)) {
                     Some(own) => persist(own, &contents).err(),
-                    None => Some(format!("write {path}: not a file of this quorum server")),
+                    None => Some(format!("write {path}: not a file of this witness server")),
                 };
                 vec![Reply::Persisted { id, failure }]
             }

@@ -54,8 +54,8 @@ pub struct LineErrorsReport {
 }
 
 /// The fault of a dongle that cannot store.
-pub(crate) const FLASH_FAILS: &str = "its journal in flash is full or worn out: take its power away \
-     for a moment, and replace the board if this stays";
+pub(crate) const FLASH_FAILS: &str = "its journal in flash is full or worn out: power-cycle it, \
+     and replace the board if this persists";
 
 /// What a dongle has reported about itself.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]

@@ -67,8 +67,8 @@ impl Outcome {
         match self {
             Self::Absent => "absent, so it was not asked and keeps its old file",
             Self::Unchanged => "has its old file",
-            Self::Installed => "has installed the file, and has not said that it is in force",
-            Self::InForce => "installed and in force",
+            Self::Installed => "has installed the file, and has not reported it as active",
+            Self::InForce => "installed and active",
             Self::Removed => "installed; stop lifesign there",
             Self::Unknown => "has not answered, and may have either file",
         }

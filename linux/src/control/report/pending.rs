@@ -28,6 +28,6 @@ impl PendingReport {
     #[must_use]
     pub fn sentence(&self) -> String {
         let names: Vec<&str> = self.settings.iter().map(|setting| setting.what.as_str()).collect();
-        format!("{} is not wholly in force ({}); {}", self.file, names.join("; "), self.remedy)
+        format!("{} is not fully active ({}); {}", self.file, names.join("; "), self.remedy)
     }
 }

@@ -71,9 +71,9 @@ impl WatchdogResetReport {
         let ago = span(clock::wall_us().saturating_sub(self.wall_us) / 1000);
         let count = times(self.count);
         let since = if self.machine_started_since {
-            "the machine has restarted since"
+            "the host has restarted since"
         } else {
-            "the machine has not restarted since"
+            "the host has not restarted since"
         };
         format!(
             "feeding ended {ago} ago because {}; {since} (this happened {count} in all)",
@@ -93,7 +93,7 @@ impl WatchdogReport {
         if let (Some(identity), Some(firmware)) = (&self.identity, self.firmware) {
             said.push(format!("{identity}, firmware {firmware}"));
         }
-        said.push(format!("resets the machine {} after the last feed", span(self.timeout_ms)));
+        said.push(format!("resets the host {} after the last feed", span(self.timeout_ms)));
         if let (Some(left), Some(group)) = (self.fed_for_ms, &self.fed_because_of) {
             said.push(match left {
                 0 => format!("no longer fed, because {group} has not stopped"),
@@ -130,7 +130,7 @@ mod tests {
             nowayout: Some(false),
             magic_close: Some(true),
             can_rest: Some(true),
-            boot_status: vec!["the watchdog had reset the machine".to_owned()],
+            boot_status: vec!["the watchdog had reset the host".to_owned()],
             fed_for_ms: Some(12_000),
             fed_because_of: Some("db".to_owned()),
             last_bite: None,
@@ -141,8 +141,8 @@ mod tests {
     fn a_watchdog_is_told_in_a_line() {
         assert_eq!(
             armed().sentence(),
-            "armed; iTCO_wdt, firmware 2; resets the machine 5.0 s after the last feed; fed for \
-             another 12 s at most, for db; the watchdog had reset the machine"
+            "armed; iTCO_wdt, firmware 2; resets the host 5.0 s after the last feed; fed for \
+             another 12 s at most, for db; the watchdog had reset the host"
         );
         let starved = WatchdogReport { fed_for_ms: Some(0), required: false, ..armed() };
         let said = starved.sentence();
@@ -163,8 +163,8 @@ mod tests {
         };
         assert_eq!(
             bite.sentence(),
-            "feeding ended 1 min 01 s ago because db did not stop in time; the machine has \
-             restarted since (this happened 2 times in all)"
+            "feeding ended 1 min 01 s ago because db did not stop in time; the host has restarted \
+             since (this happened 2 times in all)"
         );
     }
 }

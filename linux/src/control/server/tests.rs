@@ -225,7 +225,7 @@ fn what_a_dead_daemon_left_is_replaced_and_nothing_else() {
     assert_eq!(
         error,
         format!(
-            "{} exists and is not a socket; remove it, or change `control` in the settings",
+            "{} exists and is not a socket; remove it, or change `control` in the configuration",
             path.display()
         )
     );

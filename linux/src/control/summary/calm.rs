@@ -37,7 +37,7 @@ impl Calm {
             ),
             often => format!(
                 "{often} heartbeats a day are nearly as late as the {limit} that are allowed; \
-                 `lifesign advise` says which timing suits"
+                 `lifesign advise` recommends a timing"
             ),
         };
         Self { is_calm: often.unwrap_or(0) == 0, text }
@@ -101,7 +101,7 @@ mod tests {
         let restless = day(12);
         assert!(!restless.is_calm);
         let expected = "11 heartbeats a day are nearly as late as the 150 ms that are allowed; \
-                        `lifesign advise` says which timing suits";
+                        `lifesign advise` recommends a timing";
         assert_eq!(restless.text, expected);
     }
 

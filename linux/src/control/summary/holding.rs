@@ -44,7 +44,7 @@ impl<'r> Holding<'r> {
 fn claimed_because<'r>(report: &'r Report, group: &GroupReport) -> Option<&'r str> {
     let start = format!("claims {} (token {}): ", group.name, group.token);
     let why = report.decisions.iter().find_map(|decision| decision.text.strip_prefix(&start))?;
-    Some(if why == UNHELD { "it is the first holder since its start" } else { why })
+    Some(if why == UNHELD { "no node has held the group since this daemon started" } else { why })
 }
 
 #[cfg(test)]
@@ -65,7 +65,7 @@ mod tests {
         report.decisions.push(Decision { ago_ms: 7_381_000, text });
         assert_eq!(why(&report), Some("the holder beta fell silent on every link"));
         report.decisions.last_mut().unwrap().text = format!("claims www (token 17): {UNHELD}");
-        assert_eq!(why(&report), Some("it is the first holder since its start"));
+        assert_eq!(why(&report), Some("no node has held the group since this daemon started"));
         report.groups[0].token = 18;
         assert_eq!(why(&report), Some("the group has started"), "that was an earlier claim");
     }

@@ -61,8 +61,8 @@ fn effect(holder: &str, groups: &str, failover: &FailoverReport) -> String {
             format!("if {holder} fails, {successor} takes {groups}, but {why}")
         }
         (Some(successor), None) => format!("if {holder} fails, {successor} takes {groups}"),
-        (None, Some(why)) => format!("if {holder} fails, nobody takes {groups}: {why}"),
-        (None, None) => format!("if {holder} fails, nobody takes {groups}"),
+        (None, Some(why)) => format!("if {holder} fails, no node takes {groups}: {why}"),
+        (None, None) => format!("if {holder} fails, no node takes {groups}"),
     }
 }
 
@@ -94,13 +94,13 @@ mod tests {
     #[test]
     fn whoever_is_needed_is_named() {
         let mut report = good();
-        let obstacle = Some("beta alone has no quorum".to_owned());
+        let obstacle = Some("too few votes for a quorum (members left: beta)".to_owned());
         report.groups[0].failover = Some(FailoverReport { successor: None, obstacle });
         report.quorum.needed = Some(vec!["alpha".to_owned(), "beta".to_owned()]);
         let next = NextFailure::new(&report).unwrap();
         assert!(!next.survived);
         let expected = [
-            "if alpha fails, nobody takes www: beta alone has no quorum",
+            "if alpha fails, no node takes www: too few votes for a quorum (members left: beta)",
             "if beta fails, every group stops: there is no quorum without it",
         ];
         assert_eq!(next.effects, expected);

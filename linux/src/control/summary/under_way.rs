@@ -26,14 +26,15 @@ pub(super) fn sentences(report: &Report) -> Vec<String> {
     }
     changes.extend(report.fencing.iter().map(|fence| format!("{}: {}", fence.group, fence.text)));
     if !report.settings.unread.is_empty() {
-        changes.push(format!("{node} has read new settings{}", named(&report.settings.unread)));
+        changes
+            .push(format!("{node} has read a new configuration{}", named(&report.settings.unread)));
     }
     if let Some(change) = &report.settings.change {
         let waiting = named(&change.waiting);
-        changes.push(format!("the servers agree on new settings{waiting}"));
+        changes.push(format!("the nodes agree on a new configuration{waiting}"));
     }
     if let Some(apply) = report.apply.as_ref().filter(|apply| !apply.stage.is_over()) {
-        changes.push(format!("{} comes into force{}", apply.file, named(&apply.waiting)));
+        changes.push(format!("{} becomes active{}", apply.file, named(&apply.waiting)));
     }
     changes
 }
@@ -59,7 +60,7 @@ mod tests {
     fn a_file_that_one_server_has_read_waits_for_the_others() {
         let mut report = good();
         report.settings.unread.push("beta".to_owned());
-        assert_eq!(sentences(&report), ["alpha has read new settings, waiting for beta"]);
+        assert_eq!(sentences(&report), ["alpha has read a new configuration, waiting for beta"]);
     }
 
     #[test]
@@ -81,8 +82,8 @@ mod tests {
         });
         let expected = [
             "alpha stops www: the group was handed to beta",
-            "the servers agree on new settings, waiting for beta",
-            "new.toml comes into force",
+            "the nodes agree on a new configuration, waiting for beta",
+            "new.toml becomes active",
         ];
         assert_eq!(sentences(&report), expected);
         report.apply.as_mut().unwrap().stage = ApplyStage::Done;

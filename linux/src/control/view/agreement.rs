@@ -31,7 +31,7 @@ impl View<'_> {
     pub(super) fn way_out(&self) -> Option<String> {
         let silent = self.engine.silent_members();
         let when =
-            if silent.is_empty() { "no other server runs" } else { "those are off for good" };
+            if silent.is_empty() { "no other node runs" } else { "those members are off for good" };
         let is_open = self.engine.recovery_refusal(silent).is_none();
         is_open.then(|| {
             format!("the operator runs `{}` on this node, if {when}", self.recover_command())

@@ -45,19 +45,18 @@ impl View<'_> {
                 let name = self.settings.name_of(server);
                 let obstacle = doubt.map(|doubt| match doubt {
                     Doubt::Unready => format!("{name} is not ready"),
-                    Doubt::Unfenced => "nothing can fence the holder but a person".to_owned(),
+                    Doubt::Unfenced => "only the operator can fence the holder".to_owned(),
                     _ => format!("{name} cannot serve or stop a group"),
                 });
                 return Some(FailoverReport { successor: Some(name), obstacle });
             }
             Outlook::NoQuorum(voters) => {
                 let left = self.member_names(voters);
-                let have = if left.len() == 1 { "alone has" } else { "have" };
                 let left: Vec<&str> = left.iter().map(String::as_str).collect();
-                format!("{} {have} no quorum", list(&left))
+                format!("too few votes for a quorum (members left: {})", list(&left))
             }
             Outlook::Nobody(hindered) if hindered.is_empty() => {
-                "the settings allow the group on no other node".to_owned()
+                "the configuration allows the group on no other node".to_owned()
             }
             Outlook::Nobody(hindered) => {
                 let all = hindered.iter().map(|(server, it)| self.hindrance(id, *server, *it, now));
@@ -72,7 +71,9 @@ impl View<'_> {
         let name = self.settings.name_of(server);
         match it {
             Hindrance::Stale => format!("the replica on {name} is stale"),
-            Hindrance::NoFloor => format!("{name} would need a voter that keeps no floor"),
+            Hindrance::NoFloor => {
+                format!("{name} would need the vote of a member that does not track stale replicas")
+            }
             Hindrance::Booting => format!("{name} has just started"),
             Hindrance::Own(obstacle) => format!("{name}: {}", self.explained(id, &obstacle).what),
             Hindrance::Apart(first) => {

@@ -54,16 +54,19 @@ impl View<'_> {
         }
         let to = session.body.voter_status(group).and_then(|word| word.to);
         if is_disk && to.is_none() {
-            return "the disk votes one promise after this node has written its ticket".to_owned();
+            return "the quorum disk votes one promise duration after this node has written its \
+                claim to it"
+                .to_owned();
         } else if session.body.flags.has(Flags::BOOTING) && !is_disk {
             return "it has just started and makes no promises yet".to_owned();
         }
         let told = self.engine.member().peers.settings(node).map(|(_, told)| told.progress);
         if told.is_some_and(|progress| progress.has(Progress::NEW)) {
-            return "it has an empty disk, and has not learned the settings yet".to_owned();
+            return "it has an empty state directory, and has not learned the configuration yet"
+                .to_owned();
         } else if ![[0; 4], self.engine.settings_in_force().0.digest].contains(&session.body.digest)
         {
-            return "it has other settings".to_owned();
+            return "it has another configuration".to_owned();
         }
         let asked = self.settings.groups.get(group.index()).map(|group| group.promise.as_millis());
         let longest = u64::from(session.body.longest_promise_ms);

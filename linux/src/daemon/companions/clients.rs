@@ -134,12 +134,12 @@ impl Life {
         let last = self.last.as_deref()?;
         match self.state {
             State::GivenUp if self.quick > MOST_QUICK => Some(format!(
-                "{last}; it died {} times within {QUICK} of its start and is given up until the \
-                 daemon is started again",
+                "{last}; it died {} times within {QUICK} of its start and is not restarted until \
+                 the daemon restarts",
                 self.quick
             )),
             State::GivenUp => Some(last.to_owned()),
-            State::Waiting(_) | State::Running => Some(format!("{last}; it is started again")),
+            State::Waiting(_) | State::Running => Some(format!("{last}; it is restarted")),
             State::Ended => None,
         }
     }
@@ -176,7 +176,8 @@ impl Program {
         let identity = match found {
             None if name.is_none() => None,
             None => {
-                let why = "it is not started: this server's own file does not run it here";
+                let why = "it is not started: this node's configuration file does not list it for \
+                    this node";
                 life.give_up(why.to_owned(), now);
                 None
             }
@@ -316,7 +317,9 @@ impl Clients {
         client.life.handle_ended(outcome, &last_words(output), now);
         if client.life.state == State::Ended {
             let name = &client.settings.name;
-            node.decided(format!("client {name} has ended and wants no other start ({outcome})"));
+            node.decided(format!(
+                "client {name} has ended and asks not to be restarted ({outcome})"
+            ));
         }
     }
 
@@ -394,7 +397,7 @@ mod tests {
         let mut life = Life::new(at(1));
         let due = dies(&mut life, 5, &Outcome::Exited(3)).unwrap();
         assert_eq!(due, at(6) + RETRY);
-        assert_eq!(life.alert().as_deref(), Some("exit status 3; it is started again"));
+        assert_eq!(life.alert().as_deref(), Some("exit status 3; it is restarted"));
         life.handle_started(due);
         assert_eq!(life.poll_timeout(), Some(due + QUICK));
         life.look(due + Duration::from_millis(29_999));

@@ -156,7 +156,7 @@ impl Connections {
             Ok((list, is_cut)) => {
                 self.own.replace(list);
                 self.is_cut = is_cut;
-                let why = format!("{UNLISTED}more than {MOST_LISTED} are connected");
+                let why = format!("{UNLISTED}more than {MOST_LISTED} clients are connected");
                 node.set_alert(Alert::ConnectionsUnlisted, is_cut.then_some(why));
             }
             Err(error) => {
@@ -217,7 +217,9 @@ impl Connections {
         // If the address comes back here, it is this node that tells their clients.
         self.known.learn(&connections, now);
         if count > 0 {
-            node.decided(format!("has ended {count} connections with addresses that have gone"));
+            node.decided(format!(
+                "has closed {count} connections to virtual IPs that have moved away"
+            ));
         }
     }
 
@@ -230,7 +232,7 @@ impl Connections {
             return;
         }
         node.decided(format!(
-            "{}: sent word to the clients of {} connections that their server is another",
+            "{}: sent tickle ACKs to the clients of {} connections, so that they reconnect",
             node.group_name(group.index()),
             clients.len()
         ));
@@ -280,6 +282,7 @@ fn addresses(groups: GroupSet, settings: &Settings) -> impl Iterator<Item = IpAd
 /// How the alert begins that connections cannot be listed.
 const UNLISTED: &str = "some clients would hang after a takeover: ";
 /// How the alert begins that connections cannot be ended.
-const UNENDED: &str = "connections with addresses that have gone wait here for their timeouts: ";
+const UNENDED: &str =
+    "connections to virtual IPs that have moved away wait here for their timeouts: ";
 /// The most notes of one turn.
 const NOTES: usize = 4;

@@ -84,9 +84,9 @@ impl Device {
             State::Opening => {}
             State::Unusable(why) => {
                 let follows = if settings.is_some_and(|it| it.required) {
-                    "this node leaves the groups alone that need it"
+                    "this node does not take the groups that need the watchdog"
                 } else {
-                    "where the daemon hangs, nothing ends the services in time"
+                    "if the daemon hangs, nothing stops the services in time"
                 };
                 let text = format!("{WATCHDOG}{device} cannot be armed: {why}; {follows}");
                 node.set_alert(Alert::Watchdog, Some(text));
@@ -133,7 +133,7 @@ impl Watchdog {
         if device.keeper.as_ref().is_some_and(Keeper::is_gone) {
             // A closed descriptor is not in the epoll set any more.
             device.keeper = None;
-            news = Some(State::Unusable("nothing feeds it, the feeder is dead".to_owned()));
+            news = Some(State::Unusable("the process that feeds it is dead".to_owned()));
         }
         if let Some(state) = news.filter(|state| *state != device.state) {
             let before = std::mem::replace(&mut device.state, state);
@@ -219,17 +219,18 @@ impl Watchdog {
 fn described(device: &str, facts: &Facts) -> String {
     let Facts { info, timeout_s, can_rest, nowayout, .. } = facts;
     let mut text = format!(
-        "watchdog {device}: {}, firmware {}, resets this machine {timeout_s} s after its last feed",
+        "watchdog {device}: {}, firmware {}, resets this host {timeout_s} s after its last feed",
         info.identity, info.firmware
     );
     if *nowayout == Some(true) {
-        text +=
-            "; it cannot be stopped (nowayout), so a stopped daemon is to start again before that";
+        text += "; it cannot be stopped (nowayout), so a stopped daemon must be restarted within \
+            that time";
     } else if !can_rest {
-        text += "; it counts as long as the daemon runs";
+        text += "; it is armed as long as the daemon runs";
     }
     if !info.has_magic_close {
-        text += "; it stops when it is closed (no magic close), so also when its feeder is killed";
+        text += "; it stops when its device is closed (no magic close), and so also when the \
+            feeding process is killed";
     }
     text
 }

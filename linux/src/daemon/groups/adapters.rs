@@ -84,11 +84,11 @@ impl Groups {
 
     fn update_alerts(&self, node: &mut Node) {
         let idle = self.all.iter().flat_map(|group| &group.without_carrier);
-        let idle =
-            idle.map(|it| (Alert::NoCarrier(it.clone()), format!("adapter {it} carries nothing")));
+        let idle = idle
+            .map(|it| (Alert::NoCarrier(it.clone()), format!("interface {it} passes no traffic")));
         let lost = self.lost.iter();
         let lost = lost
-            .map(|(it, said)| (Alert::InterfaceLost(it.clone()), format!("adapter {it} {said}")));
+            .map(|(it, said)| (Alert::InterfaceLost(it.clone()), format!("interface {it} {said}")));
         let groups = node.settings.groups().filter(|_| self.lost.is_empty());
         let missing =
             groups.filter(|(id, _)| !self.addresses.is_placed(id.index())).map(|(id, known)| {
@@ -99,7 +99,7 @@ impl Groups {
                 let mut absent: Vec<String> = absent.map(wanted).collect();
                 absent.dedup();
                 let text =
-                    format!("adapter missing: {} waits for {}", known.name, absent.join(", "));
+                    format!("interface missing: {} waits for {}", known.name, absent.join(", "));
                 (Alert::InterfaceMissing(id), text)
             });
         let is_of_kind = |it: &Alert| {
@@ -116,11 +116,11 @@ impl Groups {
         let idle = || self.all.get(id.index())?.without_carrier.first();
         match absent {
             Some(ServiceAddress { ip, prefix, adapter }) if adapter.is_empty() => {
-                Some(format!("no adapter of this node is in the subnet of {ip}/{prefix}"))
+                Some(format!("no interface of this node is in the subnet of {ip}/{prefix}"))
             }
-            Some(address) => Some(format!("this node has no adapter {}", address.adapter)),
+            Some(address) => Some(format!("this node has no interface {}", address.adapter)),
             None => match idle() {
-                Some(adapter) => Some(format!("adapter {adapter} has no carrier")),
+                Some(adapter) => Some(format!("interface {adapter} has no carrier")),
                 None => self.routing_obstacle(id).map(ToString::to_string),
             },
         }
@@ -132,7 +132,7 @@ impl Groups {
                 to.clone_into(name);
             }
         }
-        node.decided(format!("adapter {from} is called {to} from now on"));
+        node.decided(format!("interface {from} was renamed to {to}"));
     }
 
     /// Notes whether an adapter under the addresses of `groups` has a carrier, and returns them.
@@ -186,19 +186,19 @@ fn tell(event: AddressEvent, node: &mut Node) {
     };
     match event {
         AddressEvent::Conflict { group, ip, mac } => {
-            conflict(group, format!("{ip} is used by another machine, {}", written(mac)));
+            conflict(group, format!("{ip} is used by another host, {}", written(mac)));
         }
         AddressEvent::MacConflict { group, mac } => {
-            conflict(group, format!("another machine sends from its MAC address {}", written(mac)));
+            conflict(group, format!("another host sends from its MAC address {}", written(mac)));
         }
         AddressEvent::Free { group } => {
             GroupId::at(group).into_iter().for_each(|id| node.handle(Input::Free(id)));
         }
         AddressEvent::AddressRemoved { group, ip } => {
-            take_again(group, &format!("somebody removed {ip}"), node);
+            take_again(group, &format!("another program removed {ip}"), node);
         }
         AddressEvent::MacRemoved { group } => {
-            take_again(group, "somebody removed its MAC address", node);
+            take_again(group, "another program removed its MAC address", node);
         }
         AddressEvent::Unguarded { interface, reason } => {
             let text = uncovered(&interface, reason);
@@ -217,7 +217,7 @@ fn tell(event: AddressEvent, node: &mut Node) {
         AddressEvent::NatGuarded => node.set_alert(Alert::NatUncovered, None),
         AddressEvent::StrayDeleted { group, ip } => {
             let name = node.group_name(group);
-            say_seldom(format!("{name}: deleted {ip}, which somebody added here"), node);
+            say_seldom(format!("{name}: deleted {ip}, which another program added here"), node);
         }
         AddressEvent::NeighboursLearned { group, ip, learned } => {
             tell_learned(group, ip, learned, node);
@@ -229,7 +229,7 @@ fn tell(event: AddressEvent, node: &mut Node) {
 /// Has the addresses of a group taken again after `what` has happened; says so once a minute.
 fn take_again(group: usize, what: &str, node: &mut Node) {
     let Some(id) = GroupId::at(group).filter(|id| node.core.is_to_answer(*id)) else { return };
-    say_seldom(format!("{}: {what}; taking it again", node.group_name(group)), node);
+    say_seldom(format!("{}: {what}; restoring it", node.group_name(group)), node);
     node.handle(Input::Displaced(id));
 }
 
@@ -259,7 +259,7 @@ const SAID_AGAIN: Duration = Duration::from_millis(60_000);
 fn tell_learned(group: usize, ip: IpAddr, learned: Learned, node: &mut Node) {
     let (name, Learned { answered, asked, last_answer_us }) = (node.group_name(group), learned);
     let count = node.settings.groups.get(group).map_or(0, |group| group.addresses.len());
-    let what = if count > FEW { "an address of the group".to_owned() } else { ip.to_string() };
+    let what = if count > FEW { "a virtual IP of the group".to_owned() } else { ip.to_string() };
     let text = format!("{name}: {answered} of {asked} neighbours have learned {what}");
     if !node.journal.decisions().any(|(_, known)| known.starts_with(&text)) {
         let when = last_answer_us.map(|us| format!(" within {} ms", us.div_ceil(1000)));

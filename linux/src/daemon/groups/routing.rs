@@ -92,8 +92,8 @@ impl Groups {
             node.answering().iter().filter(|id| !node.core.has_lapsed(*id)).collect();
         for (id, restored) in self.gateway.handle_timeout(|id| held.contains(id), now) {
             let what = match restored.as_slice() {
-                [one] => format!("{one} was removed; put it back"),
-                all => format!("{} routes and rules were removed; put them back", all.len()),
+                [one] => format!("{one} was removed; restored it"),
+                all => format!("{} routes and rules were removed; restored them", all.len()),
             };
             say_seldom(format!("{}: {what}", node.group_name(id.index())), node);
         }

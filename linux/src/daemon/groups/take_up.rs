@@ -59,10 +59,8 @@ impl Groups {
     ) -> bool {
         let result = self.addresses.change(id.index(), services);
         let name = node.group_name(id.index());
-        let text = result
-            .as_ref()
-            .err()
-            .map(|it| format!("{name}: {it}; restart lifesign on this server"));
+        let text =
+            result.as_ref().err().map(|it| format!("{name}: {it}; restart lifesign on this node"));
         node.set_alert(Alert::AddressesUnchanged(id), text);
         result.is_ok()
     }

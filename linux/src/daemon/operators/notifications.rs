@@ -118,8 +118,11 @@ impl Notifications {
         let failing = self.recipients.iter().filter_map(|Recipient { number, target, outbox }| {
             let Failure { why, is_refusal } = outbox.failure()?;
             let rest = match is_refusal {
-                true => "what it refuses is dropped; check its URL, `headers` and `format`",
-                false => "tried again until it arrives",
+                true => {
+                    "events that the server refuses are dropped; check its URL, `headers` and \
+                     `format`"
+                }
+                false => "retried until it is delivered",
             };
             let text = format!("notify: {}: {why}; {rest}", delivery::name(target));
             Some((Alert::Undelivered(*number), text))

@@ -169,7 +169,7 @@ impl Networks {
     ) -> GroupSet {
         let Some(network) = self.0.get(at) else { return GroupSet::EMPTY };
         let error = addresses.choose_adapter(at, origin, network.choice.current(origin)).err();
-        let text = error.as_ref().map(|it| format!("network {}: {it}; tried again", network.name));
+        let text = error.as_ref().map(|it| format!("network {}: {it}; retrying", network.name));
         node.set_alert(Alert::NetworkMove(at), text);
         if error.is_some() {
             return GroupSet::EMPTY;

@@ -343,13 +343,13 @@ fn faults(dongle: &Dongle, demands: &Demands) -> Vec<String> {
     let Some((_, info)) = &dongle.said else { return faults };
     if info.version != VERSION {
         faults.push(format!(
-            "it speaks version {} of the dongle's messages, and this lifesign version {VERSION}",
+            "it speaks version {} of the dongle protocol, and this lifesign version {VERSION}",
             info.version
         ));
     }
     match info.member {
         _ if info.lock == Lock::Unprovisioned => faults.push(
-            "it is not provisioned, so it passes nothing on: run `lifesign dongle provision`"
+            "it is not provisioned, so it forwards nothing: run `lifesign dongle provision`"
                 .to_owned(),
         ),
         Some((other, _)) if other != demands.cluster => {
@@ -471,8 +471,8 @@ mod tests {
         );
         assert_eq!(
             said(Info { limits: (8, 2, 130), ..info.clone() }, None),
-            "it has room for 8 nodes, 2 groups and frames of 130 bytes, and this cluster needs 2, 3 \
-             and 130"
+            "it has room for 8 nodes, 2 groups and frames of 130 bytes, and this cluster needs 2, \
+             3 and 130"
         );
         let new = Info { lock: Lock::Unprovisioned, member: None, version: 9, ..info };
         assert!(said(new, None).contains("version 9"));

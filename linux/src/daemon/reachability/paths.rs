@@ -27,7 +27,10 @@ pub(super) fn look_for_adapters(links: &[Link], node: &mut Node) {
     let waiting = node.settings.links().filter(|(id, _)| is_waiting(*id));
     let texts = waiting.map(|(id, settings)| {
         let adapter = settings.adapter(node.id).unwrap_or_default();
-        (Alert::LinkWaits(id), format!("no adapter {adapter}: link {} waits for it", settings.name))
+        (
+            Alert::LinkWaits(id),
+            format!("no interface {adapter}: link {} waits for it", settings.name),
+        )
     });
     let texts = texts.collect();
     node.replace_alerts(|alert| matches!(alert, Alert::LinkWaits(_)), texts);
@@ -58,13 +61,13 @@ impl OwnFrames {
             let name = node.settings.links.get(link.index()).filter(|_| before != *known);
             let Some(name) = name.map(|link| link.name.clone()) else { continue };
             if known[0] != before[0] {
-                let text = format!("link {name} is a loop: own frames come back");
+                let text = format!("link {name} is a loop: this node's own frames come back");
                 node.alert_event(Alert::Loop(link), text);
             }
             if known[1] != before[1] {
                 let me = node.name();
                 let text =
-                    format!("link {name}: another start or another machine sends frames as {me}");
+                    format!("link {name}: another daemon or another host sends frames as {me}");
                 node.alert_event(Alert::Impostor(link), text);
             }
         }
@@ -142,13 +145,13 @@ fn redundancy(peer: &str, paths: &[Path<'_>], heard: LinkSet) -> Option<String> 
         all if all.iter().all(is_other) && !silent.iter().all(is_other) => {
             let others: Vec<&str> = all.iter().map(|path| path.name).collect();
             Some(format!(
-                "{REDUNDANCY}: {peer} is heard without IP alone ({}); {} {verb} silent",
+                "{REDUNDANCY}: {peer} is heard only on links without IP ({}); {} {verb} silent",
                 list(&others),
                 list(&names)
             ))
         }
         [only] if !silent.is_empty() => Some(format!(
-            "{REDUNDANCY}: {peer} is heard on {} alone; {} {verb} silent",
+            "{REDUNDANCY}: {peer} is heard only on {}; {} {verb} silent",
             only.name,
             list(&names)
         )),
@@ -178,8 +181,11 @@ mod tests {
             (&[0, 1, 2][..], None),
             (&[0, 1], None),
             (&[0, 2], None),
-            (&[0], Some("beta is heard on lan alone; direct and wire are silent")),
-            (&[2], Some("beta is heard without IP alone (wire); lan and direct are silent")),
+            (&[0], Some("beta is heard only on lan; direct and wire are silent")),
+            (
+                &[2],
+                Some("beta is heard only on links without IP (wire); lan and direct are silent"),
+            ),
             (&[], None),
         ] {
             let expected = expected.map(|text| format!("redundancy is lost: {text}"));

@@ -36,7 +36,7 @@ impl PeerAlerts {
             } else {
                 "its links lose frames, or its heartbeat is slower than this cluster's"
             };
-            node.alert_event(Alert::Flapping(peer), format!("{name} comes and goes: {why}"));
+            node.alert_event(Alert::Flapping(peer), format!("{name} is flapping: {why}"));
         }
     }
 
@@ -65,7 +65,7 @@ impl PeerAlerts {
                 .collect();
             let counts: Vec<&str> = counts.iter().map(String::as_str).collect();
             let text = format!(
-                "frames with a wrong signature arrive ({}): another key file on some machine, or a \
+                "frames with a wrong signature arrive ({}): another key file on some member, or a \
                  possible break-in",
                 list(&counts)
             );
@@ -95,7 +95,8 @@ fn look_at_settings(node: &mut Node) {
     });
     let alerts = others.map(|(peer, _)| {
         let name = node.settings.name_of(peer);
-        let text = format!("{name} has other settings: neither supports a new claim of the other");
+        let text =
+            format!("{name} has another configuration: neither votes for a new claim of the other");
         (Alert::OtherSettings(peer), text)
     });
     let alerts = alerts.collect();

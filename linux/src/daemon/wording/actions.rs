@@ -23,7 +23,7 @@ pub(super) fn begun(job: Job, node: &Node) -> Option<String> {
 /// Raises an alert if `job` is an action that has failed.
 pub(in crate::daemon) fn tell_ended(job: Job, (outcome, said): (Outcome, &Said), node: &mut Node) {
     if let Some((group, name)) = name(job, node).filter(|_| outcome != Outcome::Good) {
-        let text = format!("{name} has failed, and is not repeated: {}{}", said.brief, said.rest);
+        let text = format!("{name} has failed, and is not retried: {}{}", said.brief, said.rest);
         node.alert_event(Alert::ActionFailed(group), text);
     }
 }

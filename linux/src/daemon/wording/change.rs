@@ -21,7 +21,7 @@ pub(in crate::daemon) fn obstacle(obstacle: ChangeObstacle, settings: &Settings)
     let name = |member| settings.name_of(member);
     match obstacle {
         ChangeObstacle::Outdated => {
-            "it does not have the settings in force: see `lifesign why` there".to_owned()
+            "it does not have the active configuration: see `lifesign why` there".to_owned()
         }
         ChangeObstacle::UnderWay => "another change is under way: see `lifesign status`".to_owned(),
         ChangeObstacle::Unread(server) => format!("{} has not read the file", name(server)),
@@ -36,7 +36,7 @@ pub(in crate::daemon) fn obstacle(obstacle: ChangeObstacle, settings: &Settings)
             name(voter)
         ),
         ChangeObstacle::NoQuorum(missing) if settings.quorum_disk().is_some() => format!(
-            "a quorum disk has no vote on the settings: start {}, or see `lifesign recover`",
+            "a quorum disk has no vote on the configuration: start {}, or see `lifesign recover`",
             names(missing.intersection(settings.quorum.nodes()), settings)
         ),
         ChangeObstacle::NoQuorum(missing) => format!(
@@ -44,8 +44,8 @@ pub(in crate::daemon) fn obstacle(obstacle: ChangeObstacle, settings: &Settings)
             names(missing, settings)
         ),
         ChangeObstacle::NoNextQuorum(missing) => format!(
-            "the new settings have no quorum without {}, and a witness that moves has no vote on \
-             that: start what is missing first",
+            "the new configuration has no quorum without {}, and a witness that moves has no vote \
+             on its own move: start the missing members first",
             names(missing, settings)
         ),
         ChangeObstacle::Unfenced(server) => format!(
@@ -57,7 +57,7 @@ pub(in crate::daemon) fn obstacle(obstacle: ChangeObstacle, settings: &Settings)
             settings.groups.get(group.index()).map_or("a group", |group| &group.name)
         ),
         _ => "a member runs an earlier lifesign or firmware that cannot take part: upgrade it \
-              first, or stop the cluster to change the settings"
+              first, or stop the cluster to change the configuration"
             .to_owned(),
     }
 }
@@ -68,9 +68,9 @@ pub(in crate::daemon) fn refusal(refusal: &Refusal, settings: &Settings) -> Stri
         Refusal::Cluster(what) => return obstacle(*what, settings),
         Refusal::Said(why) => why,
         Refusal::Rival => "another file is being applied at the same time",
-        Refusal::NoFile => "it runs with the files of heartbeat",
-        Refusal::Forgotten => "its daemon has started anew meanwhile",
-        Refusal::CalledOff => "the file was called off, or replaced by another",
+        Refusal::NoFile => "it runs with the files of Linux-HA heartbeat",
+        Refusal::Forgotten => "its daemon has restarted meanwhile",
+        Refusal::CalledOff => "the change was cancelled, or replaced by another",
         Refusal::Unanswered => "the voters have not answered in time: see `lifesign status`",
         _ => "it does not answer",
     }
@@ -82,11 +82,14 @@ pub(in crate::daemon) fn recovery(refusal: RecoveryRefusal, view: View<'_>) -> S
     let name = |member| view.settings.name_of(member);
     match refusal {
         RecoveryRefusal::Settling(until) => format!(
-            "this server has just started and listens for the others: try again in {}",
+            "this node has just started and is waiting for its peers: try again in {}",
             span(until.since(view.engine.now()).as_millis())
         ),
         RecoveryRefusal::Heard(member) => {
-            format!("{} is heard, so it is not gone: see `lifesign why`", name(member))
+            format!(
+                "{} still sends heartbeats, so it is not gone: see `lifesign why`",
+                name(member)
+            )
         }
         RecoveryRefusal::Silent(server) => format!(
             "{} is silent: start it, or if it is gone for good run `{}`",
@@ -94,7 +97,7 @@ pub(in crate::daemon) fn recovery(refusal: RecoveryRefusal, view: View<'_>) -> S
             view.recover_command()
         ),
         RecoveryRefusal::KnowsMore(server) => {
-            format!("{} has the settings in force: see `lifesign why` there", name(server))
+            format!("{} has the active configuration: see `lifesign why` there", name(server))
         }
         _ => "the cluster has a quorum: `lifesign apply` removes members without a risk".to_owned(),
     }
@@ -105,31 +108,32 @@ pub(super) fn alert(alert: Alert, node: &Node) -> Option<String> {
     let (engine, name) = (node.engine(), |member| node.settings.name_of(member));
     Some(match alert {
         Alert::OtherBindings(server) => format!(
-            "{} has another witness, or other services in a guarded group, so this server claims \
-             nothing: give both the same file",
+            "{} has another witness, or other services in a guarded group, so this node claims \
+             nothing: give both nodes the same file",
             name(server)
         ),
         Alert::OtherWitness(server) => format!(
-            "{} hears another machine as witness, so a split could give two holders: stop one of \
-             these witnesses",
+            "{} uses another host as its witness, so a partition could cause a split brain: stop \
+             one of these witnesses",
             name(server)
         ),
         Alert::NoVote(member) if engine.gone().contains(member) && !member.is_witness() => format!(
-            "{} was declared gone and has no vote: `lifesign apply` takes it in again",
+            "{} was declared gone and has no vote: `lifesign apply` admits it again",
             name(member)
         ),
         Alert::NoVote(member) => format!(
-            "{} has an empty disk, and has no vote until it has learned the settings",
+            "{} has an empty state directory, and has no vote until it has learned the \
+             configuration",
             name(member)
         ),
         Alert::SettingsUnknown if engine.member().change.is_new() => {
-            "this server has an empty disk, and neither votes nor holds until it has learned the \
-             settings"
+            "this node has an empty state directory, and neither votes nor holds groups until it \
+             has learned the configuration"
                 .to_owned()
         }
         Alert::SettingsUnknown => format!(
-            "the servers have agreed on other settings ({:08x}), which this one does not have yet: \
-             it votes, and holds nothing",
+            "the nodes have agreed on another configuration ({:08x}), which this node does not \
+             have yet: it votes, and holds no group",
             u32::from_le_bytes(engine.settings_in_force().0.digest)
         ),
         _ => return None,
@@ -144,7 +148,7 @@ pub(in crate::daemon) fn moves(next: &Settings, node: &Node) -> Vec<String> {
         let (name, from) = (&group.name, node.settings.name_of(from));
         Some(match group.prefer.iter().find(|server: &&NodeId| alive.contains(**server)) {
             Some(to) => format!("{name} moves from {from} to {}", next.name_of(*to)),
-            None => format!("{name} stops on {from}, and no living server may have it"),
+            None => format!("{name} stops on {from}, and no live node may hold it"),
         })
     });
     moves.collect()

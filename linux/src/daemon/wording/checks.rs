@@ -12,23 +12,18 @@ use crate::daemon::node::Node;
 pub(super) fn alert(alert: Alert, node: &Node) -> Option<String> {
     let (group, what) = match alert {
         Alert::CheckUnanswered(id, at) => {
-            (id, format!("systemd gives no answer for {}", name(id, at, node)))
+            (id, format!("systemd does not answer for {}", name(id, at, node)))
         }
         Alert::WeightLost(id) => {
             (id, format!("has lost weight here: {}", complaints(id, true, node)?))
         }
         Alert::Unready(id) => (id, format!("not ready here: {}", complaints(id, false, node)?)),
         Alert::Damped(id) => {
-            let why = "failed checks have moved it as often as `moves` allows";
-            (
-                id,
-                format!(
-                    "stays on this server: {why}; `lifesign takeover` on another server moves it"
-                ),
-            )
+            let why = "failed health checks have moved it as often as `moves` allows";
+            (id, format!("stays on this node: {why}; `lifesign takeover` on another node moves it"))
         }
         Alert::Untaken(id) => {
-            (id, "stays on this server, which is not ready: no other one takes it".to_owned())
+            (id, "stays on this node, which is not ready: no other node takes it".to_owned())
         }
         _ => return None,
     };
@@ -39,13 +34,13 @@ pub(super) fn alert(alert: Alert, node: &Node) -> Option<String> {
 pub(in crate::daemon) fn why_unready(id: GroupId, node: &Node) -> Option<String> {
     Some(match node.core.why_unready(id)? {
         Unready::Outweighed(server, theirs) => format!(
-            "checks of weight {} have failed here, and of weight {theirs} on {}",
+            "health checks of weight {} have failed here, and of weight {theirs} on {}",
             node.core.group(id)?.checks().lost_weight(),
             node.settings.name_of(server)
         ),
-        Unready::HoldOff => "its checks have recovered less than `hold_off` ago".to_owned(),
+        Unready::HoldOff => "its health checks have recovered less than `hold_off` ago".to_owned(),
         _ => complaints(id, false, node)
-            .unwrap_or_else(|| "its checks have not all answered yet".to_owned()),
+            .unwrap_or_else(|| "its health checks have not all answered yet".to_owned()),
     })
 }
 

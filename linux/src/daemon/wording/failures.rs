@@ -22,7 +22,7 @@ pub(super) fn restarted(id: GroupId, service: usize, node: &Node) -> Option<Stri
 pub(super) fn failed(id: GroupId, node: &Node) -> Option<String> {
     let (name, failures) = (node.group_name(id.index()), failures(id, node)?);
     let is_penalised = failures.penalised_until(node.now).is_some();
-    let follows = if is_penalised { ", and this node leaves it alone" } else { "" };
+    let follows = if is_penalised { ", and this node no longer claims it" } else { "" };
     Some(format!("failing: {name} {}{follows}", count(failures, node)))
 }
 

@@ -48,24 +48,25 @@ pub(super) fn alert(alert: Alert, said: &str, node: &Node) -> Option<String> {
             )
         }
         Alert::UnfencingFailed(device) => format!(
-            "{} does not find this server registered with the shared disks: {said}",
+            "{} does not find this node registered with the shared disks: {said}",
             agent(node.id, device, node)
         ),
         Alert::UnfencingWaits(group) => format!(
-            "this server is not unfenced while {} may be using the disks; stop or move that group",
+            "this node is not unfenced while {} may be using the disks; stop or move that group",
             node.group_name(group.index())
         ),
         Alert::LineUntested(server) => format!(
-            "the reset line of {} is not known to work and fences nobody: {}",
+            "the reset line of {} is not known to work and is not used for fencing: {}",
             name(server),
             test_it(&name(server))
         ),
         Alert::LineBroken(server) => format!(
-            "{} goes on although its reset line was pulled: both servers may have had its groups",
+            "{} is still running although its reset line was pulled: both nodes may have held its \
+             groups",
             name(server)
         ),
         Alert::LinesUnsaved => format!(
-            "it cannot be saved that a reset line does not work, so test it before the next \
+            "the failure of a reset line cannot be saved, so test the line before the next \
              restart: {said}"
         ),
         _ => return None,
@@ -91,7 +92,7 @@ pub(super) fn news(news: &News, node: &Node) -> Option<String> {
             format!("{}: {}", group(&attempt.group), notice(attempt, node).text)
         }
         News::FencedTooLate(attempt) => format!(
-            "{}: that says nothing of {}, which has started again since",
+            "{}: the fencing does not count for {}, which has restarted since",
             proof(attempt, node),
             name(&attempt.server)
         ),
@@ -184,7 +185,7 @@ fn attempt_text(attempt: &Attempt, node: &Node) -> String {
     match attempt.by {
         Means::Agent(device) => format!("{} {}", agent(attempt.server, device, node), attempt.said),
         Means::Dongle(link, status) => status_text(status, link, attempt.server, node),
-        _ => "a person has made certain that it is off".to_owned(),
+        _ => "the operator has confirmed that it is off".to_owned(),
     }
 }
 
@@ -194,7 +195,7 @@ fn proof(attempt: &Attempt, node: &Node) -> String {
     match attempt.by {
         Means::Agent(_) => format!("{text}, after {}", span(attempt.took.as_millis())),
         Means::Dongle(..) => text,
-        _ => "the operator says that it is off".to_owned(),
+        _ => "the operator confirms that it is off".to_owned(),
     }
 }
 
@@ -206,7 +207,7 @@ fn agent(server: NodeId, device: u8, node: &Node) -> String {
 
 fn unfenceable(name: &str) -> String {
     format!(
-        "nothing can fence {name}: when it is certainly off, say `lifesign fence confirm {name}`"
+        "nothing can fence {name}: when it is certainly off, run `lifesign fence confirm {name}`"
     )
 }
 
@@ -219,8 +220,8 @@ fn status_text(status: Status, link: LinkId, server: NodeId, node: &Node) -> Str
     let (dongle, server) = (node.dongle_name(link), node.settings.name_of(server));
     match status {
         Status::Untested => format!(
-            "{dongle} has pulled its reset line, which was never tested and so proves nothing: when \
-             {server} is certainly off, say `lifesign fence confirm {server}`; {}",
+            "{dongle} has pulled its reset line, which was never tested and so proves nothing: \
+             when {server} is certainly off, run `lifesign fence confirm {server}`; {}",
             test_it(&server)
         ),
         Status::Answered(Outcome::Armed { .. }) => {
@@ -278,7 +279,7 @@ fn target_text(target: &Target, node: &Node) -> String {
                 FenceAction::Off => "is switching off",
                 FenceAction::Reboot => "is rebooting",
                 FenceAction::On => "is switching on",
-                FenceAction::Status => "is looking at the power of",
+                FenceAction::Status => "is checking the power state of",
             };
             let (so_far, most) = (span(now.since(since).as_millis()), span(limit.as_millis()));
             let by = agent(server, device, node);

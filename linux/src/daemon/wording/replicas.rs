@@ -73,7 +73,7 @@ fn objection(objection: Objection, node: &Node) -> Option<String> {
     let server = |server| node.settings.name_of(server);
     Some(match objection {
         Objection::Unanswered(other) => {
-            format!("it waits for {} to say how advanced its replica is", server(other))
+            format!("it waits for {} to report the position of its replica", server(other))
         }
         Objection::Promoted(other) => {
             format!("it is still promoted on {}; stop it there", server(other))

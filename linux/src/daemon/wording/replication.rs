@@ -24,12 +24,12 @@ pub(super) fn bar(id: GroupId, node: &Node) -> Option<String> {
     let others = others.collect::<NodeSet>().without(node.id);
     let waits = |servers| match &names(servers)[..] {
         _ if is_held => String::new(),
-        [] => ", and no other is known to have them all".to_owned(),
+        [] => ", and no other replica is known to have all of them".to_owned(),
         names => format!(", so the group waits for {}", names.join(" or ")),
     };
     let what = match node.core.bar(id)? {
-        Bar::Unmeasured => "has not said what data it has".to_owned(),
-        Bar::Unfollowed => format!("has not completed its follow{}", waits(others)),
+        Bar::Unmeasured => "has not reported its replication position".to_owned(),
+        Bar::Unfollowed => format!("has not completed its `follow` action{}", waits(others)),
         Bar::Stale(servers) => {
             format!("is stale: it may lack acknowledged writes{}", waits(servers))
         }
@@ -38,9 +38,11 @@ pub(super) fn bar(id: GroupId, node: &Node) -> Option<String> {
             "is not known to have all data, so the group waits for {} to compare",
             list(&names(servers).iter().map(String::as_str).collect::<Vec<_>>())
         ),
-        Bar::Behind(server) => format!("is behind that on {}", node.settings.name_of(server)),
+        Bar::Behind(server) => {
+            format!("is behind the replica on {}", node.settings.name_of(server))
+        }
         Bar::Unrelated(server) => format!(
-            "and that on {} are unrelated databases; move the unwanted data away",
+            "and the replica on {} are unrelated databases; move the unwanted data away",
             node.settings.name_of(server)
         ),
         _ => return None,
@@ -52,30 +54,33 @@ pub(super) fn alert(alert: Alert, node: &Node) -> Option<String> {
     let name = |server| node.settings.name_of(server);
     let (id, what) = match alert {
         Alert::Replication(id, server, state) => (id, trouble(&name(server), state)),
-        Alert::ReplicationUnknown(id) => (id, "the holder has not said how it is".to_owned()),
+        Alert::ReplicationUnknown(id) => {
+            (id, "the holder has not reported the state of its replica".to_owned())
+        }
         Alert::Overruled(id) => (
             id,
             format!(
-                "`takeover --lose-data` has given up writes that may still be here; save what you \
+                "`takeover --lose-data` has discarded writes that may still be here; save what you \
                  need, then run `lifesign standby {} --lose-data` here",
                 node.group_name(id.index())
             ),
         ),
         Alert::NoFloor(id, voter) => {
             let effect = match is_synchronous(id, node) {
-                true => "its vote is of no use when a server fails",
+                true => "its vote does not help a failover",
                 false => "a stale replica can be promoted",
             };
             (
                 id,
                 format!(
-                    "{} runs an earlier release and keeps no floor, so {effect}; upgrade it",
+                    "{} runs an earlier release and does not track stale replicas, so {effect}; \
+                     upgrade it",
                     name(voter)
                 ),
             )
         }
         Alert::FloorMissing(id, voter) => {
-            (id, format!("{} has not saved the floor; look at its disk", name(voter)))
+            (id, format!("{} has not saved which replicas are stale; check its disk", name(voter)))
         }
         Alert::Barred(id) => return bar(id, node),
         _ => return None,
@@ -90,8 +95,8 @@ fn trouble(server: &str, state: State) -> String {
         State::NotFollowing => format!("{server} does not follow yet; see `lifesign status` there"),
         State::Absent => format!("{server} is absent, so its replica is stale"),
         State::Unverified => format!(
-            "nothing shows that {server} keeps up; add `caught_up`, or a `score` that grows on the \
-             promoted replica too"
+            "nothing shows that the replica on {server} keeps up; add `caught_up`, or a `score` \
+             that grows on the promoted replica too"
         ),
         _ => format!("{server} lags behind"),
     }
@@ -121,13 +126,13 @@ pub(super) fn news(news: &News, node: &Node) -> Option<String> {
             format!("{} is promoted although it may lack acknowledged writes", service(id))
         }
         News::PromotionStalled(id) => format!(
-            "gives {} up: within start_limit, wait_for has not succeeded or no quorum has saved \
-             its floor",
+            "gives {} up: within start_timeout, wait_for has not succeeded or no quorum has saved \
+             which replicas are current",
             service(id)
         ),
         News::FloorOverdue(id) => format!(
-            "demotes {}: within lag_limit, no quorum has saved that a replica is stale; look at \
-             the disks of servers and witness",
+            "demotes {}: within lag_limit, no quorum has saved that a replica is stale; check the \
+             disks of nodes and witness",
             service(id)
         ),
         _ => return None,

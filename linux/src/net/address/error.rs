@@ -128,16 +128,20 @@ impl fmt::Display for Error {
             Self::Call { what, errno } => write!(f, "{what}: {}", errno.desc()),
             Self::NoAnswer { what } => write!(f, "{what}: no answer from the kernel"),
             Self::NoAdapter { ip, adapter } if adapter.is_empty() => {
-                write!(f, "{ip}: no adapter has an address in its subnet")
+                write!(f, "{ip}: no interface has an address in its subnet")
             }
-            Self::NoAdapter { ip, adapter } => write!(f, "{ip}: no adapter is named {adapter}"),
+            Self::NoAdapter { ip, adapter } => write!(f, "{ip}: no interface is named {adapter}"),
             Self::NotGone { ip } => write!(f, "{ip}: still installed after it was deleted"),
-            Self::Expired => write!(f, "the lease ran out before it was renewed"),
+            Self::Expired => write!(f, "the lease expired before it was renewed"),
             Self::TooShort { remaining_us, least_us } => {
-                write!(f, "{remaining_us} us of lease are left, and {least_us} us can be counted")
+                write!(
+                    f,
+                    "{remaining_us} us of lease are left, and the enforcer needs at least \
+                     {least_us} us"
+                )
             }
-            Self::Stalled => write!(f, "the machine paused whenever the lease was extended"),
-            Self::NotEthernet => write!(f, "an adapter does not carry Ethernet frames"),
+            Self::Stalled => write!(f, "the host stalled whenever the lease was extended"),
+            Self::NotEthernet => write!(f, "an interface does not carry Ethernet frames"),
             Self::NoBpf { errno } => write!(
                 f,
                 "load a BPF program: {}; that needs Linux 5.8 and root outside of containers, or \
@@ -155,31 +159,31 @@ impl fmt::Display for Error {
                 "{interface} has an ingress qdisc, and the lease needs clsact in its place; move \
                  the filters to a clsact qdisc, or use enforcer = \"nftables\""
             ),
-            Self::NoMacLease => write!(f, "it cannot silence the hardware address of a group"),
+            Self::NoMacLease => write!(f, "it cannot silence the MAC address of a group"),
             Self::Apart { ip } => write!(
                 f,
-                "{ip}: not on the adapter of the first address of its group, which has a MAC \
-                 address; one adapter must have them all"
+                "{ip}: not on the interface of the first virtual IP of its group, which has a MAC \
+                 address; one interface must have them all"
             ),
             Self::TwoMacs { adapter } => write!(
                 f,
-                "{adapter}: two groups would put their MAC addresses on it; leave out \
-                 mac_on = \"adapter\", or use another adapter"
+                "{adapter}: two groups would put their MAC addresses on it; leave out mac_on = \
+                 \"interface\", or use another interface"
             ),
             Self::FixedMac { adapter, errno } => write!(
                 f,
-                "{adapter}: its driver changes no MAC address while it is switched on ({}); use \
-                 mac_on = \"macvlan\", or another adapter",
+                "{adapter}: its driver cannot change the MAC address while the interface is up \
+                 ({}); use mac_on = \"macvlan\", or another interface",
                 errno.desc()
             ),
             Self::NoEnforcer { refusals } => write!(f, "no enforcer works here: {refusals}"),
-            Self::NoGroup { group } => write!(f, "group {group} has no addresses"),
+            Self::NoGroup { group } => write!(f, "group {group} has no virtual IPs"),
             Self::Tied { group } => write!(
                 f,
-                "the addresses of group {group} cannot change while lifesign runs: they have a MAC \
-                 address, or are on a network with several adapters"
+                "the virtual IPs of group {group} cannot change while lifesign runs: they have a \
+                 MAC address, or are on a network with several interfaces"
             ),
-            Self::TooMany { count } => write!(f, "{count} service addresses are too many"),
+            Self::TooMany { count } => write!(f, "{count} virtual IPs are too many"),
         }
     }
 }

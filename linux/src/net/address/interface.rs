@@ -34,7 +34,7 @@ pub(super) fn is_in_vrf(index: u32) -> Result<bool, Error> {
     netlink
         .begin(libc::RTM_GETLINK, 0)
         .put([[0; 4], index.to_ne_bytes(), [0; 4], [0; 4]].as_flattened());
-    let outcome = netlink.dump_while("look at an interface", libc::RTM_NEWLINK, |message| {
+    let outcome = netlink.dump_while("query an interface", libc::RTM_NEWLINK, |message| {
         found = read(message);
         false
     });

@@ -61,13 +61,13 @@ impl Netlink {
                 inside.nest(CONF, |inside| inside.attribute(setting as u16, &value.to_ne_bytes()));
             });
         });
-        self.request(|| format!("set {} of adapter {index}", setting.name()))
+        self.request(|| format!("set {} of interface {index}", setting.name()))
     }
 
     pub(super) fn ipv4_setting(&mut self, index: u32, setting: Ipv4Setting) -> Result<u32, Error> {
         let writer = self.begin(libc::RTM_GETLINK, 0);
         writer.put(&[&[0; 4], &index.to_ne_bytes()[..], &[0; 8]].concat());
-        let (what, mut value) = (format!("read {} of adapter {index}", setting.name()), None);
+        let (what, mut value) = (format!("read {} of interface {index}", setting.name()), None);
         self.dump_while(&what, libc::RTM_NEWLINK, |message| {
             value = read(message, setting);
             false

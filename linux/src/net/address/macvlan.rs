@@ -34,7 +34,7 @@ impl Netlink {
     /// [`Error::Call`] or [`Error::NoAnswer`].
     pub(crate) fn layers(&mut self) -> Result<Vec<Layer>, Error> {
         self.begin(libc::RTM_GETLINK, libc::NLM_F_DUMP).put(&[0; HEADER_LEN]);
-        self.dump("list adapters", libc::RTM_NEWLINK, read)
+        self.dump("list interfaces", libc::RTM_NEWLINK, read)
     }
 
     /// Makes a macvlan upon adapter `base`, switched off, and returns its number.
@@ -61,15 +61,15 @@ impl Netlink {
                 data.attribute(MODE, &MODE_BRIDGE.to_ne_bytes());
             });
         });
-        self.request(|| format!("make adapter {name} with {}", written(mac)))?;
-        let index = if_nametoindex(name).map_err(Error::call(format!("find adapter {name}")))?;
+        self.request(|| format!("create interface {name} with {}", written(mac)))?;
+        let index = if_nametoindex(name).map_err(Error::call(format!("find interface {name}")))?;
         self.change(index).attribute(libc::IFLA_IFALIAS, alias.as_bytes());
-        self.request(|| format!("name adapter {name}"))?;
+        self.request(|| format!("rename interface {name}"))?;
         self.set_arp_ignore(index, 1)?;
         self.change(index).nest(libc::IFLA_AF_SPEC, |families| {
             families.nest(IPV6, |family| family.attribute(GENERATION, &[GENERATION_NONE]));
         });
-        match self.request(|| format!("settle IPv6 on adapter {name}")) {
+        match self.request(|| format!("configure IPv6 on interface {name}")) {
             // This machine has no IPv6 at all.
             Err(error) if error.is(Errno::EAFNOSUPPORT) => {}
             outcome => outcome?,
@@ -86,7 +86,7 @@ impl Netlink {
     /// [`Error::Call`]
     pub(crate) fn delete_adapter(&mut self, index: u32) -> Result<(), Error> {
         self.begin(libc::RTM_DELLINK, 0).put(&header(index, 0));
-        self.request(|| format!("delete adapter {index}"))
+        self.request(|| format!("delete interface {index}"))
     }
 
     /// Switches an adapter on or off.
@@ -96,7 +96,7 @@ impl Netlink {
     pub(crate) fn switch(&mut self, index: u32, on: bool) -> Result<(), Error> {
         let flags = if on { libc::IFF_UP.unsigned_abs() } else { 0 };
         self.begin(libc::RTM_SETLINK, 0).put(&header(index, flags));
-        self.request(|| format!("switch adapter {index} {}", if on { "on" } else { "off" }))
+        self.request(|| format!("switch interface {index} {}", if on { "on" } else { "off" }))
     }
 
     /// Gives an adapter another hardware address.
@@ -105,7 +105,7 @@ impl Netlink {
     /// [`Error::Call`]; busy where its driver can do that only while it is switched off.
     pub(crate) fn set_mac(&mut self, index: u32, mac: Mac) -> Result<(), Error> {
         self.change(index).attribute(libc::IFLA_ADDRESS, &mac);
-        self.request(|| format!("give adapter {index} the MAC address {}", written(mac)))
+        self.request(|| format!("give interface {index} the MAC address {}", written(mac)))
     }
 
     /// Gives an adapter a further name, or takes it away.
@@ -122,7 +122,7 @@ impl Netlink {
         writer.put(&header(index, 0)[..12]);
         writer.put(&[0; 4]);
         writer.nest(libc::IFLA_PROP_LIST, |names| names.text(libc::IFLA_ALT_IFNAME, name));
-        self.request(|| format!("note {name} on adapter {index}"))
+        self.request(|| format!("note {name} on interface {index}"))
     }
 
     /// Begins a change of an adapter's attributes.

@@ -41,7 +41,7 @@ impl Monitor {
             sys::set_option(self.socket.as_fd(), libc::SOL_NETLINK, JOIN_GROUP, group).map_err(
                 |error| {
                     let errno = Errno::from_raw(error.raw_os_error().unwrap_or(0));
-                    Error::call("hear of routes")(errno)
+                    Error::call("subscribe to route events")(errno)
                 },
             )?;
         }
@@ -79,7 +79,7 @@ impl Monitor {
                 handle(Change::Lost);
                 return Ok(true);
             }
-            Err(errno) => return Err(Error::call("read events of adapters")(errno)),
+            Err(errno) => return Err(Error::call("read events of interfaces")(errno)),
         };
         for message in Messages::new(self.buffer.get(..len).unwrap_or(&[])) {
             let change = match message.kind {

@@ -28,7 +28,7 @@ pub(super) fn forget_unanswered(netlink: &mut Netlink, index: u32) -> Result<(),
         writer.put(&index.to_ne_bytes());
         writer.put(&[0; 4]);
         writer.attribute(libc::NDA_DST, &ip);
-        let _gone = netlink.request(|| "forget a neighbour".to_owned());
+        let _gone = netlink.request(|| "delete a neighbour".to_owned());
     }
     Ok(())
 }

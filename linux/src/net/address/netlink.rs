@@ -140,7 +140,7 @@ impl Netlink {
     pub fn adapters(&mut self) -> Result<Vec<Adapter>, Error> {
         self.begin(libc::RTM_GETLINK, libc::NLM_F_DUMP);
         self.writer.put(&[0; ADAPTER_HEADER_LEN]);
-        self.dump("list adapters", libc::RTM_NEWLINK, read_adapter)
+        self.dump("list interfaces", libc::RTM_NEWLINK, read_adapter)
     }
 
     /// Returns the neighbours whose hardware address is known on adapter `index`.

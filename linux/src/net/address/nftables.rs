@@ -101,7 +101,7 @@ impl Nftables {
         }
         self.batch.begin();
         self.add_adapter(&name);
-        self.send("guard an adapter").map_err(|failure| failure.error)?;
+        self.send("guard an interface").map_err(|failure| failure.error)?;
         self.adapters.retain(|(known, _)| *known != index);
         self.adapters.push((index, name));
         Ok(())
@@ -125,7 +125,7 @@ impl Nftables {
         tables.batch.begin();
         tables.batch.add_tables(&Family::ADDRESSES, &[], false);
         tables.batch.remove_tables(&Family::ADDRESSES);
-        tables.send("try tables").map_err(|failure| failure.error)
+        tables.send("test nftables").map_err(|failure| failure.error)
     }
 
     /// Connects to the kernel's packet filters.
@@ -217,7 +217,7 @@ impl Nftables {
         self.batch.add(Standing::Known, &[before], None);
         self.batch.delete(Standing::Known, &[before]);
         self.batch.add(Standing::Known, &[after], None);
-        self.change("change what the lease is about")?;
+        self.change("change the lease's virtual IPs")?;
         self.subjects.retain(|subject| *subject != before);
         self.subjects.extend(Some(after).filter(|it| matches!(it, Subject::Ip(..))));
         Ok(())

@@ -21,7 +21,7 @@ impl PacketSocket {
     /// # Errors
     /// [`Error::Call`]: not permitted without `CAP_NET_RAW`; no such device.
     pub(crate) fn open(index: u32, ethertype: u16, filter: &[Operation]) -> Result<Self, Error> {
-        let failed = || Error::call(format!("open a packet socket on adapter {index}"));
+        let failed = || Error::call(format!("open a packet socket on interface {index}"));
         let flags = SockFlag::SOCK_NONBLOCK | SockFlag::SOCK_CLOEXEC;
         // Without a protocol it hears nothing until the filter stands and it is bound.
         let socket =

@@ -196,7 +196,7 @@ fn apart(addresses: &[IpAddr]) -> (Vec<Ipv4Addr>, Vec<Ipv6Addr>) {
 fn join(index: u32, addresses: &[Ipv6Addr]) -> Result<Vec<Socket>, Error> {
     let failed = |error: std::io::Error| {
         let errno = Errno::from_raw(error.raw_os_error().unwrap_or(0));
-        Error::call(format!("join the groups of IPv6 addresses on adapter {index}"))(errno)
+        Error::call(format!("join the groups of IPv6 addresses on interface {index}"))(errno)
     };
     let mut groups: Vec<Ipv6Addr> = addresses.iter().copied().map(ndp::solicited_node).collect();
     // Addresses with the same end share a group, which can be joined once.

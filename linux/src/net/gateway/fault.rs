@@ -58,8 +58,8 @@ impl fmt::Display for Fault {
         write!(formatter, "{}: ", self.entry)?;
         formatter.write_str(match &self.cause {
             Cause::Collision => {
-                "the host has a route with this destination and metric; delete that one, or give \
-                 this one another `metric` or `table`"
+                "the host has a route with this destination and metric; delete that route, or give \
+                 this route another `metric` or `table`"
             }
             Cause::UnreachableGateway => {
                 "the gateway is unreachable; give the group or the host an address in its subnet, \
@@ -72,7 +72,7 @@ impl fmt::Display for Fault {
             }
             Cause::Kernel(error) => {
                 let noun = self.entry.noun();
-                return write!(formatter, "{error}; `ip {noun}` with the same words tells why");
+                return write!(formatter, "{error}; `ip {noun}` with the same arguments shows why");
             }
         })
     }

@@ -316,7 +316,7 @@ pub(super) fn index_of(adapter: &str) -> Result<u32, OpenError> {
         socket.bind_device(Some(adapter.as_bytes()).filter(|it| it.len() < libc::IFNAMSIZ))?;
         socket.device_index_v4()?.map(NonZeroU32::get).ok_or_else(|| Errno::ENODEV.into())
     };
-    look_up().map_err(|error| adapter_error("look up adapter", adapter, error))
+    look_up().map_err(|error| adapter_error("look up interface", adapter, error))
 }
 
 /// Returns the error of a step of opening a socket on `adapter`.

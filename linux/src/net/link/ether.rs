@@ -89,7 +89,9 @@ impl Carrier for Opened {
 
     fn open(spec: &EtherSpec) -> Result<Self, OpenError> {
         if judge_ethertype(spec.ethertype).is_err() {
-            return Err(OpenError::Contradiction { reason: "the Ethernet type is another's" });
+            return Err(OpenError::Contradiction {
+                reason: "the Ethernet type belongs to another protocol",
+            });
         }
         let index = index_of(&spec.adapter)?;
         let step = |step| move |source: io::Error| adapter_error(step, &spec.adapter, source);
@@ -107,7 +109,7 @@ impl Carrier for Opened {
                 .map_err(|errno| step("join the group address on")(errno.into()))?;
         }
         sys::bind_packet(socket.as_fd(), spec.ethertype, index)
-            .map_err(|errno| step("bind to adapter")(errno.into()))?;
+            .map_err(|errno| step("bind to interface")(errno.into()))?;
         let (control, spec) = (nix::cmsg_space!(u32), spec.clone());
         Ok(Self { socket, index, spec, control, drops: 0 })
     }
@@ -226,6 +228,6 @@ mod tests {
             vlan: None,
             broadcast: false,
         };
-        assert_eq!(EtherLink::open(spec).unwrap_err().to_string(), "adapter nowhere0: not found");
+        assert_eq!(EtherLink::open(spec).unwrap_err().to_string(), "interface nowhere0: not found");
     }
 }

@@ -129,20 +129,20 @@ impl fmt::Display for Failure {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         formatter.write_str(match self {
             Self::Congested => "congested",
-            Self::AdapterDown => "adapter switched off",
-            Self::AdapterMissing => "no such adapter",
+            Self::AdapterDown => "interface down",
+            Self::AdapterMissing => "no such interface",
             Self::AddressMissing => "own address missing",
             Self::Unreachable => "unreachable",
             Self::Forbidden => "forbidden",
-            Self::TooLong => "frame too long for the adapter",
+            Self::TooLong => "frame too long for the interface",
             Self::Refused => "refused by the other side",
             Self::NoDescriptors => "out of file descriptors",
             Self::DeviceMissing => "no such device",
             Self::Busy => "in use by another program",
             Self::NotSerial => "not a serial device",
-            Self::SpeedRefused => "the device cannot have this speed",
+            Self::SpeedRefused => "the device does not support this speed",
             Self::HungUp => "hung up",
-            Self::Stuck => "takes no bytes",
+            Self::Stuck => "accepts no data",
             Self::Other => "failed",
         })
     }
@@ -262,7 +262,7 @@ fn errno(error: &io::Error) -> Errno {
 impl fmt::Display for OpenError {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::UnknownAdapter { adapter } => write!(formatter, "adapter {adapter}: not found"),
+            Self::UnknownAdapter { adapter } => write!(formatter, "interface {adapter}: not found"),
             Self::PortInUse { port, adapter } => {
                 write!(formatter, "UDP port {port} on {adapter}: in use by another program")
             }
@@ -317,7 +317,7 @@ mod tests {
     #[test]
     fn an_error_says_what_and_where() {
         let error = OpenError::UnknownAdapter { adapter: "eth7".into() };
-        assert_eq!(error.to_string(), "adapter eth7: not found");
+        assert_eq!(error.to_string(), "interface eth7: not found");
         let source = io::Error::from_raw_os_error(Errno::EPERM as i32);
         let error = OpenError::Refused { step: "bind to", adapter: "eth0".into(), source };
         assert!(error.to_string().starts_with("bind to eth0: "));

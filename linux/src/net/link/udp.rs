@@ -126,7 +126,7 @@ mod tests {
     fn an_unknown_adapter_is_an_error_that_names_it() {
         let spec = UdpSpec { adapter: "nowhere0".into(), ..spec() };
         let said = UdpLink::open(spec).unwrap_err().to_string();
-        assert_eq!(said, "adapter nowhere0: not found");
+        assert_eq!(said, "interface nowhere0: not found");
     }
 
     /// To open a link again would leave and join its group, which waits for the RTNL lock.

@@ -58,7 +58,8 @@ fn of_disk(settings: &Settings, group: &Group, disk: &str) -> Attempt {
 }
 
 fn of_dongle() -> Attempt {
-    let text = "dongle: see `lifesign dongle info`, which says whom it can reset".to_owned();
+    let text =
+        "dongle: see `lifesign dongle info`, which lists the nodes that it can reset".to_owned();
     Attempt { is_good: true, text }
 }
 

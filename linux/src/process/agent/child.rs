@@ -84,7 +84,7 @@ fn listen(
         let has_ended = has_exited(group);
         let is_open = read(output, &mut text, most);
         if text.len() > most {
-            return Err(format!("it says more than {most} bytes"));
+            return Err(format!("it prints more than {most} bytes"));
         }
         if has_ended {
             return Ok(text);
@@ -151,7 +151,7 @@ mod tests {
         let hangs = shell("trap '' TERM; sleep 600", 100, 100).unwrap_err();
         assert_eq!(hangs, "it does not answer within 100 ms");
         let floods = shell("while :; do echo flood; done", 60_000, 5000).unwrap_err();
-        assert_eq!(floods, "it says more than 5000 bytes");
+        assert_eq!(floods, "it prints more than 5000 bytes");
         // A child that keeps the output open is no reason to wait for it.
         let answer = shell("echo done; sleep 600 & exit 0", 60_000, 100).unwrap();
         assert_eq!(answer.text, "done\n");

@@ -197,8 +197,8 @@ fn lsb(code: i32, output: &str) -> (State, String) {
     }
     let (state, name) = match code {
         0 => (State::Running, "running"),
-        1 => (State::Down, "dead, with its file of the process id left"),
-        2 => (State::Down, "dead, with its lock file left"),
+        1 => (State::Down, "dead, but its PID file exists"),
+        2 => (State::Down, "dead, but its lock file exists"),
         3 => (State::Down, "not running"),
         4 => (State::Failed, "in an unknown state"),
         _ => return (State::Failed, Outcome::Exited(code).to_string()),
@@ -215,12 +215,15 @@ fn heartbeat(output: &str) -> (State, String) {
     } else if output.trim().is_empty() || is_usage(output) {
         (State::Unsaid, UNSAID.to_owned())
     } else {
-        (State::Down, "not running, for its status says neither \"running\" nor \"OK\"".to_owned())
+        (
+            State::Down,
+            "not running, because its status prints neither \"running\" nor \"OK\"".to_owned(),
+        )
     }
 }
 
 /// What is said of a script that does not say how its service is.
-const UNSAID: &str = "not running, or the script knows no `status`";
+const UNSAID: &str = "not running, or the script has no `status` action";
 
 /// Returns whether a script has said how it is used, as it does when it is told a word that it does
 /// not know.
@@ -394,7 +397,7 @@ mod tests {
         assert_eq!(said(Convention::Ocf, Monitor, 190, ""), "degraded (190)");
         assert_eq!(said(Convention::Ocf, Start, 5, ""), "not installed (5)");
         assert_eq!(said(Convention::Ocf, Verify, 0, ""), "still running (0)");
-        assert_eq!(said(Convention::Ocf, Monitor, 8, ""), "promoted, which nobody asked for (8)");
+        assert_eq!(said(Convention::Ocf, Monitor, 8, ""), "promoted unexpectedly (8)");
         assert_eq!(said(Convention::Systemd, Monitor, 3, "failed\n"), "failed");
         assert_eq!(said(Convention::Systemd, Monitor, 4, "inactive\n"), "no such unit (4)");
         assert_eq!(said(Convention::Heartbeat, Verify, 0, "running"), "still running");

@@ -162,7 +162,7 @@ impl Inspector {
     }
 
     pub(super) fn lacks(&mut self, subject: &Subject<'_>, why: &str, hint: Option<String>) {
-        let title = format!("this machine has no agent {}", subject.name);
+        let title = format!("this host has no agent {}", subject.name);
         match self.lack {
             Lack::Noted => {
                 let hint = hint.map(|hint| format!("; {hint}")).unwrap_or_default();
@@ -202,9 +202,9 @@ impl Inspector {
         }
         let left_out = service.left_out;
         for (action, key, is_left_out, limit) in [
-            ("start", "start_limit", left_out.start, &mut service.start_limit),
-            ("stop", "stop_limit", left_out.stop, &mut service.stop_limit),
-            ("monitor", "monitor_limit", left_out.monitor, &mut service.monitor_limit),
+            ("start", "start_timeout", left_out.start, &mut service.start_limit),
+            ("stop", "stop_timeout", left_out.stop, &mut service.stop_limit),
+            ("monitor", "monitor_timeout", left_out.monitor, &mut service.monitor_limit),
         ] {
             match metadata.timeout(action).filter(|advised| *advised > *limit) {
                 Some(advised) if is_left_out => *limit = advised,
@@ -232,7 +232,7 @@ fn source_of(kind: &Kind) -> Option<String> {
             // The package of heartbeat would start the old cluster manager for the same addresses.
             path if path.starts_with('/') => return None,
             _ => {
-                let hint = "copy it from the old server to /etc/ha.d/resource.d; do not install \
+                let hint = "copy it from the old node to /etc/ha.d/resource.d; do not install \
                             heartbeat, which would start beside lifesign";
                 return Some(hint.to_owned());
             }
@@ -367,7 +367,7 @@ mod tests {
             advice,
             [
                 "www/nginx: ocf:own:thing deprecates `old`",
-                "www/nginx: stop_limit is 5000 ms, and ocf:own:thing advises 90 s"
+                "www/nginx: stop_timeout is 5000 ms, and ocf:own:thing advises 90 s"
             ]
         );
         let calls = fs::read_to_string(folder.path.join("resource.d/own/thing.calls")).unwrap();
@@ -399,7 +399,7 @@ mod tests {
         let (_folder, places) = machine(METADATA, 0o644);
         let missing = "agent = \"ocf:heartbeat:nginx\"";
         let text = said(&places, missing, Lack::Refused).unwrap_err();
-        assert!(text.contains("this machine has no agent ocf:heartbeat:nginx"), "{text}");
+        assert!(text.contains("this host has no agent ocf:heartbeat:nginx"), "{text}");
         assert!(text.contains("install the package resource-agents"), "{text}");
         let advice = said(&places, missing, Lack::Noted).unwrap();
         assert!(advice[0].ends_with("; install the package resource-agents"), "{advice:?}");
@@ -412,7 +412,7 @@ mod tests {
         for (script, expected) in [
             ("drbddisk", "install the package drbd-utils"),
             ("ldirectord", "install the package ldirectord"),
-            ("web", "copy it from the old server"),
+            ("web", "copy it from the old node"),
         ] {
             let hint = source_of(&Kind::Heartbeat { script: script.to_owned() }).unwrap();
             assert!(hint.starts_with(expected), "{script}: {hint}");

@@ -66,7 +66,7 @@ impl Metadata {
         // Some describe other parameters than they take, so both count.
         let (text, names) = (ask(&["getinfo-xml"], b"")?, ask(&["getconfignames"], b"")?);
         if text.trim().is_empty() {
-            return Err("it says nothing of itself".to_owned());
+            return Err("it prints no metadata".to_owned());
         }
         let mut metadata = Self::parse(&format!("<resource-agent>{text}</resource-agent>"))?;
         for name in names.split_whitespace() {
@@ -87,7 +87,7 @@ impl Metadata {
         let options =
             ParsingOptions { allow_dtd: true, nodes_limit: MOST_NODES, ..Default::default() };
         let document = Document::parse_with_options(text, options)
-            .map_err(|error| format!("it is no XML: {error}"))?;
+            .map_err(|error| format!("it is not XML: {error}"))?;
         let root = document.root_element();
         if root.tag_name().name() != "resource-agent" {
             return Err("it does not describe a resource agent".to_owned());
@@ -253,9 +253,9 @@ mod tests {
     #[test]
     fn what_is_no_metadata_is_refused() {
         for (text, expected) in [
-            ("", "it is no XML"),
-            ("usage: thing {start|stop}", "it is no XML"),
-            ("<resource-agent>", "it is no XML"),
+            ("", "it is not XML"),
+            ("usage: thing {start|stop}", "it is not XML"),
+            ("<resource-agent>", "it is not XML"),
             ("<html/>", "it does not describe a resource agent"),
         ] {
             let error = Metadata::parse(text).unwrap_err();

@@ -52,7 +52,7 @@ pub fn name(code: i32) -> String {
         NOT_INSTALLED => "not installed",
         6 => "not configured",
         NOT_RUNNING => "not running",
-        PROMOTED => "promoted, which nobody asked for",
+        PROMOTED => "promoted unexpectedly",
         FAILED_PROMOTED => "failed as promoted",
         DEGRADED => "degraded",
         DEGRADED_PROMOTED => "degraded as promoted",

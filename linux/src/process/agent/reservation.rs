@@ -104,9 +104,9 @@ impl fmt::Display for Proof {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Unreserved => out.write_str("it can fence, and is not reserved yet"),
-            Self::Writable => out.write_str("it can fence, and is reserved by this server"),
+            Self::Writable => out.write_str("it can fence, and is reserved by this node"),
             Self::Fenced(holder) => {
-                let holder = holder.as_deref().unwrap_or("another server");
+                let holder = holder.as_deref().unwrap_or("another node");
                 write!(out, "it is reserved by {holder}, and refuses writes from here")
             }
         }

@@ -51,7 +51,7 @@ pub(crate) fn claim(settings: &Settings, me: NodeId, longest: Duration) -> Resul
     let Some(own) = own_unit().filter(|_| !units.is_empty()) else { return Ok(()) };
     let failed = |error| {
         let units = units.join(", ");
-        format!("{units}: stopped by systemd when the machine goes down, in no order: {error}")
+        format!("{units}: stopped by systemd at shutdown, in no order: {error}")
     };
     let is_news = write(Path::new(FOLDER), &units, (&own, longest));
     if is_news.map_err(|error| failed(error_text(&error)))? {

@@ -70,7 +70,7 @@ pub struct NoUser(pub String);
 
 impl fmt::Display for NoUser {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(formatter, "this machine has no user {:?}", self.0)
+        write!(formatter, "this host has no user {:?}", self.0)
     }
 }
 
@@ -97,6 +97,6 @@ mod tests {
     #[test]
     fn nothing_is_tried_for_an_unknown_user() {
         let error = run_as("no-such-user", &["/no/such/program".to_owned()]);
-        assert_eq!(error.to_string(), "this machine has no user \"no-such-user\"");
+        assert_eq!(error.to_string(), "this host has no user \"no-such-user\"");
     }
 }

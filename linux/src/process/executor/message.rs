@@ -202,7 +202,7 @@ impl std::fmt::Display for Outcome {
         match self {
             Self::Exited(status) => write!(formatter, "exit status {status}"),
             Self::Signalled(signal) => write!(formatter, "ended by signal {signal}"),
-            Self::TimedOut => formatter.write_str("ended at its time limit"),
+            Self::TimedOut => formatter.write_str("killed at its timeout"),
             Self::Cancelled => formatter.write_str("cancelled"),
             Self::NotStarted(reason) => write!(formatter, "not started: {reason}"),
             Self::Unkillable => formatter.write_str("cannot be ended even by SIGKILL"),

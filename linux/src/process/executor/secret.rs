@@ -144,7 +144,7 @@ mod tests {
     #[test]
     fn a_file_that_others_may_read_is_no_secret() {
         for (text, mode, expected) in [
-            ("hush", 0o644, "mode 0644 lets others in; run `chmod 600 "),
+            ("hush", 0o644, "mode 0644 gives other users access; run `chmod 600 "),
             ("", 0o600, "its first line is empty"),
             ("\nhush", 0o600, "its first line is empty"),
         ] {

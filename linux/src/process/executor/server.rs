@@ -326,7 +326,7 @@ impl Files {
     }
 
     fn submit(&self, job: Job) -> Result<(), String> {
-        self.jobs.send(job).map_err(|_| "the writer of files has died".to_owned())
+        self.jobs.send(job).map_err(|_| "the process that writes files has died".to_owned())
     }
 }
 

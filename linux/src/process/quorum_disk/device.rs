@@ -41,7 +41,7 @@ impl fmt::Display for DiskError {
             }
             Self::Open(libc::EINVAL) => f.write_str("has no direct I/O: name a block device"),
             Self::Open(errno) => write!(f, "cannot be opened for writing: {}", said(errno)),
-            Self::NoDisk => f.write_str("is no disk: name a block device"),
+            Self::NoDisk => f.write_str("is not a disk: name a block device"),
             Self::TooSmall => f.write_str("is too small: give it 1 MiB or more"),
             // A reservation conflict (BLK_STS_NEXUS, later BLK_STS_RESV_CONFLICT).
             Self::Read(libc::EBADE) | Self::Write(libc::EBADE) => {
@@ -49,9 +49,7 @@ impl fmt::Display for DiskError {
             }
             Self::Read(errno) => write!(f, "a read has failed ({}): {CHECK}", said(errno)),
             Self::Write(errno) => write!(f, "a write has failed ({}): {CHECK}", said(errno)),
-            Self::Ended => {
-                f.write_str("its I/O process has ended: restart lifesign on this server")
-            }
+            Self::Ended => f.write_str("its I/O process has ended: restart lifesign on this node"),
         }
     }
 }

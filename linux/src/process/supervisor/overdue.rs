@@ -117,8 +117,7 @@ impl<'a> Overdue<'a> {
             let said = match self.take_down.withdraw(routes) {
                 Ok(0) => continue,
                 Ok(_) => format!(
-                    "{name}: its authority has ended and the daemon does not get on; withdrew its \
-                     route"
+                    "{name}: its authority has ended and the daemon is stalled; withdrew its route"
                 ),
                 Err(error) => format!("{name}: {error}"),
             };

@@ -91,8 +91,8 @@ impl Twofold {
         let earliest = 2 * self.least_s;
         (identity == self.identity && seconds < earliest).then(|| {
             format!(
-                "{identity} resets a machine after twice what it counts, {earliest} s at the \
-                 earliest, and the settings have a timeout of {seconds} s: raise it"
+                "{identity} resets a host after twice its set timeout, {earliest} s at the \
+                 earliest, and the configuration has a timeout of {seconds} s: raise it"
             )
         })
     }
@@ -276,8 +276,8 @@ fn word(bytes: &[u8], at: usize) -> i32 {
 
 /// What the bits of the boot status say.
 const BOOT_STATUS: [(i32, &str); 6] = [
-    (0x20, "the watchdog had reset the machine"),
-    (0x01, "the machine had overheated"),
+    (0x20, "the watchdog had reset the host"),
+    (0x01, "the host had overheated"),
     (0x02, "a fan had failed"),
     (0x10, "the power had failed"),
     (0x40, "the power was over its limit"),

@@ -32,7 +32,7 @@ impl Networks {
         let [left, to] = names.map(|place| adapter_name(at, place, addresses));
         let why = network.verdicts.get(from).copied().unwrap_or_default();
         let reason = if why.is_proven() {
-            format!("{to} comes first, and has been well for long enough")
+            format!("{to} is preferred, and has been healthy for long enough")
         } else {
             format!("{left} {}", said(why))
         };
@@ -68,7 +68,7 @@ impl Networks {
             })
             .collect();
         let said: Vec<&str> = said.iter().map(String::as_str).collect();
-        Some(format!("no adapter is left on network {}: {}", network.name, list(&said)))
+        Some(format!("no interface is left on network {}: {}", network.name, list(&said)))
     }
 
     /// Returns what the status says of every network.

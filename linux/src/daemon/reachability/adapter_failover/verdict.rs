@@ -21,16 +21,16 @@ pub(super) const fn word(verdict: Verdict) -> &'static str {
 /// Returns what a verdict says of an adapter, as the rest of a sentence.
 pub(super) const fn said(verdict: Verdict) -> &'static str {
     match verdict {
-        Verdict::Well => "is well",
-        Verdict::NoCarrier => "carries nothing",
-        Verdict::Mute => "hears others, and nobody hears it",
+        Verdict::Well => "is healthy",
+        Verdict::NoCarrier => "passes no traffic",
+        Verdict::Mute => "receives heartbeats, but no peer receives its own",
         Verdict::Port => {
-            "hears nobody, while others are there: its port at the switch, or the path"
+            "receives nothing, although peers are alive: check its switch port and the path"
         }
-        Verdict::Peer => "is well; a peer's adapter there is silent",
-        Verdict::Network => "hears nobody, and nobody hears anybody there: the network",
-        Verdict::Alone => "cannot be judged: nobody else there is alive",
-        Verdict::Unknown => "cannot be judged: nobody else is there to compare with",
+        Verdict::Peer => "is healthy; a peer's interface there is silent",
+        Verdict::Network => "receives nothing, and neither do the peers: the network has failed",
+        Verdict::Alone => "cannot be tested: no peer on this network is alive",
+        Verdict::Unknown => "cannot be tested: there is no peer on this network to compare with",
     }
 }
 

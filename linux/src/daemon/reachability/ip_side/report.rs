@@ -98,6 +98,6 @@ impl Side<'_> {
         if names.is_empty() {
             return Some(text);
         }
-        Some(format!("{text}: this node leaves {} to a server that clients reach", list(&names)))
+        Some(format!("{text}: this node leaves {} to a node that clients can reach", list(&names)))
     }
 }

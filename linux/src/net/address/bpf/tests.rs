@@ -394,7 +394,7 @@ fn arp_of_a_group_with_a_hardware_address_leaves_from_there_alone() {
             assert!(!leaves(&from(near, frame.clone()), [true, true]), "{near:x?}");
         }
     }
-    assert!(leaves(&arp(1, HIGH, OTHER), [true, true]), "an address of another group");
+    assert!(leaves(&arp(1, HIGH, OTHER), [true, true]), "a virtual IP of another group");
     assert!(leaves(&ipv4(FIRST, OTHER), [true, true]), "it need not be the source of packets");
 }
 

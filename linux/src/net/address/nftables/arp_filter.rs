@@ -56,7 +56,7 @@ impl ArpFilter {
         self.adapters.push((index, name));
         self.tables.batch.begin();
         self.tables.batch.add_speaker(name);
-        let outcome = self.change("let ARP leave by an adapter");
+        let outcome = self.change("allow outgoing ARP on an interface");
         if outcome.is_err() {
             // It is tried again.
             self.adapters.retain(|(known, _)| *known != index);
@@ -96,7 +96,7 @@ impl ArpFilter {
         };
         self.tables.batch.begin();
         self.tables.batch.delete_speaker(name);
-        self.change("let ARP leave by an adapter no more")
+        self.change("block outgoing ARP on an interface")
     }
 
     /// Removes the table, if it is there.
@@ -106,7 +106,7 @@ impl ArpFilter {
     pub(crate) fn remove(&mut self) -> Result<(), Error> {
         self.tables.batch.begin();
         self.tables.batch.remove_tables(&[Family::Arp]);
-        self.send("remove the table of adapters")
+        self.send("remove the table of interfaces")
     }
 
     /// Replaces the table by one with the adapters that are known.
@@ -116,7 +116,7 @@ impl ArpFilter {
         batch.remove_tables(&[Family::Arp]);
         batch.add_speakers(&self.services);
         self.adapters.iter().for_each(|(_, name)| batch.add_speaker(*name));
-        self.send("install the table of adapters")
+        self.send("install the table of interfaces")
     }
 
     /// Sends a change of the set.

@@ -61,7 +61,7 @@ impl Netlink {
         writer.attribute(RULE_PRIORITY, &PRIORITY.to_ne_bytes());
         writer.attribute(RULE_TABLE, &table.to_ne_bytes());
         writer.attribute(RULE_PROTOCOL, &[PROTOCOL]);
-        self.request(|| format!("lead answers from {ip} to routing table {table}"))
+        self.request(|| format!("route replies from {ip} to routing table {table}"))
     }
 
     /// Deletes a route; what is gone with its adapter, or has been replaced, needs no deleting.

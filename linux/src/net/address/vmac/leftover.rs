@@ -119,7 +119,7 @@ mod tests {
 
     #[test]
     fn who_refuses_while_the_adapter_is_on_is_named_with_what_to_do() {
-        let what = "give adapter 2 the MAC address 02:00:5e:10:00:01";
+        let what = "give interface 2 the MAC address 02:00:5e:10:00:01";
         let said = |errno| refused(Error::call(what)(errno), "eth0").to_string();
         // Drivers of Ethernet that want it switched off, as the kernel says for them.
         let busy = said(Errno::EBUSY);

@@ -32,13 +32,13 @@ impl fmt::Display for Diagnosis {
         formatter.write_str(match self {
             Self::Good => "good",
             Self::Noisy => "noisy: some messages arrive damaged",
-            Self::Silent => "silent: no cable, or nobody at its other end",
-            Self::Noise => "noise alone: the speeds differ, or the line is bad",
+            Self::Silent => "silent: no cable, or no device at its other end",
+            Self::Noise => "only noise: the speeds differ, or the line is bad",
             Self::Loopback => "own frames come back: a loopback plug, or both ends are here",
             Self::Swapped => "frames of another link come in: are cables swapped?",
             Self::Foreign => "frames of another cluster, or with another key, come in",
             Self::OtherVersion => "frames of another version of lifesign come in",
-            Self::DongleAlone => "a dongle answers, and no frame comes in",
+            Self::DongleAlone => "a dongle answers, but no frame comes in",
         })
     }
 }

@@ -58,7 +58,7 @@ impl Carrier for Opened {
         let domain = domain(spec.own);
         let socket = Socket::new(domain, Type::DGRAM.nonblocking(), Some(Protocol::UDP))
             .map_err(step("open a UDP socket for"))?;
-        socket.bind_device(Some(spec.adapter.as_bytes())).map_err(step("bind to adapter"))?;
+        socket.bind_device(Some(spec.adapter.as_bytes())).map_err(step("bind to interface"))?;
         attach_filter(&socket, &accepted, spec.own.is_ipv6());
         set_options(&socket, spec).map_err(step("set socket options for"))?;
         bind(&socket, spec, index)?;

@@ -33,7 +33,7 @@ impl Inspector {
         }
         // A directory of users that is out of reach must not keep a server from starting.
         for error in users.into_iter().filter_map(|user| Identity::find(user).err()) {
-            self.advice.push(format!("{error}: its checks and hooks fail until you add it"));
+            self.advice.push(format!("{error}: its health checks and hooks fail until you add it"));
         }
         for (name, file) in secrets {
             if let Err(why) = first_line(Path::new(file)) {
@@ -71,7 +71,7 @@ impl Inspector {
         let mut lacks: BTreeSet<String> = commands.iter().filter_map(|it| lack(it)).collect();
         let ca_files = urls.iter().filter_map(|it| it.options.ca_file.as_ref());
         let missing = ca_files.filter(|path| !path.is_file());
-        lacks.extend(missing.map(|it| format!("this machine has no `ca_file` {}", it.display())));
+        lacks.extend(missing.map(|it| format!("this host has no `ca_file` {}", it.display())));
         self.advice.extend(lacks);
     }
 }
@@ -100,9 +100,9 @@ fn lack(words: &[String]) -> Option<String> {
         (Some(path), _) => Some(format!("{0} may not be executed: chmod 755 {0}", path.display())),
         // The rest may be a password.
         (None, Some((first, _))) => Some(format!(
-            "there is no such program as \"{first} ..\"; each argument is a string of its own: \
+            "there is no program \"{first} ..\"; each argument is a string of its own: \
              [\"{first}\", \"..\"]"
         )),
-        (None, None) => Some(format!("this machine has no program {program}; install it")),
+        (None, None) => Some(format!("this host has no program {program}; install it")),
     }
 }

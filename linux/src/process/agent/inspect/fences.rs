@@ -53,7 +53,7 @@ impl Inspector {
         let mut metadata = match self.known.entry(program.clone()).or_insert_with(ask) {
             Ok(metadata) => metadata.clone(),
             Err(why) => {
-                let why = format!("its metadata cannot be had: {why}");
+                let why = format!("its metadata cannot be read: {why}");
                 self.lacks(&subject, &why, Some(format!("try `{program}` by hand")));
                 return false;
             }
@@ -77,7 +77,7 @@ impl Inspector {
         let kind = &fence.kind;
         if metadata.must_let_in && !kind.is_storage() {
             self.mistakes
-                .add(fence.span.clone(), format!("{kind} must let a node in again that is back"))
+                .add(fence.span.clone(), format!("{kind} must unfence a node that is back"))
                 .label("lifesign does that only for fence_scsi and fence_mpath")
                 .hint("use one of these, or an agent that switches the node off");
             return;
@@ -123,8 +123,8 @@ fn subject(fence: &Fence) -> Subject<'_> {
 
 /// Agents that may be tried and not relied upon, and why.
 const TRIALS: [(&str, &str); 2] = [
-    ("fence_dummy", "is for trials: it fences nobody"),
-    ("external/ssh", "needs the node to be alive and to obey, which is not when it is needed"),
+    ("fence_dummy", "is for tests: it does not fence"),
+    ("external/ssh", "needs the node to be alive and responsive, which a failed node is not"),
 ];
 
 #[cfg(test)]

@@ -21,7 +21,8 @@ impl Inspector {
         let words = [SYSTEMCTL, "show", "--property=LoadState", "--", unit];
         let answer = child::ask(&words, &[], b"", PATIENCE, LONGEST);
         if answer.is_ok_and(|it| Answer(&it.text).value("LoadState") == Some("not-found")) {
-            self.advice.push(format!("group {group}: there is no unit {unit}, so its check fails"));
+            self.advice
+                .push(format!("group {group}: there is no unit {unit}, so its health check fails"));
         }
     }
 
@@ -45,14 +46,14 @@ impl Inspector {
         }
         if answer.starts_by_itself() {
             self.advice.push(format!(
-                "{name}: {unit} starts by itself with the machine, wherever its group is: systemctl \
-                 disable {unit}"
+                "{name}: {unit} is enabled, so it starts at boot on nodes that do not hold its \
+                 group: systemctl disable {unit}"
             ));
         }
         self.advice.extend(answer.idle().map(|hint| {
             format!(
-                "{name}: {unit} runs no program that could fail, so nobody notices when the service \
-                 is dead: {hint}"
+                "{name}: {unit} runs no program that could fail, so lifesign cannot detect when \
+                 the service is dead: {hint}"
             )
         }));
     }

@@ -171,7 +171,7 @@ impl Primary {
         let name = self.key.name();
         match error {
             SignatureError::ServerBadKey => {
-                format!("it knows no key {name}, or not for this (BADKEY)")
+                format!("it does not know the key {name}, or not for this request (BADKEY)")
             }
             SignatureError::ServerBadSignature => {
                 format!("its key {name} has another secret than ours (BADSIG)")
@@ -182,7 +182,7 @@ impl Primary {
             SignatureError::Unsigned(code) if code != Rcode::NOERROR => {
                 format!("{}, unsigned", self.reason(code))
             }
-            error => format!("its answer is not believed: {error}"),
+            error => format!("its answer fails verification: {error}"),
         }
     }
 
@@ -190,13 +190,13 @@ impl Primary {
     fn reason(&self, code: Rcode) -> String {
         let (zone, key) = (&self.plan.zone, self.key.name());
         match code {
-            Rcode::REFUSED => format!("it does not let the key {key} change this (REFUSED)"),
+            Rcode::REFUSED => format!("it does not let the key {key} change this record (REFUSED)"),
             Rcode::NOTAUTH => format!("it is not the primary of the zone {zone} (NOTAUTH)"),
             Rcode::NOTZONE => format!("the name is not in the zone {zone} (NOTZONE)"),
             Rcode::SERVFAIL => "it has failed (SERVFAIL)".to_owned(),
-            Rcode::FORMERR => "it does not understand this (FORMERR)".to_owned(),
-            Rcode::NOTIMP => "it takes no updates (NOTIMP)".to_owned(),
-            code => format!("it says {code}"),
+            Rcode::FORMERR => "it does not understand the request (FORMERR)".to_owned(),
+            Rcode::NOTIMP => "it accepts no updates (NOTIMP)".to_owned(),
+            code => format!("it answers {code}"),
         }
     }
 
@@ -243,7 +243,7 @@ impl Zone for Primary {
     }
 }
 
-const GARBLED: &str = "its answer makes no sense";
+const GARBLED: &str = "its answer is malformed";
 
 /// Returns the types of records that lead to the addresses of `plan`.
 fn address_types(plan: &Plan) -> impl Iterator<Item = RecordType> {

@@ -121,7 +121,7 @@ pub fn take(zone: &mut impl Zone, holder: &Holder, addresses: &[IpAddr]) -> Resu
             return Ok(String::new());
         }
     }
-    Err(format!("others have changed the name {ATTEMPTS} times meanwhile"))
+    Err(format!("other clients have changed the name {ATTEMPTS} times meanwhile"))
 }
 
 /// Takes the addresses of the name away, if `holder` has it.
@@ -139,7 +139,7 @@ pub fn give_up(zone: &mut impl Zone, holder: &Holder) -> Result<String, String> 
         let mark = was.as_deref().and_then(Mark::parse);
         let Some(mark) = mark.filter(|mark| mark.holder == *holder && !mark.is_stopped) else {
             let who = was.unwrap_or_else(|| "nobody".to_owned());
-            return Ok(format!("the name is left alone, for it is not ours: {who}"));
+            return Ok(format!("the DNS name is not changed, because it is not ours: {who}"));
         };
         let becomes = format!("{}{STOPPED}", mark.holder);
         match zone.change(&Change { was, becomes, addresses: Vec::new() }) {
@@ -148,7 +148,7 @@ pub fn give_up(zone: &mut impl Zone, holder: &Holder) -> Result<String, String> 
             Err(failure) => return unless_silent(failure),
         }
     }
-    Err(format!("others have changed the name {ATTEMPTS} times meanwhile"))
+    Err(format!("other clients have changed the name {ATTEMPTS} times meanwhile"))
 }
 
 /// Says whether the name leads to `holder`, with `addresses`. A server that says nothing changes
@@ -179,7 +179,7 @@ pub fn look(zone: &mut impl Zone, holder: &Holder, addresses: &[IpAddr]) -> Resu
         let texts: Vec<String> = ips.iter().map(ToString::to_string).collect();
         if texts.is_empty() { "nowhere".to_owned() } else { texts.join(", ") }
     };
-    Err(format!("the name leads to {}, not to {}", list(&there), list(&expected)))
+    Err(format!("the name resolves to {}, not to {}", list(&there), list(&expected)))
 }
 
 /// Notes that whoever has the name has a larger token than `own`, which then must not take it.
@@ -189,7 +189,7 @@ fn check_newest(other: &Holder, own: &Holder) -> Result<(), String> {
 }
 
 fn stranger(text: &str) -> String {
-    format!("beside the name stands something that is not ours: {text:?}; remove that record")
+    format!("the name has a TXT record that is not ours: {text:?}; remove that record")
 }
 
 fn unless_silent(failure: Failure) -> Result<String, String> {

@@ -20,7 +20,7 @@ impl RoutePlan {
         let mut netlink = open()?;
         let installed = netlink.addresses().map_err(said)?;
         if !installed.iter().any(|address| address.ip == self.ip) {
-            return Err(format!("{} is not on this machine: nobody would answer", self.ip));
+            return Err(format!("{} is not on this host: nothing would answer", self.ip));
         }
         let route = self.route(&mut netlink)?;
         netlink.add_route(route).map_err(said)?;
@@ -58,9 +58,9 @@ impl RoutePlan {
         let adapters = netlink.adapters().map_err(said)?;
         let adapter = adapters.iter().find(|adapter| adapter.name == self.adapter);
         let adapter =
-            adapter.ok_or_else(|| format!("this machine has no adapter {}", self.adapter))?;
+            adapter.ok_or_else(|| format!("this host has no interface {}", self.adapter))?;
         if !adapter.up {
-            return Err(format!("the adapter {} is down", self.adapter));
+            return Err(format!("the interface {} is down", self.adapter));
         }
         Ok(HostRoute { ip: self.ip, index: adapter.index, metric: self.metric })
     }
@@ -111,11 +111,17 @@ mod tests {
         let plan_read = RoutePlan { ip, adapter, metric, hold: None, convergence: None };
         assert_eq!(read, Ok(plan_read));
         for (told, expected) in [
-            (("prefix", "192.0.2.77"), "prefix: its length is missing; write \"192.0.2.77/32\""),
-            (("prefix", "192.0.2/32"), "prefix: this is no address; write \"192.0.2.77/32\""),
+            (
+                ("prefix", "192.0.2.77"),
+                "prefix: its prefix length is missing; write \"192.0.2.77/32\"",
+            ),
+            (
+                ("prefix", "192.0.2/32"),
+                "prefix: this is not an IP address; write \"192.0.2.77/32\"",
+            ),
             (
                 ("prefix", "192.0.2.0/24"),
-                "prefix: it must lead to one address: its length is 32; write \"192.0.2.77/32\"",
+                "prefix: it must be a host route: its prefix length is 32; write \"192.0.2.77/32\"",
             ),
         ] {
             assert_eq!(plan(&[told]), Err(expected.to_owned()));
@@ -135,7 +141,7 @@ mod tests {
             let plan = plan(&[("prefix", prefix)]).unwrap();
             let ip = plan.ip;
             let error = plan.start().unwrap_err();
-            assert_eq!(error, format!("{ip} is not on this machine: nobody would answer"));
+            assert_eq!(error, format!("{ip} is not on this host: nothing would answer"));
             let mut netlink = Netlink::open().unwrap();
             let address = Installed { index: 1, ip, prefix: if ip.is_ipv4() { 32 } else { 128 } };
             netlink.add_address(address, true, None).unwrap();
@@ -154,7 +160,7 @@ mod tests {
             assert!(netlink.addresses().unwrap().contains(&address));
         }
         let plan = plan(&[("prefix", "192.0.2.77/32"), ("adapter", "eth7")]).unwrap();
-        assert_eq!(plan.start(), Err("this machine has no adapter eth7".to_owned()));
+        assert_eq!(plan.start(), Err("this host has no interface eth7".to_owned()));
         what_takes_an_address_down_withdraws_its_route();
     }
 

@@ -55,7 +55,7 @@ fn parse(text: &str) -> Result<Key, &'static str> {
             "secret" => secret = words.next(),
             "key" => return Err("it has more than one key"),
             "{" | "}" | ";" => {}
-            _ => return Err("it has a word that is not key, algorithm or secret"),
+            _ => return Err("it has a keyword other than key, algorithm or secret"),
         }
     }
     key(algorithm.as_deref(), name.as_deref(), secret.as_deref())
@@ -71,7 +71,7 @@ fn key(
     let algorithm = Algorithm::from_str(algorithm)
         .map_err(|_| "its algorithm is not hmac-sha256, hmac-sha384, hmac-sha512 or hmac-sha1")?;
     let name = DomainName::from_str(name.ok_or("its name is missing")?);
-    let name = name.map_err(|_| "its name is no name of a key")?;
+    let name = name.map_err(|_| "its name is not a valid key name")?;
     let secret = BASE64.decode(secret.ok_or("its secret is missing")?);
     let secret = secret.map_err(|_| "its secret is not in base64")?;
     if secret.is_empty() {
@@ -111,7 +111,10 @@ mod tests {
     #[test]
     fn keys_are_read_as_name_servers_write_them() {
         for text in [
-            "key \"lifesign.\" {\n\talgorithm hmac-sha256;\n\tsecret \"c2VjcmV0LXNlY3JldA==\";\n};\n",
+            "key \"lifesign.\" {\n\
+             \talgorithm hmac-sha256;\n\
+             \tsecret \"c2VjcmV0LXNlY3JldA==\";\n\
+             };\n",
             "# ours\nkey lifesign{algorithm HMAC-SHA256;secret c2VjcmV0LXNlY3JldA==;}; // end",
             "hmac-sha256:lifesign:c2VjcmV0LXNlY3JldA==\n",
             "# hmac-sha256:lifesign:c2VjcmV0LXNlY3JldA==\nkey:\n  - id: lifesign\n",
@@ -134,7 +137,7 @@ mod tests {
             ("hmac-sha256:a", "its secret is missing"),
             (
                 "key a..b { algorithm hmac-sha256; secret \"c2VjcmV0\"; };",
-                "its name is no name of a key",
+                "its name is not a valid key name",
             ),
             (
                 "key a { algorithm rot13; secret \"c2VjcmV0\"; };",
@@ -144,7 +147,7 @@ mod tests {
                 "key a { algorithm hmac-sha256; secret \"c2VjcmV0\"; }; key b { };",
                 "it has more than one key",
             ),
-            ("key a { c2VjcmV0 }", "it has a word that is not key, algorithm or secret"),
+            ("key a { c2VjcmV0 }", "it has a keyword other than key, algorithm or secret"),
         ] {
             assert_eq!(parse(text).err(), Some(expected), "{text}");
         }

@@ -29,37 +29,38 @@ impl fmt::Display for Error {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::System(error) => write!(out, "{}; see `dmesg`", error_text(error)),
-            Self::Gone => out.write_str("this server has no such disk; connect it"),
+            Self::Gone => out.write_str("this node has no such disk; connect it"),
             Self::InUse => out.write_str(
-                "it is mounted or in use on this server; unmount it, and deactivate what is on it",
+                "it is mounted or in use on this node; unmount it, and deactivate what is on it",
             ),
             Self::Unsupported => out.write_str(
                 "it has no SCSI-3 persistent reservations; enable them on the array, or fence the \
-                 servers with `[[node.fence]]`",
+                 nodes with `[[node.fence]]`",
             ),
             Self::Rejected => out.write_str(
-                "it rejects a reservation that outlasts a loss of power (APTPL); see `dmesg`, and \
-                 the settings of the array",
+                "it rejects a reservation that persists through a power loss (APTPL); see `dmesg`, \
+                 and the settings of the array",
             ),
             Self::NoPreemption => out.write_str(
-                "it rejects PREEMPT AND ABORT, which a failover needs; fence the servers with \
+                "it rejects PREEMPT AND ABORT, which a failover needs; fence the nodes with \
                  `[[node.fence]]`",
             ),
             Self::Failed(status, host) => write!(
                 out,
-                "a command has failed with status {status:#x} and host status {host:#x}; see `dmesg`"
+                "a command has failed with status {status:#x} and host status {host:#x}; see \
+                 `dmesg`"
             ),
-            Self::Garbled => out.write_str("its list of keys makes no sense, or is too long"),
+            Self::Garbled => out.write_str("its list of keys is malformed, or is too long"),
             Self::Foreign(key) => write!(
                 out,
-                "the key {key} is of another cluster or group; name another disk, or clear this one \
-                 with `sg_persist`"
+                "the key {key} is of another cluster or group; name another disk, or clear this \
+                 one with `sg_persist`"
             ),
-            Self::Conflict => out.write_str("another server has changed its reservation meanwhile"),
-            Self::Lost => out.write_str("this server does not have its reservation"),
+            Self::Conflict => out.write_str("another node has changed its reservation meanwhile"),
+            Self::Lost => out.write_str("this node does not have its reservation"),
             Self::Unfenced => out.write_str(
-                "it takes writes from this server although another one has reserved it; give each \
-                 server an initiator name of its own",
+                "it accepts writes from this node although another one has reserved it; give each \
+                 node an initiator name of its own",
             ),
         }
     }

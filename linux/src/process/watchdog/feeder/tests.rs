@@ -201,7 +201,7 @@ fn when_nobody_is_left_what_is_up_is_left_to_the_watchdog() {
         }
         assert_eq!(device.dial().bites_us.len(), bites);
         let note = Note::load(&folder.path.join("alpha.bite")).map(|note| note.why);
-        let why = "the daemon and its supervisor had ended, and nobody stopped web".to_owned();
+        let why = "the daemon and its supervisor had ended, and nothing stopped web".to_owned();
         assert_eq!(note, Some(why).filter(|_| bites == 1));
     }
 }
@@ -211,7 +211,8 @@ fn a_driver_that_counts_longer_is_refused_and_disarmed() {
     let mut stage = Stage::new(Kind { least_s: 30, nowayout: false, ..Kind::obedient() }, 5);
     stage.await_state("a refusal", |state| matches!(state, State::Unusable(_)));
     let State::Unusable(why) = &stage.state else { unreachable!() };
-    let expected = "laboratory counts 30 s, and the settings have a timeout of 5 s: raise it";
+    let expected = "laboratory has set its timeout to 30 s, and the configuration has a timeout \
+                    of 5 s: raise it";
     assert_eq!(why, expected);
     stage.await_dial("one at rest", |dial| !dial.is_counting && dial.disarmed > 0);
 }
@@ -226,7 +227,10 @@ fn a_driver_that_resets_after_twice_what_it_counts_is_told_to_count_half() {
     let mut short = Stage::new(kind, 5);
     short.await_state("a refusal", |state| matches!(state, State::Unusable(_)));
     let State::Unusable(why) = &short.state else { unreachable!() };
-    assert!(why.contains("6 s at the earliest, and the settings have a timeout of 5 s"), "{why}");
+    assert!(
+        why.contains("6 s at the earliest, and the configuration has a timeout of 5 s"),
+        "{why}"
+    );
 }
 
 #[test]

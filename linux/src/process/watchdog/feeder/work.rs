@@ -115,7 +115,7 @@ impl Work {
             Some(limit) => {
                 let group = self.group_name(limit);
                 let why =
-                    format!("the daemon and its supervisor had ended, and nobody stopped {group}");
+                    format!("the daemon and its supervisor had ended, and nothing stopped {group}");
                 Verdict::Leave(why)
             }
         })
@@ -165,7 +165,7 @@ impl Work {
             (None, true) => {
                 self.is_withheld = false;
                 self.scribe.write(None);
-                self.log(Level::Warning, "fed again: what was waited for has stopped");
+                self.log(Level::Warning, "fed again: the overdue group has stopped");
             }
             _ => {}
         }
@@ -174,7 +174,7 @@ impl Work {
 
     fn withhold(&mut self, why: String) {
         self.is_withheld = true;
-        self.log(Level::Error, &format!("not fed any more, the machine will be reset: {why}"));
+        self.log(Level::Error, &format!("not fed any more, the host will be reset: {why}"));
         self.scribe.write(Some(why));
     }
 
@@ -189,7 +189,7 @@ impl Work {
             Some('T' | 't') => "is stopped by a signal",
             Some('D') => "waits for a device",
             Some('Z' | 'X') | None => "has ended",
-            Some(_) => "did not get on",
+            Some(_) => "was stalled",
         };
         format!("the authority over {group} ended, and the daemon (process {daemon}) {how}")
     }
@@ -240,7 +240,7 @@ impl Work {
             let what = what.to_owned();
             move |errno: Errno| format!("{what}: {}", errno.desc().to_lowercase())
         };
-        let info = device.info().map_err(refuses("it is no watchdog"))?;
+        let info = device.info().map_err(refuses("it is not a watchdog"))?;
         let wanted = self.plan.timeout.as_micros() / 1_000_000;
         let asked = i32::try_from(wanted).unwrap_or(i32::MAX);
         let counts = device.set_reset(&info.identity, asked);
@@ -250,7 +250,8 @@ impl Work {
                 return Err(why);
             }
             return Err(format!(
-                "{} counts {counts} s, and the settings have a timeout of {asked} s: raise it",
+                "{} has set its timeout to {counts} s, and the configuration has a timeout of \
+                 {asked} s: raise it",
                 info.identity
             ));
         }
@@ -320,7 +321,7 @@ impl Work {
                 self.log(
                     Level::Warning,
                     &format!(
-                        "cannot be disarmed (nowayout): the machine is reset in {left} s unless \
+                        "cannot be disarmed (nowayout): the host is reset in {left} s unless \
                          lifesign is started again"
                     ),
                 );
@@ -328,7 +329,7 @@ impl Work {
             Ok(()) => {}
             Err(errno) => self.log(
                 Level::Error,
-                &format!("cannot be disarmed, the machine will be reset: {}", errno.desc()),
+                &format!("cannot be disarmed, the host will be reset: {}", errno.desc()),
             ),
         }
         if is_withheld {
@@ -342,7 +343,7 @@ impl Work {
             self.withhold(why.to_owned());
             // To close it would feed it once more.
             thread::sleep(core::time::Duration::from_micros(self.plan.overshoot.as_micros()));
-            self.log(Level::Error, "has not reset the machine");
+            self.log(Level::Error, "has not reset the host");
         }
     }
 

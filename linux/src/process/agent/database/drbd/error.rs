@@ -49,7 +49,7 @@ impl fmt::Display for Error {
             Self::Tool { call, said, .. } => write!(out, "{call}: {said}"),
             Self::Version => out.write_str("this is not DRBD 8.4; use the module that Linux has"),
             Self::Shape => out.write_str(
-                "the resource must have one volume, and its group two servers in `prefer`",
+                "the resource must have one volume, and its group two nodes in `prefer`",
             ),
             Self::NoFencing => out.write_str(
                 "DRBD would write without its peer; add `disk { fencing resource-and-stonith; }` \
@@ -79,7 +79,7 @@ impl fmt::Display for Error {
                 len >> 20
             ),
             Self::Stacked => {
-                out.write_str("I/O is suspended below another block device; reset this server")
+                out.write_str("I/O is suspended below another block device; reset this node")
             }
         }
     }

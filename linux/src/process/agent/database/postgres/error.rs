@@ -53,8 +53,8 @@ impl fmt::Display for Error {
             Self::NoCluster(name) => write!(f, "/etc/postgresql has no cluster {name}"),
             Self::SeveralVersions(name) => write!(f, "several versions have a cluster {name}"),
             Self::ConfigInData(path) => write!(f, "a copy would replace {}", path.display()),
-            Self::NoUser(name) => write!(f, "this machine has no user {name}"),
-            Self::NotOwner(name) => write!(f, "only root and {name} can look at the database"),
+            Self::NoUser(name) => write!(f, "this host has no user {name}"),
+            Self::NotOwner(name) => write!(f, "only root and {name} can query the database"),
             Self::TooOld(it) => write!(f, "PostgreSQL {it} is older than {OLDEST_VERSION}"),
             Self::DataVersion { data, programs } => {
                 write!(f, "the data is of major version {data}, and PostgreSQL of {programs}")
@@ -62,7 +62,7 @@ impl fmt::Display for Error {
             Self::NoReplication => f.write_str("wal_level is minimal, or max_wal_senders below 2"),
             Self::ForeignProc => f.write_str("/proc belongs to another process namespace"),
             Self::Tool { name, said } => write!(f, "{name}: {said}"),
-            Self::Unexpected { said } => write!(f, "PostgreSQL's answer {said:?} makes no sense"),
+            Self::Unexpected { said } => write!(f, "PostgreSQL's answer {said:?} cannot be parsed"),
             Self::Ended { said } => write!(f, "PostgreSQL has ended: {said}"),
             Self::Down => f.write_str("PostgreSQL does not run"),
             Self::Foreign => f.write_str("PostgreSQL was not started by lifesign"),
@@ -74,11 +74,11 @@ impl fmt::Display for Error {
             Self::Closed { node, address, error } => {
                 write!(f, "cannot reach {node} at {address}: {}", error_text(error))
             }
-            Self::Refused { node, said } => write!(f, "{node} does not let us in: {said}"),
+            Self::Refused { node, said } => write!(f, "{node} refuses the connection: {said}"),
             Self::Behind(node) => write!(f, "{node} is behind"),
             Self::NotPrimary(node) => write!(f, "PostgreSQL on {node} is not the primary"),
             Self::OtherVersion { node, theirs, ours } => {
-                write!(f, "{node} has PostgreSQL {theirs}, and this server {ours}")
+                write!(f, "{node} has PostgreSQL {theirs}, and this node {ours}")
             }
             Self::Unrelated { node, data } => {
                 write!(f, "{} is unrelated to the database on {node}", data.display())

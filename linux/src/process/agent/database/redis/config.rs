@@ -73,11 +73,11 @@ impl Config {
             ),
             (
                 self.value("min-replicas-to-write").is_some_and(|count| count != "0"),
-                "with `min-replicas-to-write`, nothing is written while a server is down",
+                "with `min-replicas-to-write`, nothing is written while a node is down",
             ),
             (
                 !self.is_local() && !self.bound().any(|it| ["*", "0.0.0.0"].contains(&it)),
-                "Redis may not answer at the service address; write `bind * -::*`",
+                "Redis may not answer at the virtual IP; write `bind * -::*`",
             ),
             (
                 self.path == Path::new(DEFAULT) && Path::new(ENABLED).exists(),

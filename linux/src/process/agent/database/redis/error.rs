@@ -67,8 +67,8 @@ impl fmt::Display for Error {
                 write!(out, "{}: Redis needs a `port`, and `bind * -::*`", path.display())
             }
             Self::NoPassword => out.write_str(
-                "Redis has no password, so no other machine may connect; add `secrets = \
-                 { REDISCLI_AUTH = \"/path/of/file\" }`",
+                "Redis has no password, so no other host may connect; add `secrets = { \
+                 REDISCLI_AUTH = \"/path/of/file\" }`",
             ),
             Self::Rejected(path, said) => write!(out, "Redis refuses {}: {said}", path.display()),
             Self::Ended(log) => write!(out, "Redis has not started; see {}", log.display()),

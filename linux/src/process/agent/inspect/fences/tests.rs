@@ -79,14 +79,14 @@ fn what_a_fence_lacks_is_said_where_it_stands() {
         (&good, 0o644, ip.to_owned(), "may not be executed"),
         (&no_off, 0o755, format!("{ip}action = \"off\""), "cannot do `off`"),
         (&no_off, 0o755, format!("{ip}action = \"off\""), "write action = \"reboot\""),
-        (&lets_in, 0o755, ip.to_owned(), "must let a node in again that is back"),
+        (&lets_in, 0o755, ip.to_owned(), "must unfence a node that is back"),
         (&"#!/bin/sh\nexit 3\n".to_owned(), 0o755, ip.to_owned(), "exit status 3"),
-        (&"#!/bin/sh\necho usage\n".to_owned(), 0o755, ip.to_owned(), "it is no XML"),
+        (&"#!/bin/sh\necho usage\n".to_owned(), 0o755, ip.to_owned(), "it is not XML"),
         (
             &good,
             0o755,
             format!("{ip}secrets = {{ password = \"DIRECTORY/fence_own\" }}"),
-            "lets others in; run `chmod 600",
+            "gives other users access; run `chmod 600",
         ),
         (
             &good,
@@ -101,7 +101,7 @@ fn what_a_fence_lacks_is_said_where_it_stands() {
         assert!(text.contains("--> test.toml:1"), "{text}");
     }
     let nowhere = said(&machine("x", "", 0o644), OWN, Lack::Refused).unwrap_err();
-    assert!(nowhere.contains("this machine has no agent /"), "{nowhere}");
+    assert!(nowhere.contains("this host has no agent /"), "{nowhere}");
     let lines = "[[node.fence]]\nagent = \"fence_of_nobody\"";
     let (advice, tells) = said(&machine("x", "", 0o644), lines, Lack::Noted).unwrap();
     assert!(advice[0].ends_with("; install the package fence-agents") && !tells, "{advice:?}");

@@ -137,17 +137,20 @@ fn what_a_server_says_is_what_comes_of_it() {
     for (way, expected) in [
         (Way::Signed(Rcode::NOERROR), Ok(true)),
         (Way::Signed(Rcode::NXRRSET), Ok(false)),
-        (Way::Signed(Rcode::REFUSED), no("it does not let the key lifesign change this (REFUSED)")),
+        (
+            Way::Signed(Rcode::REFUSED),
+            no("it does not let the key lifesign change this record (REFUSED)"),
+        ),
         (
             Way::Signed(Rcode::NOTAUTH),
             no("it is not the primary of the zone example.org (NOTAUTH)"),
         ),
         (Way::Signed(Rcode::SERVFAIL), no("it has failed (SERVFAIL)")),
-        (Way::Signed(Rcode::NOTIMP), no("it takes no updates (NOTIMP)")),
-        (Way::Unsigned(Rcode::NOERROR), no("its answer is not believed: unsigned answer")),
+        (Way::Signed(Rcode::NOTIMP), no("it accepts no updates (NOTIMP)")),
+        (Way::Unsigned(Rcode::NOERROR), no("its answer fails verification: unsigned answer")),
         (
             Way::Unsigned(Rcode::REFUSED),
-            no("it does not let the key lifesign change this (REFUSED), unsigned"),
+            no("it does not let the key lifesign change this record (REFUSED), unsigned"),
         ),
         (Way::Ahead(301), no("its clock and ours differ by more than five minutes (BADTIME)")),
     ] {

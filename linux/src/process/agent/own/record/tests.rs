@@ -97,7 +97,7 @@ fn who_comes_between_is_read_anew() {
     zone.others[0] = "token=3 node=gamma";
     assert_eq!(
         take(&mut zone, &holder(42, "alpha"), &[]),
-        Err("others have changed the name 5 times meanwhile".to_owned())
+        Err("other clients have changed the name 5 times meanwhile".to_owned())
     );
 }
 
@@ -126,7 +126,7 @@ fn a_look_tells_what_is_there_in_place_of_it() {
     assert_eq!(look(&mut zone, &own, &ip("10.0.0.9")), Ok(String::new()));
     assert_eq!(
         look(&mut zone, &own, &ip("10.0.0.1")),
-        Err("the name leads to 10.0.0.9, not to 10.0.0.1".to_owned())
+        Err("the name resolves to 10.0.0.9, not to 10.0.0.1".to_owned())
     );
     for text in ["token=43 node=beta", "token=42 node=alpha stopped"] {
         let said = look(&mut having(text), &own, &ip("10.0.0.9"));
