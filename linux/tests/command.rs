@@ -138,7 +138,11 @@ fn a_machine_is_looked_at_as_the_node_that_it_is() {
     assert!(!place.check(&["--node", "alpha"]).out.contains("key file"));
     fs::set_permissions(place.path("key"), fs::Permissions::from_mode(0o640)).unwrap();
     let said = place.check(&["--node", "alpha"]);
-    assert!(said.out.contains("mode 0640 lets others in; run `chmod 600"), "{}", said.out);
+    assert!(
+        said.out.contains("mode 0640 gives other users access; run `chmod 600"),
+        "{}",
+        said.out
+    );
     let said = place.check(&["--node", "gamma"]);
     assert_eq!(said.code, Some(2));
     assert_eq!(said.err, "error: there is no node \"gamma\"; known: alpha and beta\n");
@@ -203,7 +207,7 @@ fn a_quorum_server_that_was_set_back_to_a_snapshot_ends() {
     let ended = server.wait_with_output().unwrap();
     assert_eq!(ended.status.code(), Some(1));
     let said = String::from_utf8(ended.stderr).unwrap();
-    assert!(said.contains("this machine was set back to an earlier state"), "{said}");
+    assert!(said.contains("this host was rolled back to an earlier state"), "{said}");
 }
 
 /// A quorum server, and how long it says that it will not promise anything, in milliseconds.
@@ -287,7 +291,8 @@ fn without_a_daemon_that_is_said_in_one_line() {
         let said = run(Command::new(PROGRAM).args(words).arg("--control").arg(&socket));
         assert_eq!((said.code, said.out.as_str()), (Some(1), ""), "{words:?}");
         let expected = format!(
-            "error: no lifesign daemon is running at {}; start it, or use --control with its socket\n",
+            "error: no lifesign daemon is running at {}; start it, or use --control with its \
+             socket\n",
             socket.display()
         );
         assert_eq!(said.err, expected);

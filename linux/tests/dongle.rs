@@ -114,7 +114,7 @@ fn a_dongle_is_set_up_and_shows_it() {
     assert_eq!(value["ports"][1]["name"], "beta");
     let said = place.dongle(&["log", "dongle/port1", "--json"]);
     let value: serde_json::Value = serde_json::from_str(&said.out).unwrap();
-    assert_eq!(value["events"][1]["text"], "new settings are in force");
+    assert_eq!(value["events"][1]["text"], "a new configuration is active");
     let mail = fs::read_to_string(place.path("web.toml")).unwrap().replace("\"web\"", "\"mail\"");
     fs::write(place.path("mail.toml"), mail).unwrap();
     let said = place.dongle(&["info", "dongle/port1", "--settings", "mail.toml"]);
@@ -139,7 +139,7 @@ fn nothing_is_stored_without_a_yes() {
         let Output { status, stdout, .. } = child.wait_with_output().unwrap();
         let out = String::from_utf8(stdout).unwrap();
         assert_eq!(status.code(), Some(code), "{out}");
-        assert!(out.contains("Store these settings in the dongle? [y/N] "), "{out}");
+        assert!(out.contains("Store this configuration in the dongle? [y/N] "), "{out}");
         let said = place.dongle(&["info", "dongle/port1"]);
         assert_eq!(said.out.contains("cluster   none yet"), code == 1, "{}", said.out);
     }

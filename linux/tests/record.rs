@@ -229,8 +229,8 @@ fn what_is_recorded_is_reproduced() {
         "alpha holds www (token",
         "alpha beta is lost: silent on every link",
         "alpha operator command: standby for all groups",
-        "alpha leaving in good order",
-        "the recording ends: the daemon has left",
+        "alpha leaving gracefully",
+        "the recording ends: the daemon has stopped",
     ] {
         assert!(said.contains(expected), "{expected}:\n{said}");
     }
@@ -417,7 +417,7 @@ fn what_is_no_recording_is_said_in_one_line() {
     assert!(error(&path).contains("no such file"));
     for foreign in [&b""[..], b"x", b"version = 1\ncluster = \"web\"\n", &[0; 4096]] {
         fs::write(&path, foreign).unwrap();
-        assert!(error(&path).ends_with("this is no recording of lifesign"), "{}", error(&path));
+        assert!(error(&path).ends_with("this is not a lifesign recording"), "{}", error(&path));
     }
     let mut table = Table::new(&folder.0, LEAST_BOUND);
     table.pass(20);

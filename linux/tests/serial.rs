@@ -136,7 +136,7 @@ fn a_port_that_takes_nothing_loses_its_own_frames_only() {
         until(&mut nodes, |nodes| nodes[2].heard.last() == Some(&(id(0), sent, 0)));
     }
     assert_eq!(nodes[0].link.ports()[0].state(), State::Down(Failure::Stuck));
-    assert!(nodes[0].link.ports()[0].to_string().ends_with("a0: takes no bytes"));
+    assert!(nodes[0].link.ports()[0].to_string().ends_with("a0: accepts no data"));
     assert_eq!(nodes[0].link.state(), State::Up, "the other port goes on");
     for sequence in sent + 1..sent + 20 {
         nodes[0].send(sequence);

@@ -282,7 +282,8 @@ fn wrong_usage_and_a_port_in_use_are_one_line() {
         (
             &["--listen", "0.0.0.0:0"],
             2,
-            "error: others can reach 0.0.0.0:0; add --read-only-to-all if they may see the state\n"
+            "error: other hosts can reach 0.0.0.0:0; add --read-only-to-all if they may see the \
+             state\n"
                 .to_owned(),
         ),
     ] {

@@ -1,8 +1,8 @@
 //! How much time is simulated in an hour of a processor.
 //!
 //! It prints a figure and demands none, because machines differ:
-//! `cargo test --release -p lifesign-tests --test speed -- --ignored --nocapture`, and once more
-//! with `RUSTFLAGS="--cfg lifesign_stub_tag"` for frames without cryptography.
+//! `cargo test --release -p lifesign-tests --test all speed:: -- --ignored --nocapture`, and once
+//! more with `RUSTFLAGS="--cfg lifesign_stub_tag"` for frames without cryptography.
 
 use std::time::Instant;
 

@@ -228,7 +228,7 @@ fn a_holder_that_is_stopped_is_silent_in_time_and_stays_so_when_it_goes_on() {
     holder.signal(Signal::SIGCONT);
     // It was stopped before it asked for more, or between choosing a deadline and asking.
     let words = holder.last_words();
-    let [ran_out, too_short] = ["the lease ran out before it was renewed", "us of lease are left"];
+    let [ran_out, too_short] = ["the lease expired before it was renewed", "us of lease are left"];
     assert!(words.contains(ran_out) || words.contains(too_short), "{words}");
     world.expect_silence();
 }

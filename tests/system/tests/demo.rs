@@ -145,8 +145,8 @@ fn a_scene_that_a_stall_has_spoiled_is_played_again() {
     let said = lines.collect::<Vec<_>>().join("\n");
     let status = child.wait().unwrap();
     let (first, later) = said.split_once("daemon-frozen is played again").expect(&said);
-    assert!(first.contains("two holders 0.0 ms: not judged\nthis machine stalled"), "{said}");
-    assert!(later.contains(title) && later.contains(" times: this machine stalled"), "{said}");
+    assert!(first.contains("two holders 0.0 ms: not judged\nthis host stalled"), "{said}");
+    assert!(later.contains(title) && later.contains(" times: this host stalled"), "{said}");
     assert_eq!(later.matches("\ndaemon-frozen  ").count(), 1, "one row: {said}");
     assert_eq!(later.matches(", two holders").count(), later.matches("holders 0.0 ms").count());
     assert_eq!(status.success(), !later.contains("NOT KEPT"), "{said}");
@@ -167,7 +167,7 @@ fn an_adapter_that_fails_moves_the_address_inside_its_server() {
             (&words[0].into(), &0.0.into())
         );
         let observed = outcome["observed"].as_array().unwrap();
-        assert!(observed[0].as_str().unwrap().contains(" by its other adapter after "), "{said}");
+        assert!(observed[0].as_str().unwrap().contains(" on its other interface after "), "{said}");
         assert!(observed[1].as_str().unwrap().ends_with(" did not answer"), "{outcomes}");
     }
     assert_eq!(place.entries(), 0);

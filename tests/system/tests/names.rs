@@ -110,7 +110,7 @@ fn a_name_follows_its_holder_and_forgets_nothing() {
         let (is_good, said) = names.act("start", 41, "alpha");
         assert!(!is_good && said.contains("has a newer holder: token=42 node=beta"), "{said}");
         let (is_good, said) = names.act("stop", 41, "alpha");
-        assert!(is_good && said.contains("left alone"), "{said}");
+        assert!(is_good && said.contains("is not changed"), "{said}");
         expect_seen("10.0.0.2", "fd00::2", "token=42 node=beta");
         names.expect_good("stop", 42, "beta");
         expect_seen("", "", "token=42 node=beta stopped");
@@ -148,7 +148,7 @@ fn the_server_refuses_what_was_decided_on_what_is_no_longer_there() {
         assert_eq!(primary.change(&change(Some("b"), "c", "fd00::8")), Ok(true));
         expect_seen("", "fd00::8", "c");
         // What is not ours is never replaced.
-        names.expect_refusal(&[], "something that is not ours: \"c\"");
+        names.expect_refusal(&[], "a TXT record that is not ours: \"c\"");
     });
 }
 
@@ -176,10 +176,16 @@ fn what_a_server_refuses_is_said_in_one_line() {
         };
         let other = KEYS[1];
         let stranger = key("stranger", "stranger", KEYS[0].1, 0o600);
-        names.expect_refusal(&stranger, "it knows no key stranger, or not for this (BADKEY)");
+        names.expect_refusal(
+            &stranger,
+            "it does not know the key stranger, or not for this request (BADKEY)",
+        );
         let wrong = key("wrong", KEYS[0].0, other.1, 0o600);
         names.expect_refusal(&wrong, "its key lifesign has another secret than ours (BADSIG)");
-        names.expect_refusal(&key("open", KEYS[0].0, KEYS[0].1, 0o644), "mode 0644 lets others in");
+        names.expect_refusal(
+            &key("open", KEYS[0].0, KEYS[0].1, 0o644),
+            "mode 0644 gives other users access",
+        );
         let missing = ["key_file=/nowhere/key".to_owned()];
         names.expect_refusal(&missing, "open key file /nowhere/key: no such file or directory");
         let zone = ["zone=example.net".to_owned(), "name=www.example.net".to_owned()];

@@ -174,7 +174,7 @@ fn is_healed(site: &Site, node: &str) -> bool {
     let said = site.trial.ask(node, &["status"]);
     let alerts: Vec<&str> = said.lines().filter(|line| line.starts_with("ALERT")).collect();
     said.starts_with("GOOD")
-        || !alerts.is_empty() && alerts.iter().all(|alert| alert.contains("comes and goes"))
+        || !alerts.is_empty() && alerts.iter().all(|alert| alert.contains("is flapping"))
 }
 
 /// Does what the init systems would.

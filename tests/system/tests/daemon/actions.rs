@@ -7,8 +7,12 @@ use lifesign_system_tests::trial::{self, Setup, Trial, pause};
 use crate::PROGRAM;
 
 /// Waits while there is a file for its node, and fails.
-const ACTION: &str = "#!/bin/sh\ncd DIRECTORY || exit 9\necho $1 >> calls.$LIFESIGN_NODE\n\
-    while [ -e slow.$LIFESIGN_NODE ]; do sleep 0.05; done\necho end >> calls.$LIFESIGN_NODE\nexit 1\n";
+const ACTION: &str = "#!/bin/sh\n\
+    cd DIRECTORY || exit 9\n\
+    echo $1 >> calls.$LIFESIGN_NODE\n\
+    while [ -e slow.$LIFESIGN_NODE ]; do sleep 0.05; done\n\
+    echo end >> calls.$LIFESIGN_NODE\n\
+    exit 1\n";
 
 fn calls(trial: &Trial, node: &str) -> String {
     let text = fs::read_to_string(trial.cluster().directory().join(format!("calls.{node}")));
@@ -23,7 +27,7 @@ fn a_slow_action_that_fails_runs_once_and_to_its_end() {
         trial.begin();
         trial.await_that("both have run", |it| calls(it, "alpha").ends_with("MASTER end "));
         trial.await_that("beta is a backup", |it| calls(it, "beta") == "BACKUP end ");
-        assert!(trial.has_alert("alpha", "is not repeated"));
+        assert!(trial.has_alert("alpha", "is not retried"));
         trial.write("slow.beta", "");
         for node in ["beta", "alpha", "beta", "alpha"] {
             trial.order(node, &["takeover"]);

@@ -174,7 +174,7 @@ fn a_port_that_falls_silent_moves_the_address_and_nothing_else() {
             trial.verdicts("alpha") == ["port", "well"]
                 && trial.verdicts("beta") == ["peer", "well"]
         });
-        let said = "network front: eth0 hears nobody, while others are there";
+        let said = "network front: eth0 receives nothing, although peers are alive";
         trial.await_that("there is an alert", |trial| trial.has_alert("alpha", said));
         trial.expect_to_stay("alpha", 1_000);
         assert_eq!(serving(trial, "beta"), Some(STANDBY), "nothing moves at the peer");

@@ -253,9 +253,9 @@ fn an_agent_that_hangs_and_floods_is_ended_at_its_limit() {
             calls(trial).contains(&"beta.one start".to_owned())
         });
         trial.await_that("its stop has failed too", |trial| {
-            trial.has_alert("beta", "www/one: stop ended at its time limit")
+            trial.has_alert("beta", "www/one: stop killed at its timeout")
         });
-        assert!(trial.has_alert("beta", "www/one: start ended at its time limit"));
+        assert!(trial.has_alert("beta", "www/one: start killed at its timeout"));
         assert!(!calls(trial).contains(&"beta.one monitor".to_owned()), "it has not ended well");
         remove(trial, "beta.one.hangs");
         trial.await_that("one serves", |trial| trial.holder(0).is_some());
@@ -273,7 +273,7 @@ fn a_killed_daemon_is_cleaned_up_behind_by_the_same_calls() {
         trial.await_ready();
         trial.write("beta.one.lies", "");
         trial.kill("beta");
-        let told = "a service did not stop, so its group is not given free";
+        let told = "a service did not stop, so its group is not released";
         trial.await_that("the supervisor says so", |trial| {
             trial.cluster().journal("beta").contains(told)
         });
@@ -299,7 +299,7 @@ fn what_is_not_installed_does_not_keep_a_killed_daemon_from_its_farewell() {
         trial.await_that("the supervisor says farewell", |trial| {
             let said = trial.cluster().journal("beta");
             assert!(!said.contains("did not stop, so"), "{said}");
-            said.contains("said farewell for it")
+            said.contains("sent its leave message")
         });
     });
 }

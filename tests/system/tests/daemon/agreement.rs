@@ -74,7 +74,7 @@ fn the_alerts_of_a_group_go_with_it() {
                      [[group.ready]]\ncommand = [\"/bin/false\"]\n";
         install(trial, &(one.clone() + group));
         trial.await_that("it has no interface, and fails its check", |trial| {
-            trial.has_alert("alpha", "adapter missing") && trial.has_alert("alpha", "not ready")
+            trial.has_alert("alpha", "interface missing") && trial.has_alert("alpha", "not ready")
         });
         install(trial, &one);
         await_epoch(trial, 2);
@@ -123,18 +123,23 @@ fn one_command_brings_a_file_to_all_servers_or_to_none() {
         let program = both.clone()
             + "[[group.service]]\nname = \"db\"\nstart = [\"/bin/true\"]\nstop = [\"/bin/true\"]\n";
         let said = apply(trial, "alpha", &program, &[]);
-        assert!(said.contains("beta: service db of group mail is not in its own file"), "{said}");
+        assert!(
+            said.contains(
+                "beta: service db of group mail is not in that node's configuration file"
+            ),
+            "{said}"
+        );
         assert!(said.contains("refused: nothing has changed"), "{said}");
         let foreign = both.replace("cluster = \"trial\"", "cluster = \"other\"");
         let said = apply(trial, "alpha", &foreign, &[]);
         assert!(said.contains("alpha: the name of the cluster can change only while"), "{said}");
         let said = apply(trial, "alpha", &both, &["--dry-run"]);
-        assert!(said.contains("mail is new\nall living servers find the file good"), "{said}");
+        assert!(said.contains("mail is new\nall live nodes accept the file"), "{said}");
         for name in ["alpha", "beta"] {
             assert_eq!(file_of(trial, name), one);
         }
         let said = apply(trial, "alpha", &both, &[]);
-        assert!(said.contains("mail is new\nin force as settings #1"), "{said}");
+        assert!(said.contains("mail is new\nactive as configuration #1"), "{said}");
         trial.await_that("mail is held", |trial| trial.holder(1).is_some());
         for name in ["alpha", "beta"] {
             assert_eq!((file_of(trial, name), epoch(trial, name)), (both.clone(), 1));
@@ -184,12 +189,12 @@ fn a_server_runs_no_agent_of_a_file_that_it_has_not_accepted() {
         trial.stop("beta");
         trial.await_that("alpha knows that beta has left", |trial| !trial.is_complete("alpha"));
         let said = apply(trial, "alpha", &with("agreed"), &[]);
-        assert!(said.contains("in force as settings #1"), "{said}");
+        assert!(said.contains("active as configuration #1"), "{said}");
         // The second start finds what the first one has stored.
         for _ in 0..2 {
             trial.start_with("beta", &beta);
             trial.await_that("beta refuses what it has fetched", |trial| {
-                trial.has_alert("beta", "is not in this server's own file")
+                trial.has_alert("beta", "is not in this node's own file")
             });
             trial.stop("beta");
             assert_eq!(calls(), "");
@@ -201,7 +206,7 @@ fn a_server_runs_no_agent_of_a_file_that_it_has_not_accepted() {
         assert!(calls().contains("meta-data agreed"), "{}", calls());
         expect_refusal(trial, "changed");
         let said = apply(trial, "alpha", &with("agreed"), &["--dry-run"]);
-        assert!(said.contains("all living servers find the file good"), "{said}");
+        assert!(said.contains("all live nodes accept the file"), "{said}");
     });
 }
 
@@ -235,7 +240,7 @@ fn of_two_files_at_once_one_is_refused() {
             let output = order.join().unwrap();
             String::from_utf8([output.stdout, output.stderr].concat()).unwrap()
         });
-        assert!(said[0].contains("in force as settings #1"), "{said:?}");
+        assert!(said[0].contains("active as configuration #1"), "{said:?}");
         assert!(said[1].contains("at the same time\nrefused: nothing has changed"), "{said:?}");
         await_epoch(trial, 1);
         for name in ["alpha", "beta"] {
@@ -271,7 +276,7 @@ fn a_file_for_which_one_disk_is_too_full_changes_no_server() {
     assert_eq!(fs::read_to_string(&beta).unwrap(), one);
     fs::remove_file(&filler).unwrap();
     let said = apply(&trial, "alpha", &both, &[]);
-    assert!(said.contains("in force as settings #1"), "{said}");
+    assert!(said.contains("active as configuration #1"), "{said}");
     assert_eq!(fs::read_to_string(&beta).unwrap(), both);
     trial.expect_one_holder_at_most();
 }
@@ -287,7 +292,7 @@ fn who_was_off_returns_to_what_the_others_have_agreed_on() {
         trial.stop("beta");
         let [alpha, beta] = ["alpha", "beta"].map(|name| path(trial, name));
         let said = apply(trial, "alpha", &both, &[]);
-        assert!(said.contains("in force as settings #1"), "{said}");
+        assert!(said.contains("active as configuration #1"), "{said}");
         trial.await_holder_of(1, "alpha");
         trial.start_with("beta", &beta);
         trial.await_that("beta knows it", |trial| {
@@ -333,7 +338,7 @@ fn a_server_joins_with_two_commands_and_another_one_leaves() {
         }
         trial.await_that("it is held", |trial| trial.holder(0).is_some());
         let said = apply(trial, "alpha", &three, &[]);
-        assert!(said.contains("gamma becomes a member\nin force as settings #1"), "{said}");
+        assert!(said.contains("gamma becomes a member\nactive as configuration #1"), "{said}");
         let gamma = path(trial, "gamma");
         trial.start_with("gamma", &gamma);
         for name in ["alpha", "beta", "gamma"] {
@@ -342,7 +347,7 @@ fn a_server_joins_with_two_commands_and_another_one_leaves() {
         trial.order("gamma", &["takeover"]);
         trial.await_holder("gamma");
         let said = apply(trial, "gamma", &without_node(&three, "beta"), &[]);
-        assert!(said.contains("beta is no member any more\nin force as settings #2"), "{said}");
+        assert!(said.contains("beta is no longer a member\nactive as configuration #2"), "{said}");
         trial.stop("beta");
         trial.crash("gamma");
         trial.expect_throughout(1500, "alpha is no quorum", |trial| trial.holder(0).is_none());

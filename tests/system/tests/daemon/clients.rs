@@ -112,7 +112,7 @@ fn whoever_dies_at_once_is_given_up_and_whoever_says_so_is_left_alone() {
         let id = trial.noted_process("alpha", "alpha.good.pid").expect("it runs");
         kill(Pid::from_raw(id), Signal::SIGKILL).unwrap();
         trial.await_that("it runs again", |trial| count(trial, "alpha.good start") == 2);
-        assert!(trial.has_alert("alpha", "client good: ended by signal 9; it is started again"));
+        assert!(trial.has_alert("alpha", "client good: ended by signal 9; it is restarted"));
         assert_eq!(trial.holder(0).as_deref(), Some("alpha"));
     });
 }
@@ -183,7 +183,7 @@ fn a_client_runs_as_its_user_or_says_why_not() {
             read(trial, "alpha.own.user").trim() == geteuid().to_string()
         });
         await_state(trial, "none", "given up");
-        let none = "client none: it is not started: this machine has no user \\\"no-such-user\\\"";
+        let none = "client none: it is not started: this host has no user \\\"no-such-user\\\"";
         assert!(trial.has_alert("alpha", none), "{}", trial.status("alpha"));
         // A user namespace has no other user, and outside of one the script is root's alone.
         await_state(trial, "other", "given up");

@@ -120,7 +120,7 @@ fn a_client_that_waits_learns_at_once_that_its_server_is_another() {
         }
         trial.await_holder("beta");
         assert!(trial.cluster().journal("beta").contains(
-            "www: sent word to the clients of 1 connections that their server is another"
+            "www: sent tickle ACKs to the clients of 1 connections, so that they reconnect"
         ));
     });
 }

@@ -40,7 +40,7 @@ fn it_names_no_file_through_reload_apply_and_moves() {
 
         trial.reload("alpha");
         trial.await_that("it has reloaded", |trial| {
-            trial.cluster().journal("alpha").contains("lifesign.toml is in force")
+            trial.cluster().journal("alpha").contains("lifesign.toml is active")
         });
         let file = trial.write_changed("new.toml", "100/24\"", "100/24\", \"10.77.0.110/24\"");
         trial.order("alpha", &["apply", &file.to_string_lossy()]);

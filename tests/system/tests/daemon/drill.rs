@@ -68,7 +68,10 @@ fn there_is_no_drill_unless_all_is_well() {
         trial.order("alpha", &["maintenance", "on", "--for", "5m"]);
         let (status, why) = drill(trial, "alpha", &[]);
         assert_eq!(status, Some(1));
-        assert!(why.starts_with("error: no drill unless all is well; DEGRADED: "), "{why}");
+        assert!(
+            why.starts_with("error: no drill unless the cluster is healthy; DEGRADED: "),
+            "{why}"
+        );
         trial.await_holder("alpha");
     });
 }

@@ -37,7 +37,8 @@ fn a_firewall_that_shuts_everything_moves_nothing() {
             shut(trial, name);
         }
         for (name, peer) in [("alpha", "beta"), ("beta", "alpha")] {
-            let lost = format!("redundancy is lost: {peer} is heard without IP alone (wire)");
+            let lost =
+                format!("redundancy is lost: {peer} is heard only on links without IP (wire)");
             trial.await_that("it is told", |trial| trial.has_alert(name, &lost));
             trial.await_that("the quorum server is lost", |trial| {
                 trial.peer(name, trial::WITNESS)["state"] == "lost"
@@ -63,7 +64,7 @@ fn a_firewall_that_shuts_everything_moves_nothing() {
 fn who_has_no_address_left_takes_its_service_address_again_and_serves() {
     wired(Setup::pair(), |trial| {
         trial.run_on("alpha", "ip address flush dev eth0");
-        let lost = "redundancy is lost: alpha is heard without IP alone (wire)";
+        let lost = "redundancy is lost: alpha is heard only on links without IP (wire)";
         trial.await_that("it is told", |trial| trial.has_alert("beta", lost));
         trial.await_that("the quorum server is lost", |trial| {
             trial.peer("alpha", trial::WITNESS)["state"] == "lost"
@@ -83,7 +84,7 @@ fn a_daemon_that_is_killed_says_farewell_without_ip() {
             shut(trial, name);
         }
         trial.await_that("IP is gone", |trial| {
-            trial.has_alert("beta", "gamma is heard without IP alone")
+            trial.has_alert("beta", "gamma is heard only on links without IP")
         });
         trial.kill("gamma");
         for name in ["alpha", "beta"] {

@@ -146,7 +146,7 @@ fn what_fails_everywhere_comes_to_rest_and_starts_again_when_asked() {
         assert_eq!(stays(trial), 4, "{:?}", calls(trial));
         trial.expect_throughout(5_000, "nothing is started", |trial| stays(trial) == 4);
         let status = trial.ask("alpha", &["status"]);
-        let head = "DOWN: nobody holds www: it has failed here 2 times within 5 min 00 s; last";
+        let head = "DOWN: no node holds www: it has failed here 2 times within 5 min 00 s; last";
         let plain = status.split_whitespace().collect::<Vec<_>>().join(" ");
         assert!(plain.starts_with(head), "{status}");
         assert!(plain.contains("or by `lifesign takeover www` on this node"), "{status}");
@@ -157,7 +157,7 @@ fn what_fails_everywhere_comes_to_rest_and_starts_again_when_asked() {
              exit status 7",
             "4 min ",
             "pass; then this node tries again",
-            "the operator runs `lifesign takeover www` on this node, which forgets these failures",
+            "the operator runs `lifesign takeover www` on this node, which clears these failures",
         ] {
             assert!(plain.contains(part), "{part}: {why}");
         }
@@ -269,8 +269,7 @@ fn who_is_alone_tries_once_more_what_has_failed_there() {
         let before = tries(trial);
         trial.crash("beta");
         trial.await_that("alpha tries", |trial| tries(trial) == before + 1);
-        let said =
-            "tries www in spite of its failures here: nobody else is alive who could take it";
+        let said = "tries www in spite of its failures here: no other live node can take it";
         assert!(trial.status("alpha")["decisions"].to_string().contains(said));
         trial.await_that("alpha leaves it alone again", is_left_alone);
         // Whatever beta does, it is tried no more.

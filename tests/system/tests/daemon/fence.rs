@@ -252,7 +252,7 @@ fn a_reset_line_counts_once_it_was_seen_to_work() {
         let said = try_reset(trial).wait_with_output().expect("a test of a line");
         let error = String::from_utf8_lossy(&said.stderr).into_owned();
         assert_eq!(said.status.code(), Some(1), "{error}");
-        assert!(error.contains("the cable is loose, or leads to another server"), "{error}");
+        assert!(error.contains("the cable is loose, or leads to another node"), "{error}");
         let pulses = dongle.resets().len();
         let test = try_reset(trial);
         trial.await_that("the line is pulled", |_| dongle.resets().len() > pulses);
@@ -271,7 +271,8 @@ fn a_reset_line_counts_once_it_was_seen_to_work() {
         trial.await_holder("beta");
         trial.signal("alpha", Signal::SIGCONT);
         trial.await_that("it counts no more", |trial| {
-            trial.has_alert("beta", never) && trial.has_alert("beta", "alpha goes on although")
+            trial.has_alert("beta", never)
+                && trial.has_alert("beta", "alpha is still running although")
         });
         let lines = trial.cluster().directory().join("beta/beta.lines");
         trial.await_that("that is saved", |_| {

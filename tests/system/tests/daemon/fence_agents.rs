@@ -143,7 +143,7 @@ fn what_does_not_end_in_time_is_never_done_and_is_tried_again() {
         trial.crash("alpha");
         await_calls(trial, 2);
         trial.await_that("it is told", |trial| {
-            trial.has_alert("beta", "fence_one: reboot ended at its time limit")
+            trial.has_alert("beta", "fence_one: reboot killed at its timeout")
         });
         assert!(trial.lab().holders(0).is_empty(), "nobody serves");
         let why = trial.ask("beta", &["why", "www"]);

@@ -115,7 +115,7 @@ fn an_election_says_for_whose_replica_it_waits() {
                 group["role"] == role && group["obstacle"].to_string().contains("waits for alpha")
             });
         }
-        await_why(trial, "beta", "waits for alpha to say how advanced its replica is");
+        await_why(trial, "beta", "waits for alpha to report the position of its replica");
         assert_eq!(read(trial, "beta.role"), "0\n");
     });
 }
@@ -151,7 +151,11 @@ fn a_follow_outlasts_start_limit_and_bars_its_replica_until_it_ends() {
         trial.await_that("beta copies", |trial| read(trial, "copying") == "beta\n");
         trial.expect_throughout(5000, "it goes on", |trial| read(trial, "copying") == "beta\n");
         crash(trial, "alpha");
-        await_why(trial, "beta", "has not completed its follow, so the group waits for alpha");
+        await_why(
+            trial,
+            "beta",
+            "has not completed its `follow` action, so the group waits for alpha",
+        );
         assert_eq!(read(trial, "beta.role"), "0\n");
     });
 }

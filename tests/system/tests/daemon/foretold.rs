@@ -22,7 +22,7 @@ fn the_next_failure_does_what_was_foretold() {
             await_foretold(trial, name, "beta".into(), Value::Null, json!([]));
         }
         trial.stop(WITNESS);
-        let alone = "beta alone has no quorum";
+        let alone = "too few votes for a quorum (members left: beta)";
         for name in ["alpha", "beta"] {
             await_foretold(trial, name, Value::Null, alone.into(), json!(["alpha", "beta"]));
         }
@@ -30,7 +30,7 @@ fn the_next_failure_does_what_was_foretold() {
         await_foretold(trial, "beta", "beta".into(), Value::Null, json!([]));
         trial.crash("alpha");
         trial.await_holder("beta");
-        let lost = format!("{WITNESS} alone has no quorum");
+        let lost = format!("too few votes for a quorum (members left: {WITNESS})");
         let needed = json!(["beta", WITNESS]);
         await_foretold(trial, "beta", Value::Null, lost.into(), needed);
     });

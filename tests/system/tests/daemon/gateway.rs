@@ -147,7 +147,7 @@ fn what_is_removed_is_put_back() {
             await_routing(trial, "alpha", lines[0], has_all);
         }
         let decisions = trial.status("alpha")["decisions"].to_string();
-        assert!(decisions.contains("priority 9 was removed; put it back"), "{decisions}");
+        assert!(decisions.contains("priority 9 was removed; restored it"), "{decisions}");
         trial.await_that("no alert is left", |trial| !trial.has_alert("alpha", "routing"));
     });
 }

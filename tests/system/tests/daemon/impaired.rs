@@ -80,7 +80,8 @@ fn a_server_without_the_subnet_of_a_group_says_that_and_not_that_it_has_no_carri
         await_told(trial, "alpha", "beta");
         let why = trial.ask("beta", &["why", "far"]);
         let why = why.split_whitespace().collect::<Vec<_>>().join(" ");
-        for part in ["no adapter of this node is in the subnet of 10.99.0.100/24", "lifesign:route"]
+        for part in
+            ["no interface of this node is in the subnet of 10.99.0.100/24", "lifesign:route"]
         {
             assert!(why.contains(part), "{why}");
         }

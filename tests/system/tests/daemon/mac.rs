@@ -275,7 +275,7 @@ fn a_macvlan_follows_its_group_to_the_standby_adapter_and_back() {
         }
         let status = trial.status("alpha");
         assert_eq!(status["groups"][0]["token"], token, "no other node took it meanwhile");
-        assert!(!trial.has_alert("alpha", "another machine"), "{}", status["alerts"]);
+        assert!(!trial.has_alert("alpha", "another host"), "{}", status["alerts"]);
         trial.order("beta", &["takeover", "www"]);
         trial.await_holder("beta");
         expect_answers_then_neighbour(trial, &clients);

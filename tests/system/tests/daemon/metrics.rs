@@ -123,7 +123,7 @@ fn the_exit_status_of_a_check_is_the_verdict() {
         trial.stop(WITNESS);
         says(trial, "beta", 1, "DEGRADED: ");
         trial.crash("alpha");
-        says(trial, "beta", 2, "DOWN: nobody holds www");
+        says(trial, "beta", 2, "DOWN: no node holds www");
         says(trial, "alpha", 3, "UNKNOWN: ");
     });
 }

@@ -39,7 +39,7 @@ fn a_group_goes_where_the_one_goes_that_it_follows() {
         let text = trial.ask("beta", &["takeover", "web"]);
         assert!(text.contains("the group runs with www, which is not on this node"), "{text}");
         let text = trial.ask("alpha", &["standby", "web"]);
-        assert!(text.contains("`lifesign standby www` sends both away"), "{text}");
+        assert!(text.contains("`lifesign standby www` moves both groups away"), "{text}");
         let text = unwrapped(&trial.ask("beta", &["why", "web"]));
         assert!(text.contains("runs with: www"), "{text}");
         assert!(

@@ -88,16 +88,16 @@ fn neither_a_dry_run_nor_a_file_that_would_not_work_writes_anything() {
         };
         let before = files(trial);
         for (old, new, why) in [
-            ("10.77.0.2", "10.77.0.22", "beta: link lan0: this server has no address 10.77.0.22"),
+            ("10.77.0.2", "10.77.0.22", "beta: link lan0: this node has no address 10.77.0.22"),
             ("10.77.0.9", "10.77.0.8", "no witness of this cluster answers at 10.77.0.8"),
-            ("eth0", "eth7", "this server has no interface eth7"),
+            ("eth0", "eth7", "this node has no interface eth7"),
             ("600ms", "2s", "remove or raise longest_promise"),
         ] {
             let said = apply(trial, "alpha", &text.replace(old, new), &[]);
             assert!(said.contains(why) && said.contains("nothing has changed"), "{said}");
         }
         let said = apply(trial, "alpha", &text.replace("600ms", "900ms"), &["--dry-run"]);
-        assert!(said.contains("all living servers find the file good"), "{said}");
+        assert!(said.contains("all live nodes accept the file"), "{said}");
         assert_eq!(files(trial), before);
     });
 }
@@ -119,13 +119,13 @@ fn a_file_that_waits_is_called_off_or_replaced() {
             let mut waiting = command.stderr(Stdio::null()).spawn().unwrap();
             trial.await_that("it waits", |it| it.status("alpha")["apply"]["stage"] == "agreeing");
             let said = apply(trial, "beta", &long, &[]);
-            assert!(said.contains("another file is just being applied on alpha"), "{said}");
+            assert!(said.contains("another file is being applied on alpha"), "{said}");
             if end == &text {
                 trial.order("alpha", &["apply", "--cancel"]);
             } else {
                 trial::pause(3000);
                 let said = apply(trial, "alpha", &long, &[]);
-                assert!(said.contains("beta: installed and in force"), "{said}");
+                assert!(said.contains("beta: installed and active"), "{said}");
             }
             assert!(!waiting.wait().unwrap().success());
             assert!(["alpha", "beta"].iter().all(|name| file_of(trial, name) == *end));
@@ -141,7 +141,7 @@ fn a_quorum_server_learns_longer_spans_and_keeps_them_through_a_restart() {
         trial.write("witness.toml", &unlimited);
         let text = begin(trial).replace("600ms", "4s").replace("\"500ms", "\"3s");
         let said = apply(trial, "alpha", &text.replace("100ms", "700ms"), &[]);
-        assert!(said.contains("in force as settings #1"), "{said}");
+        assert!(said.contains("active as configuration #1"), "{said}");
         trial.stop("beta");
         trial.await_holder("alpha");
         trial.expect_throughout(5000, "the witness carries alpha", |trial| {
@@ -199,7 +199,7 @@ fn no_text_of_settings_arrives_at_the_witness() {
             socket.set_nonblocking(true).map(|()| socket)
         });
         let said = apply(trial, "alpha", &text.replace("600ms", "700ms"), &[]);
-        assert!(said.contains("in force as settings #1"), "{said}");
+        assert!(said.contains("active as configuration #1"), "{said}");
         let (socket, mut buffer, mut heard) = (socket.unwrap(), [0; 1500], String::new());
         while let Ok(len) = socket.recv(&mut buffer) {
             heard += &String::from_utf8_lossy(&buffer[..len]);
@@ -225,7 +225,7 @@ fn a_service_has_stopped_before_another_group_starts_it() {
         let folder = trial.cluster().directory().to_owned();
         let service = DATABASE.replace("DIRECTORY", folder.to_str().unwrap());
         let said = apply(trial, "alpha", &(text.replace(&service, "") + &service), &[]);
-        assert!(said.contains("www stops, with its addresses, and starts again"), "{said}");
+        assert!(said.contains("www stops, with its virtual IPs, and starts again"), "{said}");
         trial.await_that("beta runs it", |_| folder.join("db.beta").exists());
         trial.await_holder_of(1, "beta");
         trial.await_holder("alpha");

@@ -192,12 +192,15 @@ fn a_disk_takes_the_place_of_a_quorum_server_by_restarts_and_leaves_by_apply() {
         trial.await_holder("alpha");
         trial.expect_to_stay("alpha", 1500);
         let said = apply(trial, "alpha", &text.replace("600ms", "700ms"), &[]);
-        assert!(said.contains("a quorum disk has no vote on the settings: start beta"), "{said}");
+        assert!(
+            said.contains("a quorum disk has no vote on the configuration: start beta"),
+            "{said}"
+        );
         start(trial, "beta", &text);
         trial.start(WITNESS);
         await_good(trial);
         let said = apply(trial, "alpha", &old, &[]);
-        assert!(said.contains("in force as settings #2"), "{said}");
+        assert!(said.contains("active as configuration #2"), "{said}");
         await_good(trial);
         trial.crash("alpha");
         trial.await_holder("beta");

@@ -80,7 +80,7 @@ fn what_happened_comes_out_again() {
         });
         trial.stop("alpha");
         trial.await_that("alpha's end is on disk", |trial| {
-            replay(trial, "alpha", &[]).is_ok_and(|said| said.contains("the daemon has left"))
+            replay(trial, "alpha", &[]).is_ok_and(|said| said.contains("the daemon has stopped"))
         });
         let lost = "beta is lost: silent on every link";
         let left = "beta has left the cluster";
@@ -94,8 +94,8 @@ fn what_happened_comes_out_again() {
                 "holds www (token",
                 "stops www (token",
                 "accepts the keys 1 and signs with 1",
-                "leaving in good order, as asked by a signal",
-                "the recording ends: the daemon has left",
+                "leaving gracefully on a signal",
+                "the recording ends: the daemon has stopped",
             ],
         );
         expect_replayed(trial, "beta", &["operator command: takeover of www"]);

@@ -161,7 +161,9 @@ fn a_primary_that_comes_back_empty_wipes_nothing() {
         trial.repair("alpha");
         trial.await_running("alpha");
         trial.start_again("beta");
-        trial.await_that("it gives way", |trial| trial.has_alert("alpha", "no other is known"));
+        trial.await_that("it gives way", |trial| {
+            trial.has_alert("alpha", "no other replica is known")
+        });
         trial.await_that("it waits", |trial| trial.has_alert("beta", "here is stale"));
         trial.order("beta", &["takeover", "www", "--lose-data"]);
         assert_eq!(count(trial), "2");

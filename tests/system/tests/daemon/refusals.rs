@@ -110,7 +110,7 @@ fn a_machine_that_is_not_ready_is_refused() {
         let (key, state) = (place.join("key"), place.join("alpha"));
         for mode in [0o640, 0o604] {
             fs::set_permissions(&key, Permissions::from_mode(mode)).unwrap();
-            refuses(trial, &settings, 1, "lets others in");
+            refuses(trial, &settings, 1, "gives other users access");
         }
         fs::write(&key, "version = 1\nsign = 1\n[keys]\n1 = \"12\"\n").unwrap();
         fs::set_permissions(&key, Permissions::from_mode(0o600)).unwrap();
@@ -164,7 +164,7 @@ fn a_daemon_of_a_second_cluster_is_refused_and_the_first_keeps_its_lease() {
         let output = machine.within(|| command.output()).unwrap();
         let said = String::from_utf8_lossy(&output.stderr).into_owned();
         assert_eq!(output.status.code(), Some(1), "{said}");
-        assert!(said.contains("another lifesign is running on this machine, process "), "{said}");
+        assert!(said.contains("another lifesign is running on this host, process "), "{said}");
         assert_eq!(said.lines().count(), 1, "{said}");
         // Whoever is frozen is silent only where its lease is in force.
         trial.signal("alpha", Signal::SIGSTOP);

@@ -11,10 +11,12 @@ use crate::PROGRAM;
 
 /// What every command is: it notes its words, and stays if it is a client. A standby that asks is
 /// told that nothing runs.
-const SCRIPT: &str = "#!/bin/sh\n[ $LIFESIGN_ACTION.$LIFESIGN_TOKEN = monitor.0 ] && exit 1\n\
+const SCRIPT: &str = "#!/bin/sh\n\
+    [ $LIFESIGN_ACTION.$LIFESIGN_TOKEN = monitor.0 ] && exit 1\n\
     echo \"$LIFESIGN_NODE $*\" >>PLACE/calls\n\
     [ \"$1\" = client ] || exit 0\n\
-    trap 'echo \"$LIFESIGN_NODE $* ends\" >>PLACE/calls; exit 0' TERM\nwhile :; do sleep 0.05; done\n";
+    trap 'echo \"$LIFESIGN_NODE $* ends\" >>PLACE/calls; exit 0' TERM\n\
+    while :; do sleep 0.05; done\n";
 
 /// A service, two clients, someone who is told, and a second way between the servers.
 const TABLES: &str = "[[group.service]]\nname = \"db\"\nstart = [\"DIRECTORY/do\", \"start\"]\n\
@@ -83,13 +85,13 @@ fn a_wrong_file_changes_nothing_and_is_told_until_it_is_right() {
         let line = line.lines().position(|line| line.contains("look-1")).unwrap() + 1;
         change(trial, &[("monitor = [", "montior = ["), ("stop-1", "stop-2")]);
         let alert =
-            format!("the old settings stay in force: {}:{line}: ", trial.settings().display());
+            format!("the old configuration stays active: {}:{line}: ", trial.settings().display());
         trial.await_that("the mistake is told", |trial| trial.has_alert("alpha", &alert));
         assert!(trial.has_alert("alpha", "montior"), "{}", trial.status("alpha"));
         let looks = count(trial, "alpha look-1");
         trial.await_that("the old monitor runs on", |trial| count(trial, "alpha look-1") > looks);
         change(trial, &[("montior = [", "monitor = [")]);
-        trial.await_that("the alert is over", |trial| !trial.has_alert("alpha", "stay in force"));
+        trial.await_that("the alert is over", |trial| !trial.has_alert("alpha", "stays active"));
         trial.order("alpha", &["standby"]);
         trial.await_holder("beta");
         assert_eq!([count(trial, "alpha stop-1"), count(trial, "alpha stop-2")], [0, 1]);
@@ -130,7 +132,7 @@ fn a_servers_own_settings_change_without_an_interruption_of_anything_else() {
                 (LINK, &LINK.replace("eth1", "eth0").replace("6940", "6941")),
             ],
         );
-        await_said(trial, "lifesign.toml is in force", 0);
+        await_said(trial, "lifesign.toml is active", 0);
         trial.await_that("the new monitor runs", |trial| count(trial, "alpha look-2") > 0);
         trial.await_that("the new client runs", |trial| count(trial, "alpha client one-2") == 1);
         assert_eq!(count(trial, "alpha client one-1 ends"), 1);
@@ -167,18 +169,14 @@ fn a_servers_own_settings_change_without_an_interruption_of_anything_else() {
 fn what_all_must_agree_upon_waits_and_the_rest_of_the_file_does_not() {
     tried(|trial| {
         change(trial, &[("10.77.0.100/24", "10.77.0.120/24"), ("stop-1", "stop-2")]);
-        let text =
-            "is not wholly in force (group www: addresses); in force once all living servers";
+        let text = "is not fully active (group www: addresses); active once all live nodes";
         await_said(trial, text, 0);
         let pending = trial.status("alpha")["pending"].clone();
         assert_eq!(pending["settings"][0]["what"], "group www: addresses");
         assert_eq!(pending["settings"][0]["needs"], "agreement");
         let page = trial.ask("alpha", &["status"]);
         let words: Vec<&str> = page.split_whitespace().collect();
-        assert!(
-            words.join(" ").contains("is not wholly in force (group www: addresses)"),
-            "{page}"
-        );
+        assert!(words.join(" ").contains("is not fully active (group www: addresses)"), "{page}");
         trial.expect_to_stay("alpha", 300);
         // Who cleans up behind a killed daemon knows the new command, too.
         trial.kill("alpha");
@@ -205,7 +203,7 @@ fn another_program_is_meant_from_the_next_start_on() {
         await_said(trial, "(group www: services)", 0);
         trial.reload("beta");
         trial.await_that("the servers agree on it", |trial| {
-            trial.status("alpha")["pending"]["remedy"] == "in force when the group next starts here"
+            trial.status("alpha")["pending"]["remedy"] == "active when the group next starts here"
         });
         trial.order("alpha", &["standby"]);
         trial.await_holder("beta");
@@ -234,10 +232,10 @@ fn an_address_moves_to_the_adapter_that_a_reload_names() {
             looks.find(|places| places.contains(&true))
         };
         change(trial, &[("10.77.0.100/24", "10.77.0.100/24@eth1")]);
-        await_said(trial, "lifesign.toml is in force", 0);
+        await_said(trial, "lifesign.toml is active", 0);
         assert_eq!(places(trial), Some([false, true]));
         change(trial, &[("10.77.0.100/24@eth1", "10.77.0.100/24")]);
-        await_said(trial, "lifesign.toml is in force", 1);
+        await_said(trial, "lifesign.toml is active", 1);
         assert_eq!(places(trial), Some([true, false]));
         trial.await_holder("alpha");
         assert_eq!(count(trial, "alpha start"), 1, "the service is not restarted");

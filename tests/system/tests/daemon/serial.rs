@@ -127,7 +127,7 @@ fn the_farewell_of_a_killed_daemon_goes_over_the_cable_too() {
     wired(|trial, _| {
         trial.lab().cut("alpha", "beta");
         trial.await_that("lost redundancy is told", |trial| {
-            trial.has_alert("beta", "redundancy is lost: alpha is heard without IP alone")
+            trial.has_alert("beta", "redundancy is lost: alpha is heard only on links without IP")
         });
         trial.kill("alpha");
         trial.await_holder("beta");
@@ -173,7 +173,7 @@ fn a_device_that_is_missing_is_one_line_and_comes_back() {
             trial.await_that("all is clear", |trial| !trial.has_alert(name, "alpha.tty"));
         }
         wire.set_faults(Side::Left, Faults { is_drowned: true, ..Faults::default() });
-        trial.await_that("noise is told", |trial| trial.has_alert("beta", "noise alone"));
+        trial.await_that("noise is told", |trial| trial.has_alert("beta", "only noise"));
         trial.await_holder("alpha");
     });
 }

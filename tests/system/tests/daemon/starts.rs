@@ -24,13 +24,13 @@ fn one_of_two_adapters_comes_later_than_the_daemon_which_serves_over_the_other()
         rename(trial, "eth1", "later1");
         trial.begin();
         let link = |trial: &Trial| trial.status("alpha")["links"][1]["state"].clone();
-        assert_eq!(link(trial), "down: no such adapter");
+        assert_eq!(link(trial), "down: no such interface");
         trial.await_that("the alert", |trial| {
-            trial.has_alert("alpha", "no adapter eth1: link lan1 waits for it")
+            trial.has_alert("alpha", "no interface eth1: link lan1 waits for it")
         });
         rename(trial, "later1", "eth1");
         trial.await_that("the link is up", |trial| link(trial) == "up");
-        trial.await_that("the alert is over", |trial| !trial.has_alert("alpha", "no adapter"));
+        trial.await_that("the alert is over", |trial| !trial.has_alert("alpha", "no interface"));
     });
 }
 
@@ -42,13 +42,13 @@ fn a_daemon_without_any_network_runs_and_takes_part_once_there_is_one() {
         trial.start_all();
         trial.await_holder("beta");
         trial.await_that("alpha says what it waits for", |trial| {
-            trial.has_alert("alpha", "no adapter eth0: link lan0 waits for it")
+            trial.has_alert("alpha", "no interface eth0: link lan0 waits for it")
                 && trial.has_alert("alpha", "www waits for one in the subnet of 10.77.0.100/24")
         });
         rename(trial, "later0", "eth0");
         trial.run_on("alpha", "ip address add 10.77.0.1/24 dev eth0");
         trial.await_ready();
-        trial.await_that("no alert is left", |trial| !trial.has_alert("alpha", "adapter"));
+        trial.await_that("no alert is left", |trial| !trial.has_alert("alpha", "interface"));
         trial.order("alpha", &["takeover", "www"]);
         trial.await_holder("alpha");
     });
@@ -60,7 +60,7 @@ fn an_adapter_without_a_carrier_at_the_start_is_none_to_serve_by() {
         trial.lab().set_carrier("alpha", 0, false).unwrap();
         trial.start_all();
         trial.await_holder("beta");
-        assert!(trial.has_alert("alpha", "adapter eth0 carries nothing"));
+        assert!(trial.has_alert("alpha", "interface eth0 passes no traffic"));
         trial.lab().set_carrier("alpha", 0, true).unwrap();
         trial.await_ready();
         trial.await_that("it is heard there", |it| it.status("alpha")["ip_side"]["works"] == true);
@@ -92,7 +92,7 @@ fn start_while_the_other_ends(end: Signal) {
             trial.is_complete("alpha") && trial.holder(0).is_some()
         });
         let journal = trial.cluster().journal("alpha");
-        assert!(journal.contains("waits for the lifesign before this one"), "{journal}");
+        assert!(journal.contains("waits for the previous lifesign"), "{journal}");
         let called = fs::read_to_string(calls).unwrap();
         assert!(called.contains("alpha stop\n"), "{called}");
     });

@@ -37,7 +37,7 @@ fn the_address_answers_until_the_services_have_stopped() {
         trial.await_that("alpha still answers", alpha_answers);
         let decisions = trial.status("alpha")["decisions"].to_string();
         assert!(decisions.contains("leaving"), "{decisions}");
-        assert!(!decisions.contains("taking it again"), "it was gone meanwhile: {decisions}");
+        assert!(!decisions.contains("restoring it"), "it was gone meanwhile: {decisions}");
     });
 }
 

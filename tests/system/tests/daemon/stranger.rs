@@ -4,7 +4,7 @@ use lifesign_system_tests::trial::{self, Setup, Trial};
 
 use crate::PROGRAM;
 
-const SAID: &str = "10.77.0.100 is used by another machine";
+const SAID: &str = "10.77.0.100 is used by another host";
 
 fn with_pair(body: impl FnOnce(&mut Trial)) {
     trial::run(PROGRAM, Setup::pair(), body);

@@ -98,7 +98,10 @@ fn no_heartbeat_vouches_for_a_fenced_service_that_does_not_stop() {
         trial.await_running("beta");
         trial.start("alpha");
         trial.await_that("it says why it does not start", |trial| {
-            trial.cluster().journal("alpha").contains("www/db may run here and cannot be stopped")
+            trial
+                .cluster()
+                .journal("alpha")
+                .contains("www/db may be running here and cannot be stopped")
         });
         trial.expect_throughout(1_000, "beta hears nothing", |trial| {
             trial.peer("beta", "alpha")["state"] == "unmet"

@@ -38,7 +38,7 @@ command = ["DIRECTORY/talk", "-phush"]
 fn expect_applied(trial: &Trial, text: &str) {
     let group = "[[group]]\nname = \"more\"\naddresses = [\"10.77.0.177/24\"]\n";
     let said = apply(trial, "alpha", &format!("{text}{group}"), &[]);
-    assert!(said.contains("in force as settings"), "{said}");
+    assert!(said.contains("active as configuration"), "{said}");
 }
 
 #[test]
@@ -141,7 +141,7 @@ fn neither_an_unknown_user_nor_another_server_makes_it_root() {
         let port = trial.cluster().directory().join("port");
         let link = format!("[[link]]\nname = \"wire\"\nkind = \"serial\"\ndevice = {port:?}\n");
         for (other, what) in [
-            (text.replacen("user = \"no-such\"\n", "", 1), "a check of group www"),
+            (text.replacen("user = \"no-such\"\n", "", 1), "a health check of group www"),
             (format!("{text}{link}"), "a serial device"),
         ] {
             let said = apply(trial, "alpha", &other, &[]);

@@ -187,7 +187,7 @@ fn who_watches_is_told_how_it_ends() {
         trial.stop("alpha");
         trial.await_that("it is told", |_| ends.count("end") == 1);
         let lines = ends.lines();
-        assert_eq!(lines.last().unwrap()["text"], "the daemon has left in good order");
+        assert_eq!(lines.last().unwrap()["text"], "the daemon has left gracefully");
         assert!(ends.events("group").ends_with(&["www stopping".into(), "www idle".into()]));
         assert_eq!(ends.end(), (Some(0), String::new()));
         let page_said = said(&page);
@@ -198,7 +198,7 @@ fn who_watches_is_told_how_it_ends() {
         );
         let stops = "Z  stops www (token 1): the group was handed to beta\n";
         assert!(page_said.contains(stops), "{page_said}");
-        assert!(page_said.ends_with("the daemon has left in good order\n"), "{page_said}");
+        assert!(page_said.ends_with("the daemon has left gracefully\n"), "{page_said}");
         let killed = watch(trial, "beta");
         let known = killed.lines().last().unwrap()["sequence"].as_u64().unwrap().to_string();
         trial.kill("beta");

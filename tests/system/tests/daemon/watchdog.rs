@@ -128,7 +128,7 @@ fn expect_reason(trial: &mut Trial, node: &str, why: &str) {
     assert!(told.contains("last reset: feeding ended "), "{told}");
     // The feeder reads that from the device, and may tell it after the daemon's first answer.
     trial.await_that("the device's boot status is shown", |trial| {
-        watchdog(trial, node)["boot_status"][0] == "the watchdog had reset the machine"
+        watchdog(trial, node)["boot_status"][0] == "the watchdog had reset the host"
     });
 }
 
@@ -257,7 +257,7 @@ fn a_watchdog_that_is_not_required_may_be_missing() {
     with("required = false\n", [None, Some(Kind::obedient())], |trial| {
         trial.begin();
         trial.await_that("an alert tells it", |trial| {
-            trial.has_alert("alpha", "where the daemon hangs, nothing ends the services in time")
+            trial.has_alert("alpha", "if the daemon hangs, nothing stops the services in time")
         });
     });
 }
@@ -270,7 +270,11 @@ fn a_watchdog_that_counts_longer_or_is_taken_is_refused() {
         let other = lifesign::process::watchdog::device::Device::open(&path).unwrap();
         trial.start_all();
         for (name, why) in [
-            ("alpha", "laboratory counts 30 s, and the settings have a timeout of 1 s: raise it"),
+            (
+                "alpha",
+                "laboratory has set its timeout to 30 s, and the configuration has a timeout of \
+                 1 s: raise it",
+            ),
             ("beta", "beta.watchdog cannot be armed: held by another program"),
         ] {
             trial.await_that(why, |trial| trial.has_alert(name, why));

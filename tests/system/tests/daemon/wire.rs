@@ -262,7 +262,7 @@ fn a_server_that_was_set_back_to_a_snapshot_ends_and_starts_anew() {
         tell_of_the_future(trial).expect("it is sent");
         trial.await_holder("beta");
         let journal = trial.cluster().journal("alpha");
-        assert!(journal.contains("this machine was set back to an earlier state"), "{journal}");
+        assert!(journal.contains("this host was rolled back to an earlier state"), "{journal}");
         trial.start_again("alpha");
         trial.await_ready();
     });
@@ -278,7 +278,7 @@ fn two_nodes_have_different_settings() {
         for (name, peer) in [("alpha", "beta"), ("beta", "alpha")] {
             trial.await_that("it is noticed", |trial| {
                 trial.peer(name, peer)["settings_agree"] == false
-                    && trial.has_alert(name, "has other settings")
+                    && trial.has_alert(name, "has another configuration")
             });
         }
         trial.lab().cut("alpha", "beta");

@@ -184,7 +184,7 @@ fn a_damaged_word_is_one_clear_line_and_nothing_starts() {
         trial.start("beta");
         trial.await_that("it says why", |trial| {
             let journal = trial.cluster().journal("beta");
-            journal.contains("beta.word: damaged; it says which groups are disabled")
+            journal.contains("beta.word: damaged; it lists the disabled groups")
         });
         fs::remove_file(word).unwrap();
         trial.start_again("beta");

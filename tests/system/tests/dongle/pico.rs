@@ -172,7 +172,7 @@ fn a_cluster_without_a_network_link_agrees_on_a_reloaded_file() {
         let _pico = Pico::start(trial, &pico::image());
         expect_done(&provision(trial));
         trial.begin();
-        assert!(apply(trial, 1).contains("copy the file to every server"));
+        assert!(apply(trial, 1).contains("copy the file to every node"));
         expect_kept(trial, || {
             fs::rename(trial.cluster().directory().join("new.toml"), trial.settings()).unwrap();
             NODES.iter().for_each(|name| trial.reload(name));

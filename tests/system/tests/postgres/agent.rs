@@ -82,7 +82,7 @@ fn what_cannot_be_copied_is_said_in_one_line_and_left_as_it_is() {
             "cp -rs /usr/lib/postgresql/15/bin /run/99; cd /run/99; rm pg_controldata
              printf '#!/bin/sh\\necho PostgreSQL 99.1' >pg_controldata; chmod 755 pg_controldata",
         );
-        expect_refusal(site, "beta", "follow programs=/run/99", "and this server 99");
+        expect_refusal(site, "beta", "follow programs=/run/99", "and this node 99");
         expect_refusal(site, "beta", "start programs=/run/99", "the same major version");
         resize(site, "beta", "60m");
         expect_refusal(site, "beta", "follow", "no space for a copy");
