@@ -35,6 +35,7 @@ mod exchange;
 mod files;
 mod first_sweep;
 mod groups;
+mod history_file;
 mod jobs;
 mod journal;
 mod keys;

@@ -5,7 +5,6 @@ use lifesign_core::group::{GroupId, Token};
 use lifesign_core::node::NodeId;
 use lifesign_core::time::Duration;
 use lifesign_node::actions::State;
-use lifesign_node::config::Fingerprint;
 use lifesign_node::effect::{Job, ServiceCommand};
 use lifesign_node::input::{Outcome, Said};
 use lifesign_node::replica::{Found, Task};
@@ -49,7 +48,7 @@ pub(super) fn work(job: Job, service: Option<&Service>, node: &Node) -> Option<W
         }
         Job::Action(group, it, state) => {
             let lost_weight = node.core.group(group)?.checks().lost_weight();
-            Some(of_action(&action(group, it, node)?, (state, lost_weight), names(group)))
+            Some(of_action(&node.action(group, it)?, (state, lost_weight), names(group)))
         }
         Job::Replica(id, task, servers) => {
             let (service, (group, name)) = (service?, names(id));
@@ -217,12 +216,6 @@ fn judge_service(service: &Service, action: Action, end: End<'_>) -> (Outcome, S
 
 fn check(group: GroupId, at: usize, node: &Node) -> Option<&Check> {
     node.settings.groups.get(group.index())?.checks_on(&node.name()).get(at).copied()
-}
-
-/// Returns the action of a group that the node knows by `mark`.
-pub(super) fn action(group: GroupId, mark: Fingerprint, node: &Node) -> Option<GroupAction<'_>> {
-    let all = node.settings.actions(&node.group_name(group.index()), &node.name());
-    all.into_iter().find(|action| fingerprint(&action.words) == mark)
 }
 
 /// Returns a command without arguments that knows the names of its group and of this node.

@@ -328,7 +328,7 @@ impl Daemon {
         self.companions.watchdog.repeat_order();
         self.groups.look_at_supervisor(&mut self.node);
         self.groups.look_at_silent_holders(&self.node, now);
-        self.groups.timeline.look(&self.node, &mut self.jobs);
+        self.save_history_if_due();
         rival::look(&self.node, &mut self.jobs);
         if self.companions.manager.is_listening() {
             self.companions.manager.set_status(wording::status_line(&self.node));

@@ -18,7 +18,7 @@ use lifesign_node::witness_keys::Room;
 use self::history::History;
 use self::moves::Moves;
 use self::routing::RoutingState;
-pub(super) use self::timeline::Timeline;
+use self::timeline::Timeline;
 use super::alert::Alert;
 use super::node::Node;
 use crate::net::address::Addresses;

@@ -35,7 +35,7 @@ impl Daemon {
         });
         // The next start has to know on which settings the servers have agreed.
         let is_record = |job: &Job| matches!(job, Job::Save(Save::Record(_)) | Job::SaveHistory);
-        self.groups.timeline.save(&self.node, &mut self.jobs);
+        self.save_history();
         self.await_jobs(LAST_DELIVERIES, |daemon| daemon.jobs.find(is_record).is_none());
         let now = clock::now();
         self.tell_watchers(now);

@@ -1,16 +1,19 @@
 //! This node, as every part of the daemon knows it.
 
-use lifesign_core::group::GroupSet;
+use lifesign_core::group::{GroupId, GroupSet};
 use lifesign_core::node::{LinkId, NodeId};
 use lifesign_core::time::Instant;
+use lifesign_node::config::Fingerprint;
 use lifesign_node::input::Input;
 use lifesign_node::lifecycle::Lifecycle;
 use lifesign_node::witness_keys::WitnessKeys;
 
 use super::alert::Alert;
 use super::journal::Journal;
+use super::node_config::fingerprint;
 use super::quorum_disk::QuorumDisk;
 use crate::settings::Settings;
+use crate::settings::action::Action;
 use crate::state::recording::Recorded;
 use crate::system::realtime::Obtained;
 
@@ -55,6 +58,12 @@ impl Node {
 
     fn groups_that(&self, is_meant: fn(&Lifecycle) -> bool) -> GroupSet {
         self.core.groups().filter(|(_, it)| is_meant(it.lifecycle())).map(|(id, _)| id).collect()
+    }
+
+    /// Returns the action of a group that the core knows by `mark`.
+    pub(super) fn action(&self, group: GroupId, mark: Fingerprint) -> Option<Action<'_>> {
+        let all = self.settings.actions(&self.group_name(group.index()), &self.name());
+        all.into_iter().find(|action| fingerprint(&action.words) == mark)
     }
 
     /// Returns the name of this node.

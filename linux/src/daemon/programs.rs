@@ -4,7 +4,7 @@ use lifesign_node::effect::{self, JobId};
 use lifesign_node::input::{Input, Outcome, Said};
 
 use super::commands::{self, End};
-use super::groups::Timeline;
+use super::history_file;
 use super::jobs::Job;
 use super::loading::read_answer;
 use super::{Daemon, rival, wording};
@@ -75,7 +75,7 @@ impl Daemon {
                     rival::handle_found(&part, node);
                 }
                 (Job::SaveHistory, Reply::Worked { part, .. }) => {
-                    Timeline::handle_saved(&part, node);
+                    history_file::handle_saved(&part, node);
                 }
                 (Job::Progress(group), Reply::Worked { part, .. }) => {
                     node.journal.progress.handle_read(group, &part);

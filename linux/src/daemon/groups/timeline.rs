@@ -2,12 +2,9 @@
 
 use lifesign_core::time::{Duration, Instant};
 
-use crate::daemon::jobs::{Job, Jobs, Work};
-use crate::daemon::loading::{Order, read_reply};
 use crate::daemon::node::Node;
 use crate::state::history::{self, Entry, History, Holder};
 use crate::system::clock;
-use crate::system::log::Level;
 
 /// How long after a change the file is written: not during a failover, and once for all groups.
 const SAVE_DELAY: Duration = Duration::from_millis(2000);
@@ -46,25 +43,17 @@ impl Timeline {
         (revision != self.history.revision).then(|| self.history.clone())
     }
 
-    /// Has the file written, if it is time.
-    pub(in crate::daemon) fn look(&mut self, node: &Node, jobs: &mut Jobs) {
-        if node.now.has_reached(self.save_at) && jobs.find(|it| *it == Job::SaveHistory).is_none() {
-            self.save(node, jobs);
-        }
+    /// Returns whether its file is to be written.
+    pub(in crate::daemon) fn is_due(&self, now: Instant) -> bool {
+        now.has_reached(self.save_at)
     }
 
-    pub(in crate::daemon) fn save(&mut self, node: &Node, jobs: &mut Jobs) {
-        let path = history::path(&node.settings.state_dir, &node.name());
-        let order = Order::Save(path, self.history.contents(now_ms()));
-        if jobs.submit_work(Job::SaveHistory, Work::Order(order.to_bytes())).is_ok() {
-            self.save_at = node.now + SAVE_INTERVAL;
-        }
+    pub(in crate::daemon) fn contents(&self) -> Vec<u8> {
+        self.history.contents(now_ms())
     }
 
-    pub(in crate::daemon) fn handle_saved(reply: &[u8], node: &Node) {
-        if let Err(error) = read_reply::<Result<(), String>>(reply).flatten() {
-            node.journal.log(Level::Warning, format_args!("the history is not saved: {error}"));
-        }
+    pub(in crate::daemon) fn note_saved(&mut self, now: Instant) {
+        self.save_at = now + SAVE_INTERVAL;
     }
 }
 

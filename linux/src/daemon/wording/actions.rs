@@ -5,7 +5,6 @@ use lifesign_node::effect::Job;
 use lifesign_node::input::{Outcome, Said};
 
 use crate::daemon::alert::Alert;
-use crate::daemon::commands;
 use crate::daemon::node::Node;
 use crate::settings::invocation;
 
@@ -30,6 +29,6 @@ pub(in crate::daemon) fn tell_ended(job: Job, (outcome, said): (Outcome, &Said),
 
 fn name(job: Job, node: &Node) -> Option<(GroupId, String)> {
     let Job::Action(id, action, state) = job else { return None };
-    let program = invocation::program(commands::action(id, action, node)?.words);
+    let program = invocation::program(node.action(id, action)?.words);
     Some((id, format!("{}: the {} action {program}", node.group_name(id.index()), state.word())))
 }

@@ -77,3 +77,38 @@ fn a_killed_daemon_is_told_from_one_that_was_stopped_and_from_a_crash() {
         await_said(trial, "beta", "why", &["from alpha to beta", "alpha fell silent"]);
     });
 }
+
+/// Returns the holder, the reason and the outage of each entry in the history of `name`.
+fn history(trial: &Trial, name: &str) -> Vec<(serde_json::Value, String, Option<u64>)> {
+    use std::io::{BufRead, BufReader, Write};
+    let mut socket =
+        std::os::unix::net::UnixStream::connect(trial.cluster().control(name)).unwrap();
+    socket.write_all(b"{\"version\":1,\"command\":\"status\",\"since\":1}\n").unwrap();
+    let line = BufReader::new(socket).lines().next().unwrap().unwrap();
+    let answer: serde_json::Value = serde_json::from_str(&line).unwrap();
+    let entries = answer["overview"]["history"]["entries"].as_array().unwrap().iter();
+    entries
+        .map(|it| (it["holder"].clone(), it["why"].to_string(), it["outage_ms"].as_u64()))
+        .collect()
+}
+
+#[test]
+fn a_move_is_one_entry_of_the_history_and_outlives_a_restart() {
+    trial::run(PROGRAM, Setup::pair(), |trial| {
+        trial.begin();
+        trial.await_that("beta knows the holder", |it| {
+            history(it, "beta").last().is_some_and(|last| last.0["node"] == "alpha")
+        });
+        let before = history(trial, "beta").len();
+        trial.crash("alpha");
+        trial.await_holder("beta");
+        let moves = history(trial, "beta").split_off(before);
+        let [(holder, why, Some(outage_ms))] = &moves[..] else { panic!("{moves:?}") };
+        assert!(holder["node"] == "beta" && why.contains("alpha fell silent"), "{moves:?}");
+        assert!(*outage_ms >= 500, "it is not shorter than the promise: {outage_ms} ms");
+        trial.stop("beta");
+        trial.start("beta");
+        trial.await_running("beta");
+        assert_eq!(history(trial, "beta")[before], moves[0]);
+    });
+}
