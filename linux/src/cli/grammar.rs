@@ -55,7 +55,7 @@ pub(super) fn whole_path() -> impl TypedValueParser<Value = PathBuf> {
     PathBufValueParser::new().try_map(std::path::absolute::<PathBuf>)
 }
 
-/// Failover manager: moves service addresses to another server when one fails, never to two at once
+/// Failover manager: moves virtual IPs to another node when one fails, never to two at once
 #[derive(Debug, Parser)]
 #[command(name = "lifesign", version, max_term_width = 100, after_help = AFTER_HELP)]
 pub(super) struct Cli {

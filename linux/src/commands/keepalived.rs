@@ -65,7 +65,10 @@ impl fmt::Display for ImportError {
                 formatter.write_str(&lines.join("\n"))
             }
             Self::Settings(mistakes) => {
-                write!(formatter, "{mistakes}\n\nthese settings were converted from keepalived's")
+                write!(
+                    formatter,
+                    "{mistakes}\n\nthis configuration was converted from keepalived's"
+                )
             }
         }
     }

@@ -65,7 +65,7 @@ impl fmt::Display for Error {
                 write!(formatter, "read {}: {}", path.display(), error_text(error))
             }
             Self::NoAuthorities => formatter.write_str(
-                "this machine has no CA certificates; install ca-certificates, or set `ca_file`",
+                "this host has no CA certificates; install ca-certificates, or set `ca_file`",
             ),
             Self::Client(error) => formatter.write_str(&explained(error)),
         }
@@ -96,7 +96,8 @@ fn explained(error: &ureq::Error) -> String {
 fn certificate_error(error: &CertificateError) -> String {
     match error {
         CertificateError::NotValidForName | CertificateError::NotValidForNameContext { .. } => {
-            "its certificate is for another name; correct the URL, or `host` of a check".to_owned()
+            "its certificate is for another name; correct the URL, or `host` of a health check"
+                .to_owned()
         }
         CertificateError::Expired | CertificateError::ExpiredContext { .. } => {
             "its certificate has expired; renew it".to_owned()

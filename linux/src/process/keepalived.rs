@@ -23,7 +23,7 @@ pub(crate) struct Rival {
 impl fmt::Display for Rival {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { process, file, address } = self;
-        write!(formatter, "keepalived runs on this machine (process {process}) ")?;
+        write!(formatter, "keepalived runs on this host (process {process}) ")?;
         match address {
             Some(ip) => write!(
                 formatter,

@@ -237,7 +237,7 @@ pub(in crate::cli) struct TryResetArgs {
     /// Configuration file of the cluster
     #[arg(long, value_name = "FILE", default_value = "/etc/lifesign.toml")]
     pub(in crate::cli) settings: PathBuf,
-    /// Node that this host is [default: the one with its host name]
+    /// Name of this node [default: the one with its host name]
     #[arg(long, value_name = "NAME")]
     pub(in crate::cli) node: Option<String>,
     /// Directory for the result [default: `state_dir` of the configuration]

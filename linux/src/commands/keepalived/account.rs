@@ -101,7 +101,7 @@ impl Account {
     pub(super) fn write(&self, text: &mut Text) {
         if !self.remarks.is_empty() {
             text.gap();
-            text.remark("What is not in these settings, or means something else here:");
+            text.remark("What is not in this configuration, or means something else here:");
         }
         for ((is_settled, remark), lines) in &self.remarks {
             text.gap();

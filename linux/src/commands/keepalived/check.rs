@@ -89,7 +89,7 @@ impl<'f> Check<'f> {
             if check.weight != 0 && tracking == Tracking::Unweighted {
                 let remark = "With priority 255, and in a sync group without \
                               `sync_group_tracking_weight`, keepalived ignores a script or process \
-                              that has a weight, and the weight of an interface. So do these settings.";
+                              that has a weight, and the weight of an interface. So does lifesign.";
                 account.note(&line.place, line.keyword(), open(remark));
                 check.weight = 0;
                 if !matches!(check.subject, Subject::Interface(_)) {
@@ -203,7 +203,7 @@ fn weight(line: &Statement, at: usize, account: &mut Account) -> i64 {
     line.take(at);
     match line.peek(at + 2) {
         "reverse" => {
-            let what = "`reverse`: a server is never better because a health check fails";
+            let what = "`reverse`: a node is never better because a health check fails";
             let remedy = "write a script that succeeds where the virtual IP should be";
             account.fault(Fault::new(&line.place, what, remedy));
         }

@@ -23,7 +23,7 @@ const SHELL: Remark<'_> = open(
 );
 const USER: Remark<'_> = open(
     "keepalived takes the word after a command for a user, and never runs the script if there is \
-     no such user. This machine has none. If it was meant as an argument, move it into `command`.",
+     no such user. This host has none. If it was meant as an argument, move it into `command`.",
 );
 const GROUP: Remark<'_> =
     open("A script runs with the groups of its user here, not with this one.");

@@ -74,7 +74,7 @@ pub(super) fn write(text: &mut Text, candidates: &[Candidate<'_, '_, '_>], accou
     ranked.sort_by_key(|it| Reverse((it.priority(&[]), it.is_known && it.part.lead.is_master)));
     if candidates.iter().any(|it| !it.is_known) {
         text.remark(&format!(
-            "{OPEN} put the best server first. The priorities of the others are in their files, \
+            "{OPEN} put the best node first. The priorities of the others are in their files, \
              which `lifesign import` takes as well."
         ));
     }
@@ -107,8 +107,8 @@ pub(super) fn write(text: &mut Text, candidates: &[Candidate<'_, '_, '_>], accou
             if one.preempts(holder) { ("moves", "does not") } else { ("does not move", "does") };
         text.remark(&format!(
             "{OPEN} {}: keepalived {does} the virtual IPs from {} to {}, and lifesign {lifesign}. \
-             Here the group goes where the least `weight` is lost, however little that is; `prefer` \
-             and `failback` only decide among equals.",
+             Here the group goes where the least `weight` is lost, however little that is; \
+             `prefer` and `failback` only decide among equals.",
             one.candidate.part.lead.place,
             holder.sentence(),
             one.sentence()
@@ -147,7 +147,7 @@ fn write_delay(
     text.key("hold_off", &quoted(&written_span(delay)));
     let delays = ranked.iter().flat_map(|it| &it.part.instances).filter_map(|it| it.delay);
     for (place, _) in delays.filter(|it| it.1.max(shortest) != delay || !has_failback) {
-        let remark = "A group has one `hold_off`, that of its best server, and only for failback.";
+        let remark = "A group has one `hold_off`, that of its best node, and only for failback.";
         account.note(place, "preempt_delay", settled(remark));
     }
 }

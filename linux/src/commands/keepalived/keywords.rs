@@ -56,7 +56,7 @@ pub(super) const SURPLUS: Remark<'_> =
 pub(super) const LOST: Remark<'_> =
     open("keepalived obeys these, and lifesign has no counterpart: their effect is lost.");
 pub(super) const UNMATCHED: Remark<'_> = open(
-    "This matches no file here. If it does on the server, copy those files beside this one and \
+    "This matches no file here. If it does on the node, copy those files beside this one and \
      import again.",
 );
 pub(super) const REPEATED: Remark<'_> =
@@ -69,14 +69,14 @@ const BALANCING: Remark<'_> = settled(
     "These concern load balancing, which stays with keepalived if it has a virtual_server.",
 );
 const MAIL: Remark<'_> =
-    settled("lifesign sends mail with this server's `sendmail`, for every event.");
+    settled("lifesign sends mail with this node's `sendmail`, for every event.");
 const UNUSED: Remark<'_> =
     settled("Nothing tracks these, so they have no effect in keepalived either.");
 const STATIC: Remark<'_> =
-    open("lifesign sets up only what moves: put these into the server's network configuration.");
+    open("lifesign sets up only what moves: put these into the node's network configuration.");
 const FIREWALL: Remark<'_> = open(
     "With these, keepalived may drop packets to the virtual IPs. lifesign serves them: use the \
-     server's firewall if they are only to be routed.",
+     node's firewall if they are only to be routed.",
 );
 const EVENTS: Remark<'_> = open(
     "lifesign does not call or feed these. `lifesign watch --json`, `[[notify]]` and \

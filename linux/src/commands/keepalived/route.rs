@@ -6,7 +6,7 @@ use crate::commands::linux_ha::text::{Text, listed, quoted};
 use crate::settings::keepalived::{Fault, Place, Statement};
 use crate::settings::routing::Candidates;
 
-/// The protocol number of keepalived's routes. With it, a route that is deleted is never the host's.
+/// The protocol number of keepalived's routes. With it, no route of the host is ever deleted.
 const PROTOCOL: u8 = 18;
 
 /// A route or a policy rule.
@@ -34,7 +34,7 @@ impl<'f> Route<'f> {
                 "gw" => words.push("via"),
                 "default6" => words.push("::/0"),
                 "no_track" | "track_group" => {
-                    let remark = "A group moves when its routes cannot be set up on a server.";
+                    let remark = "A group moves when its routes cannot be set up on a node.";
                     account.note(&line.place, word, open(remark));
                     (word == "track_group").then(|| rest.next());
                 }
@@ -130,7 +130,7 @@ impl Routing<'_, '_> {
         text.table("[[group.service]]");
         text.remark(&format!(
             "{}: `routes` and `rules` cannot express all of these, or they differ between the \
-             servers, so `ip` adds them. Nothing puts them back when they are removed.",
+             nodes, so `ip` adds them. Nothing puts them back when they are removed.",
             first.place
         ));
         text.key("name", &quoted("routes"));

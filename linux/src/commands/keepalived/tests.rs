@@ -74,7 +74,7 @@ fn one_file_becomes_settings_with_what_is_missing_marked() {
         "members = { \"alpha\" = \"10.1.0.1\", \"server2\" = \"10.1.0.2\" }",
         "TO DO: write the host name",
         "TO DO: name a witness",
-        "TO DO: put the best server first",
+        "TO DO: put the best node first",
         "prefer = [\"alpha\", \"server2\"]",
         "addresses = [\"10.1.0.100/24@eth0\", \"10.1.0.101/32@eth0\"]",
         "0.conf:9: label eth0:1",
@@ -190,7 +190,8 @@ fn a_sync_group_is_one_group_with_what_it_tracks() {
 
 #[test]
 fn routes_rules_and_virtual_servers_are_carried_over() {
-    let inside = "virtual_routes {\n0.0.0.0/0 gw 10.1.0.7 table 7\nsrc 10.1.0.100 10.1.0.0/24 dev eth0\n}\n\
+    let inside = "virtual_routes {\n0.0.0.0/0 gw 10.1.0.7 table 7\n\
+                  src 10.1.0.100 10.1.0.0/24 dev eth0\n}\n\
                   virtual_rules { from 10.1.0.100 table 7 }";
     let routes = "routes = [\"0.0.0.0/0 via 10.1.0.7 table 7\", \"10.1.0.0/24 dev eth0 src 10.1.0.100 \
                   scope global prepend\"]\nrules = [\"from 10.1.0.100 table 7\"]";
@@ -206,7 +207,8 @@ const RICH: &str = "global_defs {\nrouter_id one\nvrrp_strict\nsmtp_server mail\
     script \"/up\" now\ninterval 2\ntimeout 3\nrise 4\nfall 5\nweight -6\nuser db\ninit_fail\n}\n\
     vrrp_track_process runs {\nprocess frontd --serve\nquorum 2\ndelay 1\n}\nvrrp_instance web {\n\
     interface eth1 surplus\nvirtual_router_id 7\npriority 120\npreempt_delay 9\nadvert_int 2\n\
-    no_accept\nuse_vmac\nmisspelt 1\nunicast_src_ip 10.1.0.1\nunicast_peer {\n10.1.0.2 min_ttl 9\n}\n\
+    no_accept\nuse_vmac\nmisspelt 1\nunicast_src_ip 10.1.0.1\nunicast_peer {\n\
+    10.1.0.2 min_ttl 9\n}\n\
     virtual_ipaddress {\n10.1.0.100/24 dev eth2 noprefixroute\n10.1.0.101/24 dev eth2\n}\n\
     virtual_routes {\n10.9.0.0/16 via 10.1.0.7 no_track\n}\ntrack_script {\nup\nnone\n}\n\
     track_process {\nruns\n}\ntrack_interface {\neth3 weight 7\n}\nnotify_fault /fault\n\

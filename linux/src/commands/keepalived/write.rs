@@ -68,20 +68,20 @@ impl Cluster<'_, '_> {
         let text = &mut output.text;
         let names: Vec<String> = self.paths.iter().map(|path| path.display().to_string()).collect();
         text.remark(&format!(
-            "Converted from {} by `lifesign import`. Install the same file on every server. Search \
+            "Converted from {} by `lifesign import`. Install the same file on every node. Search \
              for \"{OPEN}\": there something is missing or needs a decision.",
             names.join(" and ")
         ));
         text.key("version", "1");
         text.key("cluster", &quoted(self.groups.first().map_or("", |group| &group.name)));
         let key_file = self.choices.key_file.as_ref().map(|path| path.display().to_string());
-        text.remark("`lifesign keygen` makes the key; copy it to every server.");
+        text.remark("`lifesign keygen` makes the key; copy it to every node.");
         text.key("key_file", &quoted(key_file.as_deref().unwrap_or("/etc/lifesign/key")));
         self.write_quorum(text);
         for server in &self.servers {
             text.table("[[node]]");
             if server.naming == Naming::Open {
-                text.remark(&format!("{OPEN} write the host name of this server, here and below."));
+                text.remark(&format!("{OPEN} write the host name of this node, here and below."));
             } else if server.naming == Naming::Router {
                 text.remark("This is its router_id. Write its host name if that differs.");
             }
@@ -89,7 +89,7 @@ impl Cluster<'_, '_> {
         }
         if let Some(witness) = &self.choices.witness {
             text.table("[[witness]]");
-            text.remark("Run `lifesign witness` on this machine.");
+            text.remark("Run `lifesign witness` on this host.");
             text.key("name", &quoted(&witness.name));
         }
         self.write_link(text);
@@ -105,14 +105,14 @@ impl Cluster<'_, '_> {
         if self.choices.witness.is_some() {
             text.key("quorum", &listed(&["majority", "witness"]));
         } else if self.choices.accept_split_brain {
-            text.remark("As with keepalived, two servers that lose each other both serve.");
+            text.remark("As with keepalived, two nodes that lose each other both serve.");
             text.key("quorum", &listed(&["majority", "two-nodes"]));
             text.key("accept_split_brain", "true");
         } else {
             if self.servers.len().is_multiple_of(2) {
                 text.remark(&format!(
-                    "{OPEN} name a witness, a third machine that runs `lifesign witness`: `lifesign \
-                     import --witness tiebreak=IP`. Without one, no server takes over from one that \
+                    "{OPEN} name a witness, a third host that runs `lifesign witness`: `lifesign \
+                     import --witness tiebreak=IP`. Without one, no node takes over from one that \
                      has crashed, as it could still serve. keepalived would serve twice."
                 ));
             }
@@ -122,14 +122,12 @@ impl Cluster<'_, '_> {
 
     fn write_link(&self, text: &mut Text) {
         text.table("[[link]]");
-        text.remark(
-            "A second link, over another network or a cable, keeps the servers in contact.",
-        );
+        text.remark("A second link, over another network or a cable, keeps the nodes in contact.");
         text.key("name", &quoted("lan"));
         let usual = self.servers.iter().find_map(|it| it.interface.as_deref());
         if usual.is_none() {
             text.remark(&format!(
-                "{OPEN} write the interface by which the servers reach each other."
+                "{OPEN} write the interface by which the nodes reach each other."
             ));
         }
         let usual = usual.unwrap_or("eth0");

@@ -43,7 +43,7 @@ impl<'c, 'f> Cluster<'c, 'f> {
         let routing = Routing(holders.iter().map(|it| (it.name, routes(it))).collect());
         let is_native = has_addresses && routing.write_keys(text, candidates);
         if holders.len() < self.servers.len() {
-            text.remark(&format!("{OPEN} only the files of these servers have this instance."));
+            text.remark(&format!("{OPEN} only the files of these nodes have this instance."));
         }
         election::write(text, &holders, account);
         let checks = merged(&holders, |it| it.part.checks(), |one, other| one.is_like(other));
@@ -127,7 +127,7 @@ impl<'c, 'f> Cluster<'c, 'f> {
         let known = || self.surroundings.networks().into_iter().find(has_it).map(|it| it.prefix);
         let prefix = Some(address.prefix).filter(|it| *it != alone).or_else(known).unwrap_or(usual);
         let remark = "The files name no interface for this virtual IP, or different ones. Each \
-                      server takes the one that is in its subnet, so check the prefix.";
+                      node takes the one that is in its subnet, so check the prefix.";
         account.note(address.place, &format!("{}/{prefix}", address.ip), open(remark));
         prefix
     }
@@ -189,7 +189,7 @@ fn write_rules<T>(text: &mut Text, checks: &[(&Check<'_>, T)], has_addresses: bo
         text.key("guard", &quoted("stop"));
     }
     if checks.iter().any(|(check, _)| check.weight == 0) {
-        text.remark("As with keepalived, nobody holds it while a check fails on every server.");
+        text.remark("As with keepalived, nobody holds it while a check fails on every node.");
         text.key("require_ready", "true");
     }
     text.remark("keepalived does not limit how often it moves.");
@@ -200,8 +200,8 @@ fn write_rules<T>(text: &mut Text, checks: &[(&Check<'_>, T)], has_addresses: bo
 fn write_placeholder(text: &mut Text) {
     text.table("[[group.service]]");
     text.remark(&format!(
-        "{OPEN} as with keepalived, the next server does not wait for the scripts of the last. If \
-         they move something that must be on one server only, make them `start` and `stop` here."
+        "{OPEN} as with keepalived, the next node does not wait for the scripts of the last. If \
+         they move something that must be on one node only, make them `start` and `stop` here."
     ));
     text.key("name", &quoted("scripts"));
     text.key("start", &listed(&["/bin/true"]));
@@ -221,7 +221,7 @@ fn write_actions<'f>(output: &mut Output, holders: &Holders<'_, '_, 'f>, account
     for (action, nodes) in merged(holders, of, Action::is_like) {
         if action.priority.is_some() && (is_weighted || holders.iter().any(|it| !it.is_known)) {
             let remark = "The priority that this script is told may differ from keepalived's: \
-                          before all weighted checks have run, and on a server without a file.";
+                          before all weighted checks have run, and on a node without a file.";
             account.note(action.place, "notify", settled(remark));
         }
         let text = output.from(action.place);

@@ -134,11 +134,7 @@ impl fmt::Display for Error {
             Self::NotGone { ip } => write!(f, "{ip}: still installed after it was deleted"),
             Self::Expired => write!(f, "the lease expired before it was renewed"),
             Self::TooShort { remaining_us, least_us } => {
-                write!(
-                    f,
-                    "{remaining_us} us of lease are left, and the enforcer needs at least \
-                     {least_us} us"
-                )
+                write!(f, "{remaining_us} us of lease are left; the enforcer needs {least_us} us")
             }
             Self::Stalled => write!(f, "the host stalled whenever the lease was extended"),
             Self::NotEthernet => write!(f, "an interface does not carry Ethernet frames"),
