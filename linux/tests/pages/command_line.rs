@@ -19,7 +19,11 @@ fn commands(line: &str) -> Vec<Vec<String>> {
             (Some(_), _) => word.push(letter),
             (None, '\'' | '"') => (quote, is_word) = (Some(letter), true),
             (None, '#') if !is_word => break,
-            (None, '|' | '&' | ';' | '>') => commands.push(Vec::new()),
+            (None, '|' | '&' | ';' | '>') => {
+                let ended = core::mem::take(&mut is_word).then(|| core::mem::take(&mut word));
+                commands.last_mut().unwrap().extend(ended);
+                commands.push(Vec::new());
+            }
             (None, ' ') if is_word => {
                 commands.last_mut().unwrap().push(core::mem::take(&mut word));
                 is_word = false;

@@ -111,7 +111,7 @@ pub struct World {
     pub counts: Counts,
     /// The longest span in which nobody answered, for each group, since it was last cleared.
     pub outage: Vec<Micros>,
-    /// The actions that have begun: on which server, for which state, and whether it held the group.
+    /// Each action that has begun: its server, its state, and whether the group was held there.
     pub actions: Vec<(u8, lifesign_node::actions::State, bool)>,
 }
 

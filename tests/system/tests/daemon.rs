@@ -37,7 +37,7 @@ mod promoted;
 mod proposals;
 mod quorum_disk;
 mod ready;
-pub(crate) mod recipes;
+mod recipes;
 mod record;
 mod redis;
 mod refusals;
@@ -59,3 +59,5 @@ mod web;
 mod wire;
 mod witness_address;
 mod word;
+
+pub(crate) use self::recipes::blocks;

@@ -81,8 +81,8 @@ fn crc_is_refused_with_the_way_out() {
     let said = place.import(&ADDRESSES);
     assert_eq!((said.code, said.out.as_str()), (Some(2), ""));
     let expected = format!(
-        "error: {}:2: key 1 is crc, with which anybody could claim the addresses; run `lifesign \
-         keygen /etc/lifesign/key`, copy that file to all nodes, and say --key-file \
+        "error: {}:2: key 1 is crc, with which anybody could claim the virtual IPs; run `lifesign \
+         keygen /etc/lifesign/key`, copy that file to all nodes, and use --key-file \
          /etc/lifesign/key\n",
         place.path("authkeys").display()
     );

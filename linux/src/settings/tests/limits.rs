@@ -26,7 +26,7 @@ fn all_groups_together_have_as_many_addresses_as_one_server_can_hold() {
         let mistakes = Settings::parse("test.toml", &hoster(groups, addresses)).unwrap_err();
         let said = mistakes.to_string();
         assert_eq!(mistakes.list().len(), 1, "{said}");
-        for part in [format!("{total} service addresses are too many"), "can have 512".to_owned()] {
+        for part in [format!("{total} virtual IPs are too many"), "can have 512".to_owned()] {
             assert!(said.contains(&part), "{said}");
         }
     }

@@ -42,10 +42,12 @@ fn start(trial: &mut Trial, machine: &str, command: Command) -> Process {
 
 /// Starts a web server on the witness's machine that answers with the address of its client.
 fn start_web_server(trial: &mut Trial) {
-    let script = "import http.server as s\nclass H(s.BaseHTTPRequestHandler):\n def do_GET(h):\n  \
-                  h.send_response(200); h.end_headers(); h.wfile.write(h.client_address[0].encode())\n \
-                  def log_message(*_): pass\nimport socketserver\n\
-                  socketserver.ThreadingTCPServer(('', 8080), H).serve_forever()";
+    let script = "import http.server, socketserver\n\
+                  class Handler(http.server.BaseHTTPRequestHandler):\n \
+                  def log_message(*_): pass\n \
+                  def do_GET(it):\n  it.send_response(200); it.end_headers()\n  \
+                  it.wfile.write(it.client_address[0].encode())\n\
+                  socketserver.ThreadingTCPServer(('', 8080), Handler).serve_forever()";
     let mut python = needs::command("python3 -c");
     python.arg(script);
     start(trial, WITNESS, python);

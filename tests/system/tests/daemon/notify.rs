@@ -120,7 +120,7 @@ fn what_does_not_arrive_is_an_alert_and_the_last_state_arrives_at_last() {
     tried(HOOKED, |trial| {
         trial.write("deaf", "");
         trial.begin();
-        let said = "hook: exit status 4 (\\\"nobody listens\\\"); tried again until it arrives";
+        let said = "hook: exit status 4 (\\\"nobody listens\\\"); retried until it is delivered";
         trial.await_that("it is told", |trial| trial.has_alert("alpha", said));
         trial.order("beta", &["takeover", "www"]);
         trial.await_holder("beta");

@@ -101,7 +101,7 @@ fn an_address_stays_while_no_server_is_ready() {
             assert_eq!(next["survived"], false);
         }
         trial.write("bad.alpha", "");
-        let alert = "www: stays on this server, which is not ready";
+        let alert = "www: stays on this node, which is not ready";
         trial.await_that("people know", |trial| trial.has_alert("alpha", alert));
         trial.expect_throughout(1_000, "alpha keeps the group", |trial| {
             trial.status("beta")["groups"][0]["holder"] == "alpha"
@@ -176,7 +176,7 @@ fn a_check_that_hangs_has_failed_and_leaves_nothing_behind() {
     checked(|trial| {
         trial.write("hang.alpha", "");
         trial.await_holder("beta");
-        assert!(trial.has_alert("alpha", "ended at its time limit"), "{}", trial.status("alpha"));
+        assert!(trial.has_alert("alpha", "killed at its timeout"), "{}", trial.status("alpha"));
         remove(trial, "hang.alpha");
         trial.await_that("alpha is ready again", |trial| is_ready(trial, "alpha"));
         assert_eq!(trial.noted_process("alpha", "left"), None);
@@ -206,7 +206,7 @@ fn a_slow_systemd_is_no_verdict() {
         trial.await_that("all is well", |trial| trial.is_good("alpha"));
         trial.write("slow.alpha", "");
         for alert in
-            ["www: systemd gives no answer for unit proxy", "www/db: systemd gives no answer"]
+            ["www: systemd does not answer for unit proxy", "www/db: systemd does not answer"]
         {
             trial.await_that(alert, |trial| trial.has_alert("alpha", alert));
         }

@@ -105,7 +105,7 @@ fn begin(trial: &mut Trial) -> String {
 
 fn change(trial: &Trial, text: &str) {
     let said = apply(trial, "alpha", &text.replace("[timing]", "[timing]\noffer = '3s'"), &[]);
-    assert!(said.contains("in force as settings #1,"), "{said}");
+    assert!(said.contains("active as configuration #1,"), "{said}");
 }
 
 fn destroy(trial: &mut Trial, name: &str) {
@@ -136,7 +136,7 @@ fn a_server_and_then_the_witness_are_replaced() {
         trial.run_on(WITNESS, "ip address add 10.77.0.8/24 dev eth0");
         trial.write("new.toml", &text.replace("10.77.0.9", "10.77.0.8"));
         let said = play(trial, blocks(RECOVERY, "Replace the witness")[0]);
-        assert!(said.contains("quorum moves to another machine"), "{said}");
+        assert!(said.contains("quorum moves to another host"), "{said}");
         expect_failover(trial);
     });
 }
@@ -157,7 +157,7 @@ fn both_servers_come_from_a_backup_that_is_one_change_old() {
         ["alpha", "beta"].iter().for_each(|name| trial.stop(name));
         backup.iter().for_each(|(bytes, file)| fs::write(file, bytes).unwrap());
         let said = play(trial, blocks(RECOVERY, "Restore from a backup")[0]);
-        assert!(said.contains("alpha will put its own file into force"), "{said}");
+        assert!(said.contains("alpha will activate its own file"), "{said}");
         expect_failover(trial);
     });
 }
@@ -167,7 +167,7 @@ fn the_survivor_of_a_lost_site_serves_and_the_site_comes_back() {
     trial::run(PROGRAM, Setup::pair(), |trial| {
         begin(trial);
         let said = trial.ask("alpha", &["recover", "--yes", "beta", "quorum"]);
-        assert!(said.contains("beta is heard"), "{said}");
+        assert!(said.contains("beta still sends heartbeats"), "{said}");
         ["beta", WITNESS].iter().for_each(|name| trial.crash(name));
         trial.await_nobody();
         trial.await_that("it tells the risk, and asks", |trial| {
@@ -196,7 +196,7 @@ fn one_rotation_leaves_the_witness_a_key_that_no_server_takes() {
         begin(trial);
         let is_warned = |trial: &Trial| {
             let said = trial.run_program(&["check", path(trial, "witness").to_str().unwrap()]);
-            String::from_utf8_lossy(&said.stdout).contains("can command the servers")
+            String::from_utf8_lossy(&said.stdout).contains("can command the nodes")
         };
         assert!(is_warned(trial));
         let (recipe, since) = (blocks(OPERATIONS, "Key rotation"), trial.lab().now_us());

@@ -60,8 +60,12 @@ fn a_test_reaches_each_kind_of_receiver() {
         webhook("/pager", &format!("format = 'pagerduty'\nrouting_key = '${{S}}'\n{secret}")),
     ];
     tried(&tables.concat(), |trial| {
-        let said =
-            trial.run_on("alpha", &format!("{PROGRAM} notify test {}", trial.settings().display()));
+        let mut test = std::process::Command::new(PROGRAM);
+        test.args(["notify", "test"]).arg(trial.settings());
+        let output =
+            trial.cluster_mut().lab_mut().machine("alpha").within(|| test.output()).unwrap();
+        assert!(output.status.success(), "{output:?}");
+        let said = String::from_utf8(output.stdout).unwrap();
         assert!(said.lines().count() == 4 && !said.contains("hush"), "{said}");
         let json =
             |path, at: usize| serde_json::from_str::<Value>(&posts(trial, path)[at].1).unwrap();

@@ -12,7 +12,7 @@ use nix::sys::signal::Signal;
 
 use super::{NODES, import, start_keepalived};
 use crate::PROGRAM;
-use crate::daemon::recipes::blocks;
+use crate::daemon::blocks;
 
 const PAGE: &str = include_str!("../../../../linux/docs/from-keepalived.md");
 

@@ -62,8 +62,8 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "The user is part of the command, which others cannot change.",
         &[Change {
             file: "linux/src/settings/invocation.rs",
-            find: "user: user.as_deref(),",
-            replace: "user: user.as_deref().and(None),",
+            find: "Invocation::as_user(user.as_deref())",
+            replace: "Invocation::as_user(user.as_deref().and(None))",
         }],
     ),
     caught(
