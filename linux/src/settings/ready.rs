@@ -94,6 +94,7 @@ impl Probe {
             Self::Process(name) => format!("process {name}"),
             Self::Unit(unit) => format!("unit {unit}"),
             Self::Tcp(address) => format!("tcp {address}"),
+            Self::Http(address) if address.path == "/" => address.server() + "/",
             Self::Http(address) => address.server(),
             Self::File(path) => format!("file {}", path.display()),
             Self::Adapter(names) => {
@@ -298,6 +299,7 @@ mod tests {
             ("tcp = 80", "tcp 127.0.0.1:80", 2),
             ("tcp = \"localhost:80\"", "tcp 127.0.0.1:80", 2),
             ("unit = \"srv.automount\"", "unit srv.automount", 1),
+            ("http = \"http://localhost/\"", "http://localhost/", 2),
             ("http = \"https://[::1]/up\"", "https://[::1]", 2),
             ("interface = \"eth1\"", "interface eth1", 1),
             ("tcp = \"[::1]:53\"", "tcp [::1]:53", 2),
