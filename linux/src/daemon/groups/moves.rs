@@ -73,6 +73,9 @@ impl Moves {
             self.holder = Some((before, boot, Some(end)));
             if let Some((to, ..)) = present {
                 let reason = self.reason.take().filter(|_| end == End::Released);
+                // Why it has stopped does not say why it runs here again.
+                let past = if to == before { "it had stopped because " } else { "" };
+                let reason = reason.map(|reason| format!("{past}{reason}"));
                 let why = reason.unwrap_or_else(|| sentence(end, &node.settings.name_of(before)));
                 self.last = Some((before, to, node.now, why));
             }
