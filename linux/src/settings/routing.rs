@@ -199,7 +199,9 @@ impl Candidates {
     /// Returns whether a group can have these routes and rules, beside those accepted before.
     pub(crate) fn accept(&mut self, routes: &[&str], rules: &[&str]) -> bool {
         let names = TableNames::Any;
-        let is_few = routes.len().max(rules.len()) <= MOST_ENTRIES;
+        if routes.len().max(rules.len()) > MOST_ENTRIES {
+            return false;
+        }
         let routes = routes.iter().map(|text| syntax::route(text, &names).map(Entry::Route));
         let rules = rules.iter().enumerate();
         let rules = rules.map(|(at, text)| syntax::rule(text, at, &names).map(Entry::Rule));
@@ -210,10 +212,8 @@ impl Candidates {
                 _ => return false,
             }
         }
-        if is_few {
-            self.accepted = all;
-        }
-        is_few
+        self.accepted = all;
+        true
     }
 }
 

@@ -123,17 +123,15 @@ pub(super) fn of<'n, 'f>(nodes: &'n [Node<'f>], account: &mut Account) -> Vec<Gr
 
 fn join_by_address(all: &[Numbered<'_, '_>], sets: &mut Sets, account: &mut Account) {
     let mut first: BTreeMap<IpAddr, usize> = BTreeMap::new();
-    let mut in_file: BTreeMap<_, &Place> = BTreeMap::new();
+    let mut in_file: BTreeMap<_, (usize, &Place)> = BTreeMap::new();
     for (at, (file, instance)) in all.iter().enumerate() {
         for address in &instance.addresses {
             let (ip, place) = (address.ip, address.place);
             // Each interface may have the same link-local address.
             let interface = crate::net::address::is_link_local(ip)
                 .then(|| address.interface.or(instance.interface));
-            match in_file.insert((file, ip, interface), place) {
-                Some(before)
-                    if !instance.addresses.iter().any(|it| core::ptr::eq(it.place, before)) =>
-                {
+            match in_file.insert((file, ip, interface), (at, place)) {
+                Some((other, before)) if other != at => {
                     let what = format!("{ip} is also in another instance, at {before}");
                     account.fault(Fault::new(place, what, "keep it in one of them"));
                 }

@@ -53,9 +53,15 @@ pub(super) fn of(
 ) -> Vec<Server> {
     let (mut servers, links) = (Vec::new(), links(nodes, choices));
     for (at, link) in links.iter().enumerate() {
+        if let Some((place, ip)) =
+            link.own.filter(|own| servers.iter().any(|it: &Server| it.ip == Some(own.1)))
+        {
+            let what = format!("{ip} is also the address of the node of an earlier file");
+            account.fault(Fault::new(place, what, "give the file of each node once"));
+        }
         let server = with_file(nodes, at, &servers, (choices, here));
         servers.push(Server {
-            ip: link.own,
+            ip: link.own.map(|own| own.1),
             interface: link.interface.map(str::to_owned),
             ..server
         });
@@ -92,7 +98,7 @@ impl Server {
 #[derive(Debug)]
 struct Link<'f> {
     interface: Option<&'f str>,
-    own: Option<IpAddr>,
+    own: Option<(&'f Place, IpAddr)>,
     peers: Vec<(&'f Place, IpAddr)>,
 }
 
@@ -113,7 +119,7 @@ fn links<'f>(nodes: &[Node<'f>], choices: &Choices) -> Vec<Link<'f>> {
         let found = node.instances.iter().find(|it| named(it).iter().any(fits));
         Link {
             interface: found.or_else(|| node.instances.first()).and_then(|it| it.interface),
-            own: found.and_then(|it| Some(it.source?.1)).filter(fits),
+            own: found.and_then(|it| it.source).filter(|own| fits(&own.1)),
             peers: found
                 .iter()
                 .flat_map(|it| &it.peers)

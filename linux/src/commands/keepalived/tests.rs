@@ -261,3 +261,28 @@ fn what_cannot_be_converted_is_refused_by_its_line() {
         assert!(said.starts_with(&format!("error: {begin}")), "{begin}: {said}");
     }
 }
+
+#[test]
+fn any_file_ends_in_settings_or_in_errors_by_its_lines() {
+    let odd =
+        ["\"", "'", "\\", "{", "}", "$A=", "${A}", "@a ", "@^b ", "~SEQ(A,2)", "~LST({", "ä", "\n"];
+    let pieces: Vec<&str> = RICH.split_inclusive([' ', '\n']).collect();
+    let (mut state, mut accepted) = (1_usize, 0);
+    let mut below = |end: usize| {
+        state = state.wrapping_mul(1_103_515_245).wrapping_add(12_345);
+        (state >> 8) % end
+    };
+    for _ in 0..400 {
+        let mut text = pieces.clone();
+        for _ in 0..=below(3) {
+            let (at, other) = (below(text.len()), pieces[below(pieces.len())]);
+            text[at] = [other, "", odd[below(odd.len())]][below(3)];
+        }
+        let other = RICH.replace("src_ip 10.1.0.1", "src_ip 10.1.0.2");
+        match imported_with(&[text.concat().as_str(), &other][..=below(2)], &Choices::default()) {
+            Ok(_) => accepted += 1,
+            Err(said) => assert!(said.lines().all(|it| it.contains(".conf:")), "{said}"),
+        }
+    }
+    assert!(accepted > 100, "{accepted}");
+}
