@@ -1,4 +1,4 @@
-//! The pages on HAProxy and on a gateway, played with the files and commands that they print.
+//! The pages on a proxy and on a gateway, played with the files and commands that they print.
 
 use std::fs;
 use std::process::Command;

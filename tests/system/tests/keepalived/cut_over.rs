@@ -99,7 +99,6 @@ fn a_pair_switches_over_and_back_and_never_has_two_holders() {
 
 /// A measurement, which a busy machine would spoil.
 #[test]
-#[expect(clippy::print_stdout, reason = "the figure is the result")]
 fn clients_wait_less_than_half_a_second() {
     trial::run(PROGRAM, Setup::pair(), |trial| {
         let outage_ms = Pair::begin(trial).switch_over();
