@@ -49,7 +49,7 @@ fn no_secret_is_shown_logged_or_recorded() {
         let text = format!("record = \"1MiB\"\n{}", fs::read_to_string(trial.settings()).unwrap());
         start_apart(trial, &text);
         expect_applied(trial, &text);
-        trial.write("beta.toml", &text.replace("http://127.0.0.1:2", "https://chat"));
+        trial.write("beta.toml", &text.replace("http://127.0.0.1:2", "ftp://chat"));
         trial.reload("beta");
         for shown in [
             "refused --password=*** ***",
@@ -57,7 +57,7 @@ fn no_secret_is_shown_logged_or_recorded() {
             "refused --token ***",
             "refused -p***",
             "notify: http://127.0.0.1:2:",
-            "https://chat/****",
+            "ftp://chat/****",
         ] {
             trial.await_that(shown, |trial| trial.status("beta").to_string().contains(shown));
         }
