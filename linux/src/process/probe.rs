@@ -13,6 +13,7 @@ use lifesign_core::node::NodeId;
 use lifesign_core::time::{Duration, Instant};
 use serde::{Deserialize, Serialize};
 
+use crate::net::address::netlink::Netlink;
 use crate::settings::ready::Probe;
 use crate::system::{clock, error_text};
 
@@ -84,14 +85,13 @@ fn look_for(path: &Path) -> Result<String, String> {
     }
 }
 
+/// `/sys` shows the interfaces of whoever mounted it, which may be another network namespace.
 fn look_at_adapter(name: &str) -> Result<String, String> {
-    // An adapter that is down says that its carrier cannot be read.
-    match fs::read_to_string(Path::new("/sys/class/net").join(name).join("carrier")) {
-        Ok(carrier) if carrier.trim() == "1" => Ok("has a carrier".to_owned()),
-        Err(error) if error.kind() == io::ErrorKind::NotFound => {
-            Err("there is no such interface".to_owned())
-        }
-        Ok(_) | Err(_) => Err("has no carrier".to_owned()),
+    let all = Netlink::open().and_then(|mut netlink| netlink.adapters());
+    match all.map_err(|error| error.to_string())?.iter().find(|it| it.name == name) {
+        Some(interface) if interface.carrier => Ok("has a carrier".to_owned()),
+        Some(_) => Err("has no carrier".to_owned()),
+        None => Err("there is no such interface".to_owned()),
     }
 }
 
