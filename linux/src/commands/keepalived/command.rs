@@ -25,6 +25,10 @@ const USER: Remark<'_> = open(
     "keepalived takes the word after a command for a user, and never runs the script if there is \
      no such user. This host has none. If it was meant as an argument, move it into `command`.",
 );
+const SECURITY: Remark<'_> = open(
+    "With this, keepalived runs scripts as the user keepalived_script, and not at all without that \
+     user. This host has none: create it on the nodes, or remove `user` to run them as root.",
+);
 const GROUP: Remark<'_> =
     open("A script runs with the groups of its user here, not with this one.");
 
@@ -41,12 +45,13 @@ pub(super) struct Users<'f, 's> {
     here: &'s dyn Surroundings,
     /// The line `script_user`.
     named: Option<&'f Statement>,
-    is_secure: bool,
+    /// The line `enable_script_security`.
+    security: Option<&'f Statement>,
 }
 
 impl<'f, 's> Users<'f, 's> {
     pub(super) const fn new(here: &'s dyn Surroundings) -> Self {
-        Self { here, named: None, is_secure: false }
+        Self { here, named: None, security: None }
     }
 
     /// Takes `script_user` or `enable_script_security`.
@@ -54,15 +59,18 @@ impl<'f, 's> Users<'f, 's> {
         if line.take_words().first() == Some(&"script_user") {
             self.named = Some(line);
         } else {
-            self.is_secure = true;
+            self.security = Some(line);
         }
     }
 
     /// Returns the user of a script whose own line `user` is this.
     pub(super) fn of(&self, own: Option<&Statement>, account: &mut Account) -> Option<String> {
         let Some(line) = own.or(self.named).filter(|line| line.len() > 1) else {
-            return (self.is_secure || self.here.has_user(USUAL_USER))
-                .then(|| USUAL_USER.to_owned());
+            let is_here = self.here.has_user(USUAL_USER);
+            if let Some(line) = self.security.filter(|_| !is_here) {
+                account.note(&line.place, line.keyword(), SECURITY);
+            }
+            return (is_here || self.security.is_some()).then(|| USUAL_USER.to_owned());
         };
         line.take_words();
         user_of(line, line.peek(1), line.peek(2), account)

@@ -124,6 +124,8 @@ fn a_command_has_the_words_and_the_user_that_keepalived_gives_it() {
     ] {
         assert_parts(&[&file("", line)], &[&format!("command = {command}\n")]);
     }
+    let secure = file("global_defs { enable_script_security }", "notify_stop /x");
+    assert_parts(&[&secure], &["user = \"keepalived_script\"", "0.conf:1: enable_script_security"]);
     let named = "global_defs { script_user db staff }";
     assert_parts(&[&file(named, "notify_stop /x")], &["user = \"db\"", "0.conf:1: staff"]);
     assert_parts(&[&file("", "notify_stop /x now")], &["such user", "0.conf:7: now"]);
