@@ -90,6 +90,7 @@ impl Layer {
                 "rules::",
                 "wires::",
                 "places::",
+                "readiness::",
                 "changes::",
                 "data::",
                 "disks::",
