@@ -4,9 +4,10 @@ use std::fmt::Write;
 use std::fs;
 use std::path::PathBuf;
 
+use lifesign_core::auth::TAG_LEN;
 use lifesign_core::decree::{Stamp, Told};
 use lifesign_core::frame::{
-    self, Body, Echo, Flags, Frame, Header, Phase, Progress, SettingsMessage, Want,
+    self, Body, Echo, Flags, Frame, Header, Phase, Progress, SettingsMessage, Want, attachment,
 };
 use lifesign_core::node::{ClusterId, NodeId};
 use lifesign_core::seal::{KEY_LEN, Key, KeyId, Keyring};
@@ -157,4 +158,31 @@ fn frames_say_what_they_said_and_are_written_alike() {
         }
         assert_eq!(file.split("\n\n").count(), count, "{release}");
     }
+}
+
+/// These come without a text. What follows the admin state has no public type, so it is left out
+/// when a frame is written again.
+#[test]
+fn frames_with_bindings_and_floors_are_read_and_begin_alike() {
+    let (file, keys) =
+        (kept("fb7c311", "frames/heartbeats.txt"), kept("fb7c311", "keys/encrypting"));
+    let mut longer = 0;
+    for bytes in file.lines().map(bytes) {
+        let keys = keyring(&keys, frame::peek(&bytes).unwrap().key);
+        let Frame { header, body, settings, admin }: Frame =
+            frame::read(&bytes, ClusterId(0xbd8c_22cc), &keys).unwrap();
+        let mut buffer = [0; frame::MAX_FRAME_LEN];
+        let len = if let Some(settings) = &settings {
+            let tail = (settings, admin.as_ref());
+            frame::encode_2::<true, _, _, _>(&header, body, tail, &keys, &mut buffer).unwrap()
+        } else {
+            frame::encode_told(&header, &body, admin.as_ref(), &keys, &mut buffer)
+        };
+        let same = if len < bytes.len() { len - TAG_LEN } else { len };
+        assert_eq!(buffer[..same], bytes[..same], "{header:?}");
+        assert_eq!(attachment::read(&bytes, &keys, &mut heapless::Vec::new()), None);
+        longer += usize::from(len < bytes.len());
+    }
+    assert_eq!(file.lines().count(), 50);
+    assert!(longer > 10, "only {longer} frames have more");
 }

@@ -13,7 +13,8 @@ use serde::de::DeserializeOwned;
 use serde_json::Value;
 
 use crate::kept::{
-    D06D988, D77F294, PROGRAM, RELEASES, Release, WEB_PROGRAM, assert_kept, lifesign, measured,
+    D06D988, D77F294, FB7C311, PROGRAM, RELEASES, Release, WEB_PROGRAM, assert_kept, lifesign,
+    measured,
 };
 
 /// Reads `then` as a program of now does and writes it again: nothing may be lost or changed.
@@ -58,7 +59,10 @@ fn what_was_said_at_control_sockets_is_understood() {
 /// Reads an answer; its version is beside what is answered.
 fn assert_answered(then: &str) {
     let answer = then.strip_prefix("{\"version\":1,").unwrap();
-    assert_same::<Response>(&format!("{{{answer}"));
+    let mut answer: Value = format!("{{{answer}").parse().unwrap();
+    // The daemon adds this to a response; `servers` looks for it there.
+    answer.as_object_mut().unwrap().remove("overview");
+    assert_same::<Response>(&answer.to_string());
 }
 
 #[test]
@@ -66,8 +70,9 @@ fn reports_are_read_whole() {
     for release in RELEASES {
         for name in release.files("answers", "status-") {
             let mut then = release.json(&format!("answers/{name}"));
-            // The command adds this to a report; `servers` looks for it there.
+            // The command adds these to a report; `servers` looks for them there.
             then.as_object_mut().unwrap().remove("summary");
+            then.as_object_mut().unwrap().remove("overview");
             let then = then.to_string();
             if name == "status-quorum.json" {
                 assert_same::<WitnessReport>(&then);
@@ -129,7 +134,12 @@ fn assert_variables(release: Release, event: &str, kind: Kind) {
         };
         let now: BTreeMap<String, String> = notice.environment().into_iter().collect();
         for (name, value) in &then {
-            assert_eq!(now.get(name), Some(value), "{file}: {name}");
+            if name == "LIFESIGN_KEY" {
+                // It is a hash of something that the hook is not told.
+                assert_eq!(now.get(name).map(String::len), Some(value.len()), "{file}");
+            } else {
+                assert_eq!(now.get(name), Some(value), "{file}: {name}");
+            }
         }
     }
 }
@@ -137,11 +147,14 @@ fn assert_variables(release: Release, event: &str, kind: Kind) {
 /// Help is asked for last: what stands before it must have been understood by then.
 #[test]
 fn every_command_takes_every_flag() {
-    for (release, count) in [(D77F294, 32), (D06D988, 41)] {
+    for (release, count) in [(D77F294, 32), (D06D988, 41), (FB7C311, 55)] {
         let commands = release.text("commands.txt");
         for line in commands.lines() {
-            let web = line.strip_prefix("lifesign-web ");
-            let (program, words) = web.map_or((PROGRAM, line), |words| (WEB_PROGRAM, words));
+            let (program, words) = match line.split_once(' ') {
+                Some(("lifesign-web", words)) => (WEB_PROGRAM, words),
+                Some(("lifesign-http", words)) => (env!("CARGO_BIN_EXE_lifesign-http"), words),
+                _ => (PROGRAM, line),
+            };
             let said = Command::new(program).args(words.split(' ')).arg("--help").output().unwrap();
             assert!(said.status.success(), "{line}:\n{}", String::from_utf8_lossy(&said.stderr));
             assert!(String::from_utf8_lossy(&said.stdout).contains("Usage: "), "{line}");

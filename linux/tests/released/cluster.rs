@@ -10,13 +10,14 @@ use nix::mount::{MsFlags, mount};
 use nix::sched::{CloneFlags, unshare};
 use serde_json::Value;
 
-use crate::kept::{Folder, PROGRAM, Release, wait_until};
+use crate::kept::{FB7C311, Folder, PROGRAM, Release, wait_until};
 
 /// What the settings name in `/usr/local/sbin`. Each leaves what it finds in its environment.
-const PROGRAMS: [(&str, &str); 7] = [
+const PROGRAMS: [(&str, &str); 8] = [
     ("hook", "leave event-$LIFESIGN_NODE-$LIFESIGN_SEQUENCE"),
     ("web", "leave service-$1"),
     ("ready", "leave ready"),
+    ("action", "leave action-$1"),
     ("replica", REPLICA),
     ("db", ""),
     ("mon", "exec sleep 1000"),
@@ -36,6 +37,7 @@ start | demote) echo 0 >$role ;;
 promote) echo 8 >$role ;;
 stop) echo 7 >$role ;;
 score) echo 42 ;;
+copy) echo copy-of-$LIFESIGN_NODE ;;
 monitor) exit $(cat $role || echo 7) ;;
 esac";
 
@@ -48,7 +50,7 @@ END"#;
 
 /// Returns the settings `name` with its files in `folder`, and with spans that a busy machine
 /// keeps.
-fn settings(release: Release, name: &str, folder: &Path) -> String {
+pub(crate) fn settings(release: Release, name: &str, folder: &Path) -> String {
     let folder = folder.to_string_lossy();
     let changes = [
         ("\"/var/lib/lifesign\"", format!("\"{folder}\"")),
@@ -63,8 +65,8 @@ fn settings(release: Release, name: &str, folder: &Path) -> String {
     changes.iter().fold(text, |text, (from, to)| text.replace(from, to))
 }
 
-/// Returns servers and a quorum server that run with the key and a settings `file` of `release`.
-pub(crate) fn start(release: Release, file: &str, folder: &Folder) -> Cluster {
+/// Returns the machines alpha, beta and quorum, on which nothing runs yet.
+pub(crate) fn machines(folder: &Folder) -> Cluster {
     install_programs(&folder.0);
     let server = |name: &str, number: u8| {
         MachinePlan::new(name, Role::Server)
@@ -74,8 +76,16 @@ pub(crate) fn start(release: Release, file: &str, folder: &Folder) -> Cluster {
     let quorum = MachinePlan::new("quorum", Role::Witness).with_cable(0, "10.77.0.9/24");
     let plan = Plan::new().with_machine(server("alpha", 1)).with_machine(server("beta", 2));
     let lab = Lab::build(Path::new(PROGRAM), &plan.with_machine(quorum)).unwrap();
-    let mut cluster = Cluster::new(lab, PROGRAM.into(), folder.0.clone());
+    Cluster::new(lab, PROGRAM.into(), folder.0.clone())
+}
+
+/// Returns servers and a quorum server that run with the key and a settings `file` of `release`.
+pub(crate) fn start(release: Release, file: &str, folder: &Folder) -> Cluster {
+    let mut cluster = machines(folder);
     folder.copy(release, "keys/key", "key");
+    if release == FB7C311 {
+        folder.copy(release, "keys/witness", "witness.key");
+    }
     cluster.write("power.password", "example\n").unwrap();
     let write = |name: &str| cluster.write(name, &settings(release, name, &folder.0)).unwrap();
     let (servers, quorum) = (write(file), write("quorum.toml"));

@@ -9,7 +9,10 @@ use std::time::{Duration, Instant};
 
 use lifesign::settings::Settings;
 use lifesign::settings::key::KeyFile;
+use lifesign::settings::routing::Routing;
 use lifesign_core::seal::Keyring;
+use serde::Serialize;
+use serde::de::DeserializeOwned;
 use serde_json::Value;
 
 /// The program of now.
@@ -27,10 +30,11 @@ pub(crate) struct Release(&'static str);
 
 pub(crate) const D77F294: Release = Release("d77f294");
 pub(crate) const D06D988: Release = Release("d06d988");
+pub(crate) const FB7C311: Release = Release("fb7c311");
 /// It has left a recording and nothing else.
 pub(crate) const RECORDING_2: Release = Release("5d38804");
 /// Those that have left files of every kind.
-pub(crate) const RELEASES: [Release; 2] = [D77F294, D06D988];
+pub(crate) const RELEASES: [Release; 3] = [D77F294, D06D988, FB7C311];
 
 impl Release {
     pub(crate) fn path(self, name: &str) -> PathBuf {
@@ -58,6 +62,14 @@ impl Release {
 
     pub(crate) fn settings(self, name: &str) -> Settings {
         Settings::load(&self.path(&format!("settings/{name}.toml"))).unwrap()
+    }
+
+    /// Returns the digest that the configuration in `file` has now, as reports write it.
+    pub(crate) fn digest(self, file: &str) -> String {
+        let text = self.text(file);
+        let settings = Settings::parse(file, &text).unwrap_or_else(|wrong| panic!("{wrong}"));
+        let routing = Routing::parse(file, &text).unwrap_or_else(|wrong| panic!("{wrong}"));
+        format!("{:08x}", routing.digest(settings.digest()))
     }
 
     pub(crate) fn keyring(self, name: &str, cluster: &str) -> Keyring {
@@ -89,6 +101,12 @@ impl Drop for Running {
 pub(crate) fn bytes(digits: &str) -> Vec<u8> {
     let digits: Vec<u32> = digits.chars().map(|digit| digit.to_digit(16).unwrap()).collect();
     digits.chunks(2).map(|pair| u8::try_from(pair[0] * 16 + pair[1]).unwrap()).collect()
+}
+
+/// Demands that `bytes` are a `T` in postcard's format, which is written as it was.
+pub(crate) fn assert_encoded_alike<T: Serialize + DeserializeOwned>(bytes: &[u8]) {
+    let read: T = postcard::from_bytes(bytes).unwrap();
+    assert_eq!(postcard::to_extend(&read, Vec::<u8>::new()).unwrap(), bytes);
 }
 
 /// Runs the program of now.
@@ -156,8 +174,11 @@ pub(crate) struct Folder(pub(crate) PathBuf);
 
 impl Folder {
     pub(crate) fn new(name: &str) -> Self {
-        let unique = format!("lifesign-released-{name}-{}", std::process::id());
-        let folder = std::env::temp_dir().join(unique);
+        Self::within(&std::env::temp_dir(), name)
+    }
+
+    pub(crate) fn within(parent: &Path, name: &str) -> Self {
+        let folder = parent.join(format!("lifesign-released-{name}-{}", std::process::id()));
         let _old = fs::remove_dir_all(&folder);
         fs::create_dir(&folder).unwrap();
         Self(folder)

@@ -4,6 +4,7 @@
 use std::collections::BTreeSet;
 use std::fs;
 use std::io::{BufRead, BufReader, Write};
+use std::net::UdpSocket;
 use std::os::unix::net::UnixStream;
 use std::path::Path;
 use std::process::Command;
@@ -14,7 +15,8 @@ use serde_json::Value;
 
 use crate::cluster::{self, await_status};
 use crate::kept::{
-    D06D988, D77F294, Folder, PROGRAM, Release, answer, assert_kept, measured, wait_until,
+    self, D06D988, D77F294, FB7C311, Folder, PROGRAM, Release, TIMEOUT, answer, assert_kept,
+    measured, wait_until,
 };
 use crate::web;
 
@@ -81,6 +83,7 @@ fn assert_environments(release: Release, folder: &Path) -> Vec<String> {
 
 /// Sends the requests of a transcript to `name`, and demands the responses of then.
 fn assert_transcript(cluster: &Cluster, name: &str, transcript: &str) {
+    let invalid = asked(cluster, name, "{}");
     let mut lines = transcript.lines().peekable();
     while let Some(line) = lines.next() {
         let Some(request) = line.strip_prefix("> ") else { continue };
@@ -88,6 +91,7 @@ fn assert_transcript(cluster: &Cluster, name: &str, transcript: &str) {
         let now = asked(cluster, name, request);
         let then: Value = serde_json::from_str(&lines.peek().unwrap()[2..]).unwrap();
         assert_eq!(now["answer"], then["answer"], "{request}: {now}");
+        assert_ne!(now, invalid, "{request}");
         assert_kept(request, &then, &now);
     }
 }
@@ -138,8 +142,61 @@ fn servers_go_on_from_agreed_settings() {
         return;
     }
     let folder = Folder::new("servers");
-    let cluster = resume(D06D988, &folder);
-    let then = D06D988.json("answers/status-reset.json");
+    assert_agreed(D06D988, &resume(D06D988, &folder), &folder);
+}
+
+#[test]
+fn servers_go_on_from_marked_settings_and_floors() {
+    let test = "servers::servers_go_on_from_marked_settings_and_floors";
+    if namespace::enter(test, Users::New).unwrap().is_none() {
+        return;
+    }
+    let folder = Folder::new("servers");
+    let mut cluster = resume(FB7C311, &folder);
+    assert_history(&cluster);
+    assert_transcript(&cluster, "alpha", &FB7C311.text("answers/control-orders.txt"));
+    assert_agreed(FB7C311, &cluster, &folder);
+    assert_bindings(&mut cluster);
+}
+
+/// Demands that alpha still knows who has held the groups.
+fn assert_history(cluster: &Cluster) {
+    let then = FB7C311.json("state/alpha.history");
+    let now = asked(cluster, "alpha", r#"{"version":1,"command":"status","since":0}"#);
+    let now = now["overview"]["history"]["entries"].as_array().unwrap();
+    // Of what is older than 30 days, only the last entry of each group stays.
+    for entry in then["entries"].as_array().unwrap() {
+        let is_kept = |now: &Value| {
+            now["group"] == entry["group"] && now["at_ms"].as_u64() <= then["until_ms"].as_u64()
+        };
+        assert!(now.iter().any(is_kept), "{entry} is not in {now:?}");
+    }
+}
+
+/// Demands that frames name witnesses and services by the digests of then. Nodes that differ in
+/// these refuse each other.
+fn assert_bindings(cluster: &mut Cluster) {
+    /// A heartbeat of 100 ms and a dead time of 2 s, behind which the bindings stand.
+    const TIMING: [u8; 6] = [0xa0, 0x8d, 0x06, 0x80, 0x89, 0x7a];
+    let bindings = |frame: &[u8]| {
+        frame.windows(TIMING.len() + 8).find(|it| it.starts_with(&TIMING)).map(<[u8]>::to_vec)
+    };
+    let frames = FB7C311.text("frames/heartbeats.txt");
+    let then = frames.lines().find_map(|line| bindings(&kept::bytes(line))).unwrap();
+    cluster.stop("quorum", TIMEOUT).unwrap();
+    let quorum = cluster.lab_mut().machine("quorum");
+    let socket = quorum.within(|| UdpSocket::bind("10.77.0.9:6940")).unwrap();
+    socket.set_read_timeout(Some(TIMEOUT)).unwrap();
+    let mut frame = [0; 1024];
+    let now = (0..200).find_map(|_| {
+        let len = socket.recv(&mut frame).unwrap();
+        bindings(&frame[..len])
+    });
+    assert_eq!(now, Some(then));
+}
+
+fn assert_agreed(release: Release, cluster: &Cluster, folder: &Folder) {
+    let then = release.json("answers/status-reset.json");
     for name in ["alpha", "beta"] {
         let now = cluster.status(name).unwrap();
         assert_eq!((&now["settings"]["epoch"], &now["digest"]), (&1.into(), &then["digest"]));
@@ -148,12 +205,12 @@ fn servers_go_on_from_agreed_settings() {
     }
     // Each command of the replica is called.
     wait_until(|| folder.0.join("calls/replica-follow").exists(), || cluster.journal("beta"));
-    order(&cluster, &["disable", "cache"]);
+    order(cluster, &["disable", "cache"]);
     wait_until(|| folder.0.join("calls/replica-stop").exists(), || cluster.journal("alpha"));
-    order(&cluster, &["enable", "cache"]);
-    order(&cluster, &["apply", &folder.0.join("servers.toml").to_string_lossy()]);
-    web::assert_served(D06D988, &cluster, &folder);
-    assert_sockets_and_programs(D06D988, &cluster);
+    order(cluster, &["enable", "cache"]);
+    order(cluster, &["apply", &folder.0.join("servers.toml").to_string_lossy()]);
+    web::assert_served(release, cluster, folder);
+    assert_sockets_and_programs(release, cluster);
 }
 
 #[test]
@@ -169,8 +226,10 @@ fn drill_and_advice_answer_with_every_field() {
     let mut drill = Command::new(PROGRAM);
     drill.args(["drill", "www", "--json", "--control"]).arg(&control);
     let now = measured(&cluster.lab_mut().machine("alpha").within(|| drill.output()).unwrap());
-    assert_kept("drill", &D06D988.json("answers/drill.json"), &now);
     assert!(now["moves"][0].is_object(), "{now}");
-    let now = answer(&["advise", "--json", "--control", &control.to_string_lossy()]);
-    assert_kept("advise", &D06D988.json("answers/advise.json"), &now);
+    let advice = answer(&["advise", "--json", "--control", &control.to_string_lossy()]);
+    for release in [D06D988, FB7C311] {
+        assert_kept("drill", &release.json("answers/drill.json"), &now);
+        assert_kept("advise", &release.json("answers/advise.json"), &advice);
+    }
 }

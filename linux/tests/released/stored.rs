@@ -1,5 +1,6 @@
 //! Settings, keys and the `state_dir` of releases open whole.
 
+use std::fs;
 use std::path::Path;
 
 use lifesign::decree::Keep;
@@ -17,7 +18,8 @@ use lifesign_core::time::{Duration, Instant};
 use serde_json::Value;
 
 use crate::kept::{
-    D06D988, D77F294, Folder, RECORDING_2, RELEASES, Release, answer, assert_kept, lifesign,
+    D06D988, D77F294, FB7C311, Folder, RECORDING_2, RELEASES, Release, answer, assert_kept,
+    lifesign,
 };
 
 /// Nodes of a cluster refuse each other unless they have the same digest, also where some of them
@@ -35,6 +37,10 @@ fn settings_mean_what_they_meant() {
     ] {
         let settings = release.settings(name);
         assert_eq!(settings.digest(), digest, "{release:?} {name}:\n{}", settings.agreement());
+    }
+    for name in FB7C311.files("settings", "").iter().filter(|name| *name != "quorum.toml") {
+        let then = FB7C311.json(&format!("answers/check-{}", name.replace(".toml", ".json")));
+        assert_eq!(then["digest"], FB7C311.digest(&format!("settings/{name}")), "{name}");
     }
     assert_eq!(safety::cluster_id("web"), ClusterId(0xbd8c_22cc));
     for release in RELEASES {
@@ -58,18 +64,36 @@ fn checks_answer_with_every_field() {
     }
 }
 
+/// Returns the lines of a key file without its comments.
+fn lines(text: &str) -> Vec<&str> {
+    text.lines().filter(|line| !line.starts_with('#')).collect()
+}
+
+#[test]
+fn a_witness_gets_the_keys_that_it_got() {
+    let folder = Folder::new("derived");
+    let pairs = [("key", "witness"), ("encrypting", "witness-encrypting"), ("serial", "dongle")];
+    for (name, derived) in pairs {
+        let from = folder.copy(FB7C311, &format!("keys/{name}"), name);
+        let to = folder.0.join(derived);
+        let (input, output) = (from.to_string_lossy(), to.to_string_lossy());
+        let said = lifesign(&["keygen", "--for-witness", "1", "--output", &output, &input]);
+        assert!(said.status.success(), "{}", String::from_utf8_lossy(&said.stderr));
+        let now = fs::read_to_string(&to).unwrap();
+        assert_eq!(lines(&now), lines(&FB7C311.text(&format!("keys/{derived}"))));
+    }
+}
+
 #[test]
 fn key_files_are_read_and_rotated() {
     for release in RELEASES {
-        let files = [("key", 1, vec![1]), ("rotating", 2, vec![1, 2]), ("dongle", 1, vec![1])];
-        let encrypting = (release == D06D988).then(|| ("encrypting", 3, vec![1, 2, 3]));
+        let own = if release == FB7C311 { "serial" } else { "dongle" };
+        let files = [("key", 1, vec![1]), ("rotating", 2, vec![1, 2]), (own, 1, vec![1])];
+        let encrypting = (release != D77F294).then(|| ("encrypting", 3, vec![1, 2, 3]));
         for (name, sign, ids) in files.into_iter().chain(encrypting) {
             let text = release.text(&format!("keys/{name}"));
             let file = KeyFile::parse(Path::new(name), &text).unwrap();
             assert_eq!((file.sign, file.ids().collect::<Vec<_>>()), (sign, ids));
-            let lines = |text: &str| -> Vec<String> {
-                text.lines().filter(|line| !line.starts_with('#')).map(str::to_owned).collect()
-            };
             assert_eq!(lines(&file.text()), lines(&text));
         }
         let folder = Folder::new("keys");
@@ -83,12 +107,17 @@ fn key_files_are_read_and_rotated() {
 
 #[test]
 fn a_state_dir_opens_whole() {
-    for (release, number, until) in [(D77F294, 10, 9_403_000_568), (D06D988, 19, 7_623_724_609)] {
+    let boot = "6f1c2a90-5b1e-4c60-9d11-0a1b2c3d4e5f";
+    for (release, number, boot, until) in [
+        (D77F294, 10, boot, 9_403_000_568),
+        (D06D988, 19, boot, 7_623_724_609),
+        (FB7C311, 17, "77939ed3-a6f1-4614-9630-d4bb05e6a6d7", 8_570_801_108),
+    ] {
         let folder = Folder::new("state");
         let state = folder.copy(release, "state", "lib");
         let tokens = |name: &str| Reservation::new(&state, name).load().unwrap();
         assert_eq!((tokens("alpha"), tokens("witness-web")), (Token(3000), Token(3001)));
-        let keep = Keep::new(&state, "alpha", "6f1c2a90-5b1e-4c60-9d11-0a1b2c3d4e5f");
+        let keep = Keep::new(&state, "alpha", boot);
         let known = keep.load(&release.settings("servers")).unwrap();
         let only = |number| GroupSet::EMPTY.with(GroupId::new(number).unwrap());
         let decree = Decree {
@@ -105,17 +134,22 @@ fn a_state_dir_opens_whole() {
 
 #[test]
 fn agreed_settings_and_promises_are_read_whole() {
+    expect_agreed(D06D988, 0xe9fd_b378);
+    expect_agreed(FB7C311, 0xec03_0237);
+}
+
+fn expect_agreed(release: Release, digest: u32) {
     let folder = Folder::new("agreed");
-    let state = folder.copy(D06D988, "state", "lib");
-    let source = D06D988.text("settings/servers.toml");
+    let state = folder.copy(release, "state", "lib");
+    let source = release.text("settings/servers.toml");
     for (name, source) in [("alpha", Some(&source)), ("witness-web", None)] {
         let file = AgreedFile::new(&state, name);
         let agreed = file.load().unwrap().unwrap();
         let version = agreed.record.version;
-        assert_eq!((version.epoch, u32::from_le_bytes(version.digest)), (1, 0xe9fd_b378));
+        assert_eq!((version.epoch, u32::from_le_bytes(version.digest)), (1, digest));
         assert_eq!(agreed.texts.first().map(|text| &text.source), source);
         let written = String::from_utf8(file.file(&agreed).1).unwrap();
-        assert_eq!(written, D06D988.text(&format!("state/{name}.settings")));
+        assert_eq!(written, release.text(&format!("state/{name}.settings")));
         let promise = LongestPromise::open(&state, name, Token(0), Duration::ZERO).unwrap();
         assert_eq!(promise.earlier(), Duration::from_millis(10_000));
     }
@@ -126,6 +160,7 @@ fn a_recording_is_decided_alike() {
     expect_decided_alike(D77F294);
     expect_decided_alike(RECORDING_2);
     expect_decided_alike(D06D988);
+    expect_decided_alike(FB7C311);
 }
 
 fn expect_decided_alike(release: Release) {

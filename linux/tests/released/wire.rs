@@ -1,16 +1,21 @@
 //! What releases put on networks beside their heartbeats is heard.
 
+use std::collections::BTreeSet;
+
 use lifesign::connections::note;
+use lifesign::control::report::{CheckReport, ServiceReport};
 use lifesign::link::ether::{ETHERTYPE, EtherSpec};
 use lifesign::link::{Link, LinkSpec, Specification, Verdict};
 use lifesign::namespace::{self, Users, cable};
 use lifesign::net::texts;
 use lifesign::settings::safety::cluster_id;
+use lifesign_core::auth::{HEAD_LEN, KeyId, TAG_LEN};
 use lifesign_core::frame::{self, Frame, LinkClass};
 use lifesign_core::time::Instant;
+use lifesign_node::replication::Report;
 use serde_json::Value;
 
-use crate::kept::{self, D06D988, D77F294, RELEASES, wait_until};
+use crate::kept::{self, D06D988, D77F294, FB7C311, RELEASES, wait_until};
 
 #[test]
 fn a_note_of_connections_is_read() {
@@ -37,7 +42,7 @@ fn a_heartbeat_over_ethernet_is_heard() {
     let kind = EtherSpec { adapter, cluster, ethertype: ETHERTYPE, vlan: None, broadcast: false };
     let spec = LinkSpec { name: "lan1".into(), kind: Specification::Ether(kind) };
     let mut link = Link::open(&spec).unwrap();
-    for (release, wants) in [(D77F294, 3), (D06D988, 5)] {
+    for (release, wants) in [(D77F294, 3), (D06D988, 5), (FB7C311, 5)] {
         let sent = kept::bytes(release.text("frames/ethernet.txt").trim_end());
         let mut heard = Vec::new();
         let is_heard = || {
@@ -66,4 +71,38 @@ fn notes_of_settings_and_replicas_say_what_they_said() {
         assert_eq!(serde_json::to_value(now).unwrap(), then.parse::<Value>().unwrap());
     }
     assert_eq!(notes.lines().count(), 21);
+}
+
+#[test]
+fn notes_of_every_kind_are_read_and_written_alike() {
+    /// The node, the group, and how its services and checks are there.
+    type Group = (String, String, Vec<ServiceReport>, Vec<CheckReport>);
+    let (cluster, keys) = (cluster_id("web"), texts::keys(&FB7C311.keyring("key", "web")));
+    let notes = FB7C311.text("frames/texts.txt");
+    for bytes in notes.lines().map(kept::bytes) {
+        let (message, tag) = bytes.split_last_chunk::<TAG_LEN>().unwrap();
+        assert_eq!(keys.verify(KeyId(1), message, tag), Some(true));
+        match &message[HEAD_LEN..] {
+            [64, group @ ..] => kept::assert_encoded_alike::<Group>(group),
+            [68, report @ ..] => kept::assert_encoded_alike::<Report>(report),
+            // The reason for a move and the end of an `apply` have no public types.
+            [65..=67, ..] => {}
+            _ => {
+                let (origin, read) = texts::decode(&bytes, cluster, &keys).unwrap();
+                assert_eq!(texts::encode(&origin, cluster, &read, &keys), bytes);
+            }
+        }
+    }
+    assert_eq!(notes.lines().count(), 19);
+}
+
+#[test]
+fn frames_under_the_keys_of_a_witness_are_read() {
+    let keys = FB7C311.keyring("witness-encrypting", "web");
+    let mut seen = BTreeSet::new();
+    for bytes in FB7C311.text("frames/witness.txt").lines().map(kept::bytes) {
+        let Frame { header, .. }: Frame = frame::read(&bytes, cluster_id("web"), &keys).unwrap();
+        seen.insert((header.sender.is_witness(), keys.encrypts(header.key)));
+    }
+    assert_eq!(seen.len(), 4, "to and from the witness, signed and encrypted: {seen:?}");
 }
