@@ -7,3 +7,7 @@
 mod d06d988 {
     include!("../../tests/released/d06d988/api/lifesign_core.rs");
 }
+
+mod fb7c311 {
+    include!("../../tests/released/fb7c311/api/lifesign_core.rs");
+}

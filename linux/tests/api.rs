@@ -11,3 +11,11 @@ mod d06d988 {
 mod d06d988_firmware {
     include!("../../tests/released/d06d988/api/lifesign_firmware.rs");
 }
+
+mod fb7c311 {
+    include!("../../tests/released/fb7c311/api/lifesign.rs");
+}
+
+mod fb7c311_firmware {
+    include!("../../tests/released/fb7c311/api/lifesign_firmware.rs");
+}
