@@ -40,8 +40,8 @@ struct Field {
     earlier: PathBuf,
     /// How often the servers have agreed on settings.
     epoch: u64,
-    /// Whether these name the witness's machine. Earlier programs agree to leave that out again.
-    is_marked: bool,
+    /// Whether these name the witness's machine, and the earlier program agrees to leave that out.
+    is_unmarked_again: bool,
     /// In milliseconds, for each replacement of a holder.
     holder_outages: Vec<f64>,
     other_outages: Vec<f64>,
@@ -55,8 +55,9 @@ fn play(words: &[String]) -> Outcome {
     let mut trial = Trial::build(&program, setup);
     let client = trial.client();
     let (holder_outages, other_outages) = (Vec::new(), Vec::new());
+    let (epoch, is_unmarked_again) = (0, false);
     let mut field =
-        Field { trial, client, earlier, epoch: 0, is_marked: false, holder_outages, other_outages };
+        Field { trial, client, earlier, epoch, is_unmarked_again, holder_outages, other_outages };
     let witness = fs::read_to_string(field.path("witness.toml"))?;
     field.trial.write("witness.toml", &witness.replace("dead = \"500ms\"", "dead = \"2s\""));
     field.start(WITNESS, Program::Earlier)?;
@@ -158,7 +159,7 @@ impl Field {
     }
 
     /// Gives the quorum server a derived key, no timing and another address. Then does what the
-    /// manual asks for before going back.
+    /// manual asks for before going back to 0.1, if that is the earlier program.
     fn use_what_is_new(&mut self) -> Outcome {
         let old = fs::read_to_string(self.path("witness.toml"))?;
         let derived = self.trial.run_program(&[
@@ -176,9 +177,12 @@ impl Field {
         self.trial.run_on(WITNESS, "ip address add 10.77.0.8/24 dev eth0");
         let _same_place = self.trial.write_changed("lifesign.toml", "10.77.0.9", "10.77.0.8");
         self.agree();
-        self.is_marked = true;
-        self.restart_witness(&old)?;
-        SERVERS.iter().for_each(|name| self.trial.order(name, &["settings", "--write"]));
+        let version = Command::new(&self.earlier).arg("--version").output()?.stdout;
+        if String::from_utf8(version)?.contains(" 0.1.") {
+            self.is_unmarked_again = true;
+            self.restart_witness(&old)?;
+            SERVERS.iter().for_each(|name| self.trial.order(name, &["settings", "--write"]));
+        }
         Ok(())
     }
 
@@ -198,7 +202,7 @@ impl Field {
             let begun = self.trial.lab().now_us();
             self.trial.stop(name);
             self.start(name, program)?;
-            self.epoch += u64::from(name == holder && self.is_marked);
+            self.epoch += u64::from(name == holder && self.is_unmarked_again);
             let next = if name == holder { other } else { holder };
             assert_eq!(self.await_served()[0], next, "the holder after the restart of {name}");
             let [first, last] = [holder, next].map(|name| self.trial.lab().index_of(name));
