@@ -158,7 +158,7 @@ fn lock_memory() -> Result<(), String> {
         .map_err(|errno: Errno| errno.desc().to_owned())
 }
 
-fn exceeding(limit: u64) -> Option<NonZeroUsize> {
+fn exceeding(limit: libc::rlim_t) -> Option<NonZeroUsize> {
     NonZeroUsize::new(usize::try_from(limit).ok()?.checked_add(1)?)
 }
 

@@ -126,7 +126,7 @@ pub(crate) fn raise_loopback() -> io::Result<()> {
     // SAFETY: all zeroes is a valid ifreq: integers and arrays of integers.
     let mut request: libc::ifreq = unsafe { std::mem::zeroed() };
     for (to, from) in request.ifr_name.iter_mut().zip(b"lo") {
-        *to = from.cast_signed();
+        *to = libc::c_char::from_ne_bytes([*from]);
     }
     request.ifr_ifru.ifru_flags = FLAG_UP;
     // SAFETY: the descriptor is open and the kernel reads one ifreq, which outlives the call.
