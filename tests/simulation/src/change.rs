@@ -12,6 +12,7 @@ mod member;
 mod operator;
 mod oracle;
 pub mod quorum_disk;
+pub mod recoveries;
 pub mod storage;
 
 use std::collections::{BTreeMap, VecDeque};
@@ -78,6 +79,8 @@ pub struct World {
     pub latest: Version,
     /// Which settings each epoch has.
     epochs: BTreeMap<u32, Settings>,
+    /// Whether `recover` may run on both sides, so that an epoch can have two settings.
+    pub has_forks: bool,
     /// What the client of the database knows.
     pub ledger: Ledger,
     /// The disk at which the servers are fenced, unless they are reset.
@@ -108,6 +111,7 @@ impl World {
             operator: None,
             latest: Version { epoch: 0, digest: Settings::of(file).digest() },
             epochs: [(0, Settings::of(file))].into(),
+            has_forks: false,
             ledger: Ledger::default(),
             shared: None,
             disks: Disks::new(seed),

@@ -109,6 +109,8 @@ pub struct Member {
     suspended: u64,
     /// That of the first group, until the settings change.
     pub failback: Failback,
+    /// How long it waits for a server that does not consent to a claim, likewise.
+    pub dispute: Option<Duration>,
     /// Whether it has a link to other servers besides the dongle, likewise.
     pub has_network: bool,
 }
@@ -148,6 +150,7 @@ impl Member {
             port: Port::Idle,
             suspended: 0,
             failback: Failback::Off,
+            dispute: None,
             has_network: true,
         }
     }

@@ -59,7 +59,12 @@ impl World {
     pub(super) fn judge(&mut self) -> Result<(), String> {
         for version in self.hosts.iter().filter_map(Member::version).filter(|it| it.epoch > 0) {
             let settings = Settings::with(version.digest).ok_or("an epoch has no settings")?;
-            if *self.epochs.entry(version.epoch).or_insert(settings) != settings {
+            if self.has_forks {
+                if version.epoch >= self.latest.epoch {
+                    self.latest = version;
+                    self.epochs.insert(version.epoch, settings);
+                }
+            } else if *self.epochs.entry(version.epoch).or_insert(settings) != settings {
                 return Err(format!("epoch {} has two settings {}", version.epoch, self.told()));
             } else if (version.epoch - 1, version.digest) == (self.latest.epoch, self.latest.digest)
             {

@@ -1,7 +1,8 @@
 //! `recover`: the survivors of a lost quorum serve.
 
 use lifesign_core::engine::RecoveryRefusal;
-use lifesign_tests::change::{DONGLE, WITNESS};
+use lifesign_core::time::Duration;
+use lifesign_tests::change::{DONGLE, WITNESS, recoveries};
 
 use super::*;
 
@@ -53,6 +54,132 @@ fn changes_that_the_survivor_has_missed_do_not_come_back() {
     world.hosts.iter_mut().for_each(|host| host.repair(0));
     serves(&mut world, 300, 1000);
     assert_eq!(world.answering(1), [0]);
+}
+
+fn play_recoveries(first: u64, seeds: u64) {
+    let given = std::env::var("LIFESIGN_SEED").ok().and_then(|text| text.parse().ok());
+    let (first, mut count) = (given.unwrap_or(first), 0);
+    for seed in first..first + seeds {
+        count += recoveries::play(seed).unwrap_or_else(|wrong| panic!("seed {seed}: {wrong}"));
+    }
+    assert!(count >= seeds, "only {count} recoveries");
+}
+
+#[test]
+fn repeated_recoveries_on_both_sides_leave_one_cluster() {
+    play_recoveries(0, 25);
+}
+
+#[test]
+fn many_more_recoveries() {
+    play_recoveries(1000, 500);
+}
+
+/// Has one server of a pair go on alone, while the other one and the witness are off.
+fn recover_alone(world: &mut World, server: usize) {
+    [1 - server, WITNESS].iter().for_each(|host| world.restart(*host, FOR_EVER));
+    world.hosts[server].repair(0);
+    live(world, 200, "alone");
+    assert_eq!(world.hosts[server].recover(1 << (1 - server) | 1 << WITNESS), Ok(()));
+    live(world, 200, "recovered");
+    assert_eq!(world.answering(0), [server], "{}", world.told());
+}
+
+fn forking(guard: Guard) -> World {
+    let mut world = running(TWO_AND_WITNESS, guard);
+    world.has_forks = true;
+    world
+}
+
+#[test]
+fn who_returns_from_a_recovery_of_his_own_takes_nothing_from_the_holder() {
+    for (holder, other) in [(0, 1), (1, 0)] {
+        for (is_later, order) in [(false, [other, WITNESS]), (true, [WITNESS, other])] {
+            let world = &mut forking(Guard::Stop);
+            if is_later {
+                // The other server hears of a first recovery, and the witness of its second one.
+                recover_alone(world, holder);
+                world.hosts[other].repair(0);
+                live(world, 200, "the other server is back");
+            }
+            recover_alone(world, other);
+            world.hosts[WITNESS].repair(0);
+            live(world, 200, "the witness is back");
+            if is_later {
+                [other, WITNESS].iter().for_each(|host| world.restart(*host, FOR_EVER));
+                world.hosts[holder].repair(0);
+                live(world, 200, "the holder is back alone");
+            } else {
+                recover_alone(world, holder);
+            }
+            for host in order {
+                world.hosts[host].repair(0);
+                for _ in 0..200 {
+                    live(world, 1, "on the return");
+                    assert_eq!(world.answering(0), [holder], "{}", world.told());
+                }
+            }
+            assert!(world.hosts[other].apply(TWO_AND_WITNESS));
+            live(world, 300, "after apply");
+            assert!(world.is_at_rest() && world.hosts[other].says_good(), "{}", world.told());
+        }
+    }
+}
+
+#[test]
+fn the_witness_of_the_holder_does_not_take_the_side_of_who_returns() {
+    let world = &mut forking(Guard::Stop);
+    recover_alone(world, 0);
+    world.hosts[1].repair(0);
+    live(world, 200, "the second server is back");
+    recover_alone(world, 1);
+    world.restart(1, FOR_EVER);
+    [0, WITNESS].iter().for_each(|host| world.hosts[*host].repair(0));
+    live(world, 200, "the first server and the witness are back");
+    // The witness hears the second server before the holder does.
+    world.cut_between(0, 1);
+    world.hosts[1].repair(0);
+    live(world, 15, "the second server starts");
+    world.part(0);
+    live(world, 300, "all have met");
+    assert_eq!(world.answering(0), [0], "{}", world.told());
+}
+
+#[test]
+fn a_witness_that_knows_a_later_recovery_is_believed() {
+    let world = &mut forking(Guard::Address);
+    recover_alone(world, 0);
+    [1, WITNESS].iter().for_each(|host| world.hosts[*host].repair(0));
+    live(world, 200, "the site is back");
+    world.restart(0, FOR_EVER);
+    live(world, 200, "the first server has died");
+    assert_eq!(world.hosts[1].recover(0b01), Ok(()));
+    world.cut_between(0, 1);
+    world.hosts[0].repair(0);
+    serves(world, 300, 2000);
+    assert_eq!(world.answering(0), [1]);
+    // Its own recovery is outdated, and no proof that the other server is off.
+    assert!(matches!(world.hosts[0].recover(0), Err(Some(RecoveryRefusal::Silent(_)))));
+}
+
+#[test]
+fn the_survivor_starts_nothing_while_a_server_that_was_gone_still_stops_it() {
+    // They meet shortly before the survivor may claim.
+    for moment in 10..24 {
+        let world = &mut running(TWO_AND_WITNESS, Guard::Stop);
+        recover_alone(world, 1);
+        world.restart(1, FOR_EVER);
+        [0, WITNESS].iter().for_each(|host| world.hosts[*host].repair(0));
+        live(world, 300, "those that were gone serve again");
+        assert_eq!(world.running(0), [0]);
+        (world.hosts[0].stop, world.hosts[1].dispute) = (20, Some(Duration::from_millis(1)));
+        world.part(0b10);
+        world.hosts[1].repair(0);
+        live(world, moment, "the survivor starts");
+        world.part(0);
+        serves(world, 300, 1000);
+        assert_eq!(world.running(0), [1]);
+    }
 }
 
 #[test]

@@ -62,11 +62,14 @@ impl Member {
     /// # Errors
     /// Why that is refused, if the server runs.
     pub fn recover(&mut self, gone: u8) -> Result<(), Option<RecoveryRefusal>> {
-        let (now, own) = (self.now(), self.disk.file);
+        let (now, own, host) = (self.now(), self.disk.file, self.host);
         let server = self.server().ok_or(None)?;
         let is_known = server.node.engine().settings_in_force().1;
-        let settings = Settings { file: if is_known { server.in_force.file } else { own }, gone };
-        let gone = server.compare(settings).terms.gone;
+        let before = if is_known { server.in_force } else { Settings::of(own) };
+        // As in the daemon: who was gone stays so, but for a server that declares others gone.
+        let all = (before.gone | gone) & !(u8::from(gone != 0) << host);
+        let settings = Settings { gone: all, ..before };
+        let gone = server.compare(Settings { gone, ..before }).terms.gone;
         if let Some(refusal) = server.node.engine().recovery_refusal(gone) {
             return Err(Some(refusal));
         }

@@ -176,6 +176,7 @@ impl Member {
         let in_force = disk.in_force();
         let mut candidate = in_force.candidate(self.guard, self.host, &mut numbers);
         candidate.config.groups[0].failback = self.failback;
+        candidate.config.timing.dispute = self.dispute.unwrap_or(candidate.config.timing.dispute);
         if !self.has_network {
             candidate.config.links.fill(LinkClass::Serial);
         }
