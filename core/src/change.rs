@@ -40,6 +40,10 @@ pub const LOCK: GroupId = match GroupId::new(31) {
 };
 const _: () = assert!(LOCK.index() + 1 == MAX_GROUPS, "the lock is the last group");
 
+/// By how much a recovery raises the epoch, so that it is later than any change that the survivors
+/// have missed.
+pub(crate) const LEAP: u32 = 1000;
+
 /// Settings that are or were in force.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Version {
@@ -206,6 +210,11 @@ impl Change {
     /// Returns whether it has forgotten nothing, or was taught since.
     pub(crate) const fn remembers(&self) -> bool {
         matches!(self.memory, Memory::Whole | Memory::Taught)
+    }
+
+    /// Returns whether there may have been a recovery.
+    pub(crate) const fn follows_recovery(&self) -> bool {
+        self.version.epoch >= LEAP
     }
 
     /// Returns whether there is a record of which the caller has yet to be told.

@@ -27,6 +27,7 @@ mod consent;
 mod event;
 mod feasibility;
 mod floors;
+mod fork;
 mod founding;
 mod frames;
 mod group;
@@ -195,8 +196,9 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
         let digest = self.unchanged_digest();
         let admits =
             |body: &Body<ECHOES, GROUPS>, _: NodeId, want: &Want| admissible(body, want, digest);
-        let tail = &mut Tail::default();
+        let (tail, served) = (&mut Tail::default(), self.served_version());
         let heard = self.member.handle_extended((link, class), bytes, admits, tail, self.now)?;
+        self.end_fork(heard.from, served);
         self.take_up();
         if heard.promised || heard.accepted == Accepted::Opened {
             self.schedule.record_news();

@@ -196,7 +196,8 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
                 return Some(Obstacle::Consent(node, until));
             }
         }
-        self.unfenced(group).next().map(|(node, _)| Obstacle::Unfenced(node))
+        let unfenced = self.unfenced(group).next().map(|(node, _)| Obstacle::Unfenced(node));
+        unfenced.or_else(|| self.holder_of_other_side().map(Obstacle::HeldBy))
     }
 
     /// Returns the living peer that holds `group`, and whether it offers the group. A holder that

@@ -2,13 +2,10 @@
 //! without a vote.
 
 use super::Engine;
-use crate::change::{Digest, Version};
+use crate::change::{Digest, LEAP, Version};
 use crate::frame::LinkClass;
 use crate::node::{NodeId, NodeSet};
 use crate::time::Instant;
-
-/// By how much the epoch grows, so that it is later than any change that the survivors have missed.
-const LEAP: u32 = 1000;
 
 /// Why a recovery is refused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -33,7 +30,9 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
     #[must_use]
     pub fn silent_members(&self) -> NodeSet {
         let heard = self.member.peers.alive().with(self.config.me);
-        self.config.quorum.members().difference(heard).difference(self.gone())
+        // Later settings may have taken them in again.
+        let gone = if self.has_settings() { self.gone() } else { NodeSet::EMPTY };
+        self.config.quorum.members().difference(heard).difference(gone)
     }
 
     /// Returns why the members in `gone` cannot be declared so, if they cannot.

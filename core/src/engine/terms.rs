@@ -14,8 +14,8 @@ use crate::time::Instant;
 pub struct Terms {
     /// Where its witnesses and services are.
     pub bindings: Bindings,
-    /// The members that a person has declared gone. Nobody waits for them or learns settings from
-    /// them. Servers among them must have no votes.
+    /// The members that a person has declared gone. Nobody waits for them. Servers among them must
+    /// have no votes.
     pub gone: NodeSet,
     /// The witnesses that are other machines than in the settings in force. During the change only
     /// the old machine is heard, so they have no vote by the next settings.

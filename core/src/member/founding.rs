@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use super::Member;
 use crate::change::{Bindings, Digest, Version};
-use crate::frame::{Body, Echo, Extension, Progress};
+use crate::frame::{Body, Echo, Extension, Flags, Progress};
 use crate::group::GroupId;
 use crate::node::{NodeId, NodeSet};
 use crate::time::Instant;
@@ -133,16 +133,12 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
         !is_own || self.is_earlier(node) || self.founding.alike.contains(node)
     }
 
-    /// Returns whether `node` was declared gone and names later settings, other than those of the
-    /// change that takes it in again.
-    pub(super) fn would_undo_recovery(&self, node: NodeId, version: Version) -> bool {
-        let (gone, own) = (self.founding.gone, self.change.counted());
-        let is_next = own.next == Some(version.digest)
-            && own.version.epoch.checked_add(1) == Some(version.epoch);
-        gone.contains(node)
-            && !gone.contains(self.me)
-            && version.epoch > own.version.epoch
-            && !is_next
+    /// Returns whether `node` has just started, while this voter supports a server after a
+    /// recovery. `node` may come from another recovery, and that server has to hear of it first.
+    pub(crate) fn protects_holder(&self, node: NodeId, now: Instant) -> bool {
+        self.change.follows_recovery()
+            && self.peers.session(node).is_some_and(|it| it.body.flags.has(Flags::BOOTING))
+            && GroupId::all().any(|group| self.voter.promise(group, now).is_some())
     }
 
     /// Learns that an established cluster has `version` in force, from a peer that is `informed`

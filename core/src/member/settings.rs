@@ -105,7 +105,8 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
     pub(super) fn learn_settings(&mut self, node: NodeId, now: Instant) {
         let Some((digest, told)) = self.peers.settings(node) else { return };
         let version = Version { epoch: told.epoch, digest };
-        if told.progress.has(Progress::NEW) || self.would_undo_recovery(node, version) {
+        let waits = version.epoch > self.change.version().epoch && self.protects_holder(node, now);
+        if told.progress.has(Progress::NEW) || waits {
             return;
         }
         let informed = told.progress.has(Progress::INFORMED) && self.means_the_same(node, digest);

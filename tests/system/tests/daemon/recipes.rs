@@ -191,6 +191,38 @@ fn the_survivor_of_a_lost_site_serves_and_the_site_comes_back() {
 }
 
 #[test]
+fn a_node_that_returns_from_a_recovery_of_its_own_follows_the_holder() {
+    trial::run(PROGRAM, Setup::pair(), |trial| {
+        begin(trial);
+        trial.crash(WITNESS);
+        for (survivor, gone) in [("beta", "alpha"), ("alpha", "beta")] {
+            trial.crash(gone);
+            if survivor == "alpha" {
+                start(trial, survivor);
+            }
+            trial.await_nobody();
+            trial.await_that("it is recovered", |trial| {
+                let words = ["recover", "--yes", gone, WITNESS];
+                trial.cluster().ask(survivor, &words).unwrap().status.success()
+            });
+            trial.await_holder(survivor);
+            assert_eq!(epoch(trial, survivor), 1000);
+        }
+        let since = trial.lab().now_us();
+        let (starts, last) =
+            blocks(RECOVERY, "Lose a site")[1].trim_end().rsplit_once('\n').unwrap();
+        play(trial, starts);
+        trial.await_that("both have one configuration", |trial| {
+            trial.status("alpha")["settings"] == trial.status("beta")["settings"]
+        });
+        trial.expect_to_stay("alpha", 1000);
+        assert_eq!(trial.seen_since(since), [trial.lab().index_of("alpha")]);
+        play(trial, last);
+        expect_failover(trial);
+    });
+}
+
+#[test]
 fn one_rotation_leaves_the_witness_a_key_that_no_server_takes() {
     trial::run(PROGRAM, Setup::pair(), |trial| {
         begin(trial);

@@ -196,9 +196,54 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "recovery-undone",
         "A recovery is later than every change that the survivors have missed.",
         &[Change {
-            file: "core/src/engine/recovery.rs",
+            file: "core/src/change.rs",
             find: "const LEAP: u32 = 1000;",
             replace: "const LEAP: u32 = 1;",
+        }],
+    ),
+    caught(
+        "fork-stays",
+        "Of two configurations with one epoch, one counts once their members have met.",
+        &[Change {
+            file: "core/src/engine/fork.rs",
+            find: "None => told.epoch == own.epoch && !is_starting,",
+            replace: "None => false,",
+        }],
+    ),
+    caught(
+        "holder-yields-to-who-returns",
+        "The configuration of a holder wins against that of a member that has just started.",
+        &[Change {
+            file: "core/src/engine/fork.rs",
+            find: "true => Version { epoch: epoch.saturating_add(1), ..own },",
+            replace: "true => Version { epoch, digest },",
+        }],
+    ),
+    caught(
+        "voter-sides-with-who-returns",
+        "A voter that supports a holder takes no configuration from a member that has just started.",
+        &[Change {
+            file: "core/src/member/settings.rs",
+            find: "if told.progress.has(Progress::NEW) || waits {",
+            replace: "if told.progress.has(Progress::NEW) {",
+        }],
+    ),
+    caught(
+        "start-beside-the-other-side",
+        "No group starts while a server of the other side of a recovery has one up.",
+        &[Change {
+            file: "core/src/engine/obstacle.rs",
+            find: "unfenced.or_else(|| self.holder_of_other_side().map(Obstacle::HeldBy))",
+            replace: "unfenced",
+        }],
+    ),
+    caught(
+        "outdated-recovery-believed",
+        "Who was gone by an outdated configuration has to be declared gone again.",
+        &[Change {
+            file: "core/src/engine/recovery.rs",
+            find: "if self.has_settings() { self.gone() } else { NodeSet::EMPTY }",
+            replace: "self.gone()",
         }],
     ),
 ];
