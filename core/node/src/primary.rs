@@ -38,6 +38,8 @@ pub(crate) struct Surroundings<'s> {
     pub(crate) floor: GroupFloor,
     /// The own stamp, if it is on the disk.
     pub(crate) saved: Option<Mark>,
+    /// Whether this server has kept its authority through a recovery, which has voided that stamp.
+    pub(crate) needs_stamp: bool,
     /// Whether this server's network may have failed, so that another one should serve.
     pub(crate) is_cut_off: bool,
     pub(crate) now: Instant,
@@ -159,7 +161,9 @@ impl Primary {
         }
         let is_overtaken = around.floor.highest() > self.mark.0 && self.phase < Phase::Demoting;
         let has_followers = matches!(self.phase, Phase::Serving | Phase::Closing);
-        if has_followers && self.review_followers(around) || is_overtaken {
+        let is_void =
+            around.needs_stamp && around.saved == Some(self.mark.0) && self.phase < Phase::Demoting;
+        if has_followers && self.review_followers(around) || is_overtaken || is_void {
             let known = self.mark.0.max(around.floor.highest());
             self.mark = (known.next(self.token), around.now, false);
         }

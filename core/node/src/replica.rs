@@ -110,6 +110,8 @@ pub(crate) struct Situation<'s> {
     pub(crate) holder: Option<&'s PrimaryReport>,
     /// Under which token another server holds the group or claims it.
     pub(crate) wanted: Option<Token>,
+    /// Whether the replica has writes that were given up, which only a person has overwritten.
+    pub(crate) is_overruled: bool,
     /// Whether the disk has the stamp as it is.
     pub(crate) is_saved: bool,
     pub(crate) now: Instant,
@@ -288,8 +290,8 @@ impl Replica {
     /// Begins to follow, once no restart can find a stamp on data that is half replaced.
     fn follow(&mut self, situation: &Situation<'_>) -> Option<(Task, Option<Token>)> {
         let (token, _) = situation.promoted.filter(|_| !situation.is_left_alone)?;
-        let is_overruled = situation.holder.is_some_and(|it| self.copy.is_overruled(it.mark));
-        if self.copy.followed == Some(token) || is_overruled || self.rests(token, situation.now) {
+        let is_kept = self.copy.followed == Some(token) || situation.is_overruled;
+        if is_kept || self.rests(token, situation.now) {
             return None;
         }
         self.copy.erase_stamp();

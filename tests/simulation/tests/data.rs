@@ -344,6 +344,51 @@ fn recover_promotes_no_replica_that_may_be_stale() {
     world.ledger.is_waived = true;
     world.hosts[1].order(|node, id, now| node.order_lossy_takeover(id, now));
     expect(world, Some(1));
+    let rows = world.hosts[0].database.rows();
+    [0, WITNESS].iter().for_each(|host| world.hosts[*host].repair(0));
+    expect(world, Some(1));
+    world.restart(0, 5);
+    expect(world, Some(1));
+    take_in_again(world, (1, 0), rows);
+}
+
+/// Gives a server that was gone its vote. It must keep its `rows` until a person discards them.
+#[track_caller]
+fn take_in_again(world: &mut World, (holder, other): (usize, usize), rows: usize) {
+    assert!(world.hosts[holder].apply(TWO_AND_WITNESS));
+    expect(world, Some(holder));
+    let alerts = world.hosts[other].node().unwrap().alerts();
+    assert!(alerts.contains(&(Alert::Overruled(DB), "")), "{}", world.told());
+    assert_eq!(world.hosts[other].database.rows(), rows);
+    assert_eq!(world.hosts[other].order(|it, id, now| it.order_discard(id, now)), Some(Ok(())));
+    expect(world, Some(holder));
+    assert!(world.hosts[other].says_good(), "{}", world.told());
+}
+
+#[test]
+fn a_replica_that_returns_from_a_recovery_of_its_own_is_left_alone() {
+    for (mode, (holder, other)) in MODES.into_iter().flat_map(|it| [(it, (0, 1)), (it, (1, 0))]) {
+        let world = &mut pair(mode);
+        world.has_forks = true;
+        for server in [other, holder] {
+            [0, 1, WITNESS].iter().for_each(|host| world.restart(*host, FOR_EVER));
+            world.hosts[server].repair(0);
+            expect(world, None);
+            assert_eq!(world.hosts[server].recover(1 << (1 - server) | 1 << WITNESS), Ok(()));
+            expect(world, None);
+            world.ledger.is_waived = true;
+            world.hosts[server].order(|node, id, now| node.order_lossy_takeover(id, now));
+            expect(world, Some(server));
+        }
+        let (rows, lost) = (world.hosts[other].database.rows(), world.ledger.lost);
+        [other, WITNESS].iter().for_each(|host| world.hosts[*host].repair(0));
+        expect(world, Some(holder));
+        // The holder's stamp counts in the new epoch.
+        world.restart(holder, 5);
+        expect(world, Some(holder));
+        take_in_again(world, (holder, other), rows);
+        assert_eq!(world.ledger.lost, lost);
+    }
 }
 
 #[test]

@@ -18,6 +18,7 @@ use crate::interface::Fallback;
 use crate::lifecycle::{Lifecycle, Progress, Step};
 use crate::replica::Replica;
 use crate::service::Service;
+use crate::stamp::Stamp;
 use crate::watchdog::End;
 
 /// One group on one server.
@@ -32,6 +33,8 @@ pub struct Group {
     pub(super) checks: Checks,
     pub(super) actions: Actions,
     pub(super) replica: Option<Replica>,
+    /// The stamp of its replica while this server may not hold it, and so runs none.
+    pub(super) kept_stamp: Option<Stamp>,
     pub(super) strays: Strays,
     pub(super) fallback: Fallback,
     pub(super) watchdog: End,
@@ -73,6 +76,7 @@ impl Default for Group {
             checks: Checks::default(),
             actions: Actions::default(),
             replica: None,
+            kept_stamp: None,
             strays: Strays::default(),
             fallback: Fallback::default(),
             watchdog: End::default(),
@@ -128,6 +132,17 @@ impl Group {
         self.config.requires_ready && self.checks.has_failed()
     }
 
+    pub(super) fn stamp(&self) -> Option<Stamp> {
+        self.replica.as_ref().map_or(self.kept_stamp, |replica| replica.copy.stamp)
+    }
+
+    pub(super) const fn set_stamp(&mut self, stamp: Option<Stamp>) {
+        match &mut self.replica {
+            Some(replica) => replica.copy.stamp = stamp,
+            None => self.kept_stamp = stamp,
+        }
+    }
+
     pub(super) fn is_stuck(&self) -> bool {
         self.lifecycle.progress() == Progress::Stuck
     }
@@ -151,6 +166,7 @@ impl Group {
         }
         let name =
             |it: &GroupConfig| it.replica.and_then(|_| it.services.first()).map(|it| it.name);
+        let stamp = self.stamp().filter(|_| name(&old) == name(new));
         if !self.is_ours || name(&old) != name(new) {
             self.replica = None;
             out.abandon(|_, job| matches!(job, Job::Replica(group, ..) if *group == id));
@@ -158,6 +174,8 @@ impl Group {
         if self.is_ours && new.replica.is_some() {
             self.replica.get_or_insert_default();
         }
+        self.set_stamp(stamp);
+        let new = &self.config;
         let earlier = |new: &ServiceConfig| old.services.iter().position(|it| it.name == new.name);
         self.failures
             .set_limits(new.budget, new.services.iter().map(|it| (it.restarts, earlier(it))));

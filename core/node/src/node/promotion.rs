@@ -191,6 +191,9 @@ impl<E: Driven> Node<E> {
             peers,
             floor: *self.engine.floor(id)?,
             saved: replica.copy.stamp.filter(|_| is_saved).map(|stamp| stamp.mark),
+            needs_stamp: self.has_void_stamp(id)
+                && self.engine.may_have(id)
+                && self.engine.authority_end(id).is_some_and(|end| self.now < end),
             is_cut_off: config.is_synchronous && is_silent && !is_kept,
             now: self.now,
         })

@@ -76,7 +76,10 @@ impl<E: Driven> Node<E> {
 
     pub(super) fn is_overruled(&self, id: GroupId) -> bool {
         let both = self.replica(id).zip(self.holder_report(id));
-        both.is_some_and(|((replica, _), holder)| replica.copy.is_overruled(holder.mark))
+        both.is_some_and(|((replica, _), holder)| {
+            replica.copy.is_overruled(holder.mark)
+                || (self.has_void_stamp(id) && !replica.follows(holder.token))
+        })
     }
 
     /// Returns whether nobody holds a group, and no other living replica would be promoted.

@@ -10,7 +10,7 @@ use lifesign_core::frame::LinkClass;
 use lifesign_core::group::{GroupId, Token};
 use lifesign_core::node::{NodeId, NodeSet};
 
-use super::Node;
+use super::{Group, Node};
 use crate::config::{GroupConfig, ReplicaConfig};
 use crate::effect::{Job, News, Note, Save};
 use crate::engine::{Call, Driven};
@@ -55,16 +55,13 @@ impl<E: Driven> Node<E> {
     /// Returns the stamps that belong on the disk.
     #[must_use]
     pub fn stamps(&self) -> Vec<(GroupName, Stamp)> {
-        let replicas = self.ids().filter_map(|id| self.replica(id));
-        replicas.filter_map(|(replica, config)| config.floor.zip(replica.copy.stamp)).collect()
+        self.groups.iter().filter_map(|it| it.config.replica?.floor.zip(it.stamp())).collect()
     }
 
     pub(super) fn take_in_stamps(&mut self, stamps: &[(GroupName, Stamp)]) {
         for group in &mut self.groups {
-            if let Some((replica, config)) = group.replica.as_mut().zip(group.config.replica) {
-                replica.copy.stamp =
-                    stamps.iter().find(|it| Some(it.0) == config.floor).map(|it| it.1);
-            }
+            let name = group.config.replica.and_then(|config| config.floor);
+            group.set_stamp(stamps.iter().find(|it| Some(it.0) == name).map(|it| it.1));
         }
     }
 
@@ -152,8 +149,7 @@ impl<E: Driven> Node<E> {
             .other_holder(id)
             .is_some_and(|(token, holder)| replica.follows(token) || self.is_mute(holder));
         let unstamped = (follows && !self.is_stamping(id)).then(|| floor.highest());
-        let is_valid =
-            replica.copy.stamp.is_some_and(|it| !self.engine.is_recovered_since(it.epoch));
+        let is_valid = !self.has_void_stamp(id);
         let (epoch, now) = (self.engine.settings_in_force().0.epoch, self.now);
         let Some(replica) = self.replica_mut(id) else { return };
         replica.copy.unstamped = unstamped.or(replica.copy.unstamped);
@@ -198,6 +194,12 @@ impl<E: Driven> Node<E> {
         })
     }
 
+    /// Returns whether the stamp of the replica of a group is from before a recovery.
+    pub(super) fn has_void_stamp(&self, id: GroupId) -> bool {
+        let stamp = self.group(id).and_then(Group::stamp);
+        stamp.is_some_and(|it| self.engine.is_recovered_since(it.epoch))
+    }
+
     /// Returns by what right the replica of a group may be promoted.
     pub(super) fn right(&self, id: GroupId) -> Result<Right, Bar> {
         let (replica, config) = self.replica(id).ok_or(Bar::Unmeasured)?;
@@ -210,9 +212,7 @@ impl<E: Driven> Node<E> {
         match replica.copy.unstamped.filter(|floor| stamp.is_none() && *floor >= own.floor) {
             _ if replica.forced.is_some() => Ok(Right::Forced),
             Some(floor) if !config.is_synchronous => Ok(Right::Founding(floor)),
-            _ if stamp.is_some_and(|it| self.engine.is_recovered_since(it.epoch)) => {
-                Err(Bar::Stale(NodeSet::EMPTY))
-            }
+            _ if self.has_void_stamp(id) => Err(Bar::Stale(NodeSet::EMPTY)),
             _ => succession::right(&own, &self.peers(id), config.is_synchronous),
         }
     }
@@ -347,6 +347,7 @@ impl<E: Driven> Node<E> {
             promoted: held.filter(is_promoted),
             holder,
             wanted: held.map(|it| it.0).or_else(|| wants.next().map(|want| want.token)),
+            is_overruled: self.is_overruled(id),
             is_saved: !self.saving.has_stamps(),
             now: self.now,
         })

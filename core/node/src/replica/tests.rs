@@ -29,6 +29,7 @@ const IDLE: Situation<'_> = Situation {
     config: PLAIN,
     promoted: None,
     holder: None,
+    is_overruled: false,
     wanted: None,
     is_saved: true,
     now: Instant::ZERO,

@@ -94,8 +94,8 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "F5: The holder saves its own stamp before it raises the floor.",
         &[Change {
             file: "core/node/src/primary.rs",
-            find: "around.saved == Some(self.mark.0)",
-            replace: "around.saved <= Some(self.mark.0)",
+            find: "is_saved = around.saved == Some(self.mark.0)",
+            replace: "is_saved = around.saved <= Some(self.mark.0)",
         }],
     ),
     caught(
@@ -184,8 +184,35 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "After `recover` no stamp from before counts.",
         &[Change {
             file: "core/node/src/node/replicas.rs",
-            find: "stamp.is_some_and(|it| self.engine.is_recovered_since(it.epoch))",
+            find: "_ if self.has_void_stamp(id) => Err(",
+            replace: "_ if false => Err(",
+        }],
+    ),
+    caught(
+        "other-side-overwritten",
+        "A replica from the other side of a recovery follows only when a person says so.",
+        &[Change {
+            file: "core/node/src/node/replica_status.rs",
+            find: "(self.has_void_stamp(id) && !replica.follows(holder.token))",
             replace: "false",
+        }],
+    ),
+    caught(
+        "stamp-forgotten-while-gone",
+        "A server keeps its stamp while it may not hold the group.",
+        &[Change {
+            file: "core/node/src/node/group.rs",
+            find: "None => self.kept_stamp = stamp,",
+            replace: "None => {}",
+        }],
+    ),
+    caught(
+        "holder-keeps-a-void-stamp",
+        "A primary that serves through a recovery stamps itself anew.",
+        &[Change {
+            file: "core/node/src/primary.rs",
+            find: "|| is_overtaken || is_void {",
+            replace: "|| is_overtaken {",
         }],
     ),
     caught(
