@@ -30,7 +30,7 @@ use crate::watchdog::Limit;
 
 /// Something to carry out.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-#[non_exhaustive]
+#[cfg_attr(not(feature = "__internal"), non_exhaustive)]
 pub enum Effect {
     /// Give the node the frames, notes and answers of dongles that have arrived.
     ReadLinks,

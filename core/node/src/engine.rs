@@ -15,7 +15,7 @@ use lifesign_core::time::Instant;
 
 /// A call of an [`Engine`] that returns nothing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-#[non_exhaustive]
+#[cfg_attr(not(feature = "__internal"), non_exhaustive)]
 pub enum Call {
     /// [`Engine::check_authority`].
     CheckAuthority,

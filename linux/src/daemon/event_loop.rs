@@ -98,12 +98,12 @@ impl Daemon {
             Effect::Install(file) => self.install(file),
             Effect::Restore(file) => self.restore(file),
             Effect::Tell(news) => self.tell(news),
+            // `run` carries these out itself.
             Effect::ReadLinks
             | Effect::Lease(_)
             | Effect::Send { .. }
             | Effect::Sleep(_)
-            | Effect::Exit(_)
-            | _ => {}
+            | Effect::Exit(_) => {}
         }
     }
 
