@@ -93,7 +93,7 @@ def pack(folder):
         need((folder / program).is_file(), f"no {folder / program}", "cargo build --release")
     need_programs(FOR_PACKING)
     need(shutil.which("cargo"), "no cargo", "install Rust")
-    need(shutil.which("cargo-deb"), "no cargo-deb", "run tests/install")
+    need(shutil.which("cargo-deb"), "no cargo-deb", "run tests/install soak")
     need(succeeds("git rev-parse HEAD"), "no git history to name the package after",
          "use a git clone")
     need(succeeds("cargo fetch --locked"), "the crates' licences cannot be fetched",
