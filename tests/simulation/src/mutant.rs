@@ -20,6 +20,7 @@ const SHELL_TESTS: &[&str] = &[
     "net::address::lease::",
     "net::address::nat_guard::",
     "net::address::nftables::batch::",
+    "net::address::nftables::content::",
     "net::address::nftables::rules::",
     "net::address::place::",
     "net::address::vmac::",

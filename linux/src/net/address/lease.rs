@@ -127,6 +127,14 @@ impl Lease {
         }
     }
 
+    /// Restores an enforcer that has no thread for that, where no renewal does it.
+    pub(crate) fn keep_idle(&mut self) -> Result<(), Error> {
+        match &mut self.mechanism {
+            Mechanism::Nftables(tables) => tables.keep(SECOND_US),
+            Mechanism::Bpf(..) | Mechanism::ValidLifetime => Ok(()),
+        }
+    }
+
     /// Returns news of a way in on which the lease is not in force, or is so again.
     pub(crate) fn poll_event(&self) -> Option<AddressEvent> {
         self.nat.poll_event().or_else(|| match &self.mechanism {

@@ -180,16 +180,25 @@ impl Netlink {
 
     /// Sends what has been begun and returns the kernel's verdict.
     pub(crate) fn request(&mut self, what: impl Fn() -> String) -> Result<(), Error> {
+        self.ask(what, |_| {})
+    }
+
+    /// Does so too, and hands over the answers that come before the verdict.
+    pub(crate) fn ask(
+        &mut self,
+        what: impl Fn() -> String,
+        mut handle: impl FnMut(&Message<'_>),
+    ) -> Result<(), Error> {
         let sequence = self.sequence;
         send(&self.socket, self.writer.finish()).map_err(Error::call(what()))?;
         while let Some(len) =
             receive(&self.socket, &mut self.buffer).map_err(Error::call(what()))?
         {
-            for message in Messages::new(self.buffer.get(..len).unwrap_or(&[])) {
-                if message.sequence == sequence
-                    && let Some(number) = message.answer()
-                {
-                    return verdict(number).map_err(Error::call(what()));
+            let messages = Messages::new(self.buffer.get(..len).unwrap_or(&[]));
+            for message in messages.filter(|message| message.sequence == sequence) {
+                match message.answer() {
+                    Some(number) => return verdict(number).map_err(Error::call(what())),
+                    None => handle(&message),
                 }
             }
         }

@@ -1,7 +1,8 @@
 //! The lease as a packet filter: an address answers while it is in a set whose elements time out.
 //!
 //! [`rules`] describes the tables. Each change is one batch, which the kernel applies as a whole or
-//! not at all, within the call that sends it.
+//! not at all, within the call that sends it. Tables whose [`content`] somebody has altered are
+//! replaced.
 //!
 //! # Relative timeouts
 //! A set counts a timeout from when the kernel adds the element, in whole ticks. A process that is
@@ -27,6 +28,7 @@
 
 pub(crate) mod arp_filter;
 mod batch;
+mod content;
 mod expression;
 pub(crate) mod nat;
 mod rules;
@@ -34,6 +36,7 @@ mod rules;
 mod saved;
 mod set;
 
+use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 use nix::errno::Errno;
@@ -41,6 +44,7 @@ use nix::sys::socket::SockProtocol;
 use nix::time::{ClockId, clock_getres};
 
 use self::batch::Batch;
+use self::content::{Finding, Intended};
 use self::set::{Family, Standing, on_loopback};
 use super::error::Error;
 use super::netlink::Netlink;
@@ -58,10 +62,19 @@ pub(crate) struct Nftables {
     /// was closed.
     adapters: Vec<(u32, String)>,
     chains: u32,
+    /// What the sets `own` have, and until when.
+    closed: BTreeMap<Subject, u64>,
+    /// What has been opened and not revoked.
+    open: BTreeMap<Subject, Extension>,
+    intended: Option<Intended>,
+    /// How many batches of this connection have raised the ruleset's generation.
+    own_batches: u32,
+    /// When the tables were last inspected. Nothing, unless this connection keeps them in place.
+    inspected_us: Option<u64>,
 }
 
 /// Until when addresses answer, and until when they stay closed after that.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Extension {
     pub(crate) deadline_us: u64,
     pub(crate) closed_until_us: u64,
@@ -83,7 +96,9 @@ impl Nftables {
         let mut tables = Self::connect(NAME)?;
         tables.subjects = subjects.to_vec();
         tables.adapters = adapters.iter().map(|index| (*index, String::new())).collect();
-        tables.install(left)?;
+        tables.closed = left.iter().map(|it| (*it, now_us() + LEFT_MS * 1000)).collect();
+        tables.inspected_us = Some(0);
+        tables.restore()?;
         if !tables.has_macs() {
             tables.remove_macs();
         }
@@ -99,9 +114,11 @@ impl Nftables {
         if !self.has_macs() || self.adapters.contains(&(index, name.clone())) {
             return Ok(());
         }
-        self.batch.begin();
-        self.add_adapter(&name);
-        self.send("guard an interface").map_err(|failure| failure.error)?;
+        self.amend_tables(|tables| {
+            tables.batch.begin();
+            tables.add_adapter(&name);
+            tables.send("guard an interface").map_err(|failure| failure.error)
+        })?;
         self.adapters.retain(|(known, _)| *known != index);
         self.adapters.push((index, name));
         Ok(())
@@ -130,9 +147,41 @@ impl Nftables {
 
     /// Connects to the kernel's packet filters.
     fn connect(table: &'static str) -> Result<Self, Error> {
-        let netlink = Netlink::open_protocol(SockProtocol::NetlinkNetFilter)?;
-        let (subjects, adapters) = (Vec::new(), Vec::new());
-        Ok(Self { netlink, batch: Batch::new(table), guard: 0, subjects, adapters, chains: 0 })
+        Ok(Self {
+            netlink: Netlink::open_protocol(SockProtocol::NetlinkNetFilter)?,
+            batch: Batch::new(table),
+            guard: 0,
+            subjects: Vec::new(),
+            adapters: Vec::new(),
+            chains: 0,
+            closed: BTreeMap::new(),
+            open: BTreeMap::new(),
+            intended: None,
+            own_batches: 0,
+            inspected_us: None,
+        })
+    }
+
+    /// Restores the tables if somebody has altered them, unless they were inspected within the last
+    /// `pause_us`.
+    ///
+    /// # Errors
+    /// [`Error::Call`]
+    pub(crate) fn keep(&mut self, pause_us: u64) -> Result<(), Error> {
+        let now_us = now_us();
+        if self.inspected_us.is_none_or(|last_us| now_us < last_us + pause_us) {
+            return Ok(());
+        }
+        self.inspected_us = Some(now_us);
+        match self.inspect() {
+            Finding::Untouched => Ok(()),
+            Finding::Intact => {
+                self.batch.begin();
+                self.put_closed();
+                self.change("keep the lease closed")
+            }
+            Finding::Altered => self.restore(),
+        }
     }
 
     /// Lets `subjects` answer, whether or not they do so already.
@@ -140,6 +189,7 @@ impl Nftables {
     /// # Errors
     /// [`Error::TooShort`], [`Error::Call`]; all of them are closed or as before then.
     pub(crate) fn grant(&mut self, subjects: &[Subject], to: Extension) -> Result<(), Error> {
+        self.keep(0)?;
         self.extend(subjects, to, false)
     }
 
@@ -148,6 +198,7 @@ impl Nftables {
     /// # Errors
     /// [`Error::Expired`] where one of them answers no more; [`Error::TooShort`]; [`Error::Call`].
     pub(crate) fn renew(&mut self, subjects: &[Subject], to: Extension) -> Result<(), Error> {
+        self.keep(INSPECT_EVERY_US)?;
         self.extend(subjects, to, true)
     }
 
@@ -156,6 +207,7 @@ impl Nftables {
     /// # Errors
     /// [`Error::Call`]
     pub(crate) fn revoke(&mut self, subjects: &[Subject]) -> Result<(), Error> {
+        subjects.iter().for_each(|subject| _ = self.open.remove(subject));
         self.batch.begin();
         self.batch.discard(Standing::Live, subjects);
         self.change("close the lease")
@@ -169,7 +221,9 @@ impl Nftables {
         self.batch.begin();
         let timeout_ms = until_us.saturating_sub(now_us()) / 1000;
         self.batch.put(Standing::Own, subjects, timeout_ms);
-        self.batch.put(Standing::Own, &on_loopback(subjects), timeout_ms);
+        let local = on_loopback(subjects);
+        self.batch.put(Standing::Own, &local, timeout_ms);
+        self.closed.extend(subjects.iter().chain(&local).map(|subject| (*subject, until_us)));
         self.change("keep the lease closed")
     }
 
@@ -183,7 +237,9 @@ impl Nftables {
         let is_routed = |subject: &Subject| !matches!(subject, Subject::LinkLocal(..));
         let routed: Vec<Subject> = subjects.iter().copied().filter(is_routed).collect();
         self.batch.discard(Standing::Own, &routed);
-        self.batch.discard(Standing::Own, &on_loopback(subjects));
+        let local = on_loopback(subjects);
+        self.batch.discard(Standing::Own, &local);
+        routed.iter().chain(&local).for_each(|subject| _ = self.closed.remove(subject));
         self.change("end the lease")
     }
 
@@ -203,6 +259,7 @@ impl Nftables {
     /// # Errors
     /// [`Error::Call`]
     pub(crate) fn vacate_all(&mut self) -> Result<(), Error> {
+        self.closed.clear();
         self.batch.begin();
         self.batch.flush(Standing::Own, &KINDS_OF_ADDRESSES);
         self.change("end the lease")
@@ -213,11 +270,13 @@ impl Nftables {
     /// # Errors
     /// [`Error::Call`]: all is as it was.
     pub(crate) fn replace(&mut self, before: Subject, after: Subject) -> Result<(), Error> {
-        self.batch.begin();
-        self.batch.add(Standing::Known, &[before], None);
-        self.batch.delete(Standing::Known, &[before]);
-        self.batch.add(Standing::Known, &[after], None);
-        self.change("change the lease's virtual IPs")?;
+        self.amend_tables(|tables| {
+            tables.batch.begin();
+            tables.batch.add(Standing::Known, &[before], None);
+            tables.batch.delete(Standing::Known, &[before]);
+            tables.batch.add(Standing::Known, &[after], None);
+            tables.change("change the lease's virtual IPs")
+        })?;
         self.subjects.retain(|subject| *subject != before);
         self.subjects.extend(Some(after).filter(|it| matches!(it, Subject::Ip(..))));
         Ok(())
@@ -236,6 +295,7 @@ impl Nftables {
     /// # Errors
     /// [`Error::Call`]
     pub(crate) fn remove(&mut self) -> Result<(), Error> {
+        self.inspected_us = None;
         self.remove_macs();
         self.batch.begin();
         self.batch.remove_tables(&Family::ADDRESSES);
@@ -275,17 +335,43 @@ impl Nftables {
         }
     }
 
-    /// Replaces the tables by ones in which the addresses `left` are closed.
-    fn install(&mut self, left: &[Subject]) -> Result<(), Error> {
+    /// Replaces the tables. What was open is so again, until the same deadline.
+    fn restore(&mut self) -> Result<(), Error> {
+        let families = if self.has_macs() { &Family::ALL[..] } else { &Family::ADDRESSES };
+        self.replace_tables(families, |tables| {
+            tables.install(families)?;
+            let mut leases: BTreeMap<Extension, Vec<Subject>> = BTreeMap::new();
+            for (subject, to) in std::mem::take(&mut tables.open) {
+                leases.entry(to).or_default().push(subject);
+            }
+            for (to, subjects) in leases.into_iter().filter(|(to, _)| now_us() < to.deadline_us) {
+                // They stay closed otherwise, and their next renewal says so.
+                let _ = tables.move_deadline(&subjects, to, false);
+            }
+            Ok(())
+        })
+    }
+
+    /// Adds to the batch what the sets `own` are to have, all for as long as the last.
+    fn put_closed(&mut self) {
+        let now_us = now_us();
+        self.closed.retain(|_, until_us| now_us < *until_us);
+        let Some(until_us) = self.closed.values().max() else { return };
+        // A timeout that rounds down to no tick would be none at all.
+        let timeout_ms = (until_us - now_us + tick_us()).div_ceil(1000);
+        self.batch.put(Standing::Own, &self.closed.keys().copied().collect::<Vec<_>>(), timeout_ms);
+    }
+
+    /// Replaces the tables by ones in which nothing is open.
+    fn install(&mut self, families: &[Family]) -> Result<(), Error> {
         let mut outcome = Ok(());
         // Without the lookup of local addresses, what is translated to other machines stays open.
         let has_macs = self.has_macs();
-        let families = if has_macs { &Family::ALL[..] } else { &Family::ADDRESSES };
         for local_lookup in [true, false] {
             self.batch.begin();
             self.batch.remove_tables(families);
             self.batch.add_tables(families, &self.subjects, local_lookup);
-            self.batch.add(Standing::Own, left, Some(LEFT_MS));
+            self.put_closed();
             let mut adapters = std::mem::take(&mut self.adapters);
             for (index, name) in adapters.iter_mut().filter(|_| has_macs) {
                 *name = name_of(*index);
@@ -300,8 +386,26 @@ impl Nftables {
         outcome
     }
 
-    /// Moves the end of the lease; fails where an element is missing that `only_open` asks for.
+    /// Moves the end of the lease, in new tables if they are gone.
     fn extend(
+        &mut self,
+        subjects: &[Subject],
+        to: Extension,
+        only_open: bool,
+    ) -> Result<(), Error> {
+        for attempt in 0..ATTEMPTS {
+            // Whoever renews has the authority to hold, so what comes back is opened.
+            match self.move_deadline(subjects, to, only_open && attempt == 0) {
+                Err(error) if error.is(Errno::ENOENT) => self.restore()?,
+                outcome => return outcome,
+            }
+        }
+        self.revoke(subjects)?;
+        Err(Error::Stalled)
+    }
+
+    /// Moves the end of the lease; fails where an element is missing that `only_open` asks for.
+    fn move_deadline(
         &mut self,
         subjects: &[Subject],
         to: Extension,
@@ -317,17 +421,7 @@ impl Nftables {
             let (raised_us, into_us) = clock::tick_us();
             let is_late = into_us * 2 > tick_ms * 1000;
             let guard_ms = guard_ms(left_us(), tick_ms, is_late, attempt);
-            let guard = match self.raise_guard(guard_ms) {
-                // Someone flushed every table of this machine, and so nothing is closed. Whoever
-                // renews has the authority to hold, so what comes back is opened.
-                Err(error) if error.is(Errno::ENOENT) => {
-                    self.install(&[])?;
-                    self.keep_closed(subjects, to.closed_until_us)?;
-                    only_open = false;
-                    continue;
-                }
-                outcome => outcome?,
-            };
+            let guard = self.raise_guard(guard_ms)?;
             let before_us = now_us();
             let remaining_us = deadline_us.saturating_sub(before_us);
             let timeout_ms = (remaining_us / 1000).saturating_sub(guard_ms - tick_ms);
@@ -349,7 +443,10 @@ impl Nftables {
                 continue;
             }
             match self.send("extend the lease") {
-                Ok(()) if now_us().saturating_sub(before_us) <= guard_ms * 1000 => return Ok(()),
+                Ok(()) if now_us().saturating_sub(before_us) <= guard_ms * 1000 => {
+                    self.open.extend(subjects.iter().map(|subject| (*subject, to)));
+                    return Ok(());
+                }
                 // Open, but perhaps for longer than asked: set right by the next attempt, which
                 // replaces what is there.
                 Ok(()) => only_open = false,
@@ -402,7 +499,10 @@ impl Nftables {
         match (sent, failure) {
             (Err(errno), _) => Err(Failure { guard: false, error: Error::call(what)(errno) }),
             (Ok(()), Some(failure)) => Err(failure),
-            (Ok(()), None) if answered => Ok(()),
+            (Ok(()), None) if answered => {
+                self.own_batches = self.own_batches.wrapping_add((!self.batch.may_be_void).into());
+                Ok(())
+            }
             (Ok(()), None) => {
                 Err(Failure { guard: false, error: Error::NoAnswer { what: what.to_owned() } })
             }
@@ -446,6 +546,8 @@ fn now_us() -> u64 {
 
 /// The name of the tables.
 const NAME: &str = "lifesign";
+/// The least time between two inspections of the tables by renewals.
+const INSPECT_EVERY_US: u64 = 50_000;
 /// How often a change is tried.
 const ATTEMPTS: u32 = 8;
 /// What part of a lease its first guard may live for.

@@ -7,7 +7,7 @@ use nix::net::if_::if_indextoname;
 use super::mac::Mac;
 
 /// What a lease lets answer, or speak.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Subject {
     /// A service address. Where its group has a hardware address, ARP speaks for it only from
     /// there.
@@ -21,7 +21,7 @@ pub(crate) enum Subject {
 }
 
 /// The name of an interface as the kernel compares it: padded with zeros.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct InterfaceName(pub(crate) [u8; libc::IFNAMSIZ]);
 
 impl InterfaceName {

@@ -8,9 +8,9 @@
 //! | rules and tables of [`source_routing`](super::source_routing) | the kernel tells | 200 ms |
 //! | who may answer ARP, on networks of several adapters | it is looked for | up to [`LOOK_EVERY`] |
 //!
-//! The tables of the lease come back with the next renewal, its programs by the
-//! [`guard`](super::guard). What is put back again and again, because another program takes it
-//! away again and again, comes back after a pause that becomes twice as long each time, up to
+//! The tables of the lease come back with a renewal, or within a second on a standby; its programs
+//! by the [`guard`](super::guard). What is put back again and again, because another program takes
+//! it away again and again, comes back after a pause that becomes twice as long each time, up to
 //! [`LONGEST_PAUSE`].
 
 use lifesign_core::time::{Duration, Instant};
@@ -66,6 +66,7 @@ impl Addresses {
         }
         if !self.slots.iter().any(|slot| slot.is_installed) {
             self.upkeep.look = None;
+            self.counters.failures += u64::from(self.lease.keep_idle().is_err());
         } else if self.upkeep.look.is_none_or(|look| now.has_reached(look)) {
             self.upkeep.look = Some(now.next_tick(LOOK_EVERY));
             self.refresher.look_at_routes();

@@ -13,6 +13,8 @@ use nix::errno::Errno;
 use super::super::error::Error;
 use super::super::subject::{InterfaceName, Subject};
 use super::Nftables;
+use super::batch::Batch;
+use super::content::Finding;
 use super::set::Family;
 
 /// The adapters by which ARP may speak for some addresses, and the table that tells the kernel.
@@ -54,9 +56,7 @@ impl ArpFilter {
         }
         self.forget(index)?;
         self.adapters.push((index, name));
-        self.tables.batch.begin();
-        self.tables.batch.add_speaker(name);
-        let outcome = self.change("allow outgoing ARP on an interface");
+        let outcome = self.change("allow outgoing ARP on an interface", |it| it.add_speaker(name));
         if outcome.is_err() {
             // It is tried again.
             self.adapters.retain(|(known, _)| *known != index);
@@ -73,12 +73,12 @@ impl ArpFilter {
         if is_allowed { self.allow(index) } else { Ok(()) }
     }
 
-    /// Puts the table back if somebody flushed it.
+    /// Puts the table back if somebody has deleted or altered it.
     ///
     /// # Errors
     /// [`Error::Call`]
     pub(crate) fn keep(&mut self) -> Result<(), Error> {
-        if self.services.is_empty() || self.tables.has_table(Family::Arp)? {
+        if self.services.is_empty() || self.tables.inspect() != Finding::Altered {
             return Ok(());
         }
         self.install()
@@ -94,9 +94,7 @@ impl ArpFilter {
         let Some(name) = gone.map(|(_, name)| name).filter(|name| !is_taken(name)) else {
             return Ok(());
         };
-        self.tables.batch.begin();
-        self.tables.batch.delete_speaker(name);
-        self.change("block outgoing ARP on an interface")
+        self.change("block outgoing ARP on an interface", |it| it.delete_speaker(name))
     }
 
     /// Removes the table, if it is there.
@@ -106,29 +104,32 @@ impl ArpFilter {
     pub(crate) fn remove(&mut self) -> Result<(), Error> {
         self.tables.batch.begin();
         self.tables.batch.remove_tables(&[Family::Arp]);
-        self.send("remove the table of interfaces")
+        self.tables.send("remove the table of interfaces").map_err(|failure| failure.error)
     }
 
     /// Replaces the table by one with the adapters that are known.
     fn install(&mut self) -> Result<(), Error> {
-        let batch = &mut self.tables.batch;
-        batch.begin();
-        batch.remove_tables(&[Family::Arp]);
-        batch.add_speakers(&self.services);
-        self.adapters.iter().for_each(|(_, name)| batch.add_speaker(*name));
-        self.send("install the table of interfaces")
+        self.tables.replace_tables(&[Family::Arp], |tables| {
+            let batch = &mut tables.batch;
+            batch.begin();
+            batch.remove_tables(&[Family::Arp]);
+            batch.add_speakers(&self.services);
+            self.adapters.iter().for_each(|(_, name)| batch.add_speaker(*name));
+            tables.send("install the table of interfaces").map_err(|failure| failure.error)
+        })
     }
 
     /// Sends a change of the set.
-    fn change(&mut self, what: &str) -> Result<(), Error> {
-        match self.send(what) {
+    fn change(&mut self, what: &str, write: impl FnOnce(&mut Batch)) -> Result<(), Error> {
+        let outcome = self.tables.amend_tables(|tables| {
+            tables.batch.begin();
+            write(&mut tables.batch);
+            tables.send(what).map_err(|failure| failure.error)
+        });
+        match outcome {
             // Someone flushed every table of this machine.
             Err(error) if error.is(Errno::ENOENT) => self.install(),
             outcome => outcome,
         }
-    }
-
-    fn send(&mut self, what: &str) -> Result<(), Error> {
-        self.tables.send(what).map_err(|failure| failure.error)
     }
 }

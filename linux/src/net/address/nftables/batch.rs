@@ -12,6 +12,8 @@ pub(super) struct Batch {
     writer: Writer,
     first: u32,
     sequence: u32,
+    /// Whether the kernel may accept it as no change, and so not raise the ruleset's generation.
+    pub(super) may_be_void: bool,
 }
 
 /// Where a chain sees packets.
@@ -26,12 +28,13 @@ pub(super) struct Hook<'a> {
 impl Batch {
     /// Returns an empty batch about the tables named `table`.
     pub(super) fn new(table: &'static str) -> Self {
-        Self { table, writer: Writer::default(), first: 0, sequence: 0 }
+        Self { table, writer: Writer::default(), first: 0, sequence: 0, may_be_void: false }
     }
 
     /// Forgets the batch before and begins one.
     pub(super) fn begin(&mut self) {
         self.writer.clear();
+        self.may_be_void = false;
         self.first = self.sequence.wrapping_add(1);
         self.frame(BATCH_BEGIN);
     }
@@ -101,6 +104,7 @@ impl Batch {
 
     /// Empties a set.
     pub(super) fn flush_set(&mut self, family: Family, set: &str) {
+        self.may_be_void = true;
         let table = self.table;
         let writer = self.message(family, DELETE_ELEMENT, 0);
         writer.text(ELEMENT_TABLE, table);
@@ -254,8 +258,17 @@ impl Batch {
     }
 }
 
+/// The kernel describes an object by the message that adds one, which comes before the question.
+pub(super) const fn answer_to(question: u16) -> u16 {
+    question - 1
+}
+
 pub(super) const GET_TABLE: u16 = SUBSYSTEM << 8 | 1;
 pub(super) const GET_CHAIN: u16 = SUBSYSTEM << 8 | 4;
+pub(super) const GET_RULE: u16 = SUBSYSTEM << 8 | 7;
+pub(super) const GET_SET: u16 = SUBSYSTEM << 8 | 10;
+pub(super) const GET_ELEMENT: u16 = SUBSYSTEM << 8 | 13;
+pub(super) const GET_GENERATION: u16 = SUBSYSTEM << 8 | 16;
 const SUBSYSTEM: u16 = 10;
 const BATCH_BEGIN: u16 = 16;
 const BATCH_END: u16 = 17;
@@ -274,18 +287,18 @@ const APPEND: u16 = 0x800;
 pub(super) const TABLE_NAME: u16 = 1;
 pub(super) const CHAIN_TABLE: u16 = 1;
 pub(super) const CHAIN_NAME: u16 = 3;
-const CHAIN_HOOK: u16 = 4;
-const CHAIN_POLICY: u16 = 5;
+pub(super) const CHAIN_HOOK: u16 = 4;
+pub(super) const CHAIN_POLICY: u16 = 5;
 pub(super) const CHAIN_KIND: u16 = 7;
 const HOOK_NUMBER: u16 = 1;
 const HOOK_PRIORITY: u16 = 2;
 const HOOK_ADAPTER: u16 = 3;
 const RULE_TABLE: u16 = 1;
-const RULE_CHAIN: u16 = 2;
-const RULE_EXPRESSIONS: u16 = 4;
+pub(super) const RULE_CHAIN: u16 = 2;
+pub(super) const RULE_EXPRESSIONS: u16 = 4;
 const SET_TABLE: u16 = 1;
-const SET_NAME: u16 = 2;
-const SET_FLAGS: u16 = 3;
+pub(super) const SET_NAME: u16 = 2;
+pub(super) const SET_FLAGS: u16 = 3;
 const SET_KEY_KIND: u16 = 4;
 const SET_KEY_LEN: u16 = 5;
 const SET_NUMBER: u16 = 10;
@@ -293,10 +306,10 @@ const SET_NUMBER: u16 = 10;
 const SET_NOTES: u16 = 13;
 const SET_TIMES_OUT: u32 = 0x10;
 const ELEMENT_TABLE: u16 = 1;
-const ELEMENT_SET: u16 = 2;
-const ELEMENTS: u16 = 3;
-const ELEMENT_KEY: u16 = 1;
-const ELEMENT_TIMEOUT: u16 = 4;
+pub(super) const ELEMENT_SET: u16 = 2;
+pub(super) const ELEMENTS: u16 = 3;
+pub(super) const ELEMENT_KEY: u16 = 1;
+pub(super) const ELEMENT_TIMEOUT: u16 = 4;
 
 /// A timeout for elements that are deleted in the batch which adds them.
 const BRIEFLY_MS: u64 = 1000;

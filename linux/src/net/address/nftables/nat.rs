@@ -14,7 +14,8 @@ use nix::errno::Errno;
 use super::super::error::Error;
 use super::super::message::{Message, NETFILTER_HEADER_LEN};
 use super::Nftables;
-use super::batch::{CHAIN_KIND, CHAIN_NAME, CHAIN_TABLE, GET_CHAIN, GET_TABLE, TABLE_NAME};
+use super::batch::{CHAIN_KIND, CHAIN_NAME, CHAIN_TABLE, GET_CHAIN, answer_to};
+use super::content::Finding;
 use super::set::Family;
 
 /// A service address that the table covers.
@@ -32,8 +33,8 @@ pub(crate) struct NatTable {
     family: Family,
     /// The host's NAT chain that was found last. Asking for it spares a list of all chains.
     found: Option<Chain>,
-    /// The kernel's handle of the table that was installed last, and what that covers.
-    installed: Option<(Vec<u8>, Vec<Covered>)>,
+    /// What the table covers that was installed last.
+    installed: Option<Vec<Covered>>,
     /// The addresses that it knows to be in a VRF, and when it was last told.
     in_vrf: (Vec<IpAddr>, Instant),
 }
@@ -67,25 +68,25 @@ impl NatTable {
     }
 
     /// Installs the table for those of `addresses` that are of its version, or removes it where it
-    /// is not needed. One that somebody has loaded from a saved ruleset is replaced. Returns
-    /// whether it is there.
+    /// is not needed. One that somebody has altered is replaced. Returns whether it is there.
     pub(crate) fn maintain(&mut self, addresses: &[Covered]) -> Result<bool, Error> {
         let is_ours = |it: &Covered| self.is_for(it.ip);
         let addresses: Vec<Covered> = addresses.iter().copied().filter(is_ours).collect();
         if addresses.is_empty() || !(has_legacy_nat(self.family) || self.has_nat_chain()?) {
             return self.remove().map(|()| false);
         }
-        if let Some(handle) = self.handle()?
-            && self.installed.as_ref().is_some_and(|it| it.0 == handle && it.1 == addresses)
+        if self.installed.as_ref() == Some(&addresses) && self.tables.inspect() != Finding::Altered
         {
             return Ok(true);
         }
-        let batch = &mut self.tables.batch;
-        batch.begin();
-        batch.remove_tables(&[self.family]);
-        batch.add_nat_table(self.family, &addresses);
-        self.tables.send("install the table for NAT").map_err(|failure| failure.error)?;
-        self.installed = self.handle()?.map(|handle| (handle, addresses));
+        let family = self.family;
+        self.tables.replace_tables(&[family], |tables| {
+            tables.batch.begin();
+            tables.batch.remove_tables(&[family]);
+            tables.batch.add_nat_table(family, &addresses);
+            tables.send("install the table for NAT").map_err(|failure| failure.error)
+        })?;
+        self.installed = Some(addresses);
         self.in_vrf.0.clear();
         Ok(true)
     }
@@ -119,20 +120,6 @@ impl NatTable {
         self.tables.batch.begin();
         self.tables.batch.remove_tables(&[self.family]);
         self.tables.send("remove the table for NAT").map_err(|failure| failure.error)
-    }
-
-    /// Returns the number that the kernel has given to the table, if there is one.
-    fn handle(&mut self) -> Result<Option<Vec<u8>>, Error> {
-        let (netlink, mut handle) = (&mut self.tables.netlink, None);
-        netlink.begin(GET_TABLE, libc::NLM_F_DUMP).put(&[self.family as u8, 0, 0, 0]);
-        netlink.dump_while("list the firewall's tables", answer_to(GET_TABLE), |table| {
-            let table = table.attributes(NETFILTER_HEADER_LEN);
-            if table.value(TABLE_NAME).is_some_and(is_our_name) {
-                handle = table.value(TABLE_HANDLE).map(<[u8]>::to_vec);
-            }
-            true
-        })?;
-        Ok(handle)
     }
 
     /// Returns whether another table has a NAT chain for this version of IP.
@@ -188,18 +175,11 @@ fn is_our_name(table: &[u8]) -> bool {
     table.strip_suffix(b"\0") == Some(NAME.as_bytes())
 }
 
-/// The kernel describes an object by the message that adds one, which comes before the question.
-const fn answer_to(question: u16) -> u16 {
-    question - 1
-}
-
 const NAME: &str = "lifesign_nat";
 /// Not more than the time by which an address outlives its lease, closed by a packet filter.
 const VRF_TIMEOUT_MS: u64 = 2_000;
 /// Each time changes the ruleset, which makes `iptables-save` start again.
 const REPEAT_VRF_EVERY: Duration = Duration::from_millis(1_000);
-/// Since Linux 4.16.
-const TABLE_HANDLE: u16 = 4;
 
 #[cfg(test)]
 mod tests;

@@ -19,16 +19,16 @@ use crate::lab::namespace::elsewhere::Elsewhere;
 use crate::net::address::lease::Enforcer;
 use crate::system::clock;
 
-const SERVICES: [&str; 3] = ["10.77.0.100", "fd00:77::100", "10.77.0.101"];
+pub(super) const SERVICES: [&str; 3] = ["10.77.0.100", "fd00:77::100", "10.77.0.101"];
 
-fn lay() {
+pub(super) fn lay() {
     for (near, far, host) in [("near", "far", 1), ("next", "last", 2)] {
         cable::lay_silent(near, far, &[([10, 77, 0, host].into(), 24)]).unwrap();
     }
 }
 
 /// Opens groups with every kind of rule: two adapters, a MAC address, a link-local address.
-fn open(enforcer: Enforcer) -> Addresses {
+pub(super) fn open(enforcer: Enforcer) -> Addresses {
     let service = |ip: &str| {
         let ip: IpAddr = ip.parse().unwrap();
         ServiceAddress { ip, prefix: if ip.is_ipv4() { 24 } else { 64 }, adapter: "near".into() }
@@ -48,7 +48,7 @@ fn open(enforcer: Enforcer) -> Addresses {
     addresses
 }
 
-fn hold(addresses: &mut Addresses, millis: u64) {
+pub(super) fn hold(addresses: &mut Addresses, millis: u64) {
     for group in [0, 1] {
         let now = clock::now();
         addresses.acquire(group, now + Duration::from_millis(millis), now).unwrap();
@@ -61,7 +61,7 @@ fn restore(ruleset: &str) {
     assert!(nft.wait().unwrap().success(), "{ruleset}");
 }
 
-fn is_answered(ip: &str) -> bool {
+pub(super) fn is_answered(ip: &str) -> bool {
     let listener = TcpListener::bind((ip, 0)).unwrap();
     let limit = std::time::Duration::from_millis(200);
     TcpStream::connect_timeout(&listener.local_addr().unwrap(), limit).is_ok()
@@ -84,7 +84,7 @@ fn after_boot<T: Send + 'static>(saved: &str, settle: fn() -> T) -> T {
 }
 
 /// Gives the host a NAT rule for each version of IP, and a tracked connection.
-fn use_nat() {
+pub(super) fn use_nat() {
     restore(
         "table inet own { chain out { type nat hook postrouting priority 100; \
              oifname wan masquerade; }; }\n",

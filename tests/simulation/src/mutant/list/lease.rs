@@ -174,4 +174,58 @@ pub(super) const MUTANTS: &[Mutant] = &[
             replace: "take_if(|since_us| *since_us < asked_us + term.span_us)",
         }],
     ),
+    caught(
+        "emptied-lease-stays-empty",
+        "The lease's tables are restored when their content differs.",
+        &[Change {
+            file: "linux/src/net/address/nftables.rs",
+            find: "Finding::Altered => self.restore(),",
+            replace: "Finding::Altered => Ok(()),",
+        }],
+    ),
+    caught(
+        "emptied-nat-table-stays-empty",
+        "So is the table for NAT.",
+        &[Change {
+            file: "linux/src/net/address/nftables/nat.rs",
+            find: "self.tables.inspect() != Finding::Altered",
+            replace: "self.tables.has_table(self.family)?",
+        }],
+    ),
+    caught(
+        "emptied-arp-filter-stays-empty",
+        "So is the table for ARP.",
+        &[Change {
+            file: "linux/src/net/address/nftables/arp_filter.rs",
+            find: "self.tables.inspect() != Finding::Altered",
+            replace: "self.tables.has_table(Family::Arp)?",
+        }],
+    ),
+    caught(
+        "replaced-rule-unnoticed",
+        "Rules are compared by what they do.",
+        &[Change {
+            file: "linux/src/net/address/nftables/content.rs",
+            find: "&[RULE_CHAIN, RULE_EXPRESSIONS]",
+            replace: "&[RULE_CHAIN]",
+        }],
+    ),
+    caught(
+        "altered-table-taken-for-intended",
+        "What is read back counts only if nobody else has changed the ruleset meanwhile.",
+        &[Change {
+            file: "linux/src/net/address/nftables/content.rs",
+            find: "self.foreign_batches() == Ok(foreign);",
+            replace: "self.foreign_batches().is_ok();",
+        }],
+    ),
+    caught(
+        "released-address-opened-by-a-restore",
+        "Restored tables open only what was open.",
+        &[Change {
+            file: "linux/src/net/address/nftables.rs",
+            find: "subjects.iter().for_each(|subject| _ = self.open.remove(subject));",
+            replace: "",
+        }],
+    ),
 ];
