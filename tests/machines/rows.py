@@ -46,6 +46,6 @@ def wait_until_mounted(servers):
 
 
 def audit(server, folder="/srv"):
-    rows = re.findall(r"\d+-\d+", server.run(f"cat {folder}/data/*"))
+    rows = re.findall(r"\d+-\d+", server.run(f"set -o pipefail; cat {folder}/data/* | tr -d '\\0'"))
     missing = acknowledged - given_up - set(rows)
     demand(not missing, f"{server.name} lacks the rows {sorted(missing)}")

@@ -15,6 +15,7 @@ mod options;
 mod resource;
 mod status;
 mod users;
+mod waiters;
 
 use std::path::Path;
 use std::thread;
@@ -184,12 +185,23 @@ fn demote(resource: &Resource<'_>, status: &Status, request: &Request) -> Result
 }
 
 /// Nothing can be unmounted while I/O is suspended, and none of it may be acknowledged.
+///
+/// Writes that are on the local disk already end with success, so nobody may be left to see that.
+/// All others fail, once the device has neither a disk nor a peer.
 fn fail_frozen_writes(resource: &Resource<'_>) -> Result<(), Error> {
     resource.disconnect()?;
-    // Writes that are on the local disk already end with success, so nobody may live to see it.
-    users::kill(resource.minor)?;
-    if resource.status()?.disk != Disk::Missing {
+    users::kill(resource.minor);
+    let status = resource.status()?;
+    if status.requests > 0
+        && let Some(waiter) = waiters::find(Path::new("/"), resource.minor)?
+    {
+        return Err(Error::Suspended(resource.minor, waiter));
+    }
+    if status.disk != Disk::Missing {
         resource.admin(&["detach", "--force"])?;
+    }
+    if !resource.status()?.fails_new_io() {
+        return Err(Error::Attached(resource.minor));
     }
     resource.admin(&["resume-io"]).map(drop)
 }

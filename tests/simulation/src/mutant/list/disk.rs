@@ -120,4 +120,49 @@ pub(super) const MUTANTS: &[Mutant] = &[
             replace: "key.owner() != owner && false)",
         }],
     ),
+    caught(
+        "drbd-resumed-under-a-sleeper",
+        "Suspended I/O is not resumed while a thread that is not killed may wait for it.",
+        &[Change {
+            file: "linux/src/process/agent/database/drbd/waiters.rs",
+            find: "thread.is_asleep && !thread.is_killed()",
+            replace: "thread.is_asleep && thread.has(KERNEL_THREAD) && !thread.is_killed()",
+        }],
+    ),
+    caught(
+        "drbd-resumed-under-a-queue",
+        "Nor while a process has asynchronous I/O.",
+        &[Change {
+            file: "linux/src/process/agent/database/drbd/waiters.rs",
+            find: "&& thread.has_queue()?",
+            replace: "&& thread.has_queue()? && thread.is_killed()",
+        }],
+    ),
+    caught(
+        "drbd-resumed-under-a-device",
+        "Nor while a virtual block device has writes under way.",
+        &[Change {
+            file: "linux/src/process/agent/database/drbd/waiters.rs",
+            find: "it.split_whitespace().nth(1) != Some(\"0\")",
+            replace: "it.split_whitespace().nth(1).is_none()",
+        }],
+    ),
+    caught(
+        "drbd-resumed-blindly",
+        "Nor while some processes cannot be seen.",
+        &[Change {
+            file: "linux/src/process/agent/database/drbd/waiters.rs",
+            find: "BTreeSet::from([Waiter::Unseen])",
+            replace: "BTreeSet::new()",
+        }],
+    ),
+    caught(
+        "drbd-resumed-with-a-disk",
+        "Nor while a new write could succeed.",
+        &[Change {
+            file: "linux/src/process/agent/database/drbd/status.rs",
+            find: "self.disk == Disk::Missing && self.link == Link::StandAlone",
+            replace: "self.link == Link::StandAlone",
+        }],
+    ),
 ];

@@ -4,6 +4,7 @@ use std::path::{Path, PathBuf};
 use std::{fmt, io};
 
 use super::super::request::RequestError;
+use super::waiters::Waiter;
 use crate::system::error_text;
 
 #[derive(Debug)]
@@ -23,7 +24,8 @@ pub(crate) enum Error {
     Refused,
     Unreachable,
     NoRoom(PathBuf, u64),
-    Stacked,
+    Suspended(u32, Waiter),
+    Attached(u32),
 }
 
 impl Error {
@@ -78,9 +80,15 @@ impl fmt::Display for Error {
                 folder.display(),
                 len >> 20
             ),
-            Self::Stacked => {
-                out.write_str("I/O is suspended below another block device; reset this node")
-            }
+            Self::Suspended(minor, waiter) => write!(
+                out,
+                "/dev/drbd{minor} stays suspended: {waiter} may wait for a write that the replica \
+                 lacks; kill it or reset this node, and do not run `drbdadm resume-io`"
+            ),
+            Self::Attached(minor) => write!(
+                out,
+                "/dev/drbd{minor} stays suspended: it still has its disk or peer; reset this node"
+            ),
         }
     }
 }

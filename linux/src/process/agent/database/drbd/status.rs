@@ -29,6 +29,8 @@ pub(super) struct Status {
     pub(super) disk: Disk,
     pub(super) peer_disk: Disk,
     is_suspended: bool,
+    /// How many reads and writes DRBD has accepted and not ended. It accepts none while suspended.
+    pub(super) requests: u64,
     pub(super) out_of_sync_kib: u64,
 }
 
@@ -57,6 +59,7 @@ impl Status {
             _ => Disk::Missing,
         };
         let (roles, disks) = (both("ro:")?, both("ds:")?);
+        let number = |name| field(name).and_then(|it| it.parse().ok()).ok_or(Error::Version);
         Ok(Some(Self {
             link,
             is_primary: roles.0 == "Primary",
@@ -65,7 +68,8 @@ impl Status {
             peer_disk: disk(disks.1),
             // No other word of these two lines begins so.
             is_suspended: field("s").is_some(),
-            out_of_sync_kib: field("oos:").and_then(|it| it.parse().ok()).ok_or(Error::Version)?,
+            requests: number("ap:")?,
+            out_of_sync_kib: number("oos:")?,
         }))
     }
 
@@ -81,6 +85,11 @@ impl Status {
     pub(super) const fn is_frozen(&self) -> bool {
         self.is_suspended && !self.is_connected()
     }
+
+    /// Returns whether a request that has not begun finds no disk to succeed on.
+    pub(super) fn fails_new_io(&self) -> bool {
+        self.disk == Disk::Missing && self.link == Link::StandAlone
+    }
 }
 
 #[cfg(test)]
@@ -90,13 +99,31 @@ mod tests {
     #[test]
     fn each_device_is_read_from_its_own_lines() {
         let text = "version: 8.4.11 (api:1/proto:86-101)\n 0: cs:Unconfigured\n \
-            1: cs:WFConnection ro:Primary/Unknown ds:UpToDate/DUnknown C s---d-\n ns:0 oos:8\n\
-            11: cs:Connected ro:Primary/Secondary ds:UpToDate/Diskless C r-----\n ns:0 oos:0\n\
-            12: cs:VerifyS ro:Primary/Secondary ds:UpToDate/UpToDate C r-----\n ns:0 oos:0\n";
+            1: cs:WFConnection ro:Primary/Unknown ds:UpToDate/DUnknown C s---d-\n ap:0 oos:8\n\
+            11: cs:Connected ro:Primary/Secondary ds:UpToDate/Diskless C r-----\n ap:0 oos:0\n\
+            12: cs:VerifyS ro:Primary/Secondary ds:UpToDate/UpToDate C r-----\n ap:0 oos:0\n";
         let read =
             |minor| Status::parse(text, minor).unwrap().map(|it| (it.is_frozen(), it.is_in_sync()));
         let expected = [None, Some((true, false)), None, Some((false, false)), Some((false, true))];
         assert_eq!([0, 1, 2, 11, 12].map(read), expected);
         assert!(matches!(Status::parse("version: 9.2.5", 0), Err(Error::Version)));
+    }
+
+    #[test]
+    fn new_io_is_sure_to_fail_only_without_disk_and_peer() {
+        let fails = |link: &str, disk: &str, requests: &str| {
+            let text = format!(
+                "version: 8.4.11\n 0: cs:{link} ro:Primary/Unknown ds:{disk}/DUnknown   s-----\n \
+                 ns:4 nr:0 dw:8 dr:0 al:1 bm:0 lo:0 pe:0 ua:0 {requests} ep:1 wo:f oos:0\n"
+            );
+            Status::parse(&text, 0)
+                .map(Option::unwrap)
+                .map(|it| (it.fails_new_io(), it.requests))
+                .ok()
+        };
+        assert_eq!(fails("StandAlone", "Diskless", "ap:2"), Some((true, 2)));
+        assert_eq!(fails("StandAlone", "UpToDate", "ap:0"), Some((false, 0)));
+        assert_eq!(fails("WFConnection", "Diskless", "ap:0"), Some((false, 0)));
+        assert_eq!(fails("StandAlone", "Diskless", ""), None);
     }
 }

@@ -1,23 +1,19 @@
-//! The processes that use a device, found without any I/O on it.
+//! The processes that use a device, found without any I/O on it. The list is not complete:
+//! [`waiters`](super::waiters) decides whether I/O may be resumed.
 
 use std::fs;
 
 use nix::sys::signal::Signal;
 
-use super::Error;
 use crate::process::custody::table::{self, Process};
 
 /// The major number of DRBD's devices.
 const MAJOR: u32 = 147;
 
 /// Kills whoever has the device open, or a file on it. They end once their I/O does.
-pub(super) fn kill(minor: u32) -> Result<(), Error> {
-    if fs::read_dir(format!("/sys/block/drbd{minor}/holders")).is_ok_and(|all| all.count() > 0) {
-        return Err(Error::Stacked);
-    }
+pub(super) fn kill(minor: u32) {
     let users = table::families(|process| uses(process, minor), |_, _| false);
     users.iter().for_each(|process| process.signal(Signal::SIGKILL));
-    Ok(())
 }
 
 fn uses(process: &Process, minor: u32) -> bool {
