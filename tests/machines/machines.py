@@ -225,6 +225,12 @@ def status(server):
     return " ".join(server.run("lifesign status", None).split())
 
 
+def tokens(servers):
+    """Returns the token of the first group, as each server knows it."""
+    said = run_on_all(servers, "lifesign status --json", None)
+    return [json.loads(it)["groups"][0]["token"] for it in said]
+
+
 def wait_until_good(servers):
     wait_until("both servers say GOOD", lambda: all(
         it.startswith("GOOD") for it in run_on_all(servers, "lifesign status", None)))

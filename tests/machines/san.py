@@ -4,7 +4,7 @@ import contextlib
 
 import host
 import machines
-from machines import run_on_all
+from machines import play, read_code, run_on_all, wait_until_good
 
 # The disk of the pages, another one, and one without reservations.
 SERIALS = ["a1b2c3d4e5f60718293a4b5c6", "2" * 25, "3" * 25]
@@ -30,30 +30,55 @@ cd $portal/attrib
 echo 0 | tee authentication demo_mode_write_protect
 echo 1 | tee generate_node_acls cache_dynamic_acls ../enable
 """
+WAIT = f"udevadm wait {DISK} {OTHER_DISK} {PLAIN_DISK}"
+# The units of the image that only the page on NFS needs.
+NFS = ["nfs-server", "nfs-client.target", "rpcbind"]
+ROUTER = "10.77.0.254"
+
+
+def discover(servers):
+    """From now on Debian's units log in at each boot, and out at each shutdown."""
+    run_on_all(servers, "echo InitiatorName=iqn.2026-12.lab:$(uname -n) "
+                        ">/etc/iscsi/initiatorname.iscsi && systemctl restart iscsid && "
+                        "iscsiadm -m discovery -t sendtargets -p 10.77.0.3 && "
+                        "iscsiadm -m node -o update -n node.startup -v automatic && sync && "
+                        f"systemctl start open-iscsi && {WAIT}")
 
 
 def log_in(servers):
-    run_on_all(servers, "echo InitiatorName=iqn.2026-12.lab:$(uname -n) "
-                        ">/etc/iscsi/initiatorname.iscsi && systemctl restart iscsid && "
-                        "iscsiadm -m discovery -t sendtargets -p 10.77.0.3 --login && "
-                        f"udevadm wait {DISK} {OTHER_DISK} {PLAIN_DISK}")
+    run_on_all(servers, f"iscsiadm -m node --login && {WAIT}")
 
 
 def boot(server):
     server.boot()
-    log_in([server])
+    server.run(WAIT)
+
+
+def form_with_quorum_disk(servers):
+    """Follows linux/docs/quorum-disk.md."""
+    init, ping, start, _ = host.recipes("quorum-disk.md")
+    alpha, beta = servers
+    host.run(f"ip address add {ROUTER}/24 dev lan")
+    offer, join = init.splitlines()
+    alpha.start(offer)
+    play(join.replace("CODE", read_code(alpha)), [beta])
+    alpha.finish()
+    run_on_all(servers, f"sed -i '1i {ping.strip()}' /etc/lifesign.toml && sync")
+    play(start, servers)
+    wait_until_good(servers)
+    host.tell("the servers are a cluster with the disk as their witness")
 
 
 @contextlib.contextmanager
 def cluster(image, *disabled, form=machines.form_cluster):
     """Returns the array and two servers that have its disks, once `form` has started lifesign on
     them. Some units are `disabled`."""
-    host.make_installed_disk(image, ["iscsid.socket", "open-iscsi", "multipathd", *disabled])
+    host.make_installed_disk(image, ["multipathd", *disabled])
     array = machines.Machine(image, "array", 3)
     with machines.pair(image, machines.own_disk) as servers:
         array.wait_until_up()
         array.write("/root/target", TARGET)
         array.run("bash /root/target")
-        log_in(servers)
+        discover(servers)
         form(servers)
         yield array, servers

@@ -53,7 +53,7 @@ pub fn run(
     let path = places.key_file.clone();
     let key_file = NewFile { path, text: key.text(), mode: 0o600, may_replace };
     let files: Vec<NewFile> =
-        [key_file, settings].into_iter().chain(steps::missing_unit(&file)).collect();
+        [key_file, settings].into_iter().chain(steps::missing_units(&file)).collect();
     let written = write_all(&files)?;
     administrator.say(&format!("\nWritten: {written}\n"));
     administrator.say(&checked(&file, false, answers::lent(own, &plan.links))?);

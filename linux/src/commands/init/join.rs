@@ -199,8 +199,8 @@ impl Taken {
         let (path, text) = (self.file.clone(), self.text.clone());
         let may_replace = may_replace || self.is_further;
         let settings = NewFile { path, text, mode: 0o600, may_replace };
-        let unit = steps::missing_unit(&self.file);
-        let files: Vec<NewFile> = [key, settings].into_iter().chain(unit).collect();
+        let units = steps::missing_units(&self.file);
+        let files: Vec<NewFile> = [key, settings].into_iter().chain(units).collect();
         Ok(write_all(&files)?)
     }
 }

@@ -130,20 +130,22 @@ pub(super) fn offer_start(file: &Path, administrator: &mut dyn Administrator) {
     }
 }
 
-/// Returns the unit for these settings, if systemd runs here and has none.
-pub(super) fn missing_unit(file: &Path) -> Option<NewFile> {
+/// Returns the units for these settings that systemd lacks, if it runs here.
+pub(super) fn missing_units(file: &Path) -> Vec<NewFile> {
     let is_witness = file == Path::new(WITNESS_SETTINGS);
     if !(is_witness || file == Path::new(SETTINGS)) || !has_systemd() {
-        return None;
+        return Vec::new();
     }
-    let (name, text) = if is_witness { WITNESS_UNIT } else { UNIT };
-    if UNIT_FOLDERS.iter().any(|folder| Path::new(folder).join(name).exists()) {
-        return None;
-    }
+    let units: &[_] = if is_witness { &[WITNESS_UNIT] } else { &UNITS };
+    let is_there = |name| UNIT_FOLDERS.iter().any(|folder| Path::new(folder).join(name).exists());
     let program = env::current_exe().unwrap_or_else(|_| PathBuf::from(PROGRAM));
-    let text = text.replace(PROGRAM, &program.display().to_string());
-    let path = Path::new(UNIT_FOLDERS[0]).join(name);
-    Some(NewFile { path, text, mode: 0o644, may_replace: false })
+    let new = |(name, text): &(&str, &str)| NewFile {
+        path: Path::new(UNIT_FOLDERS[0]).join(name),
+        text: text.replace(PROGRAM, &program.display().to_string()),
+        mode: 0o644,
+        may_replace: false,
+    };
+    units.iter().filter(|(name, _)| !is_there(*name)).map(new).collect()
 }
 
 /// Returns whether systemd runs this machine, as `sd_booted(3)` finds out.
@@ -151,7 +153,14 @@ fn has_systemd() -> bool {
     Path::new("/run/systemd/system").is_dir()
 }
 
-const UNIT: (&str, &str) = ("lifesign.service", include_str!("../../../systemd/lifesign.service"));
+const UNITS: [(&str, &str); 3] = [
+    ("lifesign.service", include_str!("../../../systemd/lifesign.service")),
+    ("lifesign-storage.target", include_str!("../../../systemd/lifesign-storage.target")),
+    (
+        "mount.d/lifesign-storage.conf",
+        include_str!("../../../systemd/mount.d/lifesign-storage.conf"),
+    ),
+];
 const WITNESS_UNIT: (&str, &str) =
     ("lifesign-witness.service", include_str!("../../../systemd/lifesign-witness.service"));
 /// Where systemd looks for units. The first is the administrator's.
