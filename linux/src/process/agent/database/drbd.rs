@@ -192,10 +192,12 @@ fn fail_frozen_writes(resource: &Resource<'_>) -> Result<(), Error> {
     resource.disconnect()?;
     users::kill(resource.minor);
     let status = resource.status()?;
-    if status.requests > 0
-        && let Some(waiter) = waiters::find(Path::new("/"), resource.minor)?
-    {
-        return Err(Error::Suspended(resource.minor, waiter));
+    if status.requests > 0 {
+        let find = || waiters::find(Path::new("/"), resource.minor);
+        users::kill_behind_overlays(&find()?);
+        if let Some(waiter) = find()?.pop_first() {
+            return Err(Error::Suspended(resource.minor, waiter));
+        }
     }
     if status.disk != Disk::Missing {
         resource.admin(&["detach", "--force"])?;

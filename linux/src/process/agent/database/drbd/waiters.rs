@@ -30,9 +30,9 @@ pub(crate) enum Waiter {
     Unseen,
 }
 
-/// Returns a waiter for device `minor`, if any is left after some looks at the host below `root`.
+/// Returns the waiters for device `minor` that are left after some looks at the host below `root`.
 /// A suspended write does not end, so what is once seen not to wait is no waiter.
-pub(super) fn find(root: &Path, minor: u32) -> Result<Option<Waiter>, Error> {
+pub(super) fn find(root: &Path, minor: u32) -> Result<BTreeSet<Waiter>, Error> {
     let mut waiters = look(root, minor)?;
     for _ in 0..LOOKS {
         if waiters.is_empty() {
@@ -41,7 +41,7 @@ pub(super) fn find(root: &Path, minor: u32) -> Result<Option<Waiter>, Error> {
         thread::sleep(PAUSE);
         waiters = &waiters & &look(root, minor)?;
     }
-    Ok(waiters.pop_first())
+    Ok(waiters)
 }
 
 fn look(root: &Path, minor: u32) -> Result<BTreeSet<Waiter>, Error> {
@@ -123,10 +123,10 @@ impl Thread {
         !self.has(KERNEL_THREAD) && (is_signalled || self.has(EXITING))
     }
 
-    /// Returns whether it is the journal or the writeback of a file system on DRBD, or DRBD itself.
-    /// Those tell only other sleepers.
+    /// Returns whether it is a thread of DRBD or of a local file system, such as its journal.
+    /// Those tell only other sleepers and queues.
     fn serves_drbd(&self) -> bool {
-        self.has(KERNEL_THREAD) && ["drbd", "+flush-147:"].iter().any(|it| self.name.contains(it))
+        self.has(KERNEL_THREAD) && OWN_THREADS.iter().any(|it| self.name.contains(it))
     }
 
     /// An `io_uring` counts even in a killed process: it can send an answer by a linked request.
@@ -178,11 +178,13 @@ impl fmt::Display for Waiter {
     }
 }
 
-const LOOKS: u32 = 25;
-const PAUSE: Duration = Duration::from_millis(20);
+const LOOKS: u32 = 10;
+const PAUSE: Duration = Duration::from_millis(50);
 // `PF_EXITING` and `PF_KTHREAD`.
 const EXITING: u64 = 0x4;
 const KERNEL_THREAD: u64 = 0x20_0000;
+/// Parts of the names of those threads of the kernel. 147 is DRBD's major number.
+const OWN_THREADS: [&str; 4] = ["drbd", "+flush-147:", "ext4lazyinit", "+ext4-"];
 const RING: &str = "anon_inode:[io_uring]";
 /// The kernel shows nothing of their requests, so it is enough that one is loaded.
 const TARGETS: [&str; 4] = ["target_core_mod", "nvmet", "xen_blkback", "rnbd_server"];

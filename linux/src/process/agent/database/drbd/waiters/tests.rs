@@ -38,7 +38,7 @@ impl Host {
     }
 
     fn waiter(&self) -> Option<Waiter> {
-        find(&self.0.path, 0).unwrap()
+        find(&self.0.path, 0).unwrap().pop_first()
     }
 }
 
