@@ -54,7 +54,7 @@ def boot(server):
     server.run(WAIT)
 
 
-def form_with_quorum_disk(servers):
+def form_with_quorum_disk(servers, profile="standard"):
     """Follows linux/docs/quorum-disk.md."""
     init, ping, start, _ = host.recipes("quorum-disk.md")
     alpha, beta = servers
@@ -63,7 +63,8 @@ def form_with_quorum_disk(servers):
     alpha.start(offer)
     play(join.replace("CODE", read_code(alpha)), [beta])
     alpha.finish()
-    run_on_all(servers, f"sed -i '1i {ping.strip()}' /etc/lifesign.toml && sync")
+    run_on_all(servers, f"sed -i -e '1i {ping.strip()}' -e '/^profile/s/standard/{profile}/' "
+                        "/etc/lifesign.toml && sync")
     play(start, servers)
     wait_until_good(servers)
     host.tell("the servers are a cluster with the disk as their witness")

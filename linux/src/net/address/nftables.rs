@@ -176,8 +176,9 @@ impl Nftables {
         match self.inspect() {
             Finding::Untouched => Ok(()),
             Finding::Intact => {
+                let (closed, timeout_ms) = self.still_closed();
                 self.batch.begin();
-                self.put_closed();
+                self.batch.put(Standing::Own, &closed, timeout_ms);
                 self.change("keep the lease closed")
             }
             Finding::Altered => self.restore(),
@@ -352,14 +353,13 @@ impl Nftables {
         })
     }
 
-    /// Adds to the batch what the sets `own` are to have, all for as long as the last.
-    fn put_closed(&mut self) {
+    /// Returns what the sets `own` are to have, and the milliseconds that are left of the last.
+    fn still_closed(&mut self) -> (Vec<Subject>, u64) {
         let now_us = now_us();
         self.closed.retain(|_, until_us| now_us < *until_us);
-        let Some(until_us) = self.closed.values().max() else { return };
+        let left_us = self.closed.values().max().map_or(0, |until_us| until_us - now_us);
         // A timeout that rounds down to no tick would be none at all.
-        let timeout_ms = (until_us - now_us + tick_us()).div_ceil(1000);
-        self.batch.put(Standing::Own, &self.closed.keys().copied().collect::<Vec<_>>(), timeout_ms);
+        (self.closed.keys().copied().collect(), (left_us + tick_us()).div_ceil(1000))
     }
 
     /// Replaces the tables by ones in which nothing is open.
@@ -371,7 +371,8 @@ impl Nftables {
             self.batch.begin();
             self.batch.remove_tables(families);
             self.batch.add_tables(families, &self.subjects, local_lookup);
-            self.put_closed();
+            let (closed, timeout_ms) = self.still_closed();
+            self.batch.add(Standing::Own, &closed, Some(timeout_ms));
             let mut adapters = std::mem::take(&mut self.adapters);
             for (index, name) in adapters.iter_mut().filter(|_| has_macs) {
                 *name = name_of(*index);

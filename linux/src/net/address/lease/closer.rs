@@ -14,7 +14,7 @@ use super::{Lease, Mechanism, PLACES};
 #[derive(Debug)]
 pub(crate) enum Closer {
     Bpf(Arc<Records>),
-    Nftables { tables: Nftables, has_macs: bool },
+    Nftables { tables: Box<Nftables>, has_macs: bool },
     ValidLifetime,
 }
 
@@ -28,7 +28,7 @@ impl Lease {
             Mechanism::Bpf(records, _) => Closer::Bpf(Arc::clone(records)),
             Mechanism::Nftables(_) => {
                 let has_macs = self.subjects.iter().any(Subject::is_mac);
-                Closer::Nftables { tables: Nftables::join()?, has_macs }
+                Closer::Nftables { tables: Box::new(Nftables::join()?), has_macs }
             }
             Mechanism::ValidLifetime => Closer::ValidLifetime,
         })

@@ -118,10 +118,10 @@ fn a_standby_restores_its_tables_and_opens_nothing_that_it_has_released() {
     let Some(_) = enter(name, Users::New).unwrap() else { return };
     lay();
     let mut addresses = open(Enforcer::Nftables);
-    hold(&mut addresses, LEASE_MS);
-    for group in [0, 1] {
-        addresses.release(group).unwrap();
-    }
+    // The group without a link-local address, whose elements would outlast a release.
+    let now = clock::now();
+    addresses.acquire(1, now + Duration::from_millis(LEASE_MS), now).unwrap();
+    addresses.release(1).unwrap();
     let before = listed("inet lifesign");
     for line in ["flush table inet lifesign", "add element inet lifesign live4 { 10.77.0.100 }"] {
         run(&format!("nft {line}"));

@@ -3,8 +3,8 @@
 //! The device's open count cannot tell: a killed writer keeps its files, and `umount` keeps the
 //! device, until I/O is resumed. Nor can a list of users, which reach the device through any number
 //! of layers. So this looks at the other end. The result of a write goes to a thread that sleeps
-//! uninterruptibly for it, or to a queue of asynchronous I/O. Each of those on the whole host counts
-//! as a waiter, whatever it works on, unless it is shown to be harmless.
+//! uninterruptibly for it, or to a queue of asynchronous I/O. Each of those on the whole host
+//! counts as a waiter, whatever it works on, unless it is shown to be harmless.
 //!
 //! A sync that begins later needs a flush of its own, which fails.
 
