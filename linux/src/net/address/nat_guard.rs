@@ -245,7 +245,8 @@ impl Watcher {
     /// Returns whether there is a table.
     fn maintain_tables(&mut self) -> Result<bool, Error> {
         // An empty NAT table does not switch connection tracking on, and ours would.
-        if !self.tracked.is_in_use() {
+        let is_installed = self.tables.iter().flatten().any(NatTable::is_installed);
+        if !is_installed && !self.tracked.is_in_use() {
             return Ok(false);
         }
         let tables = match &mut self.tables {

@@ -107,6 +107,11 @@ impl NatTable {
         Ok(())
     }
 
+    /// Returns whether it has been installed, and not removed by this connection.
+    pub(crate) const fn is_installed(&self) -> bool {
+        self.installed.is_some()
+    }
+
     fn is_for(&self, ip: IpAddr) -> bool {
         ip.is_ipv4() == (self.family == Family::Ipv4)
     }

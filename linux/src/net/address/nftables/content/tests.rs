@@ -78,6 +78,8 @@ fn every_table_is_restored_however_it_was_altered() {
     use_nat();
     let mut addresses = open(Enforcer::Nftables);
     addresses.start_threads().unwrap();
+    // The table for NAT is kept also while no connection is tracked.
+    run("conntrack -F");
     hold(&mut addresses, LEASE_MS);
     let others = run("nft -a list table inet own");
     for (table, chain, set) in TABLES {
