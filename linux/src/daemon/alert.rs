@@ -15,6 +15,10 @@ pub(super) enum Alert {
     Unguarded(GroupId),
     /// A replica was promoted that may lack acknowledged writes.
     LossAccepted(GroupId),
+    /// The monitor of a built-in agent has found something that a person has to mend.
+    ReplicaDegraded(GroupId),
+    /// The service with this number among the hazards is not safe as it is configured.
+    Hazard(usize),
     /// An action of a group has failed.
     ActionFailed(GroupId),
     /// A keepalived on this machine has one of our virtual IPs, or may have.

@@ -3,12 +3,14 @@
 use lifesign_node::effect::{self, JobId};
 use lifesign_node::input::{Input, Outcome, Said};
 
+use super::alert::Alert;
 use super::commands::{self, End};
 use super::history_file;
 use super::jobs::Job;
 use super::loading::read_answer;
 use super::{Daemon, rival, wording};
-use crate::process::agent::Action;
+use crate::process::agent::promotable::Task;
+use crate::process::agent::{Action, promotable};
 use crate::process::executor::message::Reply;
 use crate::settings::Service;
 
@@ -104,7 +106,25 @@ impl Daemon {
 
     fn handle_program_ended(&mut self, id: JobId, job: effect::Job, end: End<'_>) {
         let (outcome, said) = commands::judge(job, self.service_of(job), end, &self.node);
+        self.alert_degraded(job, end);
         self.end_job(id, job, outcome, said);
+    }
+
+    /// Has an alert for as long as the monitor of a built-in agent reports a degraded replica.
+    fn alert_degraded(&mut self, job: effect::Job, (ended, output): End<'_>) {
+        let group = match job {
+            effect::Job::Service(it, _) if it.action == Action::Monitor => it.group,
+            effect::Job::Replica(group, Task::Monitor, _) => group,
+            _ => return,
+        };
+        let Some(service) = self.service_of(job).filter(|it| it.database().is_some()) else {
+            return;
+        };
+        let text = promotable::is_degraded(ended).then(|| {
+            let (name, said) = (self.node.group_name(group.index()), output.lines().last());
+            format!("replica {name}/{}: {}", service.name, said.unwrap_or_default())
+        });
+        self.node.set_alert(Alert::ReplicaDegraded(group), text);
     }
 
     /// Returns the service that a job is about.

@@ -100,6 +100,36 @@ fn the_audit_finds_what_a_forced_takeover_loses_and_the_manual_gets_it_back() {
 }
 
 #[test]
+fn missing_data_and_a_lowered_commit_are_alerts_that_end_by_themselves() {
+    installed(2, |site| {
+        let primary = site.begin();
+        let standby = site.other(primary);
+        site.trial.crash(standby);
+        // An earlier release has left only its stamps.
+        let record =
+            site.trial.cluster().directory().join(format!("{standby}/{standby}.db.volumes"));
+        std::fs::remove_file(record).unwrap();
+        site.shell(standby, "mv /var/lib/postgresql/15 /var/lib/postgresql/late");
+        site.trial.repair(standby);
+        let data = format!("/var/lib/postgresql/{}/main", site.version);
+        site.await_that("it names the data", |site| site.trial.has_alert(standby, &data));
+        assert_eq!(site.shell(standby, "ls /var/lib/postgresql"), "late");
+        site.shell(standby, "mv /var/lib/postgresql/late /var/lib/postgresql/15");
+        assert_eq!(site.await_good(), primary);
+
+        site.sql(primary, "ALTER DATABASE template1 SET synchronous_commit = off");
+        for node in [primary, standby] {
+            site.await_that("it names the setting", |site| {
+                site.trial.has_alert(node, "template1 RESET")
+            });
+        }
+        site.sql(primary, "ALTER DATABASE template1 RESET synchronous_commit");
+        assert_eq!(site.await_good(), primary);
+        site.audit();
+    });
+}
+
+#[test]
 fn accidents_that_overlap_lose_no_row() {
     installed(2, |site| {
         accidents::play(site, 1, 8, &|line| println!("{line}"));

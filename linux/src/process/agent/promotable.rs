@@ -49,6 +49,11 @@ pub(crate) const fn found(outcome: &Outcome) -> Found {
     }
 }
 
+/// Returns whether the monitor has found it running, but with something wrong.
+pub(crate) const fn is_degraded(outcome: &Outcome) -> bool {
+    matches!(outcome, Outcome::Exited(ocf::DEGRADED | ocf::DEGRADED_PROMOTED))
+}
+
 /// Returns the score in the last line of an output.
 pub(crate) fn score(output: &str) -> Option<u64> {
     output.trim().lines().last()?.trim().parse().ok()

@@ -1,6 +1,7 @@
 //! The keys of a promotable service for which the released [`Replica`](super::Replica) has no
 //! fields. They are kept in [`entries`](super::entries).
 
+use lifesign_core::floor::GroupName;
 use lifesign_core::group::Guard;
 use lifesign_core::time::Duration;
 use serde::{Deserialize, Serialize};
@@ -8,6 +9,12 @@ use serde::{Deserialize, Serialize};
 use super::agent::Kind;
 use super::entries::{COMMANDS, LIMITS};
 use super::{Group, Service};
+use crate::settings::safety::first_word;
+
+/// Returns the name under which the floor and the stamps of a service are saved.
+pub(crate) fn floor_name(group: &str, service: &str) -> GroupName {
+    first_word(&format!("floor {group} {service}")).into()
+}
 
 /// The commands that tell which replicas have all data. They get the service's `secrets`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

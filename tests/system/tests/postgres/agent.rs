@@ -3,7 +3,7 @@
 use std::fs;
 
 use lifesign_system_tests::postgres::{Site, TABLE};
-use nix::mount::{MsFlags, mount};
+use nix::mount::{MntFlags, MsFlags, mount, umount2};
 use nix::sys::signal::Signal;
 
 use super::installed;
@@ -15,11 +15,22 @@ const ALONE: &str = "SET synchronous_commit = local";
 
 /// Runs an action that is about the server `about`. Returns its exit status and its output.
 fn attempt(site: &mut Site, node: &str, action: &str, about: &str) -> (u8, String) {
-    let key = site.trial.cluster().directory().join("key");
-    let limit = if action == "score" { 10_000 } else { 60_000 };
+    attempt_within(site, node, (action, about), if action == "score" { 10_000 } else { 60_000 })
+}
+
+/// Does the same with a timeout in milliseconds.
+fn attempt_within(
+    site: &mut Site,
+    node: &str,
+    (action, about): (&str, &str),
+    limit: u32,
+) -> (u8, String) {
+    let state = site.trial.cluster().directory();
+    let key = state.join("key");
     let script = format!(
         "set +e; LIFESIGN_NODE={node} LIFESIGN_PROMOTED={about} LIFESIGN_REPLICAS={about} \
          LIFESIGN_SERVERS='alpha=10.77.0.1 beta=10.77.0.2' LIFESIGN_KEY_FILE={key:?} \
+         LIFESIGN_STATE_DIR={state:?} LIFESIGN_GROUP=db LIFESIGN_SERVICE=postgres \
          OCF_RESKEY_CRM_meta_timeout={limit} {PROGRAM:?} replica postgres {action}; echo :$?"
     );
     let said = site.shell(node, &script);
@@ -101,6 +112,13 @@ fn what_cannot_be_copied_is_said_in_one_line_and_left_as_it_is() {
         expect_refusal(site, "beta", "follow", "is unrelated to the database on alpha");
         assert!(run(site, "beta", "score") != "0" && rows(site, "beta") == "7");
         site.shell("beta", &format!("mv {DATA} {DATA}.mine"));
+        expect_refusal(site, "beta", "follow", "main.lifesign");
+        site.shell(
+            "beta",
+            &format!("install -d -m 700 -o postgres {DATA}; mv {DATA}.lifesign /run"),
+        );
+        expect_refusal(site, "beta", "follow", "main.lifesign");
+        site.shell("beta", &format!("install -d -m 700 -o postgres {DATA}.lifesign"));
         run(site, "beta", "follow");
         assert_eq!(rows(site, "beta"), "");
     });
@@ -268,5 +286,173 @@ fn debians_commands_reload_and_restart_without_making_a_second_primary() {
         begin(site);
         run(site, "beta", "follow");
         assert_eq!(site.sql("beta", "SHOW max_connections"), "120");
+    });
+}
+
+#[test]
+fn the_manual_decides_on_each_setting_for_recovery_replication_and_wal() {
+    installed(2, |site| {
+        run(site, "alpha", "start");
+        let names = site.sql(
+            "alpha",
+            "SELECT name FROM pg_settings WHERE context <> 'internal' \
+             AND (category ~ '^(Write-Ahead Log|Replication|Error Handling)' \
+             OR name ~ 'wal|recovery|replica|standby|checkpoint')",
+        );
+        let page = include_str!("../../../../linux/docs/postgres.md");
+        let (_, table) = page.split_once("| Decision |").unwrap();
+        let cells =
+            table.lines().take_while(|it| !it.is_empty()).filter_map(|it| it.split('|').nth(2));
+        let decided: Vec<&str> = cells.flat_map(|it| it.split('`').skip(1).step_by(2)).collect();
+        let count = |name: &str| decided.iter().filter(|it| **it == name).count();
+        let open: Vec<&str> = names.lines().filter(|name| count(name) != 1).collect();
+        assert!(names.lines().count() > 60 && open.is_empty(), "{open:?}");
+    });
+}
+
+#[test]
+fn neither_a_leftover_nor_a_reload_changes_what_the_guarantee_rests_on() {
+    installed(2, |site| {
+        let commit = format!("echo synchronous_commit=remote_apply >{CONFIG}/conf.d/a.conf");
+        site.shell("alpha", &commit);
+        let target = "recovery_target_time='2024-03-01 12:00:00+00'";
+        site.shell("beta", &format!("echo \"{target}\" >{CONFIG}/conf.d/a.conf"));
+        begin(site);
+        run(site, "beta", "follow");
+        site.sql("alpha", "ALTER SYSTEM SET synchronous_commit = local");
+        site.sql("alpha", "ALTER SYSTEM SET work_mem = '7MB'; SELECT pg_reload_conf()");
+        site.await_that("it has reloaded", |site| site.sql("alpha", "SHOW work_mem") == "7MB");
+        assert_eq!(site.sql("alpha", "SHOW synchronous_commit"), "remote_apply");
+        for who in ["DATABASE postgres", "DATABASE template1", "ROLE postgres", "ROLE ALL"] {
+            site.sql("alpha", &format!("ALTER {who} SET synchronous_commit = 'Off'"));
+            let (status, said) = attempt(site, "alpha", "monitor", "");
+            assert_eq!(status, 191, "{who}: {said}");
+            site.sql("alpha", said.split('`').nth(1).unwrap());
+            assert_eq!(attempt(site, "alpha", "monitor", "").0, 8, "{who}");
+        }
+        run(site, "alpha", "wait_for");
+        site.sql("alpha", "INSERT INTO rows VALUES (1)");
+        run(site, "alpha", "stop");
+
+        // As an earlier release has started it.
+        let options =
+            format!("-o --config_file={DATA}.lifesign/postgresql.conf -l /run/postgresql/log");
+        let pg_ctl = "runuser -u postgres -- /usr/lib/postgresql/15/bin/pg_ctl";
+        site.shell(
+            "beta",
+            &format!("{pg_ctl} stop -D {DATA}; {pg_ctl} start -D {CONFIG} {options}"),
+        );
+        expect_refusal(site, "beta", "monitor", "fsync");
+        expect_refusal(site, "beta", "promote", "fsync");
+        run(site, "beta", "start");
+        promote(site, "beta");
+        assert_eq!(rows(site, "beta"), "1");
+    });
+}
+
+/// Pauses the replay on beta, and has it receive what `sql` writes. Returns where that begins.
+fn receive_unreplayed(site: &mut Site, sql: &str) -> u64 {
+    begin(site);
+    run(site, "beta", "follow");
+    run(site, "alpha", "wait_for");
+    site.sql("beta", "SELECT pg_wal_replay_pause()");
+    site.await_that("it has paused", |site| {
+        site.sql("beta", "SELECT pg_get_wal_replay_pause_state()") == "paused"
+    });
+    assert_eq!(attempt(site, "beta", "monitor", "").0, 190);
+    // The standby may have read its current page already.
+    site.sql("alpha", "SELECT pg_switch_wal(); INSERT INTO rows VALUES (1)");
+    let position = site.sql("alpha", "SELECT pg_current_wal_insert_lsn() - '0/0'");
+    site.sql("alpha", sql);
+    site.trial.crash("alpha");
+    position.parse().unwrap()
+}
+
+/// Overwrites 64 KiB of beta's WAL from a position of timeline 2 on.
+fn damage(site: &mut Site, at: u64, source: &str) {
+    let (file, offset) = (format!("{DATA}/pg_wal/00000002{:016X}", at >> 24), at & 0xff_ffff);
+    let how = "bs=64k count=1 conv=notrunc oflag=seek_bytes";
+    site.shell("beta", &format!("test -f {file}; dd if={source} of={file} seek={offset} {how}"));
+}
+
+#[test]
+fn a_promotion_waits_for_all_that_was_received_even_after_a_restart() {
+    installed(2, |site| {
+        let at = receive_unreplayed(site, "INSERT INTO rows VALUES (2)");
+        site.shell("beta", &format!("cp -a {DATA}/pg_wal /run/wal"));
+        damage(site, at, "/dev/urandom");
+        for _ in 0..2 {
+            run(site, "beta", "wait_for");
+            let (status, said) = attempt_within(site, "beta", ("promote", ""), 3000);
+            assert!(status == 1 && said.contains("main.lifesign/received"), "{status}: {said}");
+            assert_eq!(site.sql("beta", "SELECT pg_is_in_recovery()"), "t");
+            run(site, "beta", "stop");
+            run(site, "beta", "start");
+        }
+        site.shell("beta", &format!("cp -a /run/wal/0* {DATA}/pg_wal"));
+        promote(site, "beta");
+        assert_eq!(rows(site, "beta"), "1 2");
+    });
+}
+
+#[test]
+fn a_record_that_has_arrived_in_part_does_not_hold_a_promotion_up() {
+    installed(2, |site| {
+        let at = receive_unreplayed(
+            site,
+            "SELECT pg_logical_emit_message(true, '', repeat('a', 50000))",
+        );
+        // As if the primary had died when it had sent three pages.
+        let end = at.next_multiple_of(8192) + 2 * 8192;
+        run(site, "beta", "stop");
+        damage(site, end, "/dev/zero");
+        site.shell("beta", &format!("echo {end} >{DATA}.lifesign/received"));
+        run(site, "beta", "start");
+        promote(site, "beta");
+        assert_eq!(rows(site, "beta"), "1");
+    });
+}
+
+#[test]
+fn nothing_is_created_below_a_mount_point_that_lacks_its_volume() {
+    installed(2, |site| {
+        begin(site);
+        let (lib, volume) = (site.disk("beta").join("lib"), site.disk("beta").join("volume"));
+        let (version, list) =
+            (lib.join(&site.version), "find /var/lib/postgresql -printf '%p %s\n'");
+        let data = version.join("main");
+        // The root disk has what the package has initialised, an empty data directory, or none.
+        for (point, is_emptied) in [(&data, false), (&data, true), (&version, true)] {
+            site.shell("beta", &format!("cp -a {point:?} {volume:?}"));
+            if is_emptied {
+                site.shell("beta", &format!("rm -rf {point:?}/*"));
+            }
+            let attach =
+                || mount(Some(&volume), point, None::<&str>, MsFlags::MS_BIND, None::<&str>);
+            attach().unwrap();
+            run(site, "beta", "start");
+            run(site, "beta", "follow");
+            run(site, "beta", "copy");
+            site.trial.crash("beta");
+            site.trial.lab().set_cables("beta", true);
+            umount2(point, MntFlags::MNT_DETACH).unwrap();
+            let before = site.shell("beta", list);
+            assert_eq!(attempt(site, "beta", "monitor", "").0, 7);
+            for action in ["start", "follow", "copy", "score", "promote"] {
+                expect_refusal(site, "beta", action, "beta.db.volumes");
+            }
+            assert_eq!(site.shell("beta", list), before);
+
+            // The manual's way to a new copy.
+            attach().unwrap();
+            site.shell("beta", &format!("rm -r {DATA}/*"));
+            run(site, "beta", "start");
+            run(site, "beta", "follow");
+            assert_eq!(rows(site, "beta"), "");
+            run(site, "beta", "stop");
+            umount2(point, MntFlags::MNT_DETACH).unwrap();
+            site.shell("beta", &format!("rm -r {volume:?}"));
+            fs::remove_file(site.trial.cluster().directory().join("beta.db.volumes")).unwrap();
+        }
     });
 }

@@ -7,10 +7,13 @@
 //! | `instance` | where programs, data and our own files are, and who owns them |
 //! | `data` | what a data directory says of itself |
 //! | `overlay` | the settings that the server gets from us |
+//! | `readback` | whether the running server has them |
+//! | `volumes` | whether the data is mounted |
 //! | `processes` | finding and ending the server's processes |
 //! | `server` | `start`, `stop`, `demote` and `monitor` |
 //! | `session` | SQL through `psql` |
 //! | `access` | the role and the rules that admit the other servers |
+//! | `replay` | the wait for the received WAL before a promotion |
 //! | `primary` | `promote`, `wait_for` and `caught_up` |
 //! | `source` | the primary, as a standby sees it |
 //! | `history` | timelines, and where two of them part |
@@ -30,10 +33,13 @@ mod instance;
 mod overlay;
 mod primary;
 mod processes;
+mod readback;
 mod replace;
+mod replay;
 mod server;
 mod session;
 mod source;
+mod volumes;
 
 use std::thread::sleep;
 use std::time::{Duration, Instant};
@@ -58,10 +64,29 @@ pub(super) fn run(operation: Operation, request: &Request) -> Result<Reply> {
             };
         }
     };
-    if matches!(operation, Operation::Start | Operation::Demote) {
+    let in_place = volumes::check(&instance, request).and_then(|()| match operation {
+        // Each stamp comes after a `copy`.
+        Operation::Start | Operation::Copy => volumes::record(&instance, request),
+        // For tablespaces that come and go. A full disk is no reason for a failover.
+        Operation::Monitor => volumes::record(&instance, request).or(Ok(())),
+        _ => Ok(()),
+    });
+    if in_place.is_ok() && matches!(operation, Operation::Start | Operation::Demote) {
         instance.make_directories();
     }
     instance.become_owner()?;
+    if let Err(error) = in_place {
+        match operation {
+            // So the daemon tries `start` again and again, whose failure is the alert.
+            Operation::Monitor if processes::all(&instance)?.is_empty() => {
+                return Ok(Reply::code(ocf::NOT_RUNNING));
+            }
+            Operation::Demote => return server::stop(&instance, request).and(Err(error)),
+            // A server that runs has its data.
+            Operation::Monitor | Operation::Stop | Operation::WaitFor | Operation::CaughtUp => {}
+            _ => return Err(error),
+        }
+    }
     match operation {
         Operation::Start => server::start(&instance, request)?,
         Operation::Stop => server::stop(&instance, request)?,

@@ -8,17 +8,22 @@ use core::net::IpAddr;
 use std::env;
 use std::fs::File;
 use std::os::unix::fs::{FileExt, OpenOptionsExt};
-use std::path::Path;
+use std::path::{self, Path, PathBuf};
 use std::time::{Duration, Instant};
+
+use lifesign_node::stamp::Stamp;
 
 use crate::settings::database::address;
 use crate::settings::key::{KeyError, KeyFile};
 use crate::settings::model::database::parameter;
+use crate::settings::model::replication::floor_name;
 use crate::settings::{Group, Service, Settings};
+use crate::state::floors::FloorFiles;
 
 const SERVERS: &str = "LIFESIGN_SERVERS";
 const ADDRESSES: &str = "LIFESIGN_ADDRESSES";
 const KEY_FILE: &str = "LIFESIGN_KEY_FILE";
+const STATE_DIR: &str = "LIFESIGN_STATE_DIR";
 /// Names the file whose first line says how far `follow` has come.
 pub(crate) const PROGRESS: &str = "LIFESIGN_PROGRESS";
 
@@ -32,7 +37,9 @@ pub(crate) fn environment(settings: &Settings, group: &Group) -> Vec<(String, St
         format!("{}={}", node.1, address.map(|it| it.to_string()).unwrap_or_default())
     });
     let addresses = group.addresses.iter().map(|address| address.ip.to_string());
+    let state_dir = path::absolute(&settings.state_dir).unwrap_or_default();
     vec![
+        (STATE_DIR.to_owned(), state_dir.display().to_string()),
         (SERVERS.to_owned(), servers.collect::<Vec<_>>().join(" ")),
         (ADDRESSES.to_owned(), addresses.collect::<Vec<_>>().join(" ")),
         (KEY_FILE.to_owned(), settings.key_file.display().to_string()),
@@ -103,6 +110,23 @@ impl Request {
     pub(super) fn passwords(&self, purpose: &str) -> Result<Vec<String>, RequestError> {
         let file = KeyFile::load(Path::new(&variable(KEY_FILE)?)).map_err(RequestError::Key)?;
         Ok(file.passwords(purpose))
+    }
+
+    /// Returns the path of a file for this replica in the daemon's state directory.
+    pub(super) fn state_file(&self, ending: &str) -> Option<PathBuf> {
+        let (state_dir, group) = (env::var_os(STATE_DIR)?, variable("LIFESIGN_GROUP").ok()?);
+        Some(Path::new(&state_dir).join(format!("{}.{group}.{ending}", self.node)))
+    }
+
+    /// Returns false only if the daemon is known to have no stamp for this replica.
+    pub(super) fn may_be_stamped(&self) -> bool {
+        let is_stamped = || {
+            let files = FloorFiles::new(Path::new(&env::var_os(STATE_DIR)?), &self.node);
+            let [group, service] = ["LIFESIGN_GROUP", "LIFESIGN_SERVICE"].map(variable);
+            let name = floor_name(&group.ok()?, &service.ok()?);
+            Some(files.load::<Stamp>().ok()?.iter().any(|(other, _)| *other == name))
+        };
+        is_stamped().unwrap_or(true)
     }
 
     /// Shows in `lifesign status` how far `follow` has come.

@@ -22,6 +22,8 @@ impl Inspector {
             let words: Vec<&str> = words.iter().map(String::as_str).collect();
             let mut environment = database::environment(settings, group);
             environment.push(("LIFESIGN_NODE".to_owned(), settings.name_of(me)));
+            environment.push(("LIFESIGN_GROUP".to_owned(), group.name.clone()));
+            environment.push(("LIFESIGN_SERVICE".to_owned(), service.name.clone()));
             // It learns which secrets there are, and not their values.
             let secrets = Invocation::split(&service.stop).0.secrets;
             environment.extend(secrets.iter().map(|(name, _)| ((*name).to_owned(), String::new())));

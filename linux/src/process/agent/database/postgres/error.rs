@@ -6,7 +6,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use super::super::request::RequestError;
-use super::instance::OLDEST_VERSION;
+use super::instance::{OLDEST_VERSION, OWN_ENDING};
 use crate::system::error_text;
 
 pub(super) type Result<T> = core::result::Result<T, Error>;
@@ -34,6 +34,11 @@ pub(in super::super) enum Error {
     Unkillable,
     Recovering,
     Vacant(PathBuf),
+    Volume(VolumeError),
+    NotForced(&'static str),
+    CommitLowered { reset: String },
+    Paused,
+    Unreplayed { bytes: u64, note: PathBuf },
     NotInForce,
     Behind(String),
     Closed { node: String, address: SocketAddr, error: io::Error },
@@ -70,6 +75,20 @@ impl fmt::Display for Error {
             Self::Unkillable => f.write_str("processes of PostgreSQL have outlived SIGKILL"),
             Self::Recovering => f.write_str("PostgreSQL is still replaying its WAL"),
             Self::Vacant(data) => write!(f, "{} has no complete copy yet", data.display()),
+            Self::Volume(error) => error.fmt(f),
+            Self::NotForced(name) => write!(f, "PostgreSQL runs without lifesign's {name}"),
+            Self::CommitLowered { reset } => write!(
+                f,
+                "a role or database lowers synchronous_commit, so a failover can lose its commits; \
+                 run `{reset}` on the primary"
+            ),
+            Self::Paused => f.write_str("the replay of WAL is paused, which delays a failover"),
+            Self::Unreplayed { bytes, note } => write!(
+                f,
+                "{bytes} bytes of received WAL are not replayed; raise start_timeout, or if \
+                 PostgreSQL logs an invalid record, remove {} to give them up",
+                note.display()
+            ),
             Self::NotInForce => f.write_str("synchronous_standby_names has not taken effect"),
             Self::Closed { node, address, error } => {
                 write!(f, "cannot reach {node} at {address}: {}", error_text(error))
@@ -105,6 +124,8 @@ impl Error {
                 "install the same major version"
             }
             Self::NoReplication => "restore their defaults, and start PostgreSQL once by hand",
+            Self::NotForced(_) => "lifesign restarts it, except in maintenance",
+            Self::Paused => "run `SELECT pg_wal_replay_resume()` here",
             Self::NotInForce => "see PostgreSQL's log",
             Self::Closed { .. } => "open the port, and check listen_addresses there",
             Self::Unrelated { .. } => "to replace it, stop it and move its contents away",
@@ -115,6 +136,39 @@ impl Error {
 }
 
 impl core::error::Error for Error {}
+
+/// Why the data is not known to be in its place.
+#[derive(Debug)]
+pub(in super::super) enum VolumeError {
+    Missing(PathBuf),
+    Unmounted { point: PathBuf, record: PathBuf },
+    Damaged { record: PathBuf },
+}
+
+impl fmt::Display for VolumeError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Missing(data) => write!(
+                f,
+                "the data in {0} is missing; mount its volume, or for a new copy create {0} and \
+                 {0}{OWN_ENDING} for PostgreSQL's user",
+                data.display()
+            ),
+            Self::Unmounted { point, record } => write!(
+                f,
+                "nothing is mounted at {}, which had PostgreSQL's data; mount it, or remove {} if \
+                 the data has moved for good",
+                point.display(),
+                record.display()
+            ),
+            Self::Damaged { record } => write!(
+                f,
+                "{} is damaged; remove it while all of PostgreSQL's volumes are mounted",
+                record.display()
+            ),
+        }
+    }
+}
 
 impl From<RequestError> for Error {
     fn from(error: RequestError) -> Self {

@@ -7,17 +7,19 @@ use super::error::{Error, Result};
 use super::history::{History, Need};
 use super::instance::Instance;
 use super::overlay::{self, Mode, standby_name};
+use super::replay::{RECEIVED, REPLAYED};
 use super::session::Session;
 use super::source::Source;
 use super::{Request, files, in_seconds, poll, processes, replace, server};
 
-const REPLAYED: &str = "SELECT pg_last_wal_replay_lsn() - '0/0'";
 /// The replay pauses until a restart if the primary has more `max_connections` or the like.
 const IS_PAUSED: &str = "pg_is_wal_replay_paused()";
 
 pub(super) fn follow(instance: &Instance, request: &Request, passwords: &[String]) -> Result<()> {
     let mut source = Source::connect(instance, request, passwords)?;
     let is_related = check_source(instance, &mut source)?;
+    // From now on the WAL of the source counts.
+    files::remove(&instance.own.join(RECEIVED))?;
     let receiver = source.for_receiver(instance, request)?;
     let need = if is_related && !data::is_vacant(instance) && await_queries(instance, request)? {
         judge(instance, request, &mut source)?

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use sha2::{Digest, Sha256};
 
-use super::config::{quoted, setting};
+use super::config::{Config, quoted, setting};
 use super::data::Control;
 use super::error::{Result, parse};
 use super::files;
@@ -15,22 +15,37 @@ const DEFAULTS: &str = "listen_addresses = '*'\nwal_keep_size = 1GB\n\
     wal_receiver_create_temp_slot = on\nwal_receiver_status_interval = 1s\n\
     wal_receiver_timeout = 10s\n";
 
-/// Nothing can change these.
-pub(super) const FORCED: [(&str, &str); 10] = [
+pub(super) const COMMIT: &str = "synchronous_commit";
+/// The only other value that it may have.
+pub(super) const STRICTER_COMMIT: &str = "remote_apply";
+/// It would promote a standby behind lifesign's back. PostgreSQL 16 has dropped it.
+const TRIGGER: &str = "promote_trigger_file";
+
+/// Arguments of the server, which count more than any file.
+const FORCED: [(&str, &str); 18] = [
     ("fsync", "on"),
     ("full_page_writes", "on"),
     ("wal_log_hints", "on"),
     ("hot_standby", "on"),
-    ("synchronous_commit", "on"),
+    (COMMIT, "on"),
     ("restart_after_crash", "off"),
+    ("data_sync_retry", "off"),
+    ("ignore_invalid_pages", "off"),
+    ("recovery_target", ""),
+    ("recovery_target_lsn", ""),
+    ("recovery_target_name", ""),
+    ("recovery_target_time", ""),
+    ("recovery_target_xid", ""),
     ("recovery_target_timeline", "latest"),
     ("recovery_min_apply_delay", "0"),
     ("restore_command", ""),
     ("primary_slot_name", ""),
+    (TRIGGER, ""),
 ];
 
 /// These change with the role.
-pub(super) const MANAGED: [&str; 2] = ["synchronous_standby_names", "primary_conninfo"];
+pub(super) const MANAGED: [&str; 3] =
+    ["synchronous_standby_names", "primary_conninfo", "wal_retrieve_retry_interval"];
 
 /// A standby does not start with less of these than its primary had: the setting, its name in the
 /// control file, and its default.
@@ -107,9 +122,19 @@ pub(super) fn write(instance: &Instance, mode: Mode<'_>) -> Result<bool> {
     Ok(files::write(&path(instance), text)? || was_altered)
 }
 
-/// Returns those of [`FORCED`] for which the user has no stricter value.
-pub(super) fn forced(instance: &Instance) -> impl Iterator<Item = (&str, &str)> {
-    FORCED.into_iter().filter(|(name, _)| !instance.config.is(name, &["remote_apply"]))
+/// Returns the forced settings that this server knows, with their values.
+pub(super) fn forced(instance: &Instance) -> impl Iterator<Item = (&'static str, &'static str)> {
+    let version = files::text(&instance.data.join("PG_VERSION")).unwrap_or_default();
+    forced_with(&instance.config, version.trim() == "15")
+}
+
+fn forced_with(
+    config: &Config,
+    has_trigger: bool,
+) -> impl Iterator<Item = (&'static str, &'static str)> {
+    let is_stricter = config.is(COMMIT, &[STRICTER_COMMIT]);
+    let known = FORCED.into_iter().filter(move |(name, _)| has_trigger || *name != TRIGGER);
+    known.map(move |it| if it.0 == COMMIT && is_stricter { (COMMIT, STRICTER_COMMIT) } else { it })
 }
 
 /// Returns the arguments of the server.
@@ -131,6 +156,36 @@ mod tests {
     use std::collections::BTreeSet;
 
     use super::*;
+
+    /// Returns the settings for which the manual has one of these decisions.
+    fn documented(decision: &str) -> BTreeSet<&'static str> {
+        let page = include_str!("../../../../../docs/postgres.md");
+        let rows = page.lines().filter_map(|line| line.strip_prefix("| ")?.split_once(" | "));
+        let rows = rows.filter(|(first, _)| first.starts_with(decision));
+        let cells = rows.filter_map(|(_, rest)| rest.split(" | ").next());
+        cells.flat_map(|cell| cell.split('`').skip(1).step_by(2)).collect()
+    }
+
+    #[test]
+    fn settings_are_forced_as_the_manual_says() {
+        for (decision, values) in
+            [("forced on", &["on"][..]), ("forced off", &["off", "", "0", "latest"])]
+        {
+            let forced = FORCED.iter().filter(|(_, value)| values.contains(value));
+            assert_eq!(forced.map(|it| it.0).collect::<BTreeSet<_>>(), documented(decision));
+        }
+        assert_eq!(BTreeSet::from(MANAGED), documented("by role"));
+        let defaults = DEFAULTS.lines().filter_map(|line| Some(setting(line)?.0));
+        assert_eq!(defaults.collect::<BTreeSet<_>>(), documented("other default"));
+    }
+
+    #[test]
+    fn a_stricter_commit_is_forced_too() {
+        for (written, forced) in [("Remote_Apply", "remote_apply"), ("local", "on")] {
+            let config = Config(vec![(COMMIT.to_owned(), written.to_owned())]);
+            assert!(forced_with(&config, false).any(|it| it == (COMMIT, forced)), "{written}");
+        }
+    }
 
     #[test]
     fn nodes_that_postgresql_would_confuse_get_different_plain_names() {

@@ -7,26 +7,31 @@ use super::error::{Error, Result};
 use super::instance::Instance;
 use super::overlay::{self, Mode, standby_name};
 use super::processes::{self, Postmaster};
+use super::replay::{self, END_READERS, RECEIVED};
 use super::server::{self, PROMOTED, WAITING};
 use super::session::Session;
-use super::{Reply, Request, access, files, in_seconds, ocf, poll};
+use super::{Reply, Request, access, files, in_seconds, ocf, poll, readback};
 
 /// A transaction that writes WAL, and leaves nothing.
 const WRITE: &str = "SELECT lo_unlink(lo_create(0))";
 
-fn check_managed(instance: &Instance) -> Result<()> {
+fn check_managed(instance: &Instance) -> Result<Postmaster> {
     if data::is_vacant(instance) {
         return Err(Error::Vacant(instance.data.clone()));
     }
-    let is_managed = Postmaster::find(instance).ok_or(Error::Down)?.is_managed(instance);
-    if is_managed { Ok(()) } else { Err(Error::Foreign) }
+    let postmaster = Postmaster::find(instance).ok_or(Error::Down)?;
+    if postmaster.is_managed(instance) { Ok(postmaster) } else { Err(Error::Foreign) }
 }
 
-/// PostgreSQL stops receiving, and replays all that it has received before it takes writes.
 pub(super) fn promote(instance: &Instance, request: &Request) -> Result<()> {
-    check_managed(instance)?;
+    readback::check_arguments(instance, &check_managed(instance)?)?;
     let deadline = request.deadline(95);
-    server::await_ready(instance, request.deadline(10))?;
+    // A server that takes no queries has completed no `follow` since its start. It has no recovery
+    // target, so the promotion replays all that is on its disk.
+    if server::await_ready(instance, request.deadline(10))? || instance.own.join(RECEIVED).exists()
+    {
+        replay::await_end(instance, deadline)?;
+    }
     files::write(&instance.own.join(PROMOTED), "")?;
     if !Control::read(instance)?.is_primary() {
         instance.run("pg_ctl", &["promote", "--no-wait"])?;
@@ -35,12 +40,8 @@ pub(super) fn promote(instance: &Instance, request: &Request) -> Result<()> {
     let mut session = Session::local(instance)?;
     let patience = in_seconds(1);
     let is_promoted = poll(deadline, || {
-        // Readers can hold the replay up.
         if Instant::now() > patience {
-            session.ask(
-                "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE pg_is_in_recovery() \
-                 AND backend_type = 'client backend' AND application_name <> 'lifesign'",
-            )?;
+            session.ask(END_READERS)?;
         }
         session.is("NOT pg_is_in_recovery()")
     })?;

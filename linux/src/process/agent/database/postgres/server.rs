@@ -12,7 +12,7 @@ use super::instance::Instance;
 use super::overlay::{self, Mode};
 use super::processes::{self, Postmaster};
 use super::session::Session;
-use super::{Reply, Request, files, in_seconds, ocf, poll};
+use super::{Reply, Request, files, in_seconds, ocf, poll, readback};
 use crate::system::sys;
 
 /// A file of ours: a replica without data counts as running.
@@ -24,6 +24,7 @@ pub(super) const WAITING: &str = "waiting";
 
 pub(super) fn start(instance: &Instance, request: &Request) -> Result<()> {
     data::check_usable(instance)?;
+    fs::create_dir_all(&instance.own).at(&instance.own)?;
     demote(instance, request)?;
     // A recovery goes on for as long as it takes. `score` fails meanwhile.
     if !data::is_vacant(instance) {
@@ -40,7 +41,6 @@ pub(super) fn stop(instance: &Instance, request: &Request) -> Result<()> {
 pub(super) fn demote(instance: &Instance, request: &Request) -> Result<()> {
     processes::end(instance, [45, 55, 95].map(|percent| request.deadline(percent)))?;
     data::check_usable(instance)?;
-    fs::create_dir_all(&instance.own).at(&instance.own)?;
     files::write(&instance.own.join(STARTED), "")?;
     if data::is_vacant(instance) {
         return Ok(());
@@ -126,22 +126,34 @@ pub(super) fn monitor(instance: &Instance, request: &Request) -> Result<Reply> {
     if postmaster.is_stopping || was_promoted && !postmaster.is_ready {
         return failed(Error::Silent, was_promoted);
     }
+    if let Err(error) = readback::check_arguments(instance, &postmaster) {
+        return failed(error, was_promoted);
+    }
     if !postmaster.is_ready {
         return Ok(Reply::DONE);
     }
-    let mut session = Session::local(instance)?;
+    let mut session = Session::reading(instance)?;
     session.patience = request.deadline(80).saturating_duration_since(Instant::now());
     let is_alive = || instance.run("pg_isready", &["-h", &postmaster.host, "-p", &postmaster.port]);
-    let is_primary = match session.is("NOT pg_is_in_recovery()") {
-        Ok(is_primary) => is_primary,
+    let answer = session.is("NOT pg_is_in_recovery()").and_then(|is_primary| {
+        readback::check_settings(instance, &mut session)?;
+        Ok((is_primary, readback::warning(&mut session)?))
+    });
+    let (is_primary, warning) = match answer {
+        Ok(answer) => answer,
         // Too many clients are no reason for a failover.
-        Err(Error::Tool { .. }) if is_alive().is_ok() => Control::read(instance)?.is_primary(),
+        Err(Error::Tool { .. }) if is_alive().is_ok() => {
+            (Control::read(instance)?.is_primary(), None)
+        }
         Err(error) => return failed(error, was_promoted),
     };
+    let reply = |well, degraded| {
+        Ok(warning.map_or(Reply::code(well), |it| Reply { code: degraded, text: it.to_string() }))
+    };
     match (is_primary, was_promoted) {
-        (true, _) => Ok(Reply::code(ocf::PROMOTED)),
+        (true, _) => reply(ocf::PROMOTED, ocf::DEGRADED_PROMOTED),
         // A promotion cannot be called off.
         (false, true) => failed(Error::Recovering, true),
-        (false, false) => Ok(Reply::DONE),
+        (false, false) => reply(ocf::SUCCESS, ocf::DEGRADED),
     }
 }

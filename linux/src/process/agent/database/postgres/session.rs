@@ -11,8 +11,10 @@ use super::error::{At, Error, Result, complaint, parse};
 use super::instance::Instance;
 use super::processes::Postmaster;
 
-/// Our statements wait for no standby, and do not depend on the user's defaults.
-const OPTIONS: &str = "-c synchronous_commit=local -c search_path=pg_catalog \
+/// With this option, our statements wait for no standby.
+pub(super) const ALONE: &str = "-c synchronous_commit=local";
+/// Our statements do not depend on the user's defaults.
+const OPTIONS: &str = "-c search_path=pg_catalog \
     -c default_transaction_read_only=off -c default_transaction_isolation=read\\ committed \
     -c statement_timeout=0 -c idle_session_timeout=0 -c client_min_messages=error";
 /// The line after each answer.
@@ -29,10 +31,19 @@ pub(super) struct Session {
 impl Session {
     /// Connects to this machine's server as its owner.
     pub(super) fn local(instance: &Instance) -> Result<Self> {
+        Self::local_with(instance, ALONE)
+    }
+
+    /// Does the same for statements that write nothing, and see the server's `synchronous_commit`.
+    pub(super) fn reading(instance: &Instance) -> Result<Self> {
+        Self::local_with(instance, "")
+    }
+
+    fn local_with(instance: &Instance, options: &str) -> Result<Self> {
         let Postmaster { host, port, .. } = Postmaster::find(instance).ok_or(Error::Down)?;
         let mut psql = instance.tool("psql");
         psql.args(["-h", &host, "-p", &port, "-d", "postgres"]);
-        Self::open(psql, "-c log_statement=none")
+        Self::open(psql, &format!("-c log_statement=none {options}"))
     }
 
     /// Starts `psql`. A failure to connect is that of the first statement.

@@ -17,7 +17,7 @@ use super::error::{Error, Result, parse};
 use super::history::History;
 use super::instance::Instance;
 use super::overlay::standby_name;
-use super::session::Session;
+use super::session::{ALONE, Session};
 use super::{Request, files};
 
 /// A connection whose other end has gone ends by itself.
@@ -58,7 +58,7 @@ impl Source {
         for password in passwords.iter().cloned() {
             let mut psql = instance.tool("psql");
             psql.env("PGPASSWORD", &password).args(["-d", &connection]);
-            let mut session = Session::open(psql, "")?;
+            let mut session = Session::open(psql, ALONE)?;
             match session.is("pg_is_in_recovery()") {
                 Ok(false) => return Ok(Self { node, connection, password, session }),
                 Ok(true) => return Err(Error::NotPrimary(node)),
