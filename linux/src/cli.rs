@@ -184,7 +184,7 @@ fn check(args: &CheckArgs) -> ExitCode {
         Err(error) => return fail_usage(&error),
     };
     let path = args.file.to_string_lossy();
-    let check = Check::new(&settings, expected(settings.enforcer));
+    let check = Check::new(&settings, expected(settings.enforcer)).with_hazards(&settings, &source);
     let mut check = match check.with_routing(&settings, me, (&path, &source)) {
         Ok(check) => check,
         Err(mistakes) => return fail_to_load(&LoadError::Wrong(mistakes)),
@@ -204,7 +204,11 @@ fn check(args: &CheckArgs) -> ExitCode {
     } else {
         print_text(&check.to_string());
     }
-    if check.accepted { ExitCode::SUCCESS } else { ExitCode::from(BAD_SETTINGS) }
+    match (check.accepted, check.has_hazards()) {
+        (true, false) => ExitCode::SUCCESS,
+        (true, true) => ExitCode::FAILURE,
+        (false, _) => ExitCode::from(BAD_SETTINGS),
+    }
 }
 
 fn check_witness(args: &CheckArgs) -> ExitCode {

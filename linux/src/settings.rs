@@ -18,6 +18,8 @@
 //! | `link` | links, and below it each kind of them |
 //! | `network` | networks with several adapters |
 //! | `resources`, `service`, `replica` | groups, their services, and those that are promoted |
+//! | `min_score` | the score below which a replica is not attached |
+//! | `hazard` | services that are not safe as they are configured |
 //! | `link_local` | one link-local address on several interfaces |
 //! | `mac` | the hardware addresses of groups |
 //! | [`routing`] | the routes and policy rules of groups |
@@ -57,6 +59,7 @@ pub(crate) mod client;
 pub(crate) mod database;
 mod document;
 pub(crate) mod fence;
+pub(crate) mod hazard;
 pub(crate) mod http;
 pub(crate) mod invocation;
 mod joint;
@@ -68,6 +71,7 @@ mod link_local;
 mod mac;
 pub(crate) mod mark;
 mod members;
+pub(crate) mod min_score;
 pub mod mistake;
 pub mod model;
 mod network;

@@ -111,6 +111,26 @@ error: this `[[node]]` has no `name`",
 }
 
 #[test]
+fn a_service_that_is_not_safe_ends_with_1_and_names_the_line() {
+    let place = Place::new("hazard");
+    let group = "[[group]]\nname = 'db'\naddresses = ['10.77.0.222/24']\n";
+    for (guard, agent, kind, line) in [
+        ("", "Filesystem", "no-guard", "guard = \"fence\""),
+        ("guard = 'stop'", "pgsql", "short-stop", "stop_timeout = \"20s\""),
+        ("", "IPsrcaddr", "source-address", "routes = ["),
+    ] {
+        let service = format!("[[group.service]]\nname = 'a'\nagent = 'ocf:heartbeat:{agent}'");
+        place.write(&format!("{PAIR}\n{group}{guard}\n{service}"));
+        let said = place.check(&[]);
+        assert!(said.code == Some(1) && said.out.contains(line), "{}{}", said.out, said.err);
+        assert!(said.out.lines().last().unwrap().starts_with("NOT SAFE"), "{}", said.out);
+        let value: serde_json::Value = serde_json::from_str(&place.check(&["--json"]).out).unwrap();
+        assert_eq!((&value["accepted"], &value["safe"]), (&true.into(), &false.into()));
+        assert_eq!(value["hazards"][0]["kind"], kind);
+    }
+}
+
+#[test]
 fn unsafe_settings_end_with_2_and_name_the_term() {
     let place = Place::new("unsafe");
     place.write(&PAIR.replace("profile =", "enforcer = \"valid_lft\"\nprofile ="));

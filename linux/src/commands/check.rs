@@ -31,6 +31,7 @@ use crate::net::address::mac::GroupMac;
 use crate::process::agent::Places;
 use crate::process::agent::inspect::{Lack, inspect};
 use crate::process::quorum_disk::probe;
+use crate::settings::hazard::{Hazard, hazards};
 use crate::settings::mistake::Mistakes;
 use crate::settings::quorum_disk::path_in;
 use crate::settings::routing::Routing;
@@ -45,7 +46,8 @@ pub struct Check {
     pub cluster: String,
     /// Whether lifesign runs with these settings.
     pub accepted: bool,
-    /// Whether no two nodes can answer for one address; never with `two-nodes` in `quorum`.
+    /// Whether no two nodes can answer for one address; never with `two-nodes` in `quorum`, nor
+    /// where `lifesign check` finds a service that can damage data or its node.
     pub safe: bool,
     /// The enforcer of the kernel lease that the check assumes.
     pub enforcer: String,
@@ -70,6 +72,9 @@ pub struct Check {
     /// The routes and rules of the groups that have any.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     routing: BTreeMap<String, Vec<String>>,
+    /// The services that are not safe as they are configured. Each has a warning too.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    hazards: Vec<Hazard>,
     #[serde(skip)]
     heading: String,
 }
@@ -158,6 +163,7 @@ impl Check {
             warnings: advice::warnings(settings),
             errors,
             routing: BTreeMap::new(),
+            hazards: Vec::new(),
             heading: heading(settings),
         }
     }
@@ -183,6 +189,18 @@ impl Check {
             self.warnings.push(error.to_string());
         }
         self
+    }
+
+    /// Adds the hazards of `settings`, whose text is `source`.
+    pub(crate) fn with_hazards(mut self, settings: &Settings, source: &str) -> Self {
+        self.hazards = hazards(settings, source);
+        self.safe &= self.hazards.is_empty();
+        self.warnings.extend(self.hazards.iter().map(ToString::to_string));
+        self
+    }
+
+    pub(crate) const fn has_hazards(&self) -> bool {
+        !self.hazards.is_empty()
     }
 
     /// Adds a warning if this machine cannot use the quorum disk that `source` names.

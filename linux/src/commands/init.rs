@@ -147,8 +147,9 @@ fn checked(file: &Path, is_witness: bool, more: Vec<String>) -> Result<String, I
         let settings = WitnessSettings::load(file).map_err(InitError::Settings)?;
         (WitnessCheck::new(&settings).warnings, "the configuration is valid")
     } else {
-        let settings = Settings::load(file).map_err(InitError::Settings)?;
-        let mut check = Check::new(&settings, expected(settings.enforcer));
+        let (settings, source) = Settings::load_with_source(file).map_err(InitError::Settings)?;
+        let mut check =
+            Check::new(&settings, expected(settings.enforcer)).with_hazards(&settings, &source);
         if let Some(me) = settings.node_of_host(&host_name()) {
             check = check.on_this_machine(&settings, me);
         }

@@ -53,6 +53,7 @@ use self::translate::{NO_WITNESS, Translation, whole_millis};
 use crate::commands::check::{Check, expected};
 use crate::settings::Settings;
 use crate::settings::authkeys::Authkeys;
+use crate::settings::hazard::hazards;
 use crate::settings::key::KeyFile;
 use crate::settings::mistake::Mistakes;
 use crate::settings::value::ping_said;
@@ -194,6 +195,8 @@ pub fn import(
     if translation.is_undecided() && ha.nodes.len() == 2 {
         warnings.push(NO_WITNESS.to_owned());
     }
+    // They stay in the text: with `--ha-d`, an earlier release has to get the same digest.
+    warnings.extend(hazards(&settings, &text).iter().map(ToString::to_string));
     let keys = authkeys.map(|authkeys| authkeys.keys);
     Ok(Imported { text, settings, keys, node, warnings })
 }

@@ -27,7 +27,9 @@ use crate::process::agent::inspect::Lack;
 use crate::process::agent::{Places, unit};
 use crate::process::keepalived;
 use crate::process::probe::Try;
+use crate::settings::hazard::{Hazard, hazards};
 use crate::settings::key::ServerKeys;
+use crate::settings::min_score::MinScores;
 use crate::settings::quorum_disk::path_in;
 use crate::settings::routing::Routing;
 use crate::settings::witness_names::WitnessName;
@@ -127,6 +129,8 @@ pub(super) struct Loaded {
     /// Its witnesses that have DNS names.
     pub(super) names: Vec<WitnessName>,
     pub(super) quorum_disk: Option<PathBuf>,
+    pub(super) min_scores: MinScores,
+    pub(super) hazards: Vec<Hazard>,
 }
 
 impl Loaded {
@@ -134,6 +138,8 @@ impl Loaded {
     pub(super) fn new(settings: Settings, routing: Routing, source: String) -> Self {
         let (names, quorum_disk) = (WitnessName::all(&settings, &source), path_in(&source));
         Self {
+            min_scores: MinScores::parse(&source),
+            hazards: hazards(&settings, &source),
             settings,
             routing,
             source,

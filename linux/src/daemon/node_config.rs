@@ -14,15 +14,16 @@ use serde::Serialize;
 use sha2::{Digest, Sha256};
 
 use super::jobs::RETRY;
+use super::loading::Loaded;
 use crate::net::link::serial::line_time;
 use crate::process::agent::Kind;
 use crate::process::agent::fence::means_against;
 use crate::process::agent::own::route::RoutePlan;
 use crate::settings::action::Action;
+use crate::settings::min_score::MinScores;
 use crate::settings::model::Replica;
-use crate::settings::model::replication::Replication;
+use crate::settings::model::replication::{Replication, floor_name};
 use crate::settings::ready::{Check, Probe};
-use crate::settings::safety::first_word;
 use crate::settings::{Group, Service, Settings};
 
 /// How long the command of a check may take to end once its time is over.
@@ -40,12 +41,13 @@ const FRAMES_PER_REPLICA: u64 = 3;
 const LONGEST_PROBE: Duration = Duration::from_millis(1000);
 
 /// Returns the configuration of the node `me`; it `has_file` unless the settings were made of
-/// other files. `disk` is the path of its quorum disk.
+/// other files. `disk` is the path of its quorum disk, and `files` are its own and the active one.
 pub(super) fn config(
     settings: &Settings,
     me: NodeId,
     has_file: bool,
     disk: Option<&Path>,
+    files: [&Loaded; 2],
 ) -> Config {
     let fence = |(server, node): (NodeId, &crate::settings::Node)| {
         let mut config = FenceConfig::default();
@@ -67,7 +69,9 @@ pub(super) fn config(
     let mut config = Config::default();
     let note_interval = note_interval(settings);
     let groups = settings.groups_in_use().iter();
-    config.groups = groups.map(|it| group(it, (settings, &own_name), note_interval)).collect();
+    let min_scores = files.map(|file| &file.min_scores);
+    let group = |it| group(it, (settings, &own_name), replica(it, note_interval, min_scores));
+    config.groups = groups.map(group).collect();
     config.retry = RETRY;
     config.granularity = settings.timing.heartbeat;
     config.requires_watchdog = settings.watchdog.as_ref().is_some_and(|it| it.required);
@@ -95,7 +99,11 @@ fn note_interval(settings: &Settings) -> Duration {
     settings.timing.heartbeat.times(FRAMES_PER_REPLICA * replicas as u64)
 }
 
-fn group(group: &Group, (settings, me): (&Settings, &str), note_interval: Duration) -> GroupConfig {
+fn group(
+    group: &Group,
+    (settings, me): (&Settings, &str),
+    replica: Option<ReplicaConfig>,
+) -> GroupConfig {
     let mut config = GroupConfig::default();
     config.nodes = group.prefer.to_vec();
     config.guard = group.effective_guard();
@@ -110,11 +118,15 @@ fn group(group: &Group, (settings, me): (&Settings, &str), note_interval: Durati
     config.checks = group.checks_on(me).into_iter().map(check).collect();
     config.requires_ready = group.requires_ready() && !config.checks.is_empty();
     config.actions = settings.actions(&group.name, me).into_iter().map(action).collect();
-    config.replica = replica(group, note_interval);
+    config.replica = replica;
     config
 }
 
-fn replica(group: &Group, note_interval: Duration) -> Option<ReplicaConfig> {
+fn replica(
+    group: &Group,
+    note_interval: Duration,
+    min_scores: [&MinScores; 2],
+) -> Option<ReplicaConfig> {
     let service = group.promotable()?;
     let (Replica { follow, score, .. }, mut config) =
         (service.replica.as_ref()?, ReplicaConfig::default());
@@ -123,10 +135,8 @@ fn replica(group: &Group, note_interval: Duration) -> Option<ReplicaConfig> {
     (config.has_copy, config.has_caught_up) =
         (commands.copy.is_some(), commands.caught_up.is_some());
     config.is_synchronous = commands.wait_for.is_some();
-    let name = first_word(&format!("floor {} {}", group.name, service.name));
-    config.floor = group.has_data().then(|| name.into());
-    // The offset of Redis stays zero until a replica has connected, whatever is written.
-    config.least_score = score.iter().flatten().any(|word| word.contains("repl_offset")).into();
+    config.floor = group.has_data().then(|| floor_name(&group.name, &service.name));
+    config.least_score = MinScores::of(min_scores, group);
     let probe = limits.lag.scaled(1, 5).clamp(LONGEST_PROBE.scaled(1, 10), LONGEST_PROBE);
     (config.monitor_interval, config.probe) = (service.monitor_interval, probe.max(note_interval));
     config.lag_limit = limits.lag.max(note_interval.times(5));
@@ -164,4 +174,23 @@ fn check(check: &Check) -> CheckConfig {
     (config.rise, config.fall, config.weight) = (check.rise, check.fall, check.written_weight());
     config.can_watch = matches!(check.probe, Probe::Process(_));
     config
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::settings::routing::Routing;
+    use crate::settings::tests::EXAMPLE;
+
+    #[test]
+    fn the_node_gets_the_min_score_of_the_file() {
+        let head = &EXAMPLE[..EXAMPLE.find("start = ").unwrap()];
+        let keys = "promotable = true\nagent = 'ocf:own:db'\nscore = ['/a']\nmin_score = 3";
+        let text = format!("{head}{keys}");
+        let settings = Settings::parse("test.toml", &text).unwrap();
+        let file = Loaded::new(settings, Routing::default(), text);
+        let me = file.settings.node("alpha").unwrap();
+        let config = config(&file.settings, me, true, None, [&file; 2]);
+        assert_eq!(config.groups[0].replica.unwrap().least_score, 3);
+    }
 }

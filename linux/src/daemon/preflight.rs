@@ -12,6 +12,7 @@ use super::single_instance::{self, SingleInstance, Wait};
 use super::stop_time::longest_end;
 use crate::process::agent::inspect::{Lack, inspect, longest_inspection};
 use crate::process::agent::{Places, unit};
+use crate::settings::hazard::multipath_warnings;
 use crate::settings::{LoadError, Settings};
 use crate::system::log::{self, Level};
 use crate::system::service_manager::Notifier;
@@ -43,8 +44,9 @@ pub(super) fn inspect_agents(
     lack: Lack,
 ) -> Result<Vec<String>, StartError> {
     Places::here().settle(settings);
-    inspect(settings, me, file, lack)
-        .map_err(|mistakes| StartError::Settings(LoadError::Wrong(mistakes)))
+    let advice = inspect(settings, me, file, lack)
+        .map_err(|mistakes| StartError::Settings(LoadError::Wrong(mistakes)))?;
+    Ok([advice, multipath_warnings(settings)].concat())
 }
 
 /// Refuses to start beside Linux-HA heartbeat, which could have the same addresses. `run` is where

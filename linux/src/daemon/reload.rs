@@ -11,14 +11,15 @@ use lifesign_core::time::Duration;
 use lifesign_node::input::Input;
 use lifesign_node::reload::Proposal;
 
+use super::alert::Alert;
 use super::jobs::{Job, Work};
 use super::known::{Known, Unfit};
 use super::loading::{Intent, Loaded, Order, read_outcome};
 use super::options::Options;
 use super::{Daemon, agreement, node_config};
 use crate::process::supervisor;
-use crate::settings::Settings;
 use crate::settings::change::{Change, Circumstances, Needs, Waiting, moves};
+use crate::settings::{Group, Settings};
 use crate::system::log::Level;
 
 impl Daemon {
@@ -68,14 +69,16 @@ impl Daemon {
 
     /// Brings into force what can be of the file, which `is_new` if it was just read.
     pub(super) fn take_up(&mut self, is_new: bool) {
+        let mut has_other_scores = false;
         if let Some(newer) = self.reload.newer.take_if(|_| is_new) {
+            has_other_scores = newer.min_scores != self.reload.file.min_scores;
             for text in &newer.advice {
                 self.node.journal.log(Level::Warning, format_args!("{text}"));
             }
             self.reload.file = newer;
             self.jobs.abandon(|job| *job == Job::LookUp);
         }
-        if self.node.quorum_disk.follow(&self.reload.file) {
+        if self.node.quorum_disk.follow(&self.reload.file) || has_other_scores {
             self.configure_node();
         }
         let waiting = match self.numbered(&self.reload.file) {
@@ -196,13 +199,31 @@ impl Daemon {
         // After the addresses, through which gateways are reached.
         self.groups.take_up_routing(&self.agreement.in_force.routing, &mut self.node);
         self.look_at_routing();
+        self.alert_hazards();
         has_gone
+    }
+
+    /// Has an alert for each service that is not safe in the active configuration.
+    fn alert_hazards(&mut self) {
+        let first = match self.reload.options.text {
+            Some(_) => ", of the file that `lifesign import` prints",
+            None => "",
+        };
+        let hazards = self.agreement.in_force.file.hazards.iter().enumerate();
+        let alerts = hazards.map(|(at, it)| (Alert::Hazard(at), format!("{it}{first}"))).collect();
+        self.node.replace_alerts(|alert| matches!(alert, Alert::Hazard(_)), alerts);
     }
 
     fn adopt_settings(&mut self, settings: Settings) -> bool {
         let (before, now) = (std::mem::replace(&mut self.node.settings, settings), self.node.now);
         let has_gone = self.groups.take_up(&before, &mut self.node);
         self.take_up_links(&before);
+        for (id, old) in before.groups().filter(|(_, group)| group.promotable().is_some()) {
+            let new = self.node.settings.groups.get(id.index()).and_then(Group::promotable);
+            if new != old.promotable() {
+                self.node.set_alert(Alert::ReplicaDegraded(id), None);
+            }
+        }
         if before.record != self.node.settings.record {
             self.node.core.engine_mut().set_bound(self.node.settings.record);
         }
@@ -218,8 +239,9 @@ impl Daemon {
 
     fn configure_node(&mut self) {
         let (node, has_file) = (&mut self.node, self.reload.options.text.is_none());
-        let config =
-            node_config::config(&node.settings, node.id, has_file, node.quorum_disk.path());
+        let (disk, files) =
+            (node.quorum_disk.path(), [&*self.reload.file, &self.agreement.in_force.file]);
+        let config = node_config::config(&node.settings, node.id, has_file, disk, files);
         node.handle(Input::Config(config));
     }
 

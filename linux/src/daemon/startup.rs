@@ -133,9 +133,9 @@ fn prepare(
     let Sockets { links, control, mut addresses, mut gateway } = sockets;
     drop((executor.supervisor, feeding));
     clean_up(&mut addresses, &mut gateway, &executor.logger)?;
-    let mut jobs = Jobs::new(executor.daemon);
-    let quorum_disk = QuorumDisk::start([&file, &outset.in_force.file])?;
-    let own = node_config::config(&settings, me, options.text.is_none(), quorum_disk.path());
+    let (mut jobs, files) = (Jobs::new(executor.daemon), [&file, &outset.in_force.file]);
+    let quorum_disk = QuorumDisk::start(files)?;
+    let own = node_config::config(&settings, me, options.text.is_none(), quorum_disk.path(), files);
     notifier.iter_mut().for_each(|it| _ = it.extend(first_sweep::longest(&settings)));
     let swept =
         first_sweep::sweep((&settings, &own, me), disk.reserved, &mut jobs, &executor.logger);

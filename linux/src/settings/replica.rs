@@ -14,13 +14,14 @@ use super::model::agent::{Agent, Convention};
 use super::model::replication::{Commands, Limits, Replication};
 use super::resources::read_command;
 use super::table::Table;
-use super::{Service, database, value};
+use super::{Service, database, min_score, value};
 
 /// What an agent does by itself.
 const COMMANDS: [&str; 3] = ["promote", "demote", "follow"];
 
 /// What a promotable service can have with or without an agent.
-const OPTIONAL: [&str; 6] = ["score", "copy", "wait_for", "caught_up", "follow_limit", "lag_limit"];
+const OPTIONAL: [&str; 7] =
+    ["score", "min_score", "copy", "wait_for", "caught_up", "follow_limit", "lag_limit"];
 
 /// Makes `service`, which has been read from `table`, a promotable one if the table says so.
 pub(super) fn read(
@@ -40,6 +41,7 @@ pub(super) fn read(
     table.refuse("restarts", "a promotable service", hint, mistakes);
     let mut replica =
         Replica { score: read_command(table, "score", mistakes), ..Replica::default() };
+    min_score::read(table, mistakes);
     if table.has("agent") {
         for key in COMMANDS {
             let hint = "the agent replaces this command: remove one of the two";

@@ -18,6 +18,7 @@ mod fence_agents;
 mod floor;
 mod foretold;
 mod gateway;
+mod hazards;
 mod impaired;
 mod import;
 mod init;

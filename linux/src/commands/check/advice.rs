@@ -14,6 +14,7 @@ use crate::net::address::mac::MacOn;
 use crate::net::address::{ServiceAddress, same_subnet};
 use crate::net::link::udp::Delivery;
 use crate::process::agent::fence::means_against;
+use crate::settings::hazard::multipath_warnings;
 use crate::settings::invocation::{self, Invocation};
 use crate::settings::ready::Probe;
 use crate::settings::{Group, Link, Settings};
@@ -68,6 +69,7 @@ pub(super) fn warnings(settings: &Settings) -> Vec<String> {
     warnings.extend(subnets(settings));
     warnings.extend(checks_of_service_addresses(settings));
     warnings.extend(unfenced(settings));
+    warnings.extend(multipath_warnings(settings));
     warnings.extend(absent_clients(settings));
     warnings.extend(watchdog::warnings(settings));
     warnings.extend(LineCheck::warnings(settings));

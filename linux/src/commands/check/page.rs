@@ -47,6 +47,9 @@ impl Check {
     #[must_use]
     pub const fn verdict(&self) -> &'static str {
         match (self.accepted, self.safe) {
+            (true, _) if self.has_hazards() => {
+                "NOT SAFE: a service can damage data or its node; a warning names the line to write"
+            }
             (true, true) => "SAFE: no two nodes can answer for one virtual IP",
             (true, false) => {
                 "NOT SAFE, as this configuration accepts: two nodes can answer for one virtual IP"

@@ -353,6 +353,16 @@ fn scripts_become_services_in_their_order() {
 }
 
 #[test]
+fn a_script_that_is_not_safe_is_passed_on_with_the_line_to_write() {
+    let imported =
+        good(HA_CF, "one 10.0.0.100/24 IPsrcaddr::10.0.0.100\none 10.0.0.101/24 mysql\n");
+    for line in ["routes = [\"default via GATEWAY src 10.0.0.100 prepend\"]", "guard = \"fence\""] {
+        assert!(imported.warnings.iter().any(|it| it.contains(line)), "{:?}", imported.warnings);
+    }
+    assert!(imported.settings.groups.iter().all(|group| group.services.len() == 1));
+}
+
+#[test]
 fn order_masks_labels_and_broadcasts_are_remarked_upon() {
     let text = good(HA_CF, "one 10.0.0.100 10.0.0.101/24/eth0:1/10.0.0.7\n").text;
     for expected in [

@@ -136,4 +136,96 @@ pub(super) const MUTANTS: &[Mutant] = &[
             replace: "false &&",
         }],
     ),
+    caught(
+        "recovery-target-left",
+        "PostgreSQL is started without a recovery target.",
+        &[Change {
+            file: "linux/src/process/agent/database/postgres/overlay.rs",
+            find: "(\"recovery_target_time\", \"\"),",
+            replace: "(\"recovery_target\", \"\"),",
+        }],
+    ),
+    caught(
+        "remote-apply-not-forced",
+        "The stricter `synchronous_commit` is forced like the usual one.",
+        &[Change {
+            file: "linux/src/process/agent/database/postgres/overlay.rs",
+            find: "{ (COMMIT, STRICTER_COMMIT) }",
+            replace: "{ (\"fsync\", \"on\") }",
+        }],
+    ),
+    caught(
+        "setting-from-a-file-believed",
+        "A forced setting counts only from a source that no reload changes.",
+        &[Change {
+            file: "linux/src/process/agent/database/postgres/readback.rs",
+            find: "Some((\"command line\", value))",
+            replace: "Some((_, value))",
+        }],
+    ),
+    caught(
+        "missing-argument-believed",
+        "A server that lacks a forced argument has failed.",
+        &[Change {
+            file: "linux/src/process/agent/database/postgres/readback.rs",
+            find: "last.filter(|value| fits(setting, value))",
+            replace: "last.or(Some(setting.1)).filter(|value| fits(setting, value))",
+        }],
+    ),
+    caught(
+        "promoted-before-a-whole-record",
+        "A promotion waits for each record that was received whole.",
+        &[Change {
+            file: "linux/src/process/agent/database/postgres/replay.rs",
+            find: "if left <= next_page - at {
+                return false;",
+            replace: "if left <= next_page - at {
+                return true;",
+        }],
+    ),
+    caught(
+        "damaged-wal-counts-as-partial",
+        "A record counts as partly received only if its pages confirm that.",
+        &[Change {
+            file: "linux/src/process/agent/database/postgres/replay.rs",
+            find: "read(next_page + REMAINDER_AT) != Some(left)",
+            replace: "next_page < REMAINDER_AT",
+        }],
+    ),
+    caught(
+        "copied-below-a-mount-point",
+        "PostgreSQL waits for each volume that has had its data.",
+        &[Change {
+            file: "linux/src/process/agent/database/postgres/volumes.rs",
+            find: "record.directory == self.directory",
+            replace: "record.directory.is_empty()",
+        }],
+    ),
+    caught(
+        "missing-data-counts-as-empty",
+        "A data directory that is missing is no reason to copy.",
+        &[Change {
+            file: "linux/src/process/agent/database/postgres/volumes.rs",
+            find: "(record.is_some() || is_stamped)",
+            replace: "(record.is_some() && is_stamped)",
+        }],
+    ),
+    caught(
+        "min-score-ignored",
+        "The node gets `min_score`.",
+        &[Change {
+            file: "linux/src/daemon/node_config.rs",
+            find: "MinScores::of(min_scores, group);",
+            replace: "MinScores::of(min_scores, group).min(0);",
+        }],
+    ),
+    caught(
+        "redis-offset-forgotten",
+        "A `score` that names the offset of Redis has a `min_score` of 1.",
+        &[Change {
+            file: "linux/src/settings/min_score.rs",
+            find: "word.contains(\"repl_offset\")",
+            replace: "word.is_empty()",
+        }],
+    ),
 ];

@@ -192,4 +192,31 @@ pub(super) const MUTANTS: &[Mutant] = &[
             replace: "if !matches!(self.stage, Stage::Free { .. }) {",
         }],
     ),
+    caught(
+        "unguarded-data-is-silent",
+        "A service with data is not safe without a written guard.",
+        &[Change {
+            file: "linux/src/settings/hazard.rs",
+            find: "unguarded.contains(&group.name)",
+            replace: "!unguarded.contains(&group.name)",
+        }],
+    ),
+    caught(
+        "short-stop-is-silent",
+        "An agent that kills its database at each stop is not safe.",
+        &[Change {
+            file: "linux/src/settings/hazard.rs",
+            find: "service.left_out.stop && group.guard != Guard::Stop",
+            replace: "service.left_out.stop || group.guard != Guard::Stop",
+        }],
+    ),
+    caught(
+        "source-address-is-silent",
+        "`IPsrcaddr` is not safe.",
+        &[Change {
+            file: "linux/src/settings/hazard.rs",
+            find: "names.contains(&\"IPsrcaddr\")",
+            replace: "names.contains(&\"\")",
+        }],
+    ),
 ];
