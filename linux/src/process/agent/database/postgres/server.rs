@@ -147,8 +147,9 @@ pub(super) fn monitor(instance: &Instance, request: &Request) -> Result<Reply> {
         }
         Err(error) => return failed(error, was_promoted),
     };
-    let reply = |well, degraded| {
-        Ok(warning.map_or(Reply::code(well), |it| Reply { code: degraded, text: it.to_string() }))
+    let reply = |well, degraded| match warning {
+        Some(warning) => Ok(Reply { code: degraded, text: warning.to_string() }),
+        None => Ok(Reply::code(well)),
     };
     match (is_primary, was_promoted) {
         (true, _) => reply(ocf::PROMOTED, ocf::DEGRADED_PROMOTED),
