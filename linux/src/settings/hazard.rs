@@ -179,7 +179,7 @@ fn needed_stop(group: &Group, service: &Service) -> Option<u64> {
 
 fn source_address(agent: &Agent) -> Option<IpAddr> {
     let given = agent.parameters.iter().find(|it| it.name == "ipaddress").map(|it| &it.value);
-    given.or(agent.arguments.first())?.split('/').next()?.parse().ok()
+    given.or_else(|| agent.arguments.first())?.split('/').next()?.parse().ok()
 }
 
 /// Returns a warning for each reserved disk that is a multipath device, by its name or on this
