@@ -5,7 +5,8 @@
     owner: root
     group: root
     mode: "0600"
-    validate: lifesign check %s
+    # With status 1 the daemon runs the file, and raises an alert.
+    validate: sh -c 'lifesign check "$1" || test $? = 1' sh %s
   diff: false
 
 - name: Look for present settings
