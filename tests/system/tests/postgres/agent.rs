@@ -350,6 +350,29 @@ fn neither_a_leftover_nor_a_reload_changes_what_the_guarantee_rests_on() {
     });
 }
 
+#[test]
+fn no_standby_is_current_while_another_receiver_has_its_name() {
+    installed(2, |site| {
+        begin(site);
+        run(site, "beta", "follow");
+        run(site, "alpha", "caught_up");
+        site.shell(
+            "alpha",
+            "install -d -o postgres /run/wal; PGAPPNAME=Lifesign_beta setsid -f runuser -u postgres \
+             -- /usr/lib/postgresql/15/bin/pg_receivewal -n -D /run/wal </dev/null >/dev/null 2>&1",
+        );
+        let other = "FROM pg_stat_replication WHERE usename = 'postgres'";
+        let count = |site: &mut Site| site.sql("alpha", &format!("SELECT count(*) {other}"));
+        site.await_that("it has connected", |site| count(site) == "1");
+        assert_eq!(attempt(site, "alpha", "caught_up", "beta").0, 1);
+        assert_eq!(attempt(site, "alpha", "monitor", "").0, 191);
+        site.sql("alpha", &format!("SELECT pg_terminate_backend(pid) {other}"));
+        site.await_that("it has gone", |site| count(site) == "0");
+        run(site, "alpha", "caught_up");
+        assert_eq!(attempt(site, "alpha", "monitor", "").0, 8);
+    });
+}
+
 /// Pauses the replay on beta, and has it receive what `sql` writes. Returns where that begins.
 fn receive_unreplayed(site: &mut Site, sql: &str) -> u64 {
     begin(site);

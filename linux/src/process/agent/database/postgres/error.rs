@@ -37,6 +37,7 @@ pub(in super::super) enum Error {
     Volume(VolumeError),
     NotForced(&'static str),
     CommitLowered { reset: String },
+    Namesake { pid: u32 },
     Paused,
     Unreplayed { bytes: u64, note: PathBuf },
     NotInForce,
@@ -82,6 +83,7 @@ impl fmt::Display for Error {
                 "a role or database lowers synchronous_commit, so a failover can lose its commits; \
                  run `{reset}` on the primary"
             ),
+            Self::Namesake { pid } => write!(f, "WAL sender {pid} has the name of a standby"),
             Self::Paused => f.write_str("the replay of WAL is paused, which delays a failover"),
             Self::Unreplayed { bytes, note } => write!(
                 f,
@@ -125,6 +127,10 @@ impl Error {
             }
             Self::NoReplication => "restore their defaults, and start PostgreSQL once by hand",
             Self::NotForced(_) => "lifesign restarts it, except in maintenance",
+            Self::Namesake { .. } => {
+                "its receiver can acknowledge commits in the standby's place, so find it in \
+                 pg_stat_replication and give it another application_name"
+            }
             Self::Paused => "run `SELECT pg_wal_replay_resume()` here",
             Self::NotInForce => "see PostgreSQL's log",
             Self::Closed { .. } => "open the port, and check listen_addresses there",

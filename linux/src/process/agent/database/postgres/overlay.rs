@@ -15,6 +15,9 @@ const DEFAULTS: &str = "listen_addresses = '*'\nwal_keep_size = 1GB\n\
     wal_receiver_create_temp_slot = on\nwal_receiver_status_interval = 1s\n\
     wal_receiver_timeout = 10s\n";
 
+/// How the `application_name` of each standby begins.
+pub(super) const STANDBY_PREFIX: &str = "lifesign_";
+
 pub(super) const COMMIT: &str = "synchronous_commit";
 /// The only other value that it may have.
 pub(super) const STRICTER_COMMIT: &str = "remote_apply";
@@ -86,10 +89,10 @@ pub(super) fn standby_name(node: &str) -> String {
     let plain = node.chars().filter(char::is_ascii_alphanumeric).take(32);
     let plain = plain.collect::<String>().to_ascii_lowercase();
     if plain == node {
-        return format!("lifesign_{node}");
+        return format!("{STANDBY_PREFIX}{node}");
     }
     let hash: String = Sha256::digest(node)[..6].iter().map(|it| format!("{it:02x}")).collect();
-    format!("lifesign_{plain}_{hash}")
+    format!("{STANDBY_PREFIX}{plain}_{hash}")
 }
 
 pub(super) fn path(instance: &Instance) -> PathBuf {

@@ -129,6 +129,7 @@ fn open(instance: &Instance, session: &mut Session, nodes: &[String], end: Insta
 
 pub(super) fn caught_up(instance: &Instance, request: &Request) -> Result<Reply> {
     let mut session = Session::local(instance)?;
+    readback::check_receivers(&mut session)?;
     let goal: u64 = session.value("SELECT pg_current_wal_flush_lsn() - '0/0'")?;
     for node in request.replicas()? {
         let sender = format!(

@@ -2,9 +2,10 @@
 //!
 //! An earlier release, or a person, may have started it with other arguments.
 
-use super::error::{Error, Result};
+use super::access::ROLE;
+use super::error::{Error, Result, parse};
 use super::instance::Instance;
-use super::overlay::{self, COMMIT, STRICTER_COMMIT};
+use super::overlay::{self, COMMIT, STANDBY_PREFIX, STRICTER_COMMIT};
 use super::processes::{self, Postmaster};
 use super::session::Session;
 
@@ -41,7 +42,21 @@ pub(super) fn warning(session: &mut Session) -> Result<Option<Error>> {
     if !reset.is_empty() {
         return Ok(Some(Error::CommitLowered { reset: reset.replace('\n', " ") }));
     }
+    match check_receivers(session) {
+        Err(namesake @ Error::Namesake { .. }) => return Ok(Some(namesake)),
+        outcome => outcome?,
+    }
     Ok(is_paused(session)?.then_some(Error::Paused))
+}
+
+/// Fails if a WAL receiver that is not ours is named like a standby. PostgreSQL would let it
+/// acknowledge commits in the standby's place.
+pub(super) fn check_receivers(session: &mut Session) -> Result<()> {
+    let pid = session.ask(&format!(
+        "SELECT min(pid) FROM pg_stat_replication WHERE usename <> '{ROLE}' \
+         AND starts_with(lower(application_name), '{STANDBY_PREFIX}')"
+    ))?;
+    if pid.is_empty() { Ok(()) } else { Err(Error::Namesake { pid: parse(&pid)? }) }
 }
 
 pub(super) fn is_paused(session: &mut Session) -> Result<bool> {
