@@ -22,14 +22,14 @@ const WITH_DATA: &str = "\
     filesystem gcp-pd-move icp iscsi iscsiadm iscsilogicalunit iscsitarget linuxscsi lvchange lvm \
     lvm-activate manageraid mdadm mdraid mount mpathpersist nfs-kernel-server nfs-server nfsserver \
     nvmet-namespace nvmet-port nvmet-subsystem openstack-cinder-volume oraasm raid1 \
-    scsi2reservation serveraid sfex sg_persist vdo-vol vgchange zfs zpool \
+    scsi2reservation serveraid sfex sg_persist vdo-vol vgchange zfs zfs-import zpool \
     \
     db2 edir88 galera ids mariadb mariadbd minio mongod mongodb mssql-server mysql mysqld \
     mysqld_safe oracle pg_ctl pg_ctlcluster pgsql pgsqlms postgres postgresql rabbitmq-cluster \
     rabbitmq-server rabbitmq-server-ha redis redis-server sapdatabase saphana saphanacontroller \
     sapinstance slapd sybasease valkey valkey-server was was6 \
     \
-    lxc manageve virtualdomain vmware xen xendomains";
+    lxc manageve virsh virtualdomain vmware xen xendomains";
 
 /// OCF agents that kill their database or guest before the stop timeout is over, and how many
 /// seconds before. `db2` and `Xen` keep a part of it back, which is this much where it matters.
@@ -77,7 +77,7 @@ impl fmt::Display for Hazard {
             HazardKind::NoGuard => write!(
                 formatter,
                 "it has data, and can run on two nodes at once; write {write} in the group, or \
-                 guard = \"stop\" without a fence device"
+                 guard = \"stop\" if the nodes share no storage"
             ),
             HazardKind::ShortStop => write!(
                 formatter,
@@ -87,7 +87,7 @@ impl fmt::Display for Hazard {
             HazardKind::SourceAddress => write!(
                 formatter,
                 "IPsrcaddr costs a node its default route when the virtual IP goes; remove the \
-                 service, and write {write} in the group"
+                 service, and write {write} in the group, with such a route to its subnet too"
             ),
         }
     }
