@@ -137,6 +137,11 @@ fn a_server_and_then_the_witness_are_replaced() {
         trial.write("new.toml", &text.replace("10.77.0.9", "10.77.0.8"));
         let said = play(trial, blocks(RECOVERY, "Replace the witness")[0]);
         assert!(said.contains("quorum moves to another host"), "{said}");
+        // Its first frames do not say that it has no vote yet.
+        let known = place(trial, WITNESS, "quorum/witness-trial.settings");
+        trial.await_that("the new witness has learned the configuration", |_| {
+            fs::read_to_string(&known).is_ok_and(|text| text.contains("\"epoch\":2"))
+        });
         expect_failover(trial);
     });
 }
