@@ -8,8 +8,8 @@
 //!   with other settings is such proof. So is a later one while this server has authority: no
 //!   [change](crate::change) could have ended without its knowledge.
 //! - The settings of a holder win against those of a member that has just started. Until then,
-//!   voters that have promised a group take nothing over from that member.
-//!   Otherwise the later epoch wins, and then the larger digest.
+//!   voters that have promised a group take nothing over from that member. Otherwise the later
+//!   epoch wins, and then the larger digest.
 //! - A server starts no group while a server of the other side has any group up. The voters of one
 //!   side do not protect the other, and the numbers of groups may differ.
 
