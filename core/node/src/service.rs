@@ -138,6 +138,8 @@ pub struct Service {
     pub(crate) is_missing: bool,
     /// How often in a row its stop has been begun.
     pub(crate) stops: u32,
+    /// The last words of its last stop. Only they tell why a demotion has failed.
+    stop_words: String,
     /// When it is next asked whether it is well.
     pub(crate) monitor_due: Option<Instant>,
 }
@@ -153,6 +155,7 @@ impl Service {
             has_answered: false,
             is_missing: false,
             stops: 0,
+            stop_words: String::new(),
             monitor_due: None,
         }
     }
@@ -229,8 +232,11 @@ impl Service {
             (Action::Stop | Action::Verify, Outcome::Missing) => self.is_missing,
             _ => is_changing || outcome == Outcome::Good,
         };
-        if action == Action::Start {
-            self.is_missing = outcome == Outcome::Missing;
+        match action {
+            Action::Start => self.is_missing = outcome == Outcome::Missing,
+            Action::Stop => self.stop_words.clone_from(&said.rest),
+            Action::Verify if said.rest.is_empty() => said.rest.clone_from(&self.stop_words),
+            _ => {}
         }
         if is_good {
             self.handle_good(action, said.brief);
@@ -282,6 +288,19 @@ mod tests {
             service.arm_monitor(Instant::ZERO);
             service.configure(new, true, Instant::from_micros(1000));
             assert_eq!(service.monitor_due, Some(Instant::from_micros(due * 1000)));
+        }
+    }
+
+    #[test]
+    fn a_service_that_has_not_stopped_is_reported_with_the_words_of_its_stop() {
+        let said = |brief: &str, rest: &str| Said::new(brief.into(), rest.into());
+        let mut service = Service::new(ServiceConfig::default());
+        for (stop, monitor, told) in [(" why", "", "up why"), (" why", " pid", "up pid")] {
+            service.handle_ended(Action::Stop, Outcome::Good, said("", stop), Instant::ZERO);
+            let verified = said("up", monitor);
+            let judged =
+                service.handle_ended(Action::Verify, Outcome::Bad, verified, Instant::ZERO);
+            assert_eq!(judged, Judged::Failed(Some(told.into())));
         }
     }
 }
