@@ -194,8 +194,11 @@ fn fail_frozen_writes(resource: &Resource<'_>) -> Result<(), Error> {
     let status = resource.status()?;
     if status.requests > 0 {
         let find = || waiters::find(Path::new("/"), resource.minor);
-        users::kill_behind_overlays(&find()?);
-        if let Some(waiter) = find()?.pop_first() {
+        let mut waiters = find()?;
+        if users::kill_behind_overlays(&waiters) {
+            waiters = find()?;
+        }
+        if let Some(waiter) = waiters.pop_first() {
             return Err(Error::Suspended(resource.minor, waiter));
         }
     }

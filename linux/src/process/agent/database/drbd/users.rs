@@ -24,19 +24,21 @@ pub(super) fn kill(minor: u32) {
 }
 
 /// Kills the `waiters` that sleep with a file of overlayfs open, which hides what is below it.
-pub(super) fn kill_behind_overlays(waiters: &BTreeSet<Waiter>) {
+/// Returns whether there were any.
+pub(super) fn kill_behind_overlays(waiters: &BTreeSet<Waiter>) -> bool {
     let sleeps = |process: &Process| {
         waiters.iter().any(|waiter| match waiter {
             Waiter::Sleeper { id, .. } => process.path(&format!("task/{id}")).exists(),
             _ => false,
         })
     };
-    kill_all(|process| sleeps(process) && has_file_on(process, &["overlay"]));
+    kill_all(|process| sleeps(process) && has_file_on(process, &["overlay"]))
 }
 
-fn kill_all(is_user: impl Fn(&Process) -> bool) {
+fn kill_all(is_user: impl Fn(&Process) -> bool) -> bool {
     let users = table::families(is_user, |_, _| false);
     users.iter().for_each(|process| process.signal(Signal::SIGKILL));
+    !users.is_empty()
 }
 
 /// Returns whether a process has a file open on a mount whose line has one of these words.
