@@ -173,6 +173,15 @@ pub(super) const MUTANTS: &[Mutant] = &[
         }],
     ),
     caught(
+        "foreign-receiver-acknowledges",
+        "No standby is current while another WAL receiver has its name.",
+        &[Change {
+            file: "linux/src/process/agent/database/postgres/readback.rs",
+            find: "name.to_ascii_lowercase().starts_with(STANDBY_PREFIX)",
+            replace: "name.starts_with(STANDBY_PREFIX)",
+        }],
+    ),
+    caught(
         "promoted-before-a-whole-record",
         "A promotion waits for each record that was received whole.",
         &[Change {

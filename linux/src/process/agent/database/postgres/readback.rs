@@ -52,11 +52,9 @@ pub(super) fn warning(session: &mut Session) -> Result<Option<Error>> {
 /// Fails if a WAL receiver that is not ours is named like a standby. PostgreSQL would let it
 /// acknowledge commits in the standby's place.
 pub(super) fn check_receivers(session: &mut Session) -> Result<()> {
-    let pid = session.ask(&format!(
-        "SELECT min(pid) FROM pg_stat_replication WHERE usename <> '{ROLE}' \
-         AND starts_with(lower(application_name), '{STANDBY_PREFIX}')"
-    ))?;
-    if pid.is_empty() { Ok(()) } else { Err(Error::Namesake { pid: parse(&pid)? }) }
+    compare_receivers(&session.ask(&format!(
+        "SELECT pid, application_name FROM pg_stat_replication WHERE usename <> '{ROLE}'"
+    ))?)
 }
 
 pub(super) fn is_paused(session: &mut Session) -> Result<bool> {
@@ -86,6 +84,15 @@ fn compare_rows(mut forced: impl Iterator<Item = Setting>, rows: &str) -> Result
             _ => Err(Error::NotForced(name)),
         }
     })
+}
+
+/// PostgreSQL ignores the case of a standby's name.
+fn compare_receivers(rows: &str) -> Result<()> {
+    let mut receivers = rows.lines().filter_map(|row| row.split_once('|'));
+    match receivers.find(|(_, name)| name.to_ascii_lowercase().starts_with(STANDBY_PREFIX)) {
+        Some((pid, _)) => Err(Error::Namesake { pid: parse(pid)? }),
+        None => Ok(()),
+    }
 }
 
 #[cfg(test)]
@@ -128,5 +135,13 @@ mod tests {
             let title = format!("postgres\0--synchronous_commit=on\0{rest}");
             assert_eq!(unforced(compare_arguments(FORCED.into_iter(), &title)), wrong, "{rest}");
         }
+    }
+
+    #[test]
+    fn a_foreign_receiver_with_the_name_of_a_standby_is_noticed() {
+        assert!(compare_receivers("").is_ok());
+        assert!(compare_receivers("7|barman\n8|\n9|not|lifesign_beta").is_ok());
+        let found = compare_receivers("7|barman\n8|Lifesign_beta");
+        assert!(matches!(found, Err(Error::Namesake { pid: 8 })), "{found:?}");
     }
 }
