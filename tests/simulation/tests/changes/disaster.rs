@@ -127,6 +127,23 @@ fn who_returns_from_a_recovery_of_his_own_takes_nothing_from_the_holder() {
 }
 
 #[test]
+fn a_fork_ends_while_no_server_holds_a_group() {
+    let world = &mut forking(Guard::Address);
+    recover_alone(world, 0);
+    recover_alone(world, 1);
+    [0, 1].iter().for_each(|host| world.restart(*host, FOR_EVER));
+    live(world, 100, "both are off");
+    [0, 1].iter().for_each(|host| world.hosts[*host].repair(0));
+    let (before, end) = (world.latest.epoch, world.now + 300);
+    while world.latest.epoch == before {
+        assert!(world.answering(0).is_empty() && world.now < end, "{}", world.told());
+        live(world, 1, "both start together");
+    }
+    live(world, 300, "they have met");
+    assert_eq!(world.answering(0).len(), 1, "{}", world.told());
+}
+
+#[test]
 fn the_witness_of_the_holder_does_not_take_the_side_of_who_returns() {
     let world = &mut forking(Guard::Stop);
     recover_alone(world, 0);
