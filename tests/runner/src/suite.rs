@@ -27,6 +27,7 @@ pub(crate) struct Suite {
     soak_only: Selection,
     bpf: Selection,
     bpf_only: Selection,
+    nftables_in_soak: Selection,
     busy: Selection,
 }
 
@@ -53,8 +54,8 @@ impl Suite {
 
     /// Refuses a prefix that no test has: a renamed test must not change its level unnoticed.
     pub(crate) fn check(&self, tests: &[Test]) -> Result<(), Error> {
-        let Self { full_only, soak_only, bpf, bpf_only, busy } = self;
-        [full_only, soak_only, bpf, bpf_only, busy]
+        let Self { full_only, soak_only, bpf, bpf_only, nftables_in_soak, busy } = self;
+        [full_only, soak_only, bpf, bpf_only, nftables_in_soak, busy]
             .into_iter()
             .flat_map(|selection| selection.tests.iter().chain(&selection.except))
             .find(|prefix| !tests.iter().any(|test| test.path.starts_with(*prefix)))
@@ -65,9 +66,11 @@ impl Suite {
     pub(crate) fn jobs<'t>(&self, test: &'t Test, level: Level) -> Vec<Job<'t>> {
         let is_left_out = (level < Level::Full && self.full_only.has(test))
             || (level < Level::Soak && self.soak_only.has(test));
+        let saves_a_run =
+            level < Level::Soak && self.full_only.has(test) && self.nftables_in_soak.has(test);
         let enforcers: &[_] = if is_left_out {
             &[]
-        } else if self.bpf_only.has(test) {
+        } else if self.bpf_only.has(test) || (self.bpf.has(test) && saves_a_run) {
             &[Some(Enforcer::Bpf)]
         } else if self.bpf.has(test) {
             &[Some(Enforcer::Nftables), Some(Enforcer::Bpf)]
