@@ -27,7 +27,7 @@ pub(crate) struct Suite {
     soak_only: Selection,
     bpf: Selection,
     bpf_only: Selection,
-    nftables_in_soak: Selection,
+    one_enforcer: Selection,
     busy: Selection,
 }
 
@@ -54,8 +54,8 @@ impl Suite {
 
     /// Refuses a prefix that no test has: a renamed test must not change its level unnoticed.
     pub(crate) fn check(&self, tests: &[Test]) -> Result<(), Error> {
-        let Self { full_only, soak_only, bpf, bpf_only, nftables_in_soak, busy } = self;
-        [full_only, soak_only, bpf, bpf_only, nftables_in_soak, busy]
+        let Self { full_only, soak_only, bpf, bpf_only, one_enforcer, busy } = self;
+        [full_only, soak_only, bpf, bpf_only, one_enforcer, busy]
             .into_iter()
             .flat_map(|selection| selection.tests.iter().chain(&selection.except))
             .find(|prefix| !tests.iter().any(|test| test.path.starts_with(*prefix)))
@@ -66,14 +66,16 @@ impl Suite {
     pub(crate) fn jobs<'t>(&self, test: &'t Test, level: Level) -> Vec<Job<'t>> {
         let is_left_out = (level < Level::Full && self.full_only.has(test))
             || (level < Level::Soak && self.soak_only.has(test));
-        let saves_a_run =
-            level < Level::Soak && self.full_only.has(test) && self.nftables_in_soak.has(test);
         let enforcers: &[_] = if is_left_out {
             &[]
-        } else if self.bpf_only.has(test) || (self.bpf.has(test) && saves_a_run) {
+        } else if self.bpf_only.has(test) {
             &[Some(Enforcer::Bpf)]
         } else if self.bpf.has(test) {
-            &[Some(Enforcer::Nftables), Some(Enforcer::Bpf)]
+            match (self.one_enforcer.has(test), level) {
+                (true, Level::Quick | Level::Default) => &[Some(Enforcer::Nftables)],
+                (true, Level::Full) => &[Some(Enforcer::Bpf)],
+                _ => &[Some(Enforcer::Nftables), Some(Enforcer::Bpf)],
+            }
         } else {
             &[None]
         };

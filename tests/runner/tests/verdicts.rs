@@ -84,3 +84,12 @@ fn a_name_that_no_test_has_is_refused() {
     assert!(outcome.error.contains("'fake/lib/renamed'"), "{}", outcome.error);
     assert_eq!(run("", &["default", "renamed"]).status, Some(2));
 }
+
+#[test]
+fn only_soak_plays_both_enforcers_where_one_is_enough() {
+    let suite = "bpf.tests = ['fake/lib/kernel']\none_enforcer.tests = ['fake/']\n";
+    let runs = |level| run(suite, &[level, "kernel"]).runs;
+    assert_eq!(runs("default"), ["kernel nftables"]);
+    assert_eq!(runs("full"), ["kernel bpf"]);
+    assert_eq!(runs("soak"), ["kernel bpf", "kernel nftables"]);
+}
