@@ -72,9 +72,10 @@ fn sweep(place: &Path) {
         if !name.starts_with(PREFIX) {
             continue;
         }
-        // Who cannot open it has no right to remove it either.
+        // Who cannot open it has no right to remove it either. The lock is shared, so that only
+        // an owner keeps a sweep from the folder, and not another sweep.
         if let Ok(folder) = File::open(&path)
-            && folder.try_lock().is_ok()
+            && folder.try_lock_shared().is_ok()
         {
             let _gone = fs::remove_dir_all(&path);
         }
@@ -99,16 +100,14 @@ mod tests {
     }
 
     #[test]
-    fn what_nobody_has_locked_is_removed() {
-        let template = std::env::temp_dir().join(format!("{PREFIX}left-XXXXXX"));
-        let left = nix::unistd::mkdtemp(&template).unwrap();
-        // Another test may remove it at any time, or keep this one from it meanwhile.
-        let _written = fs::write(left.join("file"), "text");
-        let is_gone = (0..1_000).any(|_| {
-            let _next = Scratch::new("laws");
-            std::thread::sleep(std::time::Duration::from_millis(10));
-            !left.exists()
-        });
-        assert!(is_gone);
+    fn what_nobody_owns_is_removed_even_while_another_sweep_has_it() {
+        let place = Scratch::new("laws");
+        let left = place.path().join(format!("{PREFIX}left"));
+        fs::create_dir(&left).unwrap();
+        fs::write(left.join("file"), "text").unwrap();
+        let other_sweep = File::open(&left).unwrap();
+        other_sweep.lock_shared().unwrap();
+        let _next = Scratch::within(place.path(), "laws");
+        assert!(!left.exists());
     }
 }
