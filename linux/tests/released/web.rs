@@ -35,10 +35,10 @@ impl Server {
         (head, body)
     }
 
-    fn assert_metrics(&self, then: &str) {
-        let (_, now) = self.request("GET", "/metrics", "");
-        let lost = &series(then) - &series(&now);
-        assert!(lost.is_empty(), "{lost:?} are not in\n{now}");
+    /// Waits for all series of `then`. Some, such as a replica's lag, begin with a measurement.
+    fn await_metrics(&self, then: &str) {
+        let lost = || &series(then) - &series(&self.request("GET", "/metrics", "").1);
+        wait_until(|| lost().is_empty(), || format!("{:?} are missing", lost()));
     }
 }
 
@@ -61,8 +61,8 @@ pub(crate) fn assert_served(release: Release, cluster: &Cluster, folder: &Folder
         wait_until(|| TcpStream::connect(&address).is_ok(), || format!("{address} is closed"));
         Server { address, token: release.text("web/token").trim().to_owned(), _process: process }
     });
-    alpha.assert_metrics(&release.text("web/metrics"));
-    quorum.assert_metrics(&release.text("web/metrics-quorum"));
+    alpha.await_metrics(&release.text("web/metrics"));
+    quorum.await_metrics(&release.text("web/metrics-quorum"));
     let (_, status) = alpha.request("GET", "/status.json", "");
     assert_kept("status.json", &release.json("web/status.json"), &status.parse().unwrap());
     for line in release.text("web/routes.txt").lines() {
