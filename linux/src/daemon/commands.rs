@@ -18,7 +18,7 @@ use super::node_config::{CHECK_GRACE, fingerprint};
 use super::progress;
 use crate::process::agent::convention::Convention;
 use crate::process::agent::fence::{self, fences_of};
-use crate::process::agent::{self, Action, Call, database, promotable, unit};
+use crate::process::agent::{self, Action, Call, database_protocol, promotable, unit};
 use crate::process::executor::GRACE;
 use crate::process::executor::message::{self, Command, last_words};
 use crate::process::http::helper;
@@ -60,7 +60,7 @@ pub(super) fn work(job: Job, service: Option<&Service>, node: &Node) -> Option<W
             command.environment.extend(promotable::about(task, &servers));
             if task == Task::Follow && service.database().is_some() {
                 let file = progress::path(&node.settings, id).display().to_string();
-                command.environment.push((database::PROGRESS.to_owned(), file));
+                command.environment.push((database_protocol::PROGRESS.to_owned(), file));
             }
             Some(command)
         }
@@ -80,7 +80,7 @@ pub(super) fn work(job: Job, service: Option<&Service>, node: &Node) -> Option<W
         let group = group.filter(|_| service.is_some_and(|it| it.replica.is_some()));
         command
             .environment
-            .extend(group.iter().flat_map(|it| database::environment(&node.settings, it)));
+            .extend(group.iter().flat_map(|it| database_protocol::environment(&node.settings, it)));
     }
     Some(Work::Run(command))
 }
@@ -186,7 +186,7 @@ fn judge_task(task: Task, (ended, output): End<'_>) -> (Outcome, String) {
         }
         (Task::Copy, _) => {
             let last = output.trim().lines().last().unwrap_or_default();
-            let doubted = last.strip_suffix(database::NEEDS_COMPARISON);
+            let doubted = last.strip_suffix(database_protocol::NEEDS_COMPARISON);
             let mut words = doubted.unwrap_or(last).split_whitespace().map(|it| fingerprint(&it));
             let mut identity = words.next().map(|copy| Identity::new(copy, words.next()));
             identity.iter_mut().for_each(|it| it.needs_comparison = doubted.is_some());

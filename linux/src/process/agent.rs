@@ -18,6 +18,7 @@
 //! | [`convention`] | what exit codes and output mean |
 //! | [`own`] | those that are part of lifesign |
 //! | `database` | those for replicated data |
+//! | `database_protocol` | what the daemon and those agents tell each other |
 //! | `reservation` | the one for a shared disk |
 //! | [`ocf`] | the environment and the exit codes of OCF |
 //! | `promotable` | the commands of a service that runs on every server, and their answers |
@@ -33,6 +34,7 @@ pub mod attempt;
 mod child;
 pub mod convention;
 pub(crate) mod database;
+pub(crate) mod database_protocol;
 pub mod fence;
 pub mod inspect;
 pub mod metadata;

@@ -8,12 +8,9 @@ mod request;
 
 use core::error::Error;
 
-pub(crate) use self::request::{PROGRESS, Request, environment};
+pub(crate) use self::request::Request;
 use super::ocf;
 use crate::settings::model::database::{Database, Operation};
-
-/// Ends the answer to `copy` if the replica may have missed writes without a trace.
-pub(crate) const NEEDS_COMPARISON: &str = " needs-comparison";
 
 /// How a command ends that has not failed.
 #[derive(Debug, PartialEq, Eq)]

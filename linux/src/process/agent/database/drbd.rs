@@ -24,7 +24,8 @@ use std::time::{Duration, Instant};
 use self::error::Error;
 use self::resource::{Note, Resource};
 use self::status::{Disk, Link, Status};
-use super::{NEEDS_COMPARISON, Operation, Reply, Request, ocf};
+use super::{Operation, Reply, Request, ocf};
+use crate::process::agent::database_protocol::NEEDS_COMPARISON;
 
 const POLL: Duration = Duration::from_millis(200);
 

@@ -1,50 +1,20 @@
-//! What the daemon tells an agent, from both ends.
-//!
-//! The supervisor and the first sweep do not add [`environment`]. So `monitor`, `demote` and `stop`
-//! have only the parameters, the node and the limit.
+//! What the daemon has told an agent, as the agent reads it.
 
 use core::fmt;
 use core::net::IpAddr;
 use std::env;
 use std::fs::File;
 use std::os::unix::fs::{FileExt, OpenOptionsExt};
-use std::path::{self, Path, PathBuf};
+use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use lifesign_node::stamp::Stamp;
 
-use crate::settings::database::address;
+use crate::process::agent::database_protocol::{ADDRESSES, KEY_FILE, PROGRESS, SERVERS, STATE_DIR};
 use crate::settings::key::{KeyError, KeyFile};
 use crate::settings::model::database::parameter;
 use crate::settings::model::replication::floor_name;
-use crate::settings::{Group, Service, Settings};
 use crate::state::floors::FloorFiles;
-
-const SERVERS: &str = "LIFESIGN_SERVERS";
-const ADDRESSES: &str = "LIFESIGN_ADDRESSES";
-const KEY_FILE: &str = "LIFESIGN_KEY_FILE";
-const STATE_DIR: &str = "LIFESIGN_STATE_DIR";
-/// Names the file whose first line says how far `follow` has come.
-pub(crate) const PROGRESS: &str = "LIFESIGN_PROGRESS";
-
-/// Returns the variables that describe the cluster to the built-in agent of `group`.
-pub(crate) fn environment(settings: &Settings, group: &Group) -> Vec<(String, String)> {
-    let Some((_, parameters)) = group.promotable().and_then(Service::database) else {
-        return Vec::new();
-    };
-    let servers = settings.members().filter(|(id, _)| group.prefer.contains(id)).map(|node| {
-        let address = address(parameters, &settings.links, node);
-        format!("{}={}", node.1, address.map(|it| it.to_string()).unwrap_or_default())
-    });
-    let addresses = group.addresses.iter().map(|address| address.ip.to_string());
-    let state_dir = path::absolute(&settings.state_dir).unwrap_or_default();
-    vec![
-        (STATE_DIR.to_owned(), state_dir.display().to_string()),
-        (SERVERS.to_owned(), servers.collect::<Vec<_>>().join(" ")),
-        (ADDRESSES.to_owned(), addresses.collect::<Vec<_>>().join(" ")),
-        (KEY_FILE.to_owned(), settings.key_file.display().to_string()),
-    ]
-}
 
 /// The circumstances of one command.
 #[derive(Debug)]

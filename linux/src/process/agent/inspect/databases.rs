@@ -4,7 +4,7 @@ use lifesign_core::node::NodeId;
 
 use super::Inspector;
 use super::units::PATIENCE;
-use crate::process::agent::{child, database};
+use crate::process::agent::{child, database_protocol};
 use crate::settings::Settings;
 use crate::settings::invocation::Invocation;
 use crate::settings::model::database::Operation;
@@ -20,7 +20,7 @@ impl Inspector {
             let Some((agent, parameters)) = service.database() else { continue };
             let words = agent.command(Operation::Check, parameters);
             let words: Vec<&str> = words.iter().map(String::as_str).collect();
-            let mut environment = database::environment(settings, group);
+            let mut environment = database_protocol::environment(settings, group);
             environment.push(("LIFESIGN_NODE".to_owned(), settings.name_of(me)));
             environment.push(("LIFESIGN_GROUP".to_owned(), group.name.clone()));
             environment.push(("LIFESIGN_SERVICE".to_owned(), service.name.clone()));
