@@ -89,6 +89,8 @@ mod reservation;
 mod resources;
 pub mod routing;
 pub mod safety;
+#[cfg(test)]
+pub(crate) mod sample;
 mod service;
 mod table;
 pub mod value;
@@ -231,4 +233,4 @@ fn read(path: &Path) -> Result<String, LoadError> {
 }
 
 #[cfg(test)]
-pub(crate) mod tests;
+mod tests;

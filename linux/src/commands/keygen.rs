@@ -203,8 +203,8 @@ impl core::error::Error for KeygenError {}
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::settings::tests::Folder;
     use heapless::Vec;
+    use lifesign_test_runner::files::Folder;
 
     #[test]
     fn a_rotation_never_leaves_a_gap() {

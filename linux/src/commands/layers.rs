@@ -381,7 +381,7 @@ impl fmt::Display for Keeps {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::settings::tests::EXAMPLE;
+    use crate::settings::sample::EXAMPLE;
     use crate::system::text::WIDTH;
 
     fn explained(from: &str, to: &str) -> Layers {

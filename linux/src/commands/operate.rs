@@ -301,9 +301,9 @@ fn outcome(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::control::report::tests::{good, held};
+    use crate::control::report::sample::{good, held};
     use crate::control::server::Control;
-    use crate::settings::tests::Folder;
+    use lifesign_test_runner::files::Folder;
 
     fn operated(
         reports: Vec<Report>,

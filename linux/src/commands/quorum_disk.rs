@@ -89,8 +89,8 @@ mod tests {
     use std::os::unix::fs::FileExt;
 
     use super::*;
-    use crate::process::quorum_disk::device::tests::Image;
-    use crate::settings::quorum_disk::tests::WITH_DISK;
+    use crate::settings::sample::WITH_DISK;
+    use lifesign_test_runner::files::Image;
 
     fn prepared(image: &Image, text: &str) -> Result<Prepared, Refusal> {
         prepare(&image.0, &Settings::parse("", text).unwrap())

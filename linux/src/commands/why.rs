@@ -184,7 +184,7 @@ fn write_elsewhere(text: &mut String, report: &Report, group: &GroupReport) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::control::report::tests::good;
+    use crate::control::report::sample::good;
 
     #[test]
     fn a_holder_shows_what_it_rests_on() {

@@ -265,7 +265,7 @@ impl core::error::Error for AskError {}
 mod tests {
     use super::*;
     use crate::control::protocol::Command;
-    use crate::settings::tests::Folder;
+    use lifesign_test_runner::files::Folder;
     use std::os::unix::net::UnixListener;
 
     /// Asks a server that sends `answer` and hangs up, or that sends nothing.

@@ -190,9 +190,9 @@ mod tests {
     use super::*;
     use crate::control::notice::Notice;
     use crate::control::protocol::Command;
-    use crate::control::report::tests::good;
+    use crate::control::report::sample::good;
     use crate::control::server::Control;
-    use crate::settings::tests::Folder;
+    use lifesign_test_runner::files::Folder;
     use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 
     /// Announces `notices` at once after the first question, and serves reports until `least`

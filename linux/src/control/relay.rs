@@ -135,7 +135,7 @@ impl Gate {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::settings::tests::Folder;
+    use lifesign_test_runner::files::Folder;
 
     /// Returns the answer of a relay that has no daemon.
     fn answer(access: Access, client: Pid, fields: &str) -> String {

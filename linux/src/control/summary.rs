@@ -70,7 +70,7 @@ impl<'r> Summarised<'r> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::control::report::tests::good;
+    use crate::control::report::sample::good;
 
     #[test]
     fn the_summary_stands_beside_the_fields_of_the_report() {

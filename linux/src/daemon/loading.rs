@@ -301,7 +301,8 @@ mod tests {
     use std::os::unix::fs::PermissionsExt;
 
     use super::*;
-    use crate::settings::tests::{EXAMPLE, Folder, example};
+    use crate::settings::sample::{EXAMPLE, example};
+    use lifesign_test_runner::files::Folder;
 
     fn parsed(text: String) -> Settings {
         let node = Some("alpha".to_owned());

@@ -180,7 +180,7 @@ fn check(check: &Check) -> CheckConfig {
 mod tests {
     use super::*;
     use crate::settings::routing::Routing;
-    use crate::settings::tests::EXAMPLE;
+    use crate::settings::sample::EXAMPLE;
 
     #[test]
     fn the_node_gets_the_min_score_of_the_file() {

@@ -129,7 +129,7 @@ const CAP_NET_RAW: u32 = 13;
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::settings::tests::Folder;
+    use lifesign_test_runner::files::Folder;
 
     #[test]
     fn a_running_heartbeat_is_told_from_a_note_that_was_left() {

@@ -217,7 +217,7 @@ const _: () = assert!(OUTPUT_LEN as usize <= OUTPUT_LEN_MAX, "the executor keeps
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::settings::tests::EXAMPLE;
+    use crate::settings::sample::EXAMPLE;
 
     /// Returns the first service of the example with `lines` in place of its commands.
     fn service(lines: &str) -> Service {

@@ -429,7 +429,7 @@ impl Stopping<'_> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::settings::tests::example;
+    use crate::settings::sample::example;
 
     #[test]
     fn what_needs_the_watchdog_and_runs_on_is_left_to_it() {

@@ -123,7 +123,7 @@ fn state_of(text: &str) -> Option<State> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::settings::tests::{EXAMPLE, example};
+    use crate::settings::sample::{EXAMPLE, example};
 
     fn parsed(keys: &str) -> Result<Settings, String> {
         let text = format!("{EXAMPLE}[[group.action]]\n{keys}\n");

@@ -95,7 +95,7 @@ const STOP_LIMIT: Duration = Duration::from_millis(5000);
 mod tests {
     use super::*;
     use crate::settings::Settings;
-    use crate::settings::tests::EXAMPLE;
+    use crate::settings::sample::EXAMPLE;
 
     fn parsed(text: &str) -> Result<Vec<Client>, String> {
         Settings::parse("test.toml", &format!("{EXAMPLE}{text}"))

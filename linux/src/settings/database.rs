@@ -154,7 +154,7 @@ mod tests {
 
     use super::*;
     use crate::settings::Settings;
-    use crate::settings::tests::EXAMPLE;
+    use crate::settings::sample::EXAMPLE;
 
     fn read(cluster: &str, group: &str, keys: &str) -> Result<Settings, String> {
         let text = format!(

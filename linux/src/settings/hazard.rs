@@ -204,7 +204,7 @@ pub(crate) fn multipath_warnings(settings: &Settings) -> Vec<String> {
 mod tests {
     use super::HazardKind::{NoGuard, ShortStop, SourceAddress};
     use super::*;
-    use crate::settings::tests::EXAMPLE;
+    use crate::settings::sample::EXAMPLE;
 
     const STOP: &str = "guard = 'stop'";
 

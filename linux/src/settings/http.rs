@@ -231,7 +231,7 @@ fn check_texts(table: &Table<'_>, address: &Address, mistakes: &mut Mistakes) {
 #[cfg(test)]
 mod tests {
     use crate::settings::Settings;
-    use crate::settings::tests::EXAMPLE;
+    use crate::settings::sample::EXAMPLE;
 
     #[test]
     fn a_key_that_cannot_work_is_refused() {

@@ -184,7 +184,7 @@ fn is_variable(name: &str) -> bool {
 mod tests {
     use super::*;
     use crate::settings::Settings;
-    use crate::settings::tests::EXAMPLE;
+    use crate::settings::sample::EXAMPLE;
 
     #[test]
     fn each_command_keeps_its_user_and_secrets() {

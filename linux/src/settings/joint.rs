@@ -71,7 +71,7 @@ mod tests {
     use lifesign_core::node::NodeId;
 
     use super::*;
-    use crate::settings::tests::EXAMPLE;
+    use crate::settings::sample::EXAMPLE;
 
     #[test]
     fn a_server_that_comes_is_heard_and_has_no_say() {

@@ -386,7 +386,7 @@ impl core::error::Error for KeyError {}
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::settings::tests::Folder;
+    use lifesign_test_runner::files::Folder;
     use std::os::unix::fs::{MetadataExt, PermissionsExt};
 
     fn written(name: &str, text: &str, mode: u32) -> (Folder, PathBuf) {

@@ -222,7 +222,7 @@ fn frame_len(body: &Body) -> usize {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::settings::tests::{SERIAL, example};
+    use crate::settings::sample::{SERIAL, example};
 
     fn serial() -> Settings {
         Settings::parse("test.toml", SERIAL).unwrap()

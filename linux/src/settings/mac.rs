@@ -103,7 +103,7 @@ fn address_of(text: &str) -> Result<Option<[u8; 6]>, Misfit> {
 
 #[cfg(test)]
 mod tests {
-    use super::super::tests::{EXAMPLE, example};
+    use super::super::sample::{EXAMPLE, example};
     use super::*;
     use crate::settings::Settings;
 

@@ -60,7 +60,7 @@ pub(super) fn read(table: &mut Table<'_>, mistakes: &mut Mistakes) -> Option<u64
 mod tests {
     use super::*;
     use crate::settings::Settings;
-    use crate::settings::tests::EXAMPLE;
+    use crate::settings::sample::EXAMPLE;
 
     const SCRIPT: &str = "score = ['/position']\n";
     const INLINE: &str = "score = ['/bin/sh', '-c', 'redis-cli info | grep master_repl_offset']\n";

@@ -291,7 +291,7 @@ const MOST_ASKED: usize = 4;
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::settings::tests::EXAMPLE;
+    use crate::settings::sample::EXAMPLE;
 
     /// The example with a standby adapter on each node.
     pub(crate) fn twofold(network: &str) -> String {

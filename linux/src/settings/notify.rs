@@ -128,7 +128,7 @@ const LONGEST_ADDRESS: usize = 254;
 mod tests {
     use super::*;
     use crate::settings::Settings;
-    use crate::settings::tests::EXAMPLE;
+    use crate::settings::sample::EXAMPLE;
 
     fn parsed(text: &str) -> Result<Vec<Target>, String> {
         Settings::parse("test.toml", &format!("{EXAMPLE}{text}"))

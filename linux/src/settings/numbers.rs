@@ -361,7 +361,7 @@ pub fn member_name(member: NodeId, name: &str) -> MemberName {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::settings::tests::EXAMPLE;
+    use crate::settings::sample::EXAMPLE;
 
     fn names(list: &str) -> Vec<String> {
         list.split(' ').filter(|name| !name.is_empty()).map(str::to_owned).collect()

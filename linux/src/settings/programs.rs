@@ -130,7 +130,7 @@ fn values(parameters: &[Parameter]) -> Vec<(&str, &str)> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::settings::tests::{EXAMPLE, example};
+    use crate::settings::sample::{EXAMPLE, example};
 
     #[test]
     fn an_agent_is_the_same_wherever_it_stands_in_its_file() {

@@ -104,15 +104,10 @@ fn is_fenced(disk: &Path, members: &Members, groups: &[Group]) -> bool {
 }
 
 #[cfg(test)]
-pub(crate) mod tests {
+mod tests {
     use super::*;
     use crate::settings::change::moves::replaced_witnesses;
-
-    pub(crate) const WITH_DISK: &str = "version = 1\ncluster = 'web'\nkey_file = '/k'\n\
-        quorum = ['majority', 'witness']\n[[node]]\nname = 'alpha'\n[[node]]\nname = 'beta'\n\
-        [[witness]]\nname = 'quorum'\ndisk = '/dev/q'\n[[link]]\nname = 'lan'\nadapter = 'eth0'\n\
-        members = { alpha = '10.77.0.1', beta = '10.77.0.2' }\n\
-        [[group]]\nname = 'www'\naddresses = ['10.77.0.100/24']\n";
+    use crate::settings::sample::WITH_DISK;
 
     fn with_server() -> String {
         WITH_DISK.replace("disk = '/dev/q'\n", "").replace(" }", ", quorum = '10.77.0.9' }")

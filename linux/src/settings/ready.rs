@@ -279,7 +279,7 @@ impl fmt::Display for Check {
 mod tests {
     use super::*;
     use crate::settings::Settings;
-    use crate::settings::tests::{EXAMPLE, example};
+    use crate::settings::sample::{EXAMPLE, example};
 
     /// Returns the check that `keys` make, or what is wrong with them.
     fn checked(keys: &str) -> Result<Check, String> {

@@ -118,7 +118,7 @@ pub(super) fn check_group(
 
 #[cfg(test)]
 mod tests {
-    use crate::settings::tests::EXAMPLE;
+    use crate::settings::sample::EXAMPLE;
     use crate::settings::{Group, Settings};
 
     const GUARD: &str = "guard = \"stop\"";

@@ -120,7 +120,7 @@ mod tests {
     use super::*;
     use crate::settings::Settings;
     use crate::settings::change::moves::restarted_groups;
-    use crate::settings::tests::EXAMPLE;
+    use crate::settings::sample::EXAMPLE;
 
     const DISK: &str = "/dev/disk/by-id/wwn-0x6001";
     const MOUNT: &str = "[[group.service]]\nname = 'mount'\nstart = ['/a']\nstop = ['/b']\n";

@@ -383,7 +383,7 @@ impl core::error::Error for UnsafeError {}
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::settings::tests::{EXAMPLE, example};
+    use crate::settings::sample::{EXAMPLE, example};
 
     #[test]
     fn every_profile_is_safe_and_live_with_every_enforcer_it_names() {

@@ -3,109 +3,14 @@
 mod limits;
 
 use super::profile::Profile;
+use super::sample::{EXAMPLE, SERIAL, example};
 use super::*;
 use lifesign_core::frame::LinkClass;
 use lifesign_core::group::Failback;
 use lifesign_core::node::{NodeId, NodeSet};
 use lifesign_core::time::Duration;
+use lifesign_test_runner::files::Folder;
 use proptest::prelude::*;
-use std::sync::atomic::{AtomicU32, Ordering};
-
-/// Two servers, a witness, one address and one service.
-pub(crate) const EXAMPLE: &str = r#"version = 1
-cluster = "web"
-key_file = "/etc/lifesign/key"
-profile = "fast"
-quorum = ["majority", "witness"]
-
-[[node]]
-name = "alpha"
-votes = 1
-[[node]]
-name = "beta"
-[[witness]]
-name = "quorum"
-
-[[link]]
-name = "lan"
-kind = "udp"
-adapter = "eth0"
-delivery = "multicast"
-multicast = "239.255.76.83"
-members = { alpha = "10.77.0.1", beta = "10.77.0.2", quorum = "10.77.0.9" }
-
-[[group]]
-name = "www"
-guard = "address"
-addresses = ["10.77.0.100/24"]
-prefer = ["alpha", "beta"]
-failback = "off"
-[[group.service]]
-name = "nginx"
-start = ["/usr/sbin/service", "nginx", "start"]
-stop = ["/usr/sbin/service", "nginx", "stop"]
-"#;
-
-/// Two servers with a cable between their serial ports and a dongle at two others.
-pub(crate) const SERIAL: &str = r#"version = 1
-cluster = "web"
-key_file = "/etc/lifesign/key"
-quorum = ["majority", "witness"]
-ping = ["10.77.0.254", "fd00::254"]
-
-[[node]]
-name = "alpha"
-[[node]]
-name = "beta"
-[[witness]]
-name = "dongle"
-
-[[link]]
-name = "cable"
-kind = "serial"
-device = "/dev/ttyS0"
-speed = 38400
-low_latency = false
-
-[[link]]
-name = "wire"
-kind = "serial"
-device = { alpha = "/dev/serial/by-id/usb-1", beta = ["/dev/ttyUSB0", "/dev/ttyUSB1"] }
-witness = "dongle"
-resets = ["alpha", "beta"]
-
-[[group]]
-name = "www"
-addresses = ["10.77.0.100/24"]
-"#;
-
-/// Returns the settings of [`EXAMPLE`].
-pub(crate) fn example() -> Settings {
-    Settings::parse("test.toml", EXAMPLE).unwrap()
-}
-
-/// A folder that goes away with its value.
-#[derive(Debug)]
-pub(crate) struct Folder {
-    pub(crate) path: PathBuf,
-}
-
-impl Folder {
-    pub(crate) fn new(name: &str) -> Self {
-        static COUNT: AtomicU32 = AtomicU32::new(0);
-        let count = COUNT.fetch_add(1, Ordering::Relaxed);
-        let unique = format!("lifesign-{name}-{}-{count}", std::process::id());
-        let path = std::env::temp_dir().join(unique);
-        std::fs::create_dir(&path).unwrap();
-        Self { path }
-    }
-}
-
-impl Drop for Folder {
-    fn drop(&mut self) {
-        let _ = std::fs::remove_dir_all(&self.path);
-    }
-}
 
 /// The table: `=== FROM => TO` changes the example; what follows is what is said of it, to the
 /// letter.

@@ -173,7 +173,7 @@ pub(super) fn check(
 mod tests {
     use super::*;
     use crate::settings::Settings;
-    use crate::settings::tests::EXAMPLE as FILE;
+    use crate::settings::sample::EXAMPLE as FILE;
 
     fn parse(table: &str, guard: &str) -> Result<Settings, String> {
         let source = FILE

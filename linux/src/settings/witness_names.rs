@@ -93,7 +93,7 @@ pub(super) fn is_host_name(text: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::settings::tests::EXAMPLE;
+    use crate::settings::sample::EXAMPLE;
 
     #[test]
     fn only_a_witness_has_a_name_and_a_mistyped_address_is_none() {

@@ -121,8 +121,9 @@ const ADVICE: &str =
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::settings::tests::{Folder, example};
+    use crate::settings::sample::example;
     use lifesign_core::node::NodeId;
+    use lifesign_test_runner::files::Folder;
 
     fn decree() -> AdminState {
         let groups = GroupSet::first(1);

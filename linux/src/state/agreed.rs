@@ -129,7 +129,8 @@ mod tests {
     use lifesign_core::group::Token;
 
     use super::*;
-    use crate::settings::tests::{EXAMPLE, Folder, example};
+    use crate::settings::sample::{EXAMPLE, example};
+    use lifesign_test_runner::files::Folder;
 
     fn agreed() -> Agreed {
         let digest = example().digest().to_le_bytes();

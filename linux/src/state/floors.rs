@@ -74,7 +74,7 @@ mod tests {
     use std::fs;
 
     use super::*;
-    use crate::settings::tests::Folder;
+    use lifesign_test_runner::files::Folder;
 
     fn loads<T: Value>(line: &str) {
         let folder = Folder::new(T::KIND);

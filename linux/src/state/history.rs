@@ -126,7 +126,7 @@ impl History {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::settings::tests::Folder;
+    use lifesign_test_runner::files::Folder;
 
     fn entry(at_ms: u64, holder: Holder, outage_ms: Option<u64>) -> Entry {
         Entry { group: "www".to_owned(), at_ms, holder, why: "ä".repeat(150), outage_ms }

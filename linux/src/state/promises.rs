@@ -133,7 +133,7 @@ mod tests {
     use std::fs;
 
     use super::*;
-    use crate::settings::tests::Folder;
+    use lifesign_test_runner::files::Folder;
 
     fn millis(count: u64) -> Duration {
         Duration::from_millis(count)

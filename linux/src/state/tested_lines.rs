@@ -81,7 +81,8 @@ mod tests {
     use std::fs;
 
     use super::*;
-    use crate::settings::tests::{Folder, example};
+    use crate::settings::sample::example;
+    use lifesign_test_runner::files::Folder;
 
     #[test]
     fn lines_are_remembered_by_the_names_of_their_servers() {

@@ -131,11 +131,11 @@ fn heading(html: &mut String, id: &str, text: &str) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::control::report::tests::good;
+    use crate::control::report::sample::good;
 
     #[test]
     fn the_page_shows_the_whole_cluster() {
-        let (overview, parts) = Overview::example();
+        let (overview, parts) = crate::control::report::sample::overview();
         let html = state(&Sight::Picture(Picture::Report(Box::new(good()))), &overview);
         assert!(parts.iter().all(|part| html.contains(part)), "{html}");
     }

@@ -50,7 +50,7 @@ fn holds(name: &str, report: &Report) -> Response {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::control::report::tests::good;
+    use crate::control::report::sample::good;
 
     #[test]
     fn only_the_holder_and_a_cluster_that_serves_say_200() {

@@ -66,7 +66,7 @@ impl Token {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::settings::tests::Folder;
+    use lifesign_test_runner::files::Folder;
     use std::fs::{self, Permissions};
     use std::os::unix::fs::PermissionsExt;
 

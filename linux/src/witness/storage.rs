@@ -123,7 +123,7 @@ mod tests {
 
     use super::*;
     use crate::process::executor::message::Command;
-    use crate::settings::tests::Folder;
+    use lifesign_test_runner::files::Folder;
 
     #[test]
     fn only_the_state_of_its_clusters_is_written() {

@@ -3,6 +3,7 @@
 //! Rust's harness knows no test that is skipped at run time. So a test whose [`needs`] are not met
 //! fails with [`CANNOT_RUN`] and a reason, and `run-tests` counts that as skipped.
 
+pub mod files;
 pub mod needs;
 
 /// What a test prints before the reason why this machine cannot run it.

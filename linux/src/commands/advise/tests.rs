@@ -1,9 +1,9 @@
 //! Advice from made-up histograms.
 
 use super::*;
-use crate::control::report::tests::good;
+use crate::control::report::sample::good;
 use crate::settings::Settings;
-use crate::settings::tests::EXAMPLE;
+use crate::settings::sample::EXAMPLE;
 
 /// A daemon's histogram: frames on time, and those that were later by up to 10, 20, 50, 200, 1000
 /// and 10000 ms.

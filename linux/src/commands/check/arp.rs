@@ -85,7 +85,7 @@ fn is_answered(value: u32, service: &ServiceAddress, index: u32, own: &[Installe
 mod tests {
     use super::*;
     use crate::lab::namespace::{Users, cable, enter};
-    use crate::settings::tests::EXAMPLE;
+    use crate::settings::sample::EXAMPLE;
 
     #[test]
     fn an_adapter_whose_kernel_would_not_answer_is_named_with_the_setting() {

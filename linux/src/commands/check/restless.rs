@@ -59,8 +59,8 @@ const ENOUGH_MS: u64 = 3_600_000;
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::control::report::tests::good;
-    use crate::settings::tests::{EXAMPLE, example};
+    use crate::control::report::sample::good;
+    use crate::settings::sample::{EXAMPLE, example};
 
     #[test]
     fn many_late_heartbeats_are_a_warning_for_a_fast_profile_alone() {

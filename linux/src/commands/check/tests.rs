@@ -1,7 +1,7 @@
 //! The texts of checks, word for word.
 
 use super::*;
-use crate::settings::tests::{EXAMPLE, SERIAL, example};
+use crate::settings::sample::{EXAMPLE, SERIAL, example};
 
 fn checked(source: &str, enforcement: Enforcer) -> Check {
     Check::new(&Settings::parse("test.toml", source).unwrap(), enforcement)

@@ -339,7 +339,7 @@ mod tests {
     use super::*;
     use crate::lab::null_modem::{End, Wire};
     use crate::net::link::serial::SPEED;
-    use crate::settings::tests::Folder;
+    use lifesign_test_runner::files::Folder;
     use std::io::{Read, Write};
     use std::os::unix::net::UnixListener;
 

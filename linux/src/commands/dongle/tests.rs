@@ -22,9 +22,9 @@ use super::line::Line;
 use super::state::DongleState;
 use super::{Absence, DongleError, trial};
 use crate::lab::null_modem::{End, Wire};
-use crate::settings::tests::Folder;
 use crate::system::clock;
 use crate::system::text::Page;
+use lifesign_test_runner::files::Folder;
 
 /// A device behind a pseudo-terminal that answers each message with others.
 struct Other {

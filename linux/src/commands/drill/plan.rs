@@ -72,7 +72,7 @@ impl Plan {
 mod tests {
     use super::*;
     use crate::control::report::GroupRole;
-    use crate::control::report::tests::{good, held};
+    use crate::control::report::sample::{good, held};
 
     #[test]
     fn a_group_visits_the_next_node() {

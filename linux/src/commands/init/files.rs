@@ -152,7 +152,7 @@ mod tests {
     use std::os::unix::fs::PermissionsExt;
 
     use super::*;
-    use crate::settings::tests::Folder;
+    use lifesign_test_runner::files::Folder;
 
     fn files(folder: &Folder, text: &str, may_replace: bool) -> [NewFile; 2] {
         [("key/key", 0o600), ("lifesign.toml", 0o644)].map(|(name, mode)| NewFile {

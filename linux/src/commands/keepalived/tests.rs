@@ -5,7 +5,7 @@ use std::fs;
 use super::*;
 use crate::commands::linux_ha::surroundings::Network;
 use crate::commands::linux_ha::{NodeAddress, Witness};
-use crate::settings::tests::Folder;
+use lifesign_test_runner::files::Folder;
 
 /// A machine of which little is known.
 #[derive(Debug)]

@@ -7,7 +7,7 @@ use lifesign_core::group::{Failback, Guard};
 
 use super::surroundings::tests::Known;
 use super::*;
-use crate::settings::tests::Folder;
+use lifesign_test_runner::files::Folder;
 
 mod programs;
 mod verdict;

@@ -323,7 +323,7 @@ pub fn meant(report: &Report, which: &str, gives: bool) -> Result<Vec<String>, S
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::control::report::tests::{good as report, held};
+    use crate::control::report::sample::{good as report, held};
 
     fn query(words: &str) -> (String, u8) {
         let mut report = report();

@@ -206,7 +206,7 @@ fn joined(names: &[String]) -> String {
 mod tests {
     use super::super::tests::served;
     use super::*;
-    use crate::control::report::tests::{good, held};
+    use crate::control::report::sample::{good, held};
 
     fn word(name: &str) -> AdminStateReport {
         AdminStateReport {

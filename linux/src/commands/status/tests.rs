@@ -1,7 +1,7 @@
 //! Status pages, word for word.
 
 use super::*;
-use crate::control::report::tests::{good, held, peer};
+use crate::control::report::sample::{good, held, peer};
 use crate::control::report::{
     Alert, Decision, DongleReport, FailuresReport, FenceReport, IpSideReport, LineErrorsReport,
     LinkReport, PingReport, PortReport, RestartsReport,

@@ -1,7 +1,7 @@
 //! The screen, word for word, and what the keys do.
 
 use super::*;
-use crate::control::report::tests::good;
+use crate::control::report::sample::good;
 use crate::control::report::{Decision, FailoverReport, GroupRole};
 
 fn looking_at(report: Report) -> Top {
@@ -97,7 +97,7 @@ fn an_action_asks_once_and_only_yes_is_a_yes() {
 #[test]
 fn why_is_told_for_the_chosen_group() {
     let mut report = safe();
-    report.groups.push(crate::control::report::tests::held("mail", "alpha", GroupRole::Holding));
+    report.groups.push(crate::control::report::sample::held("mail", "alpha", GroupRole::Holding));
     let mut top = looking_at(report);
     for _ in 0..5 {
         top.press(Key::Down);
@@ -122,7 +122,7 @@ fn a_daemon_that_has_gone_is_waited_for() {
 
 #[test]
 fn the_screen_shows_the_whole_cluster() {
-    let (mut top, (overview, parts)) = (Top::default(), Overview::example());
+    let (mut top, (overview, parts)) = (Top::default(), crate::control::report::sample::overview());
     top.see_with(Sight::Picture(Picture::Report(Box::new(safe()))), overview);
     let lines = top.draw(Page::PLAIN, 80, 24);
     assert!(parts.iter().all(|part| lines.iter().any(|line| line.contains(part))), "{lines:#?}");

@@ -142,28 +142,3 @@ impl Move {
         format!("{way}, {} ago: {why}", span(self.ago_ms))
     }
 }
-
-#[cfg(test)]
-impl Overview {
-    /// Returns an overview with something of each kind, and what a display has to say of it.
-    pub(crate) fn example() -> (Self, [&'static str; 4]) {
-        let overview = serde_json::json!({
-            "elsewhere": [{
-                "node": "beta", "group": "www", "checks": [],
-                "services": [{ "name": "db", "state": "stopping" }],
-            }],
-            "moves": [{
-                "group": "www", "from": "beta", "to": "alpha", "ago_ms": 9, "why": "fire",
-            }],
-            "killed": ["beta"],
-            "replicas": [{
-                "group": "www", "node": "beta", "role": "unpromoted", "promoted": false,
-                "joining": false, "lag_ms": 2000, "failover": "loses-recent",
-            }],
-        });
-        (
-            serde_json::from_value(overview).unwrap(),
-            ["on beta: service db: stopping", "fire", "killed", "beta unpromoted, lag 2"],
-        )
-    }
-}

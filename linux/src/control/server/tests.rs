@@ -6,8 +6,8 @@ mod watchers;
 
 use crate::control::client::ask;
 use crate::control::protocol::{Command, LONGEST_REQUEST, LONGEST_RESPONSE};
-use crate::control::report::tests::good;
-use crate::settings::tests::Folder;
+use crate::control::report::sample::good;
+use lifesign_test_runner::files::Folder;
 use proptest::prelude::*;
 use std::io::{BufRead, BufReader, Read, Write};
 use std::os::unix::fs::MetadataExt;

@@ -78,7 +78,7 @@ fn near_misses_per_day(link: &PeerLinkReport, limit: u64, report: &Report) -> u6
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::control::report::tests::good;
+    use crate::control::report::sample::good;
 
     /// Heartbeats every 50 ms for a day; 150 ms late is a failure.
     fn day(late: u64) -> Calm {

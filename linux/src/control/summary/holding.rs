@@ -51,7 +51,7 @@ fn claimed_because<'r>(report: &'r Report, group: &GroupReport) -> Option<&'r st
 mod tests {
     use super::*;
     use crate::control::report::Decision;
-    use crate::control::report::tests::good;
+    use crate::control::report::sample::good;
 
     fn why(report: &Report) -> Option<&str> {
         Holding::new(report, &report.groups[0]).map(|holding| holding.why)

@@ -70,7 +70,7 @@ fn effect(holder: &str, groups: &str, failover: &FailoverReport) -> String {
 mod tests {
     use super::*;
     use crate::control::report::GroupRole;
-    use crate::control::report::tests::{good, held};
+    use crate::control::report::sample::{good, held};
 
     fn by(successor: &str) -> Option<FailoverReport> {
         Some(FailoverReport { successor: Some(successor.to_owned()), obstacle: None })

@@ -48,7 +48,7 @@ fn named(waiting: &[String]) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::control::report::tests::good;
+    use crate::control::report::sample::good;
     use crate::control::report::{ApplyReport, ApplyStage, ChangeReport};
 
     #[test]

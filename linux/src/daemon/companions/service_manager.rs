@@ -100,7 +100,7 @@ mod tests {
     use std::os::unix::net::UnixDatagram;
 
     use super::*;
-    use crate::settings::tests::Folder;
+    use lifesign_test_runner::files::Folder;
 
     #[test]
     fn the_units_leave_alone_what_cleans_up_behind_a_daemon_and_what_the_other_one_needs() {

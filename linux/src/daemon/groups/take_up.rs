@@ -105,7 +105,7 @@ impl Group {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::settings::tests::EXAMPLE;
+    use crate::settings::sample::EXAMPLE;
 
     /// Returns how the example's service is stopped after a reload while it was up.
     fn after(changes: &[(&str, &str)]) -> Vec<String> {

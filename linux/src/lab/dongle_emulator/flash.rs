@@ -113,10 +113,10 @@ impl Medium for Flash {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::settings::tests::Folder;
     use lifesign_core::group::Token;
     use lifesign_firmware::dongle::{Save, Stored};
     use lifesign_firmware::store::Store;
+    use lifesign_test_runner::files::Folder;
     use std::os::unix::fs::PermissionsExt;
 
     #[test]

@@ -67,7 +67,7 @@ impl Pulses {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::settings::tests::Folder;
+    use lifesign_test_runner::files::Folder;
 
     fn ended(pulses: &mut Pulses) -> (PortId, String) {
         loop {

@@ -4,9 +4,10 @@ use lifesign_core::time::Duration;
 use lifesign_test_runner::needs;
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 
+use super::entry::{Action, Prefix, Reject, Route, Rule, Table};
 use super::*;
 use crate::lab::namespace::{self, Users};
-use crate::settings::routing::Routing;
+use crate::net::address::routing::MAIN_TABLE;
 use crate::system::clock;
 
 fn ip(words: &str) {
@@ -18,6 +19,23 @@ fn enter(test: &str) -> bool {
     needs::program("ip");
     let entered = namespace::enter(&format!("net::gateway::tests::{test}"), Users::New);
     entered.unwrap_or_else(|error| panic!("{error}")).is_some()
+}
+
+fn route(to: &str) -> Route {
+    let (ip, len) = to.split_once('/').unwrap();
+    Route {
+        to: Prefix::of(ip.parse().unwrap(), len.parse().unwrap()),
+        reject: None,
+        via: None,
+        dev: None,
+        src: None,
+        metric: 0,
+        table: Table { number: MAIN_TABLE, name: None },
+        is_onlink: false,
+        scope: None,
+        mtu: None,
+        is_prepended: false,
+    }
 }
 
 fn is_readable(gateway: &Gateway) -> bool {
@@ -40,11 +58,21 @@ fn what_concerns_no_entry_causes_no_request() {
     ip("link add wan type veth peer name isp");
     ip("link set wan up");
     ip("address add 192.0.2.2/29 dev wan");
-    let text = "[[group]]\nname = \"a\"\nrules = [\"iif wan table 7\"]\n\
-                routes = [\"default via 192.0.2.1\", \"10.9.0.0/16 dev wan\"]\n";
-    let routing = Routing::parse("test.toml", text).unwrap();
+    let entries = [
+        Entry::Route(Route { via: "192.0.2.1".parse().ok(), ..route("0.0.0.0/0") }),
+        Entry::Route(Route { dev: Some("wan".to_owned()), ..route("10.9.0.0/16") }),
+        Entry::Rule(Rule {
+            from: Prefix::all(true),
+            to: Prefix::all(true),
+            iif: Some("wan".to_owned()),
+            oif: None,
+            fwmark: None,
+            priority: 16_383,
+            action: Action::Lookup(Table { number: 7, name: None }),
+        }),
+    ];
     let (mut gateway, id) = (Gateway::open().unwrap(), GroupId::at(0).unwrap());
-    gateway.set_wanted(&[(id, routing.of("a"))], clock::now());
+    gateway.set_wanted(&[(id, &entries)], clock::now());
     gateway.install(id).unwrap();
     read_all(&mut gateway);
     ip("address change 192.0.2.2/29 dev wan valid_lft 600 preferred_lft 600");
@@ -70,7 +98,7 @@ fn what_concerns_no_entry_causes_no_request() {
     ip("route delete 10.9.0.0/16");
     read_all(&mut gateway);
     let restored = gateway.handle_timeout(|_| true, clock::now() + Duration::from_millis(1000));
-    assert_eq!(restored, [(id, routing.of("a")[1..2].to_vec())]);
+    assert_eq!(restored, [(id, entries[1..2].to_vec())]);
     let heard = gateway.events.read();
     assert!(!heard.iter().any(|it| matches!(it, Event::RouteDeleted(_))), "the other one stayed");
     assert_eq!(gateway.poll_timeout(), None);
@@ -83,12 +111,12 @@ fn the_very_same_route_of_the_host_is_a_collision_and_stays() {
     }
     let routes = || needs::command("ip route show table all").output().unwrap().stdout;
     let (mut gateway, id) = (Gateway::open().unwrap(), GroupId::at(0).unwrap());
-    for route in ["blackhole 10.9.0.0/16", "blackhole 2001:db8::/32"] {
-        ip(&format!("route add {route}"));
+    for network in ["10.9.0.0/16", "2001:db8::/32"] {
+        ip(&format!("route add blackhole {network}"));
         let before = routes();
-        let text = format!("[[group]]\nname = \"a\"\nroutes = [\"prohibit default\", {route:?}]");
-        let routing = Routing::parse("test.toml", &text).unwrap();
-        gateway.set_wanted(&[(id, routing.of("a"))], clock::now());
+        let entries = [("0.0.0.0/0", Reject::Prohibit), (network, Reject::Blackhole)]
+            .map(|(to, reject)| Entry::Route(Route { reject: Some(reject), ..route(to) }));
+        gateway.set_wanted(&[(id, &entries)], clock::now());
         assert_eq!(gateway.install(id).unwrap_err().cause, fault::Cause::Collision);
         assert_eq!(routes(), before);
         gateway.remove(id).unwrap();

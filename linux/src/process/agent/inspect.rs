@@ -302,7 +302,8 @@ pub(super) fn deprecated(
 mod tests {
     use super::*;
     use crate::process::agent::Places;
-    use crate::settings::tests::{EXAMPLE, Folder};
+    use crate::settings::sample::EXAMPLE;
+    use lifesign_test_runner::files::Folder;
     use std::fs;
     use std::os::unix::fs::PermissionsExt;
 

@@ -87,7 +87,7 @@ mod tests {
     use std::process::Command;
 
     use super::*;
-    use crate::settings::tests::Folder;
+    use lifesign_test_runner::files::Folder;
 
     #[test]
     fn a_negative_or_deleted_promotion_score_is_a_veto() {

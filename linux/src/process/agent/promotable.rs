@@ -146,7 +146,7 @@ mod tests {
     use super::super::convention::{self, Convention};
     use super::*;
     use crate::settings::Settings;
-    use crate::settings::tests::EXAMPLE;
+    use crate::settings::sample::EXAMPLE;
 
     #[test]
     fn follow_has_no_limit_but_its_own() {

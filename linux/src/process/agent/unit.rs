@@ -174,7 +174,7 @@ fn reload() -> Result<(), String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::settings::tests::Folder;
+    use lifesign_test_runner::files::Folder;
 
     #[test]
     fn a_drop_in_orders_a_unit_before_the_daemon_and_is_written_once() {

@@ -118,7 +118,7 @@ const VEILED: &str = "***";
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::settings::tests::Folder;
+    use lifesign_test_runner::files::Folder;
     use std::fs;
     use std::os::unix::fs::PermissionsExt;
 

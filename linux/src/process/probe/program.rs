@@ -117,7 +117,7 @@ mod tests {
 
     #[test]
     fn a_stopped_program_does_not_run() {
-        let folder = crate::settings::tests::Folder::new("stopped");
+        let folder = lifesign_test_runner::files::Folder::new("stopped");
         let name = "lifesign-test-stopped";
         std::os::unix::fs::symlink("/bin/sleep", folder.path.join(name)).unwrap();
         let mut child = Command::new(folder.path.join(name)).arg("60").spawn().unwrap();
@@ -150,7 +150,7 @@ mod tests {
 
     #[test]
     fn the_end_of_a_program_is_noticed_at_once() {
-        let folder = crate::settings::tests::Folder::new("program");
+        let folder = lifesign_test_runner::files::Folder::new("program");
         let program = folder.path.join("lifesign-test-watched");
         fs::copy("/bin/sleep", &program).unwrap();
         let name = "lifesign-test-watched";

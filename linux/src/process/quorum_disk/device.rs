@@ -152,30 +152,11 @@ fn aligned(buffer: &mut Vec<u8>, blocks: usize) -> &mut [u8] {
 }
 
 #[cfg(test)]
-pub(crate) mod tests {
-    use std::path::PathBuf;
-
+mod tests {
+    use lifesign_test_runner::files::Image;
     use nix::fcntl::{FcntlArg, fcntl};
 
     use super::*;
-
-    /// A file of zeros beside the test's program: a temporary folder may have no direct I/O.
-    pub(crate) struct Image(pub(crate) PathBuf);
-
-    impl Image {
-        pub(crate) fn new(name: &str, len: u64) -> Self {
-            let name = format!("{name}-{}.image", std::process::id());
-            let path = std::env::current_exe().unwrap().with_file_name(name);
-            File::create(&path).unwrap().set_len(len).unwrap();
-            Self(path)
-        }
-    }
-
-    impl Drop for Image {
-        fn drop(&mut self) {
-            let _gone = fs::remove_file(&self.0);
-        }
-    }
 
     #[test]
     fn reads_pass_the_cache_and_writes_are_synchronous() {

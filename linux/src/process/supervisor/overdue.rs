@@ -147,7 +147,7 @@ mod tests {
     use crate::net::address::{Addresses, lease::EnforcerChoice};
     use crate::process::executor;
     use crate::settings::Settings;
-    use crate::settings::tests::EXAMPLE;
+    use crate::settings::sample::EXAMPLE;
     use crate::system::{clock, log};
 
     /// Returns a group whose only service is a route to `ip`.

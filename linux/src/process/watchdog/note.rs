@@ -144,7 +144,7 @@ fn this_boot() -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::settings::tests::Folder;
+    use lifesign_test_runner::files::Folder;
 
     #[test]
     fn a_note_is_kept_counted_and_withdrawn() {

@@ -1,7 +1,7 @@
 //! Changes of an example, each with what is in force after it and what waits.
 
 use super::*;
-use crate::settings::tests::EXAMPLE;
+use crate::settings::sample::EXAMPLE;
 
 const OVERSHOOT: Duration = Duration::from_micros(100);
 

@@ -3,7 +3,7 @@
 use super::*;
 use crate::settings::Settings;
 use crate::settings::model::fence::means_against;
-use crate::settings::tests::{EXAMPLE, SERIAL};
+use crate::settings::sample::{EXAMPLE, SERIAL};
 
 /// Returns the example with `lines` in the table of alpha.
 fn with(source: &str, lines: &str) -> Result<Settings, String> {

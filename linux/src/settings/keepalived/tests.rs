@@ -3,7 +3,7 @@
 use std::fs;
 
 use super::*;
-use crate::settings::tests::Folder;
+use lifesign_test_runner::files::Folder;
 
 /// Returns each statement with its line, or the error.
 fn read(text: &str, id: Option<&str>) -> String {

@@ -1,7 +1,7 @@
 //! Whatever is secret here is called `hush`.
 
 use super::*;
-use crate::settings::tests::EXAMPLE;
+use crate::settings::sample::EXAMPLE;
 
 const TABLES: &str = r#"
 [[node.fence]]

@@ -52,7 +52,7 @@ fn check_parameters(agent: &Agent, mistakes: &mut Mistakes) {
 #[cfg(test)]
 mod tests {
     use crate::settings::Settings;
-    use crate::settings::tests::EXAMPLE;
+    use crate::settings::sample::EXAMPLE;
 
     fn refusal(agent: &str, parameters: &str) -> Option<String> {
         let head = &EXAMPLE[..EXAMPLE.find("start = ").unwrap()];

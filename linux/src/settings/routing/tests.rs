@@ -3,7 +3,8 @@
 use std::fs;
 
 use super::*;
-use crate::settings::tests::{EXAMPLE, Folder, example};
+use crate::settings::sample::{EXAMPLE, example};
+use lifesign_test_runner::files::Folder;
 
 fn file(lines: &str) -> String {
     EXAMPLE.replace("[[group.service]]", &format!("{lines}\n[[group.service]]"))

@@ -5,7 +5,7 @@ mod promtool;
 use super::{render, render_with};
 use crate::control::protocol::Picture;
 use crate::control::report::overview::Overview;
-use crate::control::report::tests::{good, held, peer};
+use crate::control::report::sample::{good, held, peer};
 use crate::control::report::witness::{ClusterReport, LivePromise, WitnessReport, WitnessedNode};
 use crate::control::report::{
     GroupRole, HistoryReport, Lateness, OutagesReport, PeerKind, PeerState, Report,
@@ -216,7 +216,10 @@ fn a_quorum_server_tells_whom_it_hears_and_to_whom_it_promises() {
 
 #[test]
 fn a_replica_has_role_lag_and_what_a_failover_would_lose() {
-    let text = render_with(&Picture::Report(Box::new(report())), &Overview::example().0);
+    let text = render_with(
+        &Picture::Report(Box::new(report())),
+        &crate::control::report::sample::overview().0,
+    );
     let values = ["promoted", "lag_seconds", "current", "lossless"].map(|name| {
         let value =
             of_alpha(&text, &format!("lifesign_replica_{name}"), ",group=\"www\",replica=\"beta\"");

@@ -127,7 +127,7 @@ fn write_moves(html: &mut String, moves: &[(u64, String)]) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::control::report::tests::good;
+    use crate::control::report::sample::good;
 
     #[test]
     fn each_move_is_one_line_with_reason_and_outage() {

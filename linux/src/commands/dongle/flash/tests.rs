@@ -1,7 +1,7 @@
 //! Boards in a directory that stands for a machine.
 
 use super::*;
-use crate::settings::tests::Folder;
+use lifesign_test_runner::files::Folder;
 
 const DEVICE: &str = "dev/serial/by-id/usb-lifesign_dongle_e660-if00";
 

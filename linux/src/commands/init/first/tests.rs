@@ -4,9 +4,9 @@ use std::collections::VecDeque;
 
 use super::super::plan::tests::server;
 use super::*;
-use crate::process::quorum_disk::device::tests::Image;
-use crate::settings::tests::Folder;
 use crate::system::persist::with_ending;
+use lifesign_test_runner::files::Folder;
+use lifesign_test_runner::files::Image;
 
 /// Knows beta, and hears nobody.
 #[derive(Debug)]

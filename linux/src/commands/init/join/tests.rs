@@ -3,7 +3,7 @@
 use super::super::plan::Witness;
 use super::super::plan::tests::{plan, server};
 use super::*;
-use crate::settings::tests::Folder;
+use lifesign_test_runner::files::Folder;
 
 fn parcel(cluster: &str, is_witness: bool) -> Parcel {
     let witness = Witness::QuorumServer { name: "quorum".to_owned(), ip: [10, 77, 0, 9].into() };

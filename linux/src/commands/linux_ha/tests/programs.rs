@@ -80,7 +80,7 @@ fn what_is_refused_is_written_as_it_should_be_and_without_its_password() {
         assert!(!said.contains("hush"), "{said}");
         let Some((_, fence)) = said.split_once("fence = [") else { continue };
         let (fence, _) = fence.split_once(" }]").unwrap();
-        let example = crate::settings::tests::EXAMPLE;
+        let example = crate::settings::sample::EXAMPLE;
         let whole = example.replacen("votes = 1", &format!("fence = [{fence} }}]"), 1);
         Settings::parse("test.toml", &whole).unwrap_or_else(|error| panic!("{fence}: {error}"));
     }

@@ -8,7 +8,7 @@ use super::*;
 use crate::control::feed::MOST_EVENTS;
 use crate::control::notice::{Kind, Notice};
 use crate::control::protocol::Picture;
-use crate::control::report::tests::held;
+use crate::control::report::sample::held;
 use crate::control::report::{GroupRole, Report};
 
 /// A daemon whose state is known, and the events of its groups.

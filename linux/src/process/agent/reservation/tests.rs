@@ -7,7 +7,7 @@ use std::process::Command;
 use lifesign_test_runner::needs;
 
 use super::*;
-use crate::settings::tests::Folder;
+use lifesign_test_runner::files::Folder;
 
 /// A change of the disk by others.
 type Interference = fn(&mut Model);

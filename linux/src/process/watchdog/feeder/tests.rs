@@ -9,8 +9,8 @@ use lifesign_core::time::Instant;
 use super::*;
 use crate::lab::watchdog::{Dial, Kind, Watchdog};
 use crate::process::watchdog::note::Note;
-use crate::settings::tests::Folder;
 use crate::system::{clock, log};
+use lifesign_test_runner::files::Folder;
 
 /// A feeder at work, with the daemon's end and the device.
 struct Stage {

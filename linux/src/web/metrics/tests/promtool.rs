@@ -60,7 +60,10 @@ fn expositions() -> [String; 2] {
     let mut report = report();
     AWKWARD.clone_into(&mut report.groups[0].name);
     [
-        render_with(&Picture::Report(Box::new(report)), &Overview::example().0),
+        render_with(
+            &Picture::Report(Box::new(report)),
+            &crate::control::report::sample::overview().0,
+        ),
         render(&Picture::Witness(Box::new(quorum_server()))),
     ]
 }

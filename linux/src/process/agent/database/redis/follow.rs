@@ -149,7 +149,7 @@ fn prune(folder: &Path, start: &str, newest: &Path) -> io::Result<()> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::settings::tests::Folder;
+    use lifesign_test_runner::files::Folder;
 
     #[test]
     fn a_replica_may_only_be_of_a_later_minor_version() {

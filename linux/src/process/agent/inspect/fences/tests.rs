@@ -2,7 +2,8 @@
 
 use super::*;
 use crate::process::agent::inspect::{Lack, inspect};
-use crate::settings::tests::{EXAMPLE, Folder};
+use crate::settings::sample::EXAMPLE;
+use lifesign_test_runner::files::Folder;
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
 

@@ -3,7 +3,7 @@
 use super::*;
 use crate::process::agent::Parameter;
 use crate::process::agent::own::tsig::{self, BADTIME};
-use crate::settings::tests::Folder;
+use lifesign_test_runner::files::Folder;
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
 use std::thread::{self, JoinHandle};

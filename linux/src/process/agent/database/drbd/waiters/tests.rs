@@ -1,7 +1,7 @@
 //! Hosts as `/proc` and `/sys` show them. `tests/machines/drbd` has the real ones.
 
 use super::*;
-use crate::settings::tests::Folder;
+use lifesign_test_runner::files::Folder;
 
 const KILL: u64 = 1 << 8;
 const AIO: &str = "7f00-7f01 rw-s 00000000 00:12 31 /[aio] (deleted)\n";
