@@ -1,38 +1,209 @@
-//! The commands of the program, except for the daemon, the quorum server and the demonstration.
-//!
-//! | module | commands |
-//! |---|---|
-//! | [`init`] | `init`: the first settings, and the others that fetch them |
-//! | [`check`] | `check`: the safety inequality and the longest outages, term by term |
-//! | [`advise`] | `advise`: the timing that suits how late everything is |
-//! | [`layers`] | `explain layers`: how clients find a new holder, and how long that takes |
-//! | [`keygen`] | `keygen`: creates key files, and rotates their keys |
-//! | [`status`], [`why`] | `status`, `why`: the report of a running daemon as text |
-//! | [`top`] | `top`: the same on a screen that follows, with keys |
-//! | [`agreed`] | `apply`, `settings`: the settings on which the servers agree |
-//! | [`operate`] | `standby`, `takeover`, `maintenance`, `disable`, `enable`, `move` |
-//! | [`drill`] | `drill`: moves a group there and back, and measures what clients notice |
-//! | [`replay`] | `replay`: repeats the decisions of a recording |
-//! | [`dongle`] | `dongle`: sets up, shows and tests a dongle |
-//! | `quorum_disk` | `quorum-disk prepare`: labels an empty disk as the witness |
-//! | [`linux_ha`] | `import`, and the tools of Linux-HA |
-//! | [`keepalived`] | `import` for the files of keepalived |
+//! The released names below `lifesign::commands`.
 
-pub mod advise;
-pub mod agreed;
-pub mod check;
-pub mod dongle;
-pub mod drill;
-pub mod init;
-pub mod keepalived;
-pub mod keygen;
-pub mod layers;
-pub mod linux_ha;
-pub(crate) mod notify;
-pub mod operate;
-pub(crate) mod quorum_disk;
-pub(crate) mod recover;
-pub mod replay;
-pub mod status;
-pub mod top;
-pub mod why;
+pub mod advise {
+    pub use lifesign_tools::advise::delays::Delays;
+    pub use lifesign_tools::advise::{Advice, Observation, Row, Source, Timing};
+}
+
+pub mod agreed {
+    pub use lifesign_tools::active_config::{Applied, InForce, apply, in_force};
+}
+
+pub mod check {
+    pub use lifesign_tools::check::bounds::{Bounds, Swap, longest_switchover};
+    pub use lifesign_tools::check::{
+        Check, GroupCheck, Survives, Terms, expected, missing_adapters,
+    };
+
+    pub mod line {
+        pub use lifesign_tools::check::line::LineCheck;
+    }
+
+    pub mod watchdog {
+        pub use lifesign_tools::check::watchdog::WatchdogCheck;
+    }
+
+    pub mod witness {
+        pub use lifesign_tools::check::witness::{WitnessCheck, WitnessedCheck};
+    }
+}
+
+pub mod dongle {
+    pub use lifesign_tools::dongle::{Absence, DongleError};
+
+    pub mod client {
+        pub use lifesign_tools::dongle::client::{Client, Received, Timed};
+    }
+
+    pub mod history {
+        pub use lifesign_tools::dongle::history::{Entry, History};
+    }
+
+    pub mod line {
+        pub use lifesign_tools::dongle::line::{COMMON_SPEEDS, Line, LineError, LineErrorKind};
+    }
+
+    pub mod measure {
+        pub use lifesign_tools::dongle::measure::{Rate, Reading, Spans, step};
+    }
+
+    pub mod provision {
+        pub use lifesign_tools::dongle::provision::{ProvisionOptions, Provisioning};
+    }
+
+    pub mod state {
+        pub use lifesign_tools::dongle::state::{DongleState, Port, Room, cause};
+    }
+
+    pub mod trial {
+        pub use lifesign_tools::dongle::trial::{ClockTrial, Size, Trial, run};
+    }
+
+    pub mod try_reset {
+        pub use lifesign_tools::dongle::try_reset::ResetTest;
+    }
+}
+
+pub mod drill {
+    pub use lifesign_tools::drill::{Drill, Switchover, drill};
+
+    pub mod schedule {
+        pub use lifesign_tools::drill::schedule::{MONTHLY, commands, times};
+    }
+}
+
+pub mod init {
+    pub use lifesign_tools::init::answers::Question;
+    pub use lifesign_tools::init::{
+        Administrator, Given, InitError, KEY_FILE, OFFER_SPAN, Places, SETTINGS, WITNESS_SETTINGS,
+    };
+
+    pub mod facts {
+        pub use lifesign_tools::init::facts::{Facts, Network};
+    }
+
+    pub mod first {
+        pub use lifesign_tools::init::first::run;
+    }
+
+    pub mod join {
+        pub use lifesign_tools::init::join::run;
+    }
+
+    pub mod plan {
+        pub use lifesign_tools::init::plan::{End, Plan, Witness};
+    }
+
+    pub mod surroundings {
+        pub use lifesign_tools::init::surroundings::{Here, Surroundings};
+    }
+}
+
+pub mod keepalived {
+    pub use lifesign_host::config::keepalived::Fault;
+    pub use lifesign_tools::keepalived::{ImportError, import};
+}
+
+pub mod keygen {
+    pub use lifesign_tools::keygen::{KeygenError, Task, run};
+}
+
+pub mod layers {
+    pub use lifesign_tools::layers::{Caches, Client, GroupLayers, Keeps, Layer, Layers};
+}
+
+pub mod linux_ha {
+    pub use lifesign_tools::linux_ha::{
+        Choices, ImportError, Imported, NodeAddress, Witness, import,
+    };
+
+    pub use crate::settings::authkeys::fault;
+
+    pub mod directive {
+        pub use lifesign_tools::linux_ha::directive::{
+            DIRECTIVES, Directive, Reader, Verdict, find, table,
+        };
+    }
+
+    pub mod ha_cf {
+        pub use lifesign_tools::linux_ha::ha_cf::{AutoFailback, HaCf, Located, Remark};
+    }
+
+    pub mod haresources {
+        pub use lifesign_tools::linux_ha::haresources::{
+            Resource, ResourceGroup, ResourceKind, parse,
+        };
+
+        pub mod address {
+            pub use lifesign_tools::linux_ha::haresources::address::AddressText;
+        }
+    }
+
+    pub mod line {
+        pub use lifesign_tools::linux_ha::line::Line;
+    }
+
+    pub mod medium {
+        pub use lifesign_tools::linux_ha::medium::{Delivery, Media, SerialMedium, UdpMedium};
+    }
+
+    pub mod respawn {
+        pub use lifesign_tools::linux_ha::respawn::Respawned;
+    }
+
+    pub mod span {
+        pub use lifesign_tools::linux_ha::span::{SPAN_HINT, boolean, span};
+    }
+
+    pub mod stonith {
+        pub use lifesign_tools::linux_ha::stonith::Device;
+    }
+
+    pub mod surroundings {
+        pub use lifesign_tools::linux_ha::surroundings::{Machine, Network, Surroundings};
+    }
+
+    pub mod tool {
+        pub use lifesign_tools::linux_ha::tool::{ToolOutput, cl_status, meant};
+    }
+}
+
+pub mod operate {
+    pub use lifesign_tools::operate::admin::{AdminCommand, run_admin_command};
+    pub use lifesign_tools::operate::{Move, Outcome, confirm, relocate, report, status};
+}
+
+pub mod replay {
+    pub use lifesign_tools::replay::{Outcome, ReplayError, ReplayOptions, run};
+
+    pub mod moment {
+        pub use lifesign_tools::replay::moment::Moment;
+    }
+
+    pub mod player {
+        pub use lifesign_tools::replay::player::{Counts, Difference, Player, Step};
+    }
+
+    pub mod segment {
+        pub use lifesign_tools::replay::segment::{Ending, Entries, ReadError, Segment};
+    }
+}
+
+pub mod status {
+    pub use lifesign_tools::status::{glance, render};
+
+    pub use crate::control::verdict::{Health, judge};
+
+    pub mod witness {
+        pub use lifesign_tools::status::witness::render;
+    }
+}
+
+pub mod top {
+    pub use lifesign_tools::top::action::Action;
+    pub use lifesign_tools::top::{Effect, Key, Top};
+}
+
+pub mod why {
+    pub use lifesign_tools::why::render;
+}

@@ -6,5 +6,5 @@ compile_error!("with tags without cryptography there are simulations alone");
 use std::process::ExitCode;
 
 fn main() -> ExitCode {
-    lifesign::cli::main()
+    lifesign_cli::main()
 }

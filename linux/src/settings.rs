@@ -1,236 +1,108 @@
-//! The settings: one file, the same on every node, checked in full before anything is touched.
-//!
-//! [`Settings::load`] reads the file and either returns settings without a contradiction or *all*
-//! the mistakes it found, each with its line, a caret and a hint. What depends on the machine
-//! (adapters, keys, enforcers of the lease) is not judged here: [`key::load`] reads keys, and
-//! [`Settings::engine_config`] proves the inequality of [`lifesign_core::config`] for one of these.
-//!
-//! | file | what it is |
-//! |---|---|
-//! | [`model`] | the settings as data |
-//! | [`mistake`] | mistakes, shown where they stand |
-//! | `table` | a TOML table, read key by key |
-//! | [`value`] | durations, percentages, addresses, names |
-//! | [`profile`] | defaults for all durations |
-//! | `document` | the top level of the file, and its timing |
-//! | `members` | nodes and witnesses |
-//! | `quorum_disk` | a witness that is a disk |
-//! | `link` | links, and below it each kind of them |
-//! | `network` | networks with several adapters |
-//! | `resources`, `service`, `replica` | groups, their services, and those that are promoted |
-//! | `min_score` | the score below which a replica is not attached |
-//! | `hazard` | services that are not safe as they are configured |
-//! | `link_local` | one link-local address on several interfaces |
-//! | `mac` | the hardware addresses of groups |
-//! | [`routing`] | the routes and policy rules of groups |
-//! | `place` | groups that follow others, and groups that are kept apart |
-//! | `agent`, `own` | the agents of services, and those that are part of lifesign |
-//! | `database` | built-in agents for replicated data |
-//! | `reservation` | the built-in agent for a shared disk |
-//! | `fence` | fence agents |
-//! | `watchdog` | watchdogs |
-//! | `callers` | who is informed when the server of an address changes |
-//! | `notify` | who is informed of events |
-//! | `client` | programs that run beside the daemon |
-//! | [`ready`] | what has to work on a server for a group |
-//! | `action` | commands that run when the state of a group changes |
-//! | [`webhook`], `http` | the URL of a check or a webhook, and the keys beside it |
-//! | `invocation` | `user`, `secrets` and `nodes` of a command |
-//! | `keepalived` | the syntax of keepalived.conf |
-//! | `redact` | what may be a password, and is not shown |
-//! | [`change`] | what of a changed file may be in force at once |
-//! | `joint` | what a server runs with while the settings of the cluster change |
-//! | `programs` | what a server runs only if its own file names it |
-//! | [`numbers`] | the numbers of servers, links and groups when the settings change |
-//! | `mark` | the witnesses and services on which the servers agree |
-//! | `witness_names` | witnesses with DNS names |
-//! | [`mod@line`] | the load of serial lines |
-//! | [`safety`] | the inequality, the cluster's id and the digest of the settings |
-//! | [`authkeys`] | Linux-HA's key file |
-//! | [`key`] | the key file |
-//! | [`witness`] | the file of the quorum server |
+//! The released names below `lifesign::settings`.
 
-pub(crate) mod action;
-mod agent;
-pub mod authkeys;
-mod callers;
-pub mod change;
-pub(crate) mod client;
-pub(crate) mod database;
-mod document;
-pub(crate) mod fence;
-pub(crate) mod hazard;
-pub(crate) mod http;
-pub(crate) mod invocation;
-mod joint;
-pub(crate) mod keepalived;
-pub mod key;
-pub mod line;
-mod link;
-mod link_local;
-mod mac;
-pub(crate) mod mark;
-mod members;
-pub(crate) mod min_score;
-pub mod mistake;
-pub mod model;
-mod network;
-mod notify;
-pub mod numbers;
-mod own;
-mod place;
-pub mod profile;
-mod programs;
-pub(crate) mod quorum_disk;
-pub mod ready;
-pub(crate) mod redact;
-mod replica;
-mod reservation;
-mod resources;
-pub mod routing;
-pub mod safety;
-#[cfg(test)]
-pub(crate) mod sample;
-mod service;
-mod table;
-pub mod value;
-pub(crate) mod watchdog;
-pub mod webhook;
-pub mod witness;
-pub(crate) mod witness_names;
+pub use lifesign_host::config::callers::Callers;
+pub use lifesign_host::config::client::Client;
+pub use lifesign_host::config::link::ether::EtherLinkSettings;
+pub use lifesign_host::config::link::serial::SerialLinkSettings;
+pub use lifesign_host::config::link::udp::UdpLinkSettings;
+pub use lifesign_host::config::link::{Link, LinkKind};
+pub use lifesign_host::config::network::Network;
+pub use lifesign_host::config::notify::{EventKind, Target, Way};
+pub use lifesign_host::config::watchdog::Watchdog;
+pub use lifesign_host::config::{LONGEST_FILE, LoadError, host_name};
 
-use core::fmt;
-use std::io::{self, Read};
-use std::path::{Path, PathBuf};
+pub use crate::settings::model::{Group, Node, Service, Settings};
 
-use self::mistake::Mistakes;
-use crate::system::error_text;
+pub mod authkeys {
+    pub use lifesign_host::config::authkeys::Authkeys;
 
-pub use self::callers::Callers;
-pub use self::client::Client;
-pub(crate) use self::document::written as written_span;
-pub use self::link::ether::EtherLinkSettings;
-pub use self::link::serial::SerialLinkSettings;
-pub use self::link::udp::UdpLinkSettings;
-pub use self::link::{Link, LinkKind};
-pub use self::model::{Group, Node, Service, Settings};
-pub use self::network::Network;
-pub use self::notify::{EventKind, Target, Way};
-pub use self::watchdog::Watchdog;
+    pub mod fault {
+        pub use lifesign_host::config::authkeys::fault::{Fault, Faults, File, Place, shown};
+    }
+}
 
-impl Settings {
-    /// Reads the settings in the file at `path`.
-    ///
-    /// # Errors
-    /// Says why the file cannot be read, or every mistake in it. Nothing is touched.
-    pub fn load(path: &Path) -> Result<Self, LoadError> {
-        Self::load_with_source(path).map(|(settings, _)| settings)
+pub mod change {
+    pub use lifesign_host::config::change::active::needs_stop;
+    pub use lifesign_host::config::change::effects::effects;
+    pub use lifesign_host::config::change::needs::Needs;
+    pub use lifesign_host::config::change::{Change, Circumstances, Waiting};
+}
+
+pub mod key {
+    pub use lifesign_host::config::key::{
+        KeyError, KeyFile, Kind, load, load as load_for_dongle, load_for, verb,
+    };
+}
+
+pub mod line {
+    pub use lifesign_host::config::line::{LineLoad, MOST_PERCENT, Overload, SPEEDS};
+}
+
+pub mod mistake {
+    pub use lifesign_host::config::mistake::{Mistake, Mistakes};
+}
+
+pub mod model {
+    pub use lifesign_host::config::model::{Group, LeftOut, Node, Replica, Service, Settings};
+
+    pub mod agent {
+        pub use lifesign_host::config::model::agent::{
+            Agent, Convention, Kind, Parameter, Places, instance,
+        };
     }
 
-    /// Reads the settings in the file at `path` and returns them with their text.
-    ///
-    /// # Errors
-    /// As [`load`](Self::load).
-    pub fn load_with_source(path: &Path) -> Result<(Self, String), LoadError> {
-        let source = read(path)?;
-        match Self::parse(&path.to_string_lossy(), &source) {
-            Ok(settings) => Ok((settings, source)),
-            Err(mistakes) => Err(LoadError::Wrong(mistakes)),
+    pub mod fence {
+        pub use lifesign_host::config::model::fence::{
+            Fence, Kind, LINE_LIMIT, fences_of, has_line, means_against,
+        };
+    }
+
+    pub mod ocf {
+        pub use lifesign_host::config::model::ocf::{environment, surroundings};
+    }
+
+    pub mod own {
+        pub use lifesign_host::config::model::built_in::{Fault, Own};
+
+        pub mod dns {
+            pub use lifesign_host::config::model::built_in::dns::Plan;
+            pub use lifesign_host::config::model::built_in::dns::domain_name::DomainName;
         }
-    }
 
-    /// Reads the settings `source`, which came from `path`.
-    ///
-    /// # Errors
-    /// Every mistake in it, in the order of their places.
-    pub fn parse(path: &str, source: &str) -> Result<Self, Mistakes> {
-        document::parse(path, source)
-    }
-}
-
-/// Returns the name of this machine, by which it finds itself among nodes; empty if it has none.
-#[must_use]
-pub fn host_name() -> String {
-    nix::unistd::gethostname().unwrap_or_default().to_string_lossy().into_owned()
-}
-
-/// Why a file of settings could not be loaded. Nothing was touched.
-#[derive(Debug)]
-#[non_exhaustive]
-pub enum LoadError {
-    /// The file cannot be read.
-    Read {
-        /// The file.
-        path: PathBuf,
-        /// What the system said.
-        error: io::Error,
-    },
-    /// The file is longer than [`LONGEST_FILE`].
-    TooLong {
-        /// The file.
-        path: PathBuf,
-    },
-    /// The file is not text in UTF-8.
-    NotText {
-        /// The file.
-        path: PathBuf,
-        /// The line of the first byte that is none, from 1.
-        line: usize,
-    },
-    /// The file has mistakes.
-    Wrong(Mistakes),
-}
-
-impl LoadError {
-    /// Returns the error as people read it, with the colours of a terminal if `is_coloured`.
-    #[must_use]
-    pub fn render(&self, is_coloured: bool) -> String {
-        match self {
-            Self::Wrong(mistakes) => mistakes.render(is_coloured),
-            Self::Read { .. } | Self::TooLong { .. } | Self::NotText { .. } => {
-                format!("error: {self}")
-            }
+        pub mod route {
+            pub use lifesign_host::config::model::built_in::route::RoutePlan;
         }
     }
 }
 
-impl fmt::Display for LoadError {
-    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Read { path, error } => {
-                write!(formatter, "read {}: {}", path.display(), error_text(error))
-            }
-            Self::TooLong { path } => {
-                write!(formatter, "read {}: longer than {LONGEST_FILE} bytes", path.display())
-            }
-            Self::NotText { path, line } => {
-                write!(formatter, "read {}: line {line} is not text in UTF-8", path.display())
-            }
-            Self::Wrong(mistakes) => mistakes.fmt(formatter),
-        }
-    }
+pub mod numbers {
+    pub use lifesign_host::config::numbers::{MOST_GROUPS, Numbered, Numbers, member_name};
 }
 
-impl core::error::Error for LoadError {}
-
-/// The longest file of settings that is read, in bytes.
-pub const LONGEST_FILE: u64 = 1 << 20;
-
-/// Returns the text of the file at `path`.
-fn read(path: &Path) -> Result<String, LoadError> {
-    let failed = |error| LoadError::Read { path: path.to_owned(), error };
-    let file = std::fs::File::open(path).map_err(failed)?;
-    let mut bytes = Vec::new();
-    file.take(LONGEST_FILE + 1).read_to_end(&mut bytes).map_err(failed)?;
-    if bytes.len() as u64 > LONGEST_FILE {
-        return Err(LoadError::TooLong { path: path.to_owned() });
-    }
-    String::from_utf8(bytes).map_err(|error| {
-        let good = &error.as_bytes()[..error.utf8_error().valid_up_to()];
-        let line = good.iter().filter(|byte| **byte == b'\n').count() + 1;
-        LoadError::NotText { path: path.to_owned(), line }
-    })
+pub mod profile {
+    pub use lifesign_host::config::profile::Profile;
 }
 
-#[cfg(test)]
-mod tests;
+pub mod ready {
+    pub use lifesign_host::config::health_check::{Check, Probe};
+}
+
+pub mod routing {
+    pub use lifesign_host::config::routing::Routing;
+}
+
+pub mod safety {
+    pub use lifesign_host::config::safety::{ROUND_TRIP, Shortfall, UnsafeError, cluster_id};
+}
+
+pub mod value {
+    pub use lifesign_host::config::value::{LEAST_BOUND, MOST_BOUND};
+}
+
+pub mod webhook {
+    pub use lifesign_host::config::webhook::Address;
+}
+
+pub mod witness {
+    pub use lifesign_host::config::witness::{WitnessSettings, WitnessedCluster, place_of_witness};
+}

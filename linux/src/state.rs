@@ -1,21 +1,51 @@
-//! What outlives the daemon, in its `state_dir`.
-//!
-//! | module | what it is |
-//! |---|---|
-//! | [`agreed`] | the settings on which the servers have agreed |
-//! | [`tokens`] | the largest token that may have been used |
-//! | [`promises`] | the longest promise that may have been made |
-//! | `floors` | which replicas have all data |
-//! | [`tested_lines`] | the reset lines that were seen to work |
-//! | [`admin`] | maintenance, disabled groups and moves |
-//! | `history` | who has held each group in the last 30 days |
-//! | [`recording`] | what went into the engine and came out of it, in a bounded ring |
+//! The released names below `lifesign::state`.
 
-pub mod admin;
-pub mod agreed;
-pub(crate) mod floors;
-pub(crate) mod history;
-pub mod promises;
-pub mod recording;
-pub mod tested_lines;
-pub mod tokens;
+pub mod admin {
+    pub use lifesign_host::state::admin::{Keep, Kept, machine};
+}
+
+pub mod agreed {
+    pub use lifesign_host::state::active_config::{Agreed, AgreedFile, LastRead, Text};
+}
+
+pub mod promises {
+    pub use lifesign_host::state::promises::{ASSUMED, LongestPromise};
+}
+
+pub mod recording {
+    pub use lifesign_host::state::recording::recorded::Recorded;
+    pub use lifesign_host::state::recording::ring::{RING_LEN, Waker};
+    pub use lifesign_host::state::recording::{Health, Plan, Recorder, directory, open};
+
+    pub use crate::settings::value::{LEAST_BOUND, MOST_BOUND};
+
+    pub mod block {
+        pub use lifesign_host::state::recording::block::{
+            Blocks, FormatError, HEAD_LEN, Kind, LONGEST_BLOCK, MAGIC, Next, Origin, PREFIX_LEN,
+            VERSION, prefix, write,
+        };
+    }
+
+    pub mod entry {
+        pub use lifesign_host::state::recording::entry::{
+            Addition, Entry, Keys, Note, Penalty, Start, WRONG_TAG, Wrote, check, judgement,
+            judgement_text,
+        };
+    }
+
+    pub mod pack {
+        pub use lifesign_host::state::recording::pack::{LONGEST_PACKED, Packer};
+    }
+
+    pub mod writer {
+        pub use lifesign_host::state::recording::writer::{Writer, list, segments};
+    }
+}
+
+pub mod tested_lines {
+    pub use lifesign_host::state::tested_lines::TestedLines;
+}
+
+pub mod tokens {
+    pub use lifesign_host::state::tokens::{Reservation, StateError};
+}

@@ -1,34 +1,33 @@
-//! The operating system, as the rest of the crate sees it.
-//!
-//! | module | what it is |
-//! |---|---|
-//! | [`clock`] | the only place where a clock is read |
-//! | [`log`] | log lines that never make the daemon wait |
-//! | [`realtime`] | real-time priority and locked memory |
-//! | `account` | giving up root |
-//! | [`service_manager`] | readiness and watchdog messages to systemd |
-//! | `persist`, `private` | files that survive a crash whole, and files that hold secrets |
-//! | `error_text` | an error of the system, as it stands in messages |
-//! | `foreign` | configuration files of other programs |
-//! | [`socket_pair`] | two connected sockets for two processes |
-//! | [`stopwatch`] | boot time beside the kernel's stamps on packets |
-//! | [`text`] | text for terminals: widths, tables, suggestions |
-//! | `worker` | a thread for system calls that may wait |
-//! | `sys` | every call without a safe wrapper; the only unsafe code |
+//! The released names below `lifesign::system`.
 
-pub(crate) mod account;
-pub mod clock;
-mod error_text;
-pub(crate) mod foreign;
-pub mod log;
-pub mod persist;
-pub(crate) mod private;
-pub mod realtime;
-pub mod service_manager;
-pub mod socket_pair;
-pub mod stopwatch;
-pub(crate) mod sys;
-pub mod text;
-pub(crate) mod worker;
+pub mod clock {
+    pub use lifesign_os::clock::{Timer, monotonic_us, now, tick_us, wall_us};
+}
 
-pub(crate) use self::error_text::error_text;
+pub mod log {
+    pub use lifesign_os::log::{Drain, Level, Logger, TEXT_LEN_MAX, channel};
+}
+
+pub mod persist {
+    pub use lifesign_os::persist::{install, persist, prepare};
+}
+
+pub mod realtime {
+    pub use lifesign_os::realtime::{Obtained, PRIORITY, Scheduling, enter, hurry};
+}
+
+pub mod service_manager {
+    pub use lifesign_os::service_manager::Notifier;
+}
+
+pub mod socket_pair {
+    pub use lifesign_os::socket_pair::pair;
+}
+
+pub mod stopwatch {
+    pub use lifesign_os::stopwatch::Stopwatch;
+}
+
+pub mod text {
+    pub use lifesign_os::text::{Page, Paint, WIDTH, list, span, times, unknown, wrap, wrap_to};
+}

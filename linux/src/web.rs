@@ -1,31 +1,13 @@
-//! The web page of a daemon or a quorum server: all of the program `lifesign-web`.
-//!
-//! The program is one of its own because the daemon locks its whole program in memory. It asks the
-//! daemon at the control socket, and once for all browsers.
-//!
-//! | module | what it is |
-//! |---|---|
-//! | [`command_line`] | arguments, errors, exit status |
-//! | `server`, `connection` | one thread with a poll loop, and everything that bounds it |
-//! | `request`, `response` | HTTP/1.1 as far as it is needed here |
-//! | `guard` | which hosts and origins may ask |
-//! | `actions`, `token` | what can be done, by whom |
-//! | `site` | what is answered to each path |
-//! | `probe` | what load balancers are answered |
-//! | `page` | the present state as HTML |
-//! | [`client`] | the program `lifesign-http`, which is apart for the same reason |
-//! | [`metrics`] | the present state for monitoring systems |
+//! The released names below `lifesign::web`.
 
-mod actions;
-pub mod client;
-pub mod command_line;
-mod connection;
-mod guard;
-pub mod metrics;
-mod page;
-mod probe;
-mod request;
-mod response;
-mod server;
-mod site;
-mod token;
+pub mod client {
+    pub use lifesign_web::client::main;
+}
+
+pub mod command_line {
+    pub use lifesign_web::command_line::{PORT, main};
+}
+
+pub mod metrics {
+    pub use lifesign_web::metrics::{CONTENT_TYPE, render};
+}

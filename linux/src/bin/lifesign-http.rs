@@ -3,5 +3,5 @@
 use std::process::ExitCode;
 
 fn main() -> ExitCode {
-    lifesign::web::client::main()
+    lifesign_web::client::main()
 }

@@ -3,5 +3,5 @@
 use std::process::ExitCode;
 
 fn main() -> ExitCode {
-    lifesign::web::command_line::main()
+    lifesign_web::command_line::main()
 }

@@ -25,7 +25,7 @@ fn texts(folder: &Path, into: &mut String) {
 #[test]
 fn messages_are_those_of_the_program() {
     let mut sources = String::new();
-    for folder in ["core/src", "linux/src"] {
+    for folder in ["core/src", "linux/crates"] {
         texts(&top().join(folder), &mut sources);
     }
     let sources = sources.replace("\\\"", "\"");

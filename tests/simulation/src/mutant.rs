@@ -10,37 +10,39 @@ pub mod judge;
 pub mod list;
 mod manifest;
 
-/// How those of the daemon's own tests begin that judge a mutant.
-const SHELL_TESTS: &[&str] = &[
-    "net::address::attachment::",
-    "net::address::bpf::",
-    "net::address::challenge::",
-    "net::address::change::",
-    "net::address::host::",
-    "net::address::lease::",
-    "net::address::nat_guard::",
-    "net::address::nftables::batch::",
-    "net::address::nftables::content::",
-    "net::address::nftables::rules::",
-    "net::address::place::",
-    "net::address::vmac::",
-    "net::address::conflict_detection::",
-    "net::address::subnet_route::",
-    "net::address::upkeep::",
+use self::judge::Crate;
+
+/// How those tests of `linux` begin that judge a mutant.
+const LINUX_TESTS: &[(Crate, &str)] = &[
+    (Crate::Net, "virtual_ip::attachment::"),
+    (Crate::Net, "virtual_ip::bpf::"),
+    (Crate::Net, "virtual_ip::challenge::"),
+    (Crate::Net, "virtual_ip::change::"),
+    (Crate::Net, "virtual_ip::host::"),
+    (Crate::Net, "virtual_ip::lease::"),
+    (Crate::Net, "virtual_ip::nat_thread::"),
+    (Crate::Net, "virtual_ip::nftables::batch::"),
+    (Crate::Net, "virtual_ip::nftables::content::"),
+    (Crate::Net, "virtual_ip::nftables::rules::"),
+    (Crate::Net, "virtual_ip::place::"),
+    (Crate::Net, "virtual_ip::vmac::"),
+    (Crate::Net, "virtual_ip::conflict_detection::"),
+    (Crate::Net, "virtual_ip::subnet_route::"),
+    (Crate::Net, "virtual_ip::upkeep::"),
     // Not those that are killed at each step, which take long.
-    "net::address::adapter_choice::tests::a",
-    "process::agent::",
-    "net::connections::",
-    "net::gateway::",
-    "daemon::",
-    "process::executor::",
-    "settings::",
-    "process::quorum_disk::",
-    "commands::quorum_disk::",
-    "process::supervisor::",
-    "process::watchdog::",
-    "control::relay::",
-    "witness::storage::",
+    (Crate::Net, "virtual_ip::interface_choice::tests::a"),
+    (Crate::Net, "connections::"),
+    (Crate::Net, "gateway::"),
+    (Crate::Host, "process::agent::"),
+    (Crate::Host, "process::executor::"),
+    (Crate::Host, "config::"),
+    (Crate::Host, "process::quorum_disk::"),
+    (Crate::Host, "process::supervisor::"),
+    (Crate::Host, "process::watchdog::"),
+    (Crate::Control, "relay::"),
+    (Crate::Agents, ""),
+    (Crate::Daemon, ""),
+    (Crate::Tools, "quorum_disk::"),
 ];
 
 /// One rule and how to take it out.

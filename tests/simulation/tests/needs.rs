@@ -7,7 +7,7 @@ use std::path::Path;
 use lifesign_tests::{needs, sources};
 
 /// Where tests are that start programs.
-const PLACES: [&str; 4] = ["linux/src", "linux/tests", "tests/system/src", "tests/system/tests"];
+const PLACES: [&str; 4] = ["linux/crates", "linux/tests", "tests/system/src", "tests/system/tests"];
 
 /// What stands in code before the name of a program.
 const STARTS: [&str; 3] = ["Command::new(\"", " run(\"", " run(&format!(\""];

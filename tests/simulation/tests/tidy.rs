@@ -23,22 +23,8 @@ const WITH_UNSAFE: [&str; 6] = [
     "firmware/src/board/",
     "firmware/src/fault.rs",
     "firmware/src/kept.rs",
-    "linux/src/system/sys.rs",
-    "linux/src/system/sys/",
-];
-
-/// The areas of `linux/src`, floor by floor from the top: an area imports only what is on floors
-/// below its own.
-const FLOORS: [&[&str]; 9] = [
-    &["cli"],
-    &["lab"],
-    &["daemon", "witness", "commands", "web"],
-    &["control"],
-    &["process"],
-    &["state"],
-    &["settings"],
-    &["net"],
-    &["system"],
+    "linux/crates/os/src/sys.rs",
+    "linux/crates/os/src/sys/",
 ];
 
 const MOST_COLUMNS: usize = 100;
@@ -76,16 +62,6 @@ impl Source {
             at += 1;
         }
         own
-    }
-
-    /// Returns the paths, without their endings, of modules that are files or folders of their own
-    /// and only compiled for tests.
-    fn test_modules(&self) -> Vec<String> {
-        let lines: Vec<&str> = self.text.lines().collect();
-        let folder = self.path.trim_end_matches(".rs");
-        let behind = lines.windows(2).filter(|pair| pair[0].trim() == "#[cfg(test)]");
-        let names = behind.filter_map(|pair| pair[1].strip_suffix(';')?.split("mod ").nth(1));
-        names.map(|name| format!("{folder}/{name}")).collect()
     }
 
     /// Returns the first line, the name and the length of each function that has a body.
@@ -272,55 +248,11 @@ fn unsafe_code_has_its_place() {
     demand_none(&wrong, "unsafe code stands where there are system calls or registers");
 }
 
-/// Returns the floor of an area, the top being 0.
-fn floor_of(area: &str) -> Option<usize> {
-    FLOORS.iter().position(|floor| floor.contains(&area))
-}
-
-/// Returns the areas that a line of code names after `crate::`.
-fn areas_of(line: &str) -> impl Iterator<Item = &str> {
-    let code = line.split("//").next().unwrap_or_default();
-    let is_end = |letter: char| !letter.is_alphanumeric() && letter != '_';
-    let names = code.split("crate::").skip(1).flat_map(move |rest| match rest.strip_prefix('{') {
-        Some(list) => list.split(',').collect(),
-        None => vec![rest],
-    });
-    names.filter_map(move |rest| rest.trim().split(is_end).next())
-}
-
-#[test]
-fn areas_import_only_what_is_below_them() {
-    let sources = sources();
-    let tests: Vec<String> = sources.iter().flat_map(Source::test_modules).collect();
-    let mut areas = Vec::new();
-    let mut wrong = Vec::new();
-    for source in &sources {
-        let Some(path) = source.path.strip_prefix("linux/src/") else { continue };
-        let area = path.split('/').next().unwrap().trim_end_matches(".rs");
-        let Some(floor) = floor_of(area) else { continue };
-        areas.push(area);
-        // Tests may run on the laboratory, which is above them.
-        if tests.iter().any(|module| source.path.starts_with(module.as_str())) {
-            continue;
-        }
-        for (number, line) in source.lines_without_tests() {
-            let mut others = areas_of(line).filter(|other| *other != area).filter_map(floor_of);
-            if others.any(|other| other <= floor) {
-                wrong.push(format!("{}:{number}: {}", source.path, line.trim()));
-            }
-        }
-    }
-    for area in FLOORS.concat() {
-        assert!(areas.contains(&area), "{area} has no files");
-    }
-    demand_none(&wrong, "an area imports only areas on floors below its own");
-}
-
 #[test]
 fn parts_of_the_daemon_do_not_know_each_other() {
     let shared = ["alert", "jobs", "journal", "node"];
     let sources = sources();
-    let inside = |path: &str| path.strip_prefix("linux/src/daemon/").map(str::to_owned);
+    let inside = |path: &str| path.strip_prefix("linux/crates/daemon/src/").map(str::to_owned);
     let folder = |path: String| path.split_once('/').map(|(part, _)| part.to_owned());
     let parts: Vec<String> =
         sources.iter().filter_map(|it| inside(&it.path)).filter_map(folder).collect();
@@ -331,7 +263,7 @@ fn parts_of_the_daemon_do_not_know_each_other() {
         if !parts.iter().any(|other| other == part) {
             continue;
         }
-        let above = if path.contains('/') { "crate::daemon::" } else { " super::" };
+        let above = if path.contains('/') { "crate::" } else { " super::" };
         let is_end = |letter: char| !letter.is_alphanumeric() && letter != '_';
         for (number, line) in source.lines_without_tests() {
             let code = line.split("//").next().unwrap_or_default();
@@ -372,11 +304,4 @@ fn the_rules_are_checked_as_they_are_meant() {
     assert_eq!(function_name("let fn_like = 3;"), None);
     assert_eq!(without_text("say(\"a\", \"b\")"), "say(\"\", \"\")");
     assert_eq!(without_text("/// \"said\""), "/// \"said\"");
-    let areas: Vec<&str> = areas_of("use crate::{cli, net::link}; // crate::lab").collect();
-    assert_eq!(areas, ["cli", "net"]);
-    let areas: Vec<&str> = areas_of("    crate::daemon::run(crate::state::load())").collect();
-    assert_eq!(areas, ["daemon", "state"]);
-    let text = "#[cfg(test)]\npub(crate) mod steps;\nmod other;\n";
-    let source = Source { path: "linux/src/net.rs".to_owned(), text: text.to_owned() };
-    assert_eq!(source.test_modules(), ["linux/src/net/steps"]);
 }

@@ -4,57 +4,57 @@ use std::fmt;
 
 use lifesign_test_runner::CANNOT_RUN;
 
-use super::judge::{Copied, JudgeError, Layer};
+use super::judge::{Copied, Crate, JudgeError, Layer};
 use super::{Mutant, list};
 
 /// Those of the daemon come first: after a change of the core it would be built again.
 pub const SET: &[Kill] = &[
     kill(
         "page-applies-settings",
-        Layer::Shell,
-        "control::relay::tests::only_what_the_page_needs_is_passed_on",
+        Layer::Linux(Crate::Control),
+        "relay::tests::only_what_the_page_needs_is_passed_on",
     ),
     kill(
         "watchdog-fed-after-the-end",
-        Layer::Shell,
+        Layer::Linux(Crate::Host),
         "process::watchdog::feeder::tests::\
          when_the_time_is_over_it_bites_and_the_reason_is_known_before",
     ),
     kill(
         "clients-told-without-authority",
-        Layer::Shell,
-        "net::connections::tickle::tests::nobody_is_told_once_authority_has_ended",
+        Layer::Linux(Crate::Net),
+        "connections::tickle::tests::nobody_is_told_once_authority_has_ended",
     ),
     kill(
         "newer-name-taken",
-        Layer::Shell,
-        "process::agent::own::record::tests::only_a_larger_token_takes_a_name",
+        Layer::Linux(Crate::Host),
+        "process::agent::built_in::record::tests::only_a_larger_token_takes_a_name",
     ),
     kill(
         "mac-without-lease-in-bpf",
-        Layer::Shell,
-        "net::address::bpf::tests::nothing_leaves_from_a_hardware_address_that_is_closed",
+        Layer::Linux(Crate::Net),
+        "virtual_ip::bpf::tests::nothing_leaves_from_a_hardware_address_that_is_closed",
     ),
     kill(
         "nat-answers-on-a-standby",
-        Layer::Shell,
-        "net::address::lease::contract::\
+        Layer::Linux(Crate::Net),
+        "virtual_ip::lease::contract::\
          old_nat_connections_send_nothing_from_an_address_that_has_left",
     ),
     kill(
         "empty-batch-sent",
-        Layer::Shell,
-        "net::address::nftables::batch::tests::no_batch_is_empty_and_only_a_change_is_acknowledged",
+        Layer::Linux(Crate::Net),
+        "virtual_ip::nftables::batch::tests::no_batch_is_empty_and_only_a_change_is_acknowledged",
     ),
     kill(
         "foreign-disk-taken",
-        Layer::Shell,
-        "process::agent::reservation::tests::the_disk_of_another_cluster_or_group_is_left_alone",
+        Layer::Linux(Crate::Agents),
+        "reservation::tests::the_disk_of_another_cluster_or_group_is_left_alone",
     ),
     kill(
         "agent-run-before-acceptance",
-        Layer::Shell,
-        "daemon::loading::tests::a_new_agent_is_found_without_running_it",
+        Layer::Linux(Crate::Daemon),
+        "loading::tests::a_new_agent_is_found_without_running_it",
     ),
     kill(
         "score-of-an-earlier-election",
@@ -295,7 +295,6 @@ impl fmt::Display for TestResult {
 
 #[cfg(test)]
 mod tests {
-    use super::super::SHELL_TESTS;
     use super::*;
 
     #[test]
@@ -308,9 +307,9 @@ mod tests {
 
     #[test]
     fn a_test_of_the_daemon_that_kills_here_also_judges_all_mutants() {
-        for kill in SET.iter().filter(|kill| kill.layer == Layer::Shell) {
-            let judges = SHELL_TESTS.iter().any(|start| kill.test.starts_with(start));
-            assert!(judges, "add the module of {} to SHELL_TESTS", kill.test);
+        for kill in SET.iter().filter(|kill| matches!(kill.layer, Layer::Linux(_))) {
+            let judges = kill.layer.tests().iter().any(|start| kill.test.starts_with(start));
+            assert!(judges, "add the module of {} to LINUX_TESTS", kill.test);
         }
     }
 

@@ -11,7 +11,7 @@ use std::time::{Duration, Instant};
 
 use super::fixed::TestResult;
 use super::manifest::reduced;
-use super::{Change, Mutant};
+use super::{Change, LINUX_TESTS, Mutant};
 use crate::scratch::Scratch;
 
 /// Tests that are built and run together, the quickest first.
@@ -31,13 +31,51 @@ pub enum Layer {
     Firmware,
     /// The dongle's stories on its bench.
     Dongle,
-    /// The daemon's own tests of what it does around the core.
-    Shell,
+    /// The own tests of a crate of `linux`.
+    Linux(Crate),
+}
+
+/// A crate of `linux` whose tests judge mutants. Each may use those before it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[expect(missing_docs, reason = "each is the crate of that name")]
+pub enum Crate {
+    Net,
+    Host,
+    Control,
+    Agents,
+    Daemon,
+    Tools,
+}
+
+impl Crate {
+    const ALL: [Self; 6] =
+        [Self::Net, Self::Host, Self::Control, Self::Agents, Self::Daemon, Self::Tools];
+
+    const fn targets(self) -> &'static [&'static str; 3] {
+        match self {
+            Self::Net => &["-p", "lifesign-net", "--lib"],
+            Self::Host => &["-p", "lifesign-host", "--lib"],
+            Self::Control => &["-p", "lifesign-control", "--lib"],
+            Self::Agents => &["-p", "lifesign-agents", "--lib"],
+            Self::Daemon => &["-p", "lifesign-daemon", "--lib"],
+            Self::Tools => &["-p", "lifesign-tools", "--lib"],
+        }
+    }
+
+    fn folder(self) -> &'static str {
+        self.targets()[1].trim_start_matches("lifesign-")
+    }
+
+    /// Returns whether its tests may run the code in `file`, which is one of `linux`.
+    fn may_use(self, file: &str) -> bool {
+        let owner = Self::ALL.into_iter().find(|it| file.split('/').nth(2) == Some(it.folder()));
+        owner <= Some(self)
+    }
 }
 
 impl Layer {
     /// The layers in their order.
-    pub const ALL: [Self; 8] = [
+    pub const ALL: [Self; 13] = [
         Self::Firmware,
         Self::Dongle,
         Self::Units,
@@ -45,7 +83,12 @@ impl Layer {
         Self::Scenarios,
         Self::Swarm,
         Self::Exhaustive,
-        Self::Shell,
+        Self::Linux(Crate::Net),
+        Self::Linux(Crate::Host),
+        Self::Linux(Crate::Control),
+        Self::Linux(Crate::Agents),
+        Self::Linux(Crate::Daemon),
+        Self::Linux(Crate::Tools),
     ];
 
     /// Returns whether this layer can tell what a change in `file` does.
@@ -53,7 +96,7 @@ impl Layer {
     pub fn knows(self, file: &str) -> bool {
         let (is_shell, is_node) = (file.starts_with("linux/"), file.starts_with("core/node/"));
         match self {
-            Self::Shell => is_shell,
+            Self::Linux(tested) => is_shell && tested.may_use(file),
             Self::Node => is_node,
             Self::Firmware => file.starts_with("firmware/"),
             Self::Dongle => file.starts_with("firmware/") || file.starts_with("core/src/witness"),
@@ -71,21 +114,21 @@ impl Layer {
             Self::Node => &["-p", "lifesign-node", "--lib"],
             Self::Firmware => &["--manifest-path", "firmware/Cargo.toml", "--lib"],
             Self::Dongle => &["--manifest-path", "firmware/Cargo.toml", "--test", "stories"],
-            Self::Shell => &["-p", "lifesign", "--lib"],
+            Self::Linux(tested) => tested.targets(),
         }
     }
 
     /// Returns how many tests run at a time, where that is not one a processor: those of the daemon
     /// wait more than they compute.
     const fn threads(self) -> Option<&'static str> {
-        if matches!(self, Self::Shell) { Some("4") } else { None }
+        if matches!(self, Self::Linux(_)) { Some("4") } else { None }
     }
 
     /// Returns how the tests begin that are run, all of them if there is nothing here.
-    const fn tests(self) -> &'static [&'static str] {
+    pub(super) fn tests(self) -> Vec<&'static str> {
         match self {
-            Self::Units | Self::Node | Self::Firmware | Self::Dongle => &[],
-            Self::Scenarios => &[
+            Self::Units | Self::Node | Self::Firmware | Self::Dongle => Vec::new(),
+            Self::Scenarios => vec![
                 "scenarios::",
                 "rules::",
                 "wires::",
@@ -96,9 +139,11 @@ impl Layer {
                 "disks::",
                 "quorum_disk::",
             ],
-            Self::Swarm => &["simulation::"],
-            Self::Exhaustive => &["exhaustive::"],
-            Self::Shell => super::SHELL_TESTS,
+            Self::Swarm => vec!["simulation::"],
+            Self::Exhaustive => vec!["exhaustive::"],
+            Self::Linux(tested) => {
+                LINUX_TESTS.iter().filter(|it| it.0 == tested).map(|it| it.1).collect()
+            }
         }
     }
 }
@@ -113,7 +158,7 @@ impl fmt::Display for Layer {
             Self::Node => "node",
             Self::Firmware => "firmware",
             Self::Dongle => "dongle",
-            Self::Shell => "shell",
+            Self::Linux(tested) => tested.folder(),
         })
     }
 }
@@ -346,7 +391,6 @@ impl Copied {
             .args(targets)
             .current_dir(&self.copy)
             .env("CARGO_TARGET_DIR", &self.target)
-            .env("CARGO_PROFILE_DEV_DEBUG", "false")
             .env("CARGO_INCREMENTAL", "1")
             .stdin(Stdio::null())
             .output()

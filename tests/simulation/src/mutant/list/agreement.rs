@@ -7,7 +7,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "service-moves-while-up",
         "Both groups of a service that moves are restarted.",
         &[Change {
-            file: "linux/src/settings/change/moves.rs",
+            file: "linux/crates/host/src/config/change/moves.rs",
             find: "losers\n        .chain(gainers)",
             replace: "losers\n        .chain(gainers.take(0))",
         }],
@@ -16,7 +16,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "witness-key-on-a-server",
         "Only its witness uses a derived key.",
         &[Change {
-            file: "linux/src/settings/key/derived.rs",
+            file: "linux/crates/host/src/config/key/derived.rs",
             find: ".filter(|owner| Some(*owner) != user)",
             replace: ".filter(|owner| user.is_some_and(|it| it != *owner))",
         }],

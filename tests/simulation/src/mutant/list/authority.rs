@@ -7,7 +7,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "added-address-open",
         "An address that comes to a group while lifesign runs is silent until it is acquired.",
         &[Change {
-            file: "linux/src/net/address/change.rs",
+            file: "linux/crates/net/src/virtual_ip/change.rs",
             find: "self.hear_of_all().and_then(|()| self.look_at_host())",
             replace: "self.hear_of_all()",
         }],
@@ -53,7 +53,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "A second daemon, which would put its own lease in the place of the first one's, does not \
          start.",
         &[Change {
-            file: "linux/src/daemon/single_instance.rs",
+            file: "linux/crates/daemon/src/single_instance.rs",
             find: "Err(Errno::EADDRINUSE) => judge(owner().ok()),",
             replace: "Err(Errno::EADDRINUSE) => Ok(Self::Unknown(String::new())),",
         }],
@@ -315,7 +315,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "question-after-the-end",
         "Nobody is asked from an address whose lease has ended.",
         &[Change {
-            file: "linux/src/net/address/conflict_detection.rs",
+            file: "linux/crates/net/src/virtual_ip/conflict_detection.rs",
             find: "if !self.is_held || self.is_over(now_us) {",
             replace: "if self.is_over(now_us) {",
         }],
@@ -324,7 +324,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "announcement-after-the-end",
         "An address is not announced once its lease has ended.",
         &[Change {
-            file: "linux/src/net/address/conflict_detection.rs",
+            file: "linux/crates/net/src/virtual_ip/conflict_detection.rs",
             find: "        if self.is_over(now_us) {\n            self.fall_silent();",
             replace: "        if false {\n            self.fall_silent();",
         }],

@@ -156,7 +156,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "empty-batch-sent",
         "No empty batch goes to nftables: before Linux 6.10 it is never answered.",
         &[Change {
-            file: "linux/src/net/address/nftables/batch.rs",
+            file: "linux/crates/net/src/virtual_ip/nftables/batch.rs",
             find: "if self.sequence == self.first {",
             replace: "if false {",
         }],
@@ -165,7 +165,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "agent-run-before-acceptance",
         "A server runs no agent of a text that it has yet to accept.",
         &[Change {
-            file: "linux/src/daemon/loading.rs",
+            file: "linux/crates/daemon/src/loading.rs",
             find: "Places::here().settle(&mut parsed.settings);",
             replace: "let me = own_node(options, &parsed.settings).unwrap();\n\
                 _ = preflight::prepare_agents(&mut parsed.settings, me, (\"\", \"\"), None);",

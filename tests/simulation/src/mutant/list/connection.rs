@@ -7,7 +7,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "clients-told-without-authority",
         "Nobody speaks to clients in the name of an address that may be another's.",
         &[Change {
-            file: "linux/src/net/connections/tickle.rs",
+            file: "linux/crates/net/src/connections/tickle.rs",
             find: "        if now >= until {",
             replace: "        if now < until && until < now {",
         }],
@@ -16,7 +16,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "connections-end-with-the-address-here",
         "A connection ends when its address has gone, and not before.",
         &[Change {
-            file: "linux/src/net/connections/destroy.rs",
+            file: "linux/crates/net/src/connections/destroy.rs",
             find: "!installed.iter().any(|address| address.ip == *ip)",
             replace: "!installed.iter().any(|address| address.ip == *ip && address.prefix == 77)",
         }],
@@ -25,7 +25,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "connections-stay-without-address",
         "Who waits for answers on an address that has gone is told so.",
         &[Change {
-            file: "linux/src/net/connections/destroy.rs",
+            file: "linux/crates/net/src/connections/destroy.rs",
             find: "netlink.begin(SOCK_DESTROY, 0)",
             replace: "netlink.begin(SOCK_DESTROY - 1, 0)",
         }],
@@ -34,7 +34,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "connections-of-others-end",
         "Connections with other addresses live on.",
         &[Change {
-            file: "linux/src/net/connections/list.rs",
+            file: "linux/crates/net/src/connections/list.rs",
             find: "writer.attribute(REQUEST_FILTER, &filter(services));",
             replace: "let _of_all = (REQUEST_FILTER, filter(services));",
         }],
@@ -43,7 +43,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "note-counts-again",
         "A note that was kept back does not bring back connections that have ended.",
         &[Change {
-            file: "linux/src/net/connections/note.rs",
+            file: "linux/crates/net/src/connections/note.rs",
             find: "last.boot == origin.boot && last.number >= origin.number",
             replace: "last.boot == origin.boot && last.number > origin.number + u64::from(u32::MAX)",
         }],
@@ -52,7 +52,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "note-of-a-stranger",
         "A note without the cluster's tag says nothing.",
         &[Change {
-            file: "linux/src/net/connections/note.rs",
+            file: "linux/crates/net/src/connections/note.rs",
             find: "keys.open(KeyId(key), message, tag, &mut room).map_err(|_| NoteError::Foreign)?",
             replace: "keys.open(KeyId(key), message, tag, &mut room).unwrap_or(&message[HEADER_LEN..])",
         }],

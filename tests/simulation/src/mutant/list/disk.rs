@@ -61,7 +61,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "reserved-with-an-old-mount",
         "R1: A server registers only while nothing has the disk mounted.",
         &[Change {
-            file: "linux/src/process/agent/reservation.rs",
+            file: "linux/crates/agents/src/reservation.rs",
             find: "take(&mut ScsiDisk::open_unused(path)?, own)",
             replace: "take(&mut ScsiDisk::open_unused(path).or_else(|_| ScsiDisk::open(path))?, own)",
         }],
@@ -70,7 +70,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "other-keys-stay",
         "R2: The winner removes all other keys.",
         &[Change {
-            file: "linux/src/process/agent/reservation.rs",
+            file: "linux/crates/agents/src/reservation.rs",
             find: ".filter(|key| **key != own) {",
             replace: ".filter(|key| Some(**key) == before.holder && **key != own) {",
         }],
@@ -79,7 +79,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "reservation-not-read-back",
         "R2: The winner reads back that it is alone.",
         &[Change {
-            file: "linux/src/process/agent/reservation.rs",
+            file: "linux/crates/agents/src/reservation.rs",
             find: "if is_alone { Ok(()) }",
             replace: "if is_alone || true { Ok(()) }",
         }],
@@ -88,7 +88,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "loser-stays-registered",
         "R2: A server that has not won the disk unregisters.",
         &[Change {
-            file: "linux/src/process/agent/reservation.rs",
+            file: "linux/crates/agents/src/reservation.rs",
             find: "keys.holder != Some(own))",
             replace: "keys.holder != Some(own) && false)",
         }],
@@ -97,7 +97,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "reservation-released",
         "R3: A stop leaves the disk reserved.",
         &[Change {
-            file: "linux/src/process/agent/reservation.rs",
+            file: "linux/crates/agents/src/reservation.rs",
             find: "Operation::Stop => Ok(()),",
             replace: "Operation::Stop => ScsiDisk::open(path)?.change(Change::Register(0)),",
         }],
@@ -106,7 +106,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "reservation-released-by-a-failed-start",
         "R3: A start that fails leaves the disk reserved.",
         &[Change {
-            file: "linux/src/process/agent/reservation.rs",
+            file: "linux/crates/agents/src/reservation.rs",
             find: "keys.holder != Some(own))",
             replace: "keys.holder != Some(own) || true)",
         }],
@@ -115,7 +115,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "foreign-disk-taken",
         "R4: A disk with a foreign key is not touched.",
         &[Change {
-            file: "linux/src/process/agent/reservation.rs",
+            file: "linux/crates/agents/src/reservation.rs",
             find: "key.owner() != owner)",
             replace: "key.owner() != owner && false)",
         }],
@@ -124,7 +124,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "drbd-resumed-under-a-sleeper",
         "Suspended I/O is not resumed while a thread that is not killed may wait for it.",
         &[Change {
-            file: "linux/src/process/agent/database/drbd/waiters.rs",
+            file: "linux/crates/agents/src/database/drbd/waiters.rs",
             find: "thread.is_asleep && !thread.is_killed()",
             replace: "thread.is_asleep && thread.has(KERNEL_THREAD) && !thread.is_killed()",
         }],
@@ -133,7 +133,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "drbd-resumed-under-a-queue",
         "Nor while a process has asynchronous I/O.",
         &[Change {
-            file: "linux/src/process/agent/database/drbd/waiters.rs",
+            file: "linux/crates/agents/src/database/drbd/waiters.rs",
             find: "&& thread.has_queue()?",
             replace: "&& thread.has_queue()? && thread.is_killed()",
         }],
@@ -142,7 +142,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "drbd-resumed-under-a-device",
         "Nor while a virtual block device has writes under way.",
         &[Change {
-            file: "linux/src/process/agent/database/drbd/waiters.rs",
+            file: "linux/crates/agents/src/database/drbd/waiters.rs",
             find: "it.split_whitespace().nth(1) != Some(\"0\")",
             replace: "it.split_whitespace().nth(1).is_none()",
         }],
@@ -151,7 +151,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "drbd-resumed-blindly",
         "Nor while some processes cannot be seen.",
         &[Change {
-            file: "linux/src/process/agent/database/drbd/waiters.rs",
+            file: "linux/crates/agents/src/database/drbd/waiters.rs",
             find: "BTreeSet::from([Waiter::Unseen])",
             replace: "BTreeSet::new()",
         }],
@@ -160,7 +160,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "drbd-resumed-with-a-disk",
         "Nor while a new write could succeed.",
         &[Change {
-            file: "linux/src/process/agent/database/drbd/status.rs",
+            file: "linux/crates/agents/src/database/drbd/status.rs",
             find: "self.disk == Disk::Missing && self.link == Link::StandAlone",
             replace: "self.link == Link::StandAlone",
         }],

@@ -7,7 +7,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "nat-answers-on-a-standby",
         "NAT gives no packet a service address that the host does not hold.",
         &[Change {
-            file: "linux/src/net/address/nftables/nat/rules.rs",
+            file: "linux/crates/net/src/virtual_ip/nftables/nat/rules.rs",
             find: "[(Direction::Reply, DNAT), (Direction::Original, SNAT)]",
             replace: "[(Direction::Reply, SNAT), (Direction::Original, SNAT)]",
         }],
@@ -16,7 +16,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "snat-speaks-on-a-standby",
         "SNAT gives no packet a service address that the host does not hold.",
         &[Change {
-            file: "linux/src/net/address/nftables/nat/rules.rs",
+            file: "linux/crates/net/src/virtual_ip/nftables/nat/rules.rs",
             find: "(Direction::Original, SNAT)]",
             replace: "(Direction::Reply, SNAT)]",
         }],
@@ -25,7 +25,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "nat-takes-the-holders-clients",
         "A NAT rule that names a service address applies on the holder only.",
         &[Change {
-            file: "linux/src/net/address/nftables/nat/rules.rs",
+            file: "linux/crates/net/src/virtual_ip/nftables/nat/rules.rs",
             find: "const FIRST_NAT: i32 = -199;",
             replace: "const FIRST_NAT: i32 = 199;",
         }],
@@ -34,7 +34,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "nat-answers-local-programs",
         "NAT lets no host answer its own programs as an address that it does not hold.",
         &[Change {
-            file: "linux/src/net/address/nftables/nat/rules.rs",
+            file: "linux/crates/net/src/virtual_ip/nftables/nat/rules.rs",
             find: "[(\"postrouting\", POSTROUTING), (\"input\", INPUT)]",
             replace: "[(\"postrouting\", POSTROUTING), (\"input\", INPUT - 1)]",
         }],
@@ -43,7 +43,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "nat-of-iptables-unnoticed",
         "The NAT of iptables-legacy is covered too.",
         &[Change {
-            file: "linux/src/net/address/nftables/nat.rs",
+            file: "linux/crates/net/src/virtual_ip/nftables/nat.rs",
             find: "any(|name| name == \"nat\")",
             replace: "any(|name| name == \"raw\")",
         }],
@@ -52,7 +52,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "udp-stays-untranslated",
         "After a takeover DNAT sees the UDP clients that were passed on before.",
         &[Change {
-            file: "linux/src/net/address/conntrack.rs",
+            file: "linux/crates/net/src/virtual_ip/conntrack.rs",
             find: "connection.is_udp && !connection.is_translated",
             replace: "!connection.is_udp && !connection.is_translated",
         }],
@@ -61,7 +61,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "nat-answers-local-programs-in-bpf",
         "The same where a program enforces it.",
         &[Change {
-            file: "linux/src/net/address/bpf.rs",
+            file: "linux/crates/net/src/virtual_ip/bpf.rs",
             find: "self.drop_unless_direct(other);",
             replace: "",
         }],
@@ -70,7 +70,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "nat-taken-for-transit",
         "Only what arrived with a service address as its source leaves with it while closed.",
         &[Change {
-            file: "linux/src/net/address/bpf.rs",
+            file: "linux/crates/net/src/virtual_ip/bpf.rs",
             find: "self.code.jump_register(JUMP_EQUAL_REGISTER, 1, 2, no);",
             replace: "self.code.jump_register(JUMP_EQUAL_REGISTER, 1, 2, to);",
         }],
@@ -79,7 +79,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "nat-to-the-lan-taken-for-transit",
         "While a closed address is installed, only stamped packets leave with it.",
         &[Change {
-            file: "linux/src/net/address/bpf.rs",
+            file: "linux/crates/net/src/virtual_ip/bpf.rs",
             find: "self.code.jump_register(JUMP_LESS_REGISTER, 0, 1, installed);",
             replace: "",
         }],
@@ -88,7 +88,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "nat-answers-after-a-stop",
         "A connection that DNAT has translated does not outlast the lease.",
         &[Change {
-            file: "linux/src/net/address/conntrack.rs",
+            file: "linux/crates/net/src/virtual_ip/conntrack.rs",
             find: "forget(gone, |connection| connection.is_translated)",
             replace: "forget(gone, |connection| !connection.is_translated)",
         }],
@@ -97,7 +97,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "nat-answers-after-a-change",
         "Nor does it outlast its address in the settings.",
         &[Change {
-            file: "linux/src/net/address/nat_guard.rs",
+            file: "linux/crates/net/src/virtual_ip/nat_thread.rs",
             find: "self.gone.extend(dropped.iter().map(|address| address.ip));",
             replace: "",
         }],
@@ -106,7 +106,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "nat-answers-after-a-release-in-a-vrf",
         "A NAT rule that names an address in a VRF applies on the holder only.",
         &[Change {
-            file: "linux/src/net/address/nftables/nat/rules.rs",
+            file: "linux/crates/net/src/virtual_ip/nftables/nat/rules.rs",
             find: "self.flush_set(family, IN_VRF);",
             replace: "",
         }],
@@ -115,7 +115,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "nat-answers-for-a-frozen-daemon-in-a-vrf",
         "That holds also where the daemon is frozen.",
         &[Change {
-            file: "linux/src/net/address/nftables/nat/rules.rs",
+            file: "linux/crates/net/src/virtual_ip/nftables/nat/rules.rs",
             find: "IN_VRF, &keys, Some(timeout_ms)",
             replace: "IN_VRF, &keys, Some(timeout_ms * 1000)",
         }],
@@ -124,7 +124,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "closed-for-less-than-installed",
         "An address stays closed until the kernel has deleted it.",
         &[Change {
-            file: "linux/src/net/address/lease.rs",
+            file: "linux/crates/net/src/virtual_ip/lease.rs",
             find: "let needed_us = installed_us.saturating_add(DELETED_WITHIN_US);",
             replace: "let needed_us = installed_us.saturating_sub(OUTLIVES_US);",
         }],
@@ -133,7 +133,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "removed-filter-stays-away",
         "A filter that somebody removes is put back.",
         &[Change {
-            file: "linux/src/net/address/guard.rs",
+            file: "linux/crates/net/src/virtual_ip/attachment_thread.rs",
             find: "_ => clsact::interface_of(&message),",
             replace: "_ => clsact::interface_of(&message).filter(|_| false),",
         }],
@@ -142,7 +142,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "direct-routing-deleted",
         "A service address that the administrator has on loopback is left alone.",
         &[Change {
-            file: "linux/src/net/address/footprint.rs",
+            file: "linux/crates/net/src/virtual_ip/footprint.rs",
             find: "(address.index == LOOPBACK && !self.is_on_loopback)",
             replace: "(address.index == 0 && !self.is_on_loopback)",
         }],
@@ -151,7 +151,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "link-local-deleted-everywhere",
         "A link-local address is lifesign's on its own interface only.",
         &[Change {
-            file: "linux/src/net/address/footprint.rs",
+            file: "linux/crates/net/src/virtual_ip/footprint.rs",
             find: "        !is_link_local(self.ip)\n",
             replace: "        is_link_local(self.ip) == is_link_local(address.ip)\n",
         }],
@@ -160,7 +160,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "secondary-address-lost",
         "No other address goes with a service address.",
         &[Change {
-            file: "linux/src/net/address/take_down.rs",
+            file: "linux/crates/net/src/virtual_ip/take_down.rs",
             find: "netlink.set_ipv4(index, setting, 1)?;",
             replace: "",
         }],
@@ -169,7 +169,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "peer-fought-after-a-pause",
         "An address is defended only with support that was asked for after the other's claim.",
         &[Change {
-            file: "linux/src/net/address/lease.rs",
+            file: "linux/crates/net/src/virtual_ip/lease.rs",
             find: "take_if(|since_us| *since_us < asked_us)",
             replace: "take_if(|since_us| *since_us < asked_us + term.span_us)",
         }],
@@ -178,7 +178,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "emptied-lease-stays-empty",
         "The lease's tables are restored when their content differs.",
         &[Change {
-            file: "linux/src/net/address/nftables.rs",
+            file: "linux/crates/net/src/virtual_ip/nftables.rs",
             find: "Finding::Altered => self.restore(),",
             replace: "Finding::Altered => Ok(()),",
         }],
@@ -187,7 +187,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "emptied-nat-table-stays-empty",
         "So is the table for NAT.",
         &[Change {
-            file: "linux/src/net/address/nftables/nat.rs",
+            file: "linux/crates/net/src/virtual_ip/nftables/nat.rs",
             find: "self.tables.inspect() != Finding::Altered",
             replace: "self.tables.has_table(self.family)?",
         }],
@@ -196,7 +196,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "emptied-arp-filter-stays-empty",
         "So is the table for ARP.",
         &[Change {
-            file: "linux/src/net/address/nftables/arp_filter.rs",
+            file: "linux/crates/net/src/virtual_ip/nftables/arp_filter.rs",
             find: "self.tables.inspect() != Finding::Altered",
             replace: "self.tables.has_table(Family::Arp)?",
         }],
@@ -205,7 +205,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "replaced-rule-unnoticed",
         "Rules are compared by what they do.",
         &[Change {
-            file: "linux/src/net/address/nftables/content.rs",
+            file: "linux/crates/net/src/virtual_ip/nftables/content.rs",
             find: "&[RULE_CHAIN, RULE_EXPRESSIONS]",
             replace: "&[RULE_CHAIN]",
         }],
@@ -214,7 +214,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "altered-table-taken-for-intended",
         "What is read back counts only if nobody else has changed the ruleset meanwhile.",
         &[Change {
-            file: "linux/src/net/address/nftables/content.rs",
+            file: "linux/crates/net/src/virtual_ip/nftables/content.rs",
             find: "self.foreign_batches() == Ok(foreign);",
             replace: "self.foreign_batches().is_ok();",
         }],
@@ -223,7 +223,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "released-address-opened-by-a-restore",
         "Restored tables open only what was open.",
         &[Change {
-            file: "linux/src/net/address/nftables.rs",
+            file: "linux/crates/net/src/virtual_ip/nftables.rs",
             find: "subjects.iter().for_each(|subject| _ = self.open.remove(subject));",
             replace: "",
         }],

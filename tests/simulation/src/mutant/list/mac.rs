@@ -7,7 +7,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "mac-without-lease",
         "The lease of a group covers its hardware address: once it is over no frame leaves from it.",
         &[Change {
-            file: "linux/src/net/address/nftables/rules.rs",
+            file: "linux/crates/net/src/virtual_ip/nftables/rules.rs",
             find: "(key_of(*mac)).outside(\"live\").verdict(DROP);",
             replace: "(key_of(*mac)).outside(\"live\").verdict(ACCEPT);",
         }],
@@ -16,7 +16,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "mac-without-lease-in-bpf",
         "The same where a program enforces it.",
         &[Change {
-            file: "linux/src/net/address/bpf.rs",
+            file: "linux/crates/net/src/virtual_ip/bpf.rs",
             find: "        writer.judge_mac();",
             replace: "        let _ = ProgramWriter::judge_mac;",
         }],
@@ -25,7 +25,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "mac-lease-not-granted",
         "What is closed is what is opened: the hardware address with the addresses.",
         &[Change {
-            file: "linux/src/net/address/vmac.rs",
+            file: "linux/crates/net/src/virtual_ip/vmac.rs",
             find: "places.extend(self.vmacs.as_ref().and_then(|vmacs| vmacs.subject(group)));",
             replace: "places.extend(None::<usize>);",
         }],
@@ -34,7 +34,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "mac-replaced-before-noted",
         "The original of an adapter is noted before it is replaced.",
         &[Change {
-            file: "linux/src/net/address/vmac/leftover.rs",
+            file: "linux/crates/net/src/virtual_ip/vmac/leftover.rs",
             find: "        netlink.set_name(base.index, &mark.note(original), true)?;\n    }\n    \
                    netlink.set_mac(base.index, mac).map_err(",
             replace: "        netlink.set_mac(base.index, mac)?;\n        \
@@ -46,7 +46,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "mac-left-by-an-earlier-life",
         "What an earlier life left is taken away before the first frame.",
         &[Change {
-            file: "linux/src/net/address/vmac/leftover.rs",
+            file: "linux/crates/net/src/virtual_ip/vmac/leftover.rs",
             find: "        if layer.is_macvlan && mark.is_ours(&layer.name) {",
             replace: "        if layer.is_macvlan && mark.is_ours(&layer.name) && layer.mac.is_none() {",
         }],
@@ -55,7 +55,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "mac-not-restored-by-the-next-life",
         "The original is put back by the next life.",
         &[Change {
-            file: "linux/src/net/address/vmac/leftover.rs",
+            file: "linux/crates/net/src/virtual_ip/vmac/leftover.rs",
             find: "                netlink.set_mac(layer.index, original)?;",
             replace: "",
         }],
@@ -65,12 +65,12 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "The adapter of a group is switched off before anything else is given up.",
         &[
             Change {
-                file: "linux/src/net/address.rs",
+                file: "linux/crates/net/src/virtual_ip.rs",
                 find: "        let switched = self.switch_off(group);\n",
                 replace: "",
             },
             Change {
-                file: "linux/src/net/address.rs",
+                file: "linux/crates/net/src/virtual_ip.rs",
                 find: "        let put_back = self.put_back(group);\n",
                 replace: "        let put_back = self.put_back(group);\n        \
                           let switched = self.switch_off(group);\n",
@@ -82,7 +82,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "Where somebody else sends from the group's hardware address, it is not taken at the first \
          start.",
         &[Change {
-            file: "linux/src/net/address/vmac.rs",
+            file: "linux/crates/net/src/virtual_ip/vmac.rs",
             find: "if members.any(|slot| slot.detection.is_probing()) {",
             replace: "if members.any(|slot| slot.detection.is_probing() && slot.is_installed) {",
         }],
@@ -92,12 +92,12 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "A group's hardware address is off on one adapter of a network before it is on on another.",
         &[
             Change {
-                file: "linux/src/net/address/adapter_choice.rs",
+                file: "linux/crates/net/src/virtual_ip/interface_choice.rs",
                 find: "                self.switch_off(group)?;\n",
                 replace: "",
             },
             Change {
-                file: "linux/src/net/address/vmac.rs",
+                file: "linux/crates/net/src/virtual_ip/vmac.rs",
                 find: "                self.switch_off_but(group, Some(index))?;\n",
                 replace: "",
             },

@@ -29,7 +29,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "witness-tells-who-meets",
         "A witness, which numbers its own links, does not tell who meets on one of this node's.",
         &[Change {
-            file: "linux/src/daemon/reachability/adapter_failover.rs",
+            file: "linux/crates/daemon/src/reachability/interface_failover.rs",
             find: "!member.is_witness() && echoes.any(",
             replace: "echoes.any(",
         }],
@@ -111,7 +111,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "other-adapters-answer",
         "The lease is in force on every interface: other subnets, tunnels and loopback.",
         &[Change {
-            file: "linux/src/net/address/attachment.rs",
+            file: "linux/crates/net/src/virtual_ip/attachment.rs",
             find: "if hook.is_none() && !interface.is_up && !is_home {",
             replace: "if hook.is_none() && !is_home {",
         }],
@@ -120,7 +120,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "flushed-filter-leaves-address",
         "An address outlives its lease by seconds, also where somebody flushed the packet filter.",
         &[Change {
-            file: "linux/src/net/address/lease.rs",
+            file: "linux/crates/net/src/virtual_ip/lease.rs",
             find: "deadline_us.saturating_sub(now_us).div_ceil(SECOND_US) + BEYOND_S",
             replace: "u64::from(u32::MAX) + BEYOND_S",
         }],
@@ -129,7 +129,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "announced-elsewhere-and-open",
         "An address that another machine announces is closed at once, whatever the clocks say.",
         &[Change {
-            file: "linux/src/net/address/bpf.rs",
+            file: "linux/crates/net/src/virtual_ip/bpf.rs",
             find: "self.code.emit(STORE_DOUBLE, RECORD, 0, Field::Deadline.offset(), 0);",
             replace: "",
         }],
@@ -138,7 +138,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "older-support-opens-again",
         "What another machine has announced is opened by support alone that was asked for later.",
         &[Change {
-            file: "linux/src/net/address/bpf/word.rs",
+            file: "linux/crates/net/src/virtual_ip/bpf/word.rs",
             find: "if there != written && asked <= there {",
             replace: "if there != written && deadline <= there {",
         }],
@@ -147,7 +147,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "service-address-in-subnet",
         "A service address is never primary in a subnet of the host, which keeps its own address.",
         &[Change {
-            file: "linux/src/net/address/host.rs",
+            file: "linux/crates/net/src/virtual_ip/host.rs",
             find: "index == LOOPBACK || !(self.has_host_address || is_link_local(ip))",
             replace: "!is_link_local(ip)",
         }],
@@ -156,7 +156,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "adapter-answers-before-it-is-prepared",
         "An adapter that has just come answers for no address that may be on another.",
         &[Change {
-            file: "linux/src/net/address/nftables/rules.rs",
+            file: "linux/crates/net/src/virtual_ip/nftables/rules.rs",
             find: ".out_name().outside(SPEAKERS).verdict(DROP);",
             replace: ".out_name().outside(SPEAKERS).verdict(ACCEPT);",
         }],
@@ -165,7 +165,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "number-of-an-adapter-that-went",
         "An adapter that went is none by which ARP may leave, whoever gets its name.",
         &[Change {
-            file: "linux/src/net/address/adapter_choice.rs",
+            file: "linux/crates/net/src/virtual_ip/interface_choice.rs",
             find: "self.arp_filter.as_mut().map(|arp_filter| arp_filter.forget(gone));",
             replace: "self.arp_filter.as_mut().map(|arp_filter| arp_filter.forget(gone & 0));",
         }],
@@ -174,7 +174,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "standby-answers-too",
         "An adapter of a network answers for its own addresses alone.",
         &[Change {
-            file: "linux/src/net/address/adapter_set.rs",
+            file: "linux/crates/net/src/virtual_ip/interface_set.rs",
             find: "netlink.set_arp_ignore(adapter.index, OWN_ALONE)?;",
             replace: "netlink.set_arp_ignore(adapter.index, before)?;",
         }],
@@ -183,7 +183,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "address-on-two-adapters",
         "An address is deleted where it was before it is added anywhere else.",
         &[Change {
-            file: "linux/src/net/address/adapter_choice.rs",
+            file: "linux/crates/net/src/virtual_ip/interface_choice.rs",
             find: "                self.delete_if_there(*address, &installed)?;",
             replace: "                let _left = address;",
         }],

@@ -7,7 +7,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "newer-name-taken",
         "A name that a newer holder has is not taken from it.",
         &[Change {
-            file: "linux/src/process/agent/own/record.rs",
+            file: "linux/crates/host/src/process/agent/built_in/record.rs",
             find: "let is_older = other.token < own.token || other == own;",
             replace: "let is_older = true;",
         }],
@@ -16,7 +16,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "name-taken-without-condition",
         "A name changes hands on the condition that its token is still what was read.",
         &[Change {
-            file: "linux/src/process/agent/own/primary.rs",
+            file: "linux/crates/host/src/process/agent/built_in/primary.rs",
             find: "Some(text) => (Class::IN, text_data(text)),",
             replace: "Some(_) => (Class::ANY, Vec::new()),",
         }],
@@ -25,7 +25,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "name-of-others-taken-away",
         "A stop takes away what is there under its own token alone.",
         &[Change {
-            file: "linux/src/process/agent/own/record.rs",
+            file: "linux/crates/host/src/process/agent/built_in/record.rs",
             find: "mark.filter(|mark| mark.holder == *holder && !mark.is_stopped) else {",
             replace: "mark.filter(|mark| !mark.is_stopped) else {",
         }],
@@ -34,7 +34,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "stopped-name-forgotten",
         "The token of a name outlives its stop.",
         &[Change {
-            file: "linux/src/process/agent/own/record.rs",
+            file: "linux/crates/host/src/process/agent/built_in/record.rs",
             find: "Some(rest) => (rest, true),",
             replace: "Some(_) => return None,",
         }],
@@ -43,7 +43,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "unsigned-answer-believed",
         "What a name server says is believed under its signature alone.",
         &[Change {
-            file: "linux/src/process/agent/own/primary.rs",
+            file: "linux/crates/host/src/process/agent/built_in/primary.rs",
             find: "Err(error) => *noted = Noted::Unsigned(self.distrust(error)),",
             replace: "Err(_) => return Message::read(answer).map(|(answer, _)| answer),",
         }],
@@ -52,7 +52,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "route-outlives-address",
         "What takes an address down withdraws its route: a release, a supervisor, the next start.",
         &[Change {
-            file: "linux/src/net/address/take_down.rs",
+            file: "linux/crates/net/src/virtual_ip/take_down.rs",
             find: "let mut first = route::withdraw(netlink, &ips).map(drop);",
             replace: "let mut first = route::withdraw(netlink, &ips[..0]).map(drop);",
         }],
@@ -61,7 +61,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "route-of-the-frozen",
         "A route whose time is over goes also while the daemon does not get on.",
         &[Change {
-            file: "linux/src/process/supervisor/overdue.rs",
+            file: "linux/crates/host/src/process/supervisor/overdue.rs",
             find: "let said = match self.take_down.withdraw(routes) {",
             replace: "let said = match self.take_down.withdraw(&[]) {",
         }],
@@ -70,7 +70,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "route-of-the-host-replaced",
         "A route of a group never takes the place of one of the host.",
         &[Change {
-            file: "linux/src/net/gateway/kernel.rs",
+            file: "linux/crates/net/src/gateway/kernel.rs",
             find: "libc::NLM_F_CREATE | libc::NLM_F_EXCL",
             replace: "libc::NLM_F_CREATE | libc::NLM_F_REPLACE",
         }],
@@ -79,7 +79,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "route-to-nobody",
         "A route leads to an address that is on this machine.",
         &[Change {
-            file: "linux/src/process/agent/own/route.rs",
+            file: "linux/crates/host/src/process/agent/built_in/route.rs",
             find: "if !installed.iter().any(|address| address.ip == self.ip) {",
             replace: "if installed.is_empty() {",
         }],
@@ -88,7 +88,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "route-withdrawn-late",
         "What leads clients to a group starts last and is withdrawn before anything stops.",
         &[Change {
-            file: "linux/src/settings/own.rs",
+            file: "linux/crates/host/src/config/built_in.rs",
             find: "behind.iter().find(|other| !is_own(other))",
             replace: "behind.iter().find(|_| false)",
         }],
@@ -97,7 +97,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "route-without-lease",
         "A route leads to an address of its group, which the kernel lease guards.",
         &[Change {
-            file: "linux/src/settings/own.rs",
+            file: "linux/crates/host/src/config/built_in.rs",
             find: "if !addresses.iter().any(|address| address.ip == plan.ip) {",
             replace: "if addresses.is_empty() {",
         }],

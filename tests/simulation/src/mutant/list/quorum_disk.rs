@@ -85,7 +85,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "quorum-disk-cached",
         "V5: Reads pass every cache.",
         &[Change {
-            file: "linux/src/process/quorum_disk/device.rs",
+            file: "linux/crates/host/src/process/quorum_disk/device.rs",
             find: "flags | libc::O_DIRECT | libc::O_DSYNC",
             replace: "flags | libc::O_DSYNC",
         }],
@@ -306,7 +306,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "used-disk-prepared",
         "Only an empty disk is prepared.",
         &[Change {
-            file: "linux/src/commands/quorum_disk.rs",
+            file: "linux/crates/tools/src/quorum_disk.rs",
             find: "expect_empty(&mut device)?",
             replace: "drop(expect_empty(&mut device))",
         }],

@@ -7,7 +7,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "promoted-counts-as-demoted",
         "A replica is demoted when its monitor says so.",
         &[Change {
-            file: "linux/src/process/agent/promotable.rs",
+            file: "linux/crates/host/src/process/agent/promotable.rs",
             find: "(Action::Verify, Found::Promoted) => (false,",
             replace: "(Action::Verify, Found::Promoted) => (true,",
         }],
@@ -95,7 +95,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "follow-has-start-limit",
         "`follow` has a limit of its own, and none by default.",
         &[Change {
-            file: "linux/src/process/agent/promotable.rs",
+            file: "linux/crates/host/src/process/agent/promotable.rs",
             find: "limits.follow.map_or(u64::MAX,",
             replace: "limits.follow.map_or(command.limit_us,",
         }],
@@ -113,7 +113,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "veto-ignored",
         "A replica is not promoted while its agent forbids that.",
         &[Change {
-            file: "linux/src/process/agent/pacemaker.sh",
+            file: "linux/crates/host/src/process/agent/pacemaker.sh",
             find: "case $score in -* | deleted)",
             replace: "case $score in deleted)",
         }],
@@ -140,7 +140,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "recovery-target-left",
         "PostgreSQL is started without a recovery target.",
         &[Change {
-            file: "linux/src/process/agent/database/postgres/overlay.rs",
+            file: "linux/crates/agents/src/database/postgres/overlay.rs",
             find: "(\"recovery_target_time\", \"\"),",
             replace: "(\"recovery_target\", \"\"),",
         }],
@@ -149,7 +149,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "remote-apply-not-forced",
         "The stricter `synchronous_commit` is forced like the usual one.",
         &[Change {
-            file: "linux/src/process/agent/database/postgres/overlay.rs",
+            file: "linux/crates/agents/src/database/postgres/overlay.rs",
             find: "{ (COMMIT, STRICTER_COMMIT) }",
             replace: "{ (\"fsync\", \"on\") }",
         }],
@@ -158,7 +158,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "setting-from-a-file-believed",
         "A forced setting counts only from a source that no reload changes.",
         &[Change {
-            file: "linux/src/process/agent/database/postgres/readback.rs",
+            file: "linux/crates/agents/src/database/postgres/readback.rs",
             find: "Some((\"command line\", value))",
             replace: "Some((_, value))",
         }],
@@ -167,7 +167,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "missing-argument-believed",
         "A server that lacks a forced argument has failed.",
         &[Change {
-            file: "linux/src/process/agent/database/postgres/readback.rs",
+            file: "linux/crates/agents/src/database/postgres/readback.rs",
             find: "last.filter(|value| fits(setting, value))",
             replace: "last.or(Some(setting.1)).filter(|value| fits(setting, value))",
         }],
@@ -176,7 +176,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "foreign-receiver-acknowledges",
         "No standby is current while another WAL receiver has its name.",
         &[Change {
-            file: "linux/src/process/agent/database/postgres/readback.rs",
+            file: "linux/crates/agents/src/database/postgres/readback.rs",
             find: "name.to_ascii_lowercase().starts_with(STANDBY_PREFIX)",
             replace: "name.starts_with(STANDBY_PREFIX)",
         }],
@@ -185,7 +185,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "promoted-before-a-whole-record",
         "A promotion waits for each record that was received whole.",
         &[Change {
-            file: "linux/src/process/agent/database/postgres/replay.rs",
+            file: "linux/crates/agents/src/database/postgres/replay.rs",
             find: "if left <= next_page - at {
                 return false;",
             replace: "if left <= next_page - at {
@@ -196,7 +196,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "damaged-wal-counts-as-partial",
         "A record counts as partly received only if its pages confirm that.",
         &[Change {
-            file: "linux/src/process/agent/database/postgres/replay.rs",
+            file: "linux/crates/agents/src/database/postgres/replay.rs",
             find: "read(next_page + REMAINDER_AT) != Some(left)",
             replace: "next_page < REMAINDER_AT",
         }],
@@ -205,7 +205,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "copied-below-a-mount-point",
         "PostgreSQL waits for each volume that has had its data.",
         &[Change {
-            file: "linux/src/process/agent/database/postgres/volumes.rs",
+            file: "linux/crates/agents/src/database/postgres/volumes.rs",
             find: "record.directory == self.directory",
             replace: "record.directory.is_empty()",
         }],
@@ -214,7 +214,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "missing-data-counts-as-empty",
         "A data directory that is missing is no reason to copy.",
         &[Change {
-            file: "linux/src/process/agent/database/postgres/volumes.rs",
+            file: "linux/crates/agents/src/database/postgres/volumes.rs",
             find: "(record.is_some() || is_stamped)",
             replace: "(record.is_some() && is_stamped)",
         }],
@@ -223,7 +223,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "min-score-ignored",
         "The node gets `min_score`.",
         &[Change {
-            file: "linux/src/daemon/node_config.rs",
+            file: "linux/crates/daemon/src/node_config.rs",
             find: "MinScores::of(min_scores, group);",
             replace: "MinScores::of(min_scores, group).min(0);",
         }],
@@ -232,7 +232,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "redis-offset-forgotten",
         "A `score` that names the offset of Redis has a `min_score` of 1.",
         &[Change {
-            file: "linux/src/settings/min_score.rs",
+            file: "linux/crates/host/src/config/min_score.rs",
             find: "word.contains(\"repl_offset\")",
             replace: "word.is_empty()",
         }],

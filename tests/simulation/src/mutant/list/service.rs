@@ -16,7 +16,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "stop-that-lies-believed",
         "What says after its stop that it runs has not stopped.",
         &[Change {
-            file: "linux/src/process/agent/convention.rs",
+            file: "linux/crates/host/src/process/agent/convention.rs",
             find: "State::Running => Judgement::new(false, format!(\"still {said}\")),",
             replace: "State::Running => Judgement::new(true, format!(\"still {said}\")),",
         }],
@@ -25,7 +25,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "stop-unclear-believed",
         "What does not say after its stop that nothing runs has not stopped.",
         &[Change {
-            file: "linux/src/process/agent/convention.rs",
+            file: "linux/crates/host/src/process/agent/convention.rs",
             find: "State::Degraded | State::Changing | State::Failed => Judgement::new(false, said),",
             replace: "State::Degraded | State::Changing | State::Failed => Judgement::new(true, said),",
         }],
@@ -142,7 +142,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "longer-stop-taken-up",
         "A reload does not let services stop for longer than the engine counts with.",
         &[Change {
-            file: "linux/src/settings/change.rs",
+            file: "linux/crates/host/src/config/change.rs",
             find: "group.guard != Guard::Stop || authority.is_ok_and(",
             replace: "group.guard == Guard::Stop || authority.is_ok_and(",
         }],
@@ -151,7 +151,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "stopped-as-another",
         "What runs is stopped as it was started, whatever a reload has changed since.",
         &[Change {
-            file: "linux/src/daemon/groups.rs",
+            file: "linux/crates/daemon/src/groups.rs",
             find: "find(|it| it.0 == at).map_or(in_force,",
             replace: "find(|it| it.0 == at && false).map_or(in_force,",
         }],
@@ -178,7 +178,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "client-never-given-up",
         "A program that dies at once again and again is given up.",
         &[Change {
-            file: "linux/src/daemon/companions/clients.rs",
+            file: "linux/crates/daemon/src/companions/clients.rs",
             find: "_ if self.quick > MOST_QUICK => State::GivenUp,",
             replace: "_ if self.quick == u32::MAX => State::GivenUp,",
         }],
@@ -187,7 +187,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "client-leaves-children",
         "What a program beside the daemon has started ends with it.",
         &[Change {
-            file: "linux/src/process/executor/running.rs",
+            file: "linux/crates/host/src/process/executor/running.rs",
             find: "if self.ends_all || !matches!(self.stage, Stage::Free { .. }) {",
             replace: "if !matches!(self.stage, Stage::Free { .. }) {",
         }],
@@ -196,7 +196,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "unguarded-data-is-silent",
         "A service with data is not safe without a written guard.",
         &[Change {
-            file: "linux/src/settings/hazard.rs",
+            file: "linux/crates/host/src/config/hazard.rs",
             find: "unguarded.contains(&group.name)",
             replace: "!unguarded.contains(&group.name)",
         }],
@@ -205,7 +205,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "short-stop-is-silent",
         "An agent that kills its database at each stop is not safe.",
         &[Change {
-            file: "linux/src/settings/hazard.rs",
+            file: "linux/crates/host/src/config/hazard.rs",
             find: "service.left_out.stop && group.guard != Guard::Stop",
             replace: "service.left_out.stop || group.guard != Guard::Stop",
         }],
@@ -214,7 +214,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "source-address-is-silent",
         "`IPsrcaddr` is not safe.",
         &[Change {
-            file: "linux/src/settings/hazard.rs",
+            file: "linux/crates/host/src/config/hazard.rs",
             find: "names.contains(&\"IPsrcaddr\")",
             replace: "names.contains(&\"\")",
         }],

@@ -7,7 +7,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "page-acts-without-token",
         "A web page without actions can only read.",
         &[Change {
-            file: "linux/src/control/relay.rs",
+            file: "linux/crates/control/src/relay.rs",
             find: "=> self == Self::Act,",
             replace: "=> true,",
         }],
@@ -16,7 +16,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "page-applies-settings",
         "No web page reads or applies settings.",
         &[Change {
-            file: "linux/src/control/relay.rs",
+            file: "linux/crates/control/src/relay.rs",
             find: "_ => false,",
             replace: "_ => self == Self::Act,",
         }],
@@ -25,7 +25,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "relay-serves-everybody",
         "The relay serves only the process that has started it.",
         &[Change {
-            file: "linux/src/control/relay.rs",
+            file: "linux/crates/control/src/relay.rs",
             find: "!= self.client.as_raw()",
             replace: "== -self.client.as_raw()",
         }],
@@ -34,7 +34,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "witness-writes-any-file",
         "A quorum server can have only its own state written.",
         &[Change {
-            file: "linux/src/witness/storage.rs",
+            file: "linux/crates/daemon/src/witness_server/storage.rs",
             find: "self.state.get(Path::new(&path))",
             replace: "self.state.get(Path::new(&path)).or(Some(&PathBuf::from(&path)))",
         }],
@@ -43,7 +43,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "unknown-user-is-root",
         "A check or hook of an unknown user does not run.",
         &[Change {
-            file: "linux/src/process/executor/identity.rs",
+            file: "linux/crates/host/src/process/executor/identity.rs",
             find: "Err(unknown) => return io::Error::other(unknown),",
             replace: "Err(_) => {}",
         }],
@@ -52,7 +52,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "unsought-user-is-root",
         "A client whose user was not looked up does not run.",
         &[Change {
-            file: "linux/src/daemon/companions/clients.rs",
+            file: "linux/crates/daemon/src/companions/clients.rs",
             find: "None if name.is_none() => None,",
             replace: "None if name.is_none() || users.is_empty() => None,",
         }],
@@ -61,7 +61,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "user-parted-from-command",
         "The user is part of the command, which others cannot change.",
         &[Change {
-            file: "linux/src/settings/invocation.rs",
+            file: "linux/crates/host/src/config/invocation.rs",
             find: "Invocation::as_user(user.as_deref())",
             replace: "Invocation::as_user(user.as_deref().and(None))",
         }],
@@ -70,7 +70,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "fence-under-any-node",
         "A fence agent stays under the node that has it in a server's own file.",
         &[Change {
-            file: "linux/src/settings/programs.rs",
+            file: "linux/crates/host/src/config/programs.rs",
             find: "any(|own| own.name == node.name)",
             replace: "any(|_| true)",
         }],
@@ -79,7 +79,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "paths-from-others",
         "Folders and devices come from a server's own file.",
         &[Change {
-            file: "linux/src/settings/programs.rs",
+            file: "linux/crates/host/src/config/programs.rs",
             find: "!known.contains(path)",
             replace: "!known.contains(path) && known.is_empty()",
         }],
@@ -88,7 +88,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "lost-secret-is-a-stop",
         "A service whose secret cannot be read does not count as stopped.",
         &[Change {
-            file: "linux/src/process/agent.rs",
+            file: "linux/crates/host/src/process/agent.rs",
             find: "judgement.is_missing &= Invocation::split(&service.stop).0.secrets.is_empty();",
             replace: "judgement.is_missing &= true;",
         }],
@@ -97,7 +97,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "answer-hidden",
         "What is taken out of a program's output is never its state or score.",
         &[Change {
-            file: "linux/src/process/executor/secret.rs",
+            file: "linux/crates/host/src/process/executor/secret.rs",
             find: "&& !is_answer(value)",
             replace: "|| is_answer(value)",
         }],
@@ -106,7 +106,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "secret-repeated",
         "A password that a program repeats is taken out of its output.",
         &[Change {
-            file: "linux/src/process/executor/secret.rs",
+            file: "linux/crates/host/src/process/executor/secret.rs",
             find: "const SHORTEST: usize = 4;",
             replace: "const SHORTEST: usize = 400;",
         }],
@@ -115,7 +115,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "secret-quoted",
         "A mistake quotes its line without secrets.",
         &[Change {
-            file: "linux/src/settings/mistake.rs",
+            file: "linux/crates/host/src/config/mistake.rs",
             find: "self.source = redacted(&self.source);",
             replace: "drop(redacted(&self.source));",
         }],
@@ -124,7 +124,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "secret-recorded",
         "A recording has no parameters of agents.",
         &[Change {
-            file: "linux/src/settings/redact.rs",
+            file: "linux/crates/host/src/config/redact.rs",
             find: "service.environment.clear();",
             replace: "",
         }],
@@ -133,7 +133,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "webhook-path-shown",
         "Of a URL only the server is shown, or put on a command line.",
         &[Change {
-            file: "linux/src/settings/webhook.rs",
+            file: "linux/crates/host/src/config/webhook.rs",
             find: "format!(\"{}://{}\", self.scheme(), self.authority)",
             replace: "self.to_string()",
         }],

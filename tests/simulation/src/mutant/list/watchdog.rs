@@ -34,7 +34,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "watchdog-fed-after-the-end",
         "Nobody feeds a machine past its limit.",
         &[Change {
-            file: "linux/src/process/watchdog/feeder/work.rs",
+            file: "linux/crates/host/src/process/watchdog/feeder/work.rs",
             find: "        if over.is_none() {\n            device.feed()?;",
             replace: "        if over.is_none() || limit.is_some() {\n            device.feed()?;",
         }],
@@ -52,7 +52,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "watchdog-believed-unheard",
         "Nothing is started before the device is known to count.",
         &[Change {
-            file: "linux/src/process/watchdog/feeder.rs",
+            file: "linux/crates/host/src/process/watchdog/feeder.rs",
             find: "self.orders.0 == self.orders.1",
             replace: "self.orders.0 >= self.orders.1",
         }],
@@ -61,7 +61,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "watchdog-disarmed-with-a-service-up",
         "A supervisor that cannot stop a service leaves the watchdog armed.",
         &[Change {
-            file: "linux/src/process/supervisor.rs",
+            file: "linux/crates/host/src/process/supervisor.rs",
             find: "running.iter().find(|group| group.watchdog)?;",
             replace: "running.iter().find(|group| group.watchdog && false)?;",
         }],
@@ -70,7 +70,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "left-watchdog-disarmed",
         "What was left to the watchdog is not fed and not disarmed.",
         &[Change {
-            file: "linux/src/process/watchdog/feeder/work.rs",
+            file: "linux/crates/host/src/process/watchdog/feeder/work.rs",
             find: "Some(Verdict::Leave(why)) => return self.leave(&why),",
             replace: "Some(Verdict::Leave(_)) => return self.disarm(),",
         }],
@@ -79,7 +79,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "timeout-not-read-back",
         "A driver that counts longer than the settings allow is refused.",
         &[Change {
-            file: "linux/src/process/watchdog/feeder/work.rs",
+            file: "linux/crates/host/src/process/watchdog/feeder/work.rs",
             find: "if counts < 1 || counts > asked {",
             replace: "if counts < 1 {",
         }],

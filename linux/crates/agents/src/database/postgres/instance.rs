@@ -1,0 +1,144 @@
+//! Where the programs, the data and our own files are, and who owns them.
+
+use std::ffi::CString;
+use std::fs::DirBuilder;
+use std::os::unix::fs::{DirBuilderExt, MetadataExt, lchown};
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+
+use lifesign_os::persist::with_ending;
+use nix::unistd::{User, geteuid, initgroups, setgid, setuid};
+
+use super::config::Config;
+use super::error::{At, Error, Result, complaint, parse};
+use super::{Request, files};
+
+/// The first with the role `pg_checkpoint`.
+pub(super) const OLDEST_VERSION: u32 = 15;
+/// What the name of our directory has after that of the data directory.
+pub(super) const OWN_ENDING: &str = ".lifesign";
+
+/// What PostgreSQL calls a database cluster.
+#[derive(Debug)]
+pub(super) struct Instance {
+    pub(super) config_file: PathBuf,
+    pub(super) config: Config,
+    pub(super) data: PathBuf,
+    /// Our directory. It is beside the data, so no copy brings that of another server along.
+    pub(super) own: PathBuf,
+    pub(super) log: PathBuf,
+    programs: PathBuf,
+    owner: User,
+}
+
+impl Instance {
+    pub(super) fn find(request: &Request) -> Result<Self> {
+        let wanted = request.parameter("version");
+        let versions = |place: &str| -> Result<Vec<PathBuf>> {
+            let all = files::entries(Path::new(place))?.into_iter();
+            Ok(all.filter(|it| wanted.is_none_or(|wanted| it.ends_with(wanted))).collect())
+        };
+        if let Some(file) = request.parameter("config") {
+            let newest = versions("/usr/lib/postgresql")?.pop().unwrap_or_else(|| "/usr".into());
+            return Self::open(request, file.into(), newest.join("bin"));
+        }
+        let cluster = request.parameter("cluster").unwrap_or("main");
+        let mut found = Vec::new();
+        for place in versions("/etc/postgresql")? {
+            let (version, file) =
+                (files::name(&place), place.join(cluster).join("postgresql.conf"));
+            if file.exists() {
+                let programs = format!("/usr/lib/postgresql/{version}/bin").into();
+                let log = format!("/var/log/postgresql/postgresql-{version}-{cluster}.log").into();
+                found.push(Self { log, ..Self::open(request, file, programs)? });
+            }
+        }
+        if found.is_empty() {
+            let version = wanted.map(|it| format!("{it}/")).unwrap_or_default();
+            return Err(Error::NoCluster(version + cluster));
+        }
+        // The package of a newer version brings a cluster of the same name.
+        if found.len() > 1 {
+            found.retain(|it| it.own.exists());
+        }
+        found
+            .pop()
+            .filter(|_| found.is_empty())
+            .ok_or_else(|| Error::SeveralVersions(cluster.into()))
+    }
+
+    fn open(request: &Request, config_file: PathBuf, programs: PathBuf) -> Result<Self> {
+        let mut config = Config::read(&config_file)?;
+        let data = config.get("data_directory").map(|it| Path::new(it).components().as_path());
+        let Some(data) = data.filter(|data| !config_file.starts_with(data)) else {
+            return Err(Error::ConfigInData(config_file));
+        };
+        let data = data.canonicalize().unwrap_or_else(|_| data.to_owned());
+        config.0.extend(Config::read(&data.join("postgresql.auto.conf")).unwrap_or_default().0);
+        let user = request.parameter("user").unwrap_or("postgres");
+        let owner =
+            User::from_name(user).ok().flatten().ok_or_else(|| Error::NoUser(user.into()))?;
+        let programs = request.parameter("programs").map_or(programs, PathBuf::from);
+        let own = with_ending(&data, OWN_ENDING);
+        Ok(Self { config_file, config, data, log: own.join("log"), own, programs, owner })
+    }
+
+    /// Makes the directories for which the owner may lack the right. Whatever uses one that is
+    /// missing says so.
+    pub(super) fn make_directories(&self) {
+        let (user, group) = (self.owner.uid.as_raw(), self.owner.gid.as_raw());
+        // The owner can write any data_directory into the configuration.
+        let has_data = self.data.symlink_metadata().is_ok_and(|it| it.uid() == user);
+        let own = has_data.then_some((self.own.as_path(), 0o700));
+        for (path, mode) in own.into_iter().chain([(Path::new("/run/postgresql"), 0o755)]) {
+            let made = DirBuilder::new().mode(mode).create(path);
+            let _there = made.and_then(|()| lchown(path, Some(user), Some(group)));
+        }
+    }
+
+    /// Gives up root for good, since the owner can turn any of these files into a link.
+    pub(super) fn become_owner(&self) -> Result<()> {
+        let User { name, uid, gid, .. } = &self.owner;
+        if geteuid() == *uid {
+            return Ok(());
+        }
+        initgroups(&CString::new(name.as_str()).unwrap_or_default(), *gid)
+            .and_then(|()| setgid(*gid))
+            .and_then(|()| setuid(*uid))
+            .map_err(|_| Error::NotOwner(name.clone()))
+    }
+
+    pub(super) fn port(&self) -> u16 {
+        self.config.number("port").unwrap_or(5432)
+    }
+
+    /// Returns one of PostgreSQL's programs.
+    pub(super) fn tool(&self, name: &str) -> Command {
+        let mut command = Command::new(self.programs.join(name));
+        command.env("PGDATA", &self.data).env("HOME", &self.owner.dir).env("LC_ALL", "C");
+        command.current_dir("/").stdin(Stdio::null());
+        command
+    }
+
+    /// Runs one of them, and returns its output.
+    pub(super) fn run(&self, name: &'static str, arguments: &[&str]) -> Result<String> {
+        output(name, self.tool(name).args(arguments))
+    }
+
+    /// Returns the major version of the programs.
+    pub(super) fn version(&self) -> Result<u32> {
+        let said = self.run("pg_controldata", &["--version"])?;
+        parse(
+            said.split(|it: char| !it.is_ascii_digit()).find(|it| !it.is_empty()).unwrap_or(&said),
+        )
+    }
+}
+
+/// Runs a program to its end, and returns its output.
+pub(super) fn output(name: &'static str, command: &mut Command) -> Result<String> {
+    let ended = command.output().at(command.get_program())?;
+    if !ended.status.success() {
+        return Err(Error::Tool { name, said: complaint(&String::from_utf8_lossy(&ended.stderr)) });
+    }
+    Ok(String::from_utf8_lossy(&ended.stdout).into_owned())
+}

@@ -1,0 +1,161 @@
+//! `start`, `stop`, `demote` and `monitor`. A server always starts as a standby.
+
+use std::fs::{self, File};
+use std::io::{Read, Seek, SeekFrom};
+use std::os::unix::fs::OpenOptionsExt;
+use std::time::Instant;
+
+use lifesign_os::sys;
+
+use super::config::Config;
+use super::data::{self, Control};
+use super::error::{At, Error, Result, complaint};
+use super::instance::Instance;
+use super::overlay::{self, Mode};
+use super::processes::{self, Postmaster};
+use super::session::Session;
+use super::{Reply, Request, files, in_seconds, ocf, poll, readback};
+
+/// A file of ours: a replica without data counts as running.
+const STARTED: &str = "started";
+/// A file of ours: this run of the server has been told to become the primary.
+pub(super) const PROMOTED: &str = "promoted";
+/// A file of ours with the nodes for which this run of the server is known to wait.
+pub(super) const WAITING: &str = "waiting";
+
+pub(super) fn start(instance: &Instance, request: &Request) -> Result<()> {
+    data::check_usable(instance)?;
+    fs::create_dir_all(&instance.own).at(&instance.own)?;
+    demote(instance, request)?;
+    // A recovery goes on for as long as it takes. `score` fails meanwhile.
+    if !data::is_vacant(instance) {
+        await_ready(instance, request.deadline(25))?;
+    }
+    Ok(())
+}
+
+pub(super) fn stop(instance: &Instance, request: &Request) -> Result<()> {
+    processes::end(instance, [50, 60, 95].map(|percent| request.deadline(percent)))?;
+    files::remove(&instance.own.join(STARTED))
+}
+
+pub(super) fn demote(instance: &Instance, request: &Request) -> Result<()> {
+    processes::end(instance, [45, 55, 95].map(|percent| request.deadline(percent)))?;
+    data::check_usable(instance)?;
+    files::write(&instance.own.join(STARTED), "")?;
+    if data::is_vacant(instance) {
+        return Ok(());
+    }
+    if instance.data.join("backup_label").exists() {
+        data::renew_identity(instance)?;
+    }
+    launch(instance, Mode::Closed)
+}
+
+/// Ends a standby, with time for a clean shutdown.
+pub(super) fn shut_down(instance: &Instance) -> Result<()> {
+    processes::end(instance, [120, 125, 135].map(in_seconds))
+}
+
+/// Starts the server, and waits only until it can be found.
+pub(super) fn launch(instance: &Instance, mode: Mode<'_>) -> Result<()> {
+    processes::remove_stale_locks(instance)?;
+    keep_standby(instance)?;
+    overlay::write(instance, mode)?;
+    for name in [PROMOTED, WAITING] {
+        files::remove(&instance.own.join(name))?;
+    }
+    let log = open_log(instance)?;
+    let variables = Config::read(&instance.config_file.with_file_name("environment"));
+    let mut command = instance.tool("postgres");
+    // The WAL receiver would prefer a password for `psql` to its own.
+    command.env_remove("PGPASSWORD").env_remove("LC_ALL").envs(variables.unwrap_or_default().0);
+    command.arg("-D").arg(instance.config_file.with_file_name(""));
+    command.args(overlay::arguments(instance)?);
+    sys::start_in_session(&mut command);
+    command.stdout(log.try_clone().at(&instance.log)?).stderr(log);
+    let mut child = command.spawn().at(command.get_program())?;
+    let is_there = poll(in_seconds(60), || match child.try_wait() {
+        Ok(None) => Ok(Postmaster::find(instance).is_some()),
+        _ => Err(Error::Ended { said: last_complaint(instance) }),
+    })?;
+    if is_there { Ok(()) } else { Err(Error::Silent) }
+}
+
+/// Makes the next start that of a standby, whoever does it. A running server does not notice.
+pub(super) fn keep_standby(instance: &Instance) -> Result<()> {
+    files::write(&instance.data.join("standby.signal"), "").map(drop)
+}
+
+/// Returns whether the server takes queries by the deadline.
+pub(super) fn await_ready(instance: &Instance, deadline: Instant) -> Result<bool> {
+    let ended = || Error::Ended { said: last_complaint(instance) };
+    poll(deadline, || Ok(Postmaster::find(instance).ok_or_else(ended)?.is_ready))
+}
+
+fn open_log(instance: &Instance) -> Result<File> {
+    let open = |path| File::options().read(true).append(true).create(true).mode(0o640).open(path);
+    let own = instance.own.join("log");
+    open(&instance.log).or_else(|_| open(&own)).at(&instance.log)
+}
+
+pub(super) fn last_complaint(instance: &Instance) -> String {
+    let mut tail = Vec::new();
+    if let Ok(mut log) = open_log(instance) {
+        let _shorter = log.seek(SeekFrom::End(-2048));
+        let _nothing = log.read_to_end(&mut tail);
+    }
+    complaint(&String::from_utf8_lossy(&tail))
+}
+
+pub(super) fn monitor(instance: &Instance, request: &Request) -> Result<Reply> {
+    let was_promoted = instance.own.join(PROMOTED).exists();
+    let failed = |error: Error, may_be_primary| match may_be_primary {
+        true => Ok(Reply { code: ocf::FAILED_PROMOTED, text: error.to_string() }),
+        false => Err(error),
+    };
+    let Some(postmaster) = Postmaster::find(instance) else {
+        if !processes::all(instance)?.is_empty() {
+            return failed(Error::Silent, true);
+        }
+        let waits = data::is_vacant(instance) && instance.own.join(STARTED).exists();
+        return Ok(Reply::code(if waits { ocf::SUCCESS } else { ocf::NOT_RUNNING }));
+    };
+    if !postmaster.is_managed(instance) {
+        return failed(Error::Foreign, !Control::read(instance).is_ok_and(|it| it.is_standby()));
+    }
+    if postmaster.is_stopping || was_promoted && !postmaster.is_ready {
+        return failed(Error::Silent, was_promoted);
+    }
+    if let Err(error) = readback::check_arguments(instance, &postmaster) {
+        return failed(error, was_promoted);
+    }
+    if !postmaster.is_ready {
+        return Ok(Reply::DONE);
+    }
+    let mut session = Session::reading(instance)?;
+    session.patience = request.deadline(80).saturating_duration_since(Instant::now());
+    let is_alive = || instance.run("pg_isready", &["-h", &postmaster.host, "-p", &postmaster.port]);
+    let answer = session.is("NOT pg_is_in_recovery()").and_then(|is_primary| {
+        readback::check_settings(instance, &mut session)?;
+        Ok((is_primary, readback::warning(&mut session)?))
+    });
+    let (is_primary, warning) = match answer {
+        Ok(answer) => answer,
+        // Too many clients are no reason for a failover.
+        Err(Error::Tool { .. }) if is_alive().is_ok() => {
+            (Control::read(instance)?.is_primary(), None)
+        }
+        Err(error) => return failed(error, was_promoted),
+    };
+    let reply = |well, degraded| match warning {
+        Some(warning) => Ok(Reply { code: degraded, text: warning.to_string() }),
+        None => Ok(Reply::code(well)),
+    };
+    match (is_primary, was_promoted) {
+        (true, _) => reply(ocf::PROMOTED, ocf::DEGRADED_PROMOTED),
+        // A promotion cannot be called off.
+        (false, true) => failed(Error::Recovering, true),
+        (false, false) => reply(ocf::SUCCESS, ocf::DEGRADED),
+    }
+}

@@ -1,0 +1,131 @@
+//! The process of Redis: its start, its settings and its end.
+
+use std::os::unix::fs::chown;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::time::{Duration, Instant};
+use std::{fs, thread};
+
+use lifesign_host::process::executor::identity::Identity;
+use lifesign_host::process::executor::stdin;
+use lifesign_host::process::process_tracking::table::{self, Process};
+use lifesign_os::sys;
+use nix::sys::signal::Signal;
+use nix::sys::stat::{Mode, umask};
+
+use super::client::{Client, NOBODY};
+use super::config::quoted;
+use super::{Config, Error, POLL, Request};
+
+const PROGRAM: &str = "redis-server";
+/// The first with functions, and with replicas that stay through a demotion.
+const OLDEST: u32 = 7;
+/// How long it may take to open its port, which it does before it loads data.
+const OPENING: Duration = Duration::from_secs(10);
+
+pub(super) fn start(config: &Config, request: &Request) -> Result<(), Error> {
+    config.check_access()?;
+    if processes(config).is_empty() {
+        launch(config, request)?;
+    }
+    let (deadline, opened) = (request.deadline(90), Instant::now() + OPENING);
+    let ended = || Error::Ended(config.value("logfile").unwrap_or("its log").into());
+    let mut client = loop {
+        match Client::local(config, deadline) {
+            Err(error) if error.is_nobody_there() && Instant::now() < opened => thread::sleep(POLL),
+            Err(Error::Unreachable(..)) => return Err(ended()),
+            connected => break connected?,
+        }
+    };
+    configure(config, &mut client)?;
+    while client.info().map_err(|_| ended())?.is("loading") && Instant::now() < deadline {
+        thread::sleep(POLL);
+    }
+    Ok(())
+}
+
+fn launch(config: &Config, request: &Request) -> Result<(), Error> {
+    let mut more = format!("\ndaemonize yes\nsupervised no\nreplicaof {}\n", NOBODY.join(" "));
+    if let Some(password) = config.password() {
+        more += &format!("requirepass {}\n", quoted(password));
+    }
+    let failed = Error::file(Path::new(PROGRAM));
+    let mut command = Command::new(PROGRAM);
+    command.arg(&config.path).arg("-").stdin(stdin(more.as_bytes()).map_err(&failed)?);
+    let user = Identity::find(request.parameter("user").unwrap_or("redis")).map_err(Error::User)?;
+    if let Some(user) = &user {
+        sys::start_as(&mut command, user.ids(), user.all_groups());
+    }
+    // What its unit would have done.
+    let files = ["pidfile", "unixsocket"].into_iter().filter_map(|name| config.value(name));
+    for folder in files.filter_map(|file| Path::new(file).parent()) {
+        let is_in_run = folder.parent().is_some_and(|it| it == "/run" || it == "/var/run");
+        if is_in_run && fs::create_dir(folder).is_ok() {
+            let (owner, group) = user.as_ref().map(|it| (it.user, it.group)).unzip();
+            chown(folder, owner, group).map_err(Error::file(folder))?;
+        }
+    }
+    umask(Mode::S_IRWXO);
+    let output = command.output().map_err(failed)?;
+    if output.status.success() {
+        return Ok(());
+    }
+    // The line that it quotes may have a password.
+    let said = String::from_utf8_lossy(&output.stderr);
+    let lines = said.lines().filter(|line| !line.is_empty() && !line.starts_with(['>', '*']));
+    Err(Error::Rejected(config.path.clone(), lines.collect::<Vec<_>>().join(": ")))
+}
+
+/// Gives a running Redis what replication needs, whoever has started it.
+pub(super) fn configure(config: &Config, client: &mut Client) -> Result<(), Error> {
+    config.check_access()?;
+    let [major, _] = client.info()?.version();
+    if major < OLDEST {
+        return Err(Error::Old(major));
+    }
+    if let Some(password) = config.password() {
+        // `CONFIG REWRITE` leaves a line for this user that overrides `requirepass`.
+        client.call(&["ACL", "SETUSER", "default", &format!(">{password}")])?;
+    }
+    if config.is_local() {
+        client.set("bind", "* -::*")?;
+    }
+    client.set("replica-read-only", "yes")?;
+    // Else a detached replica does not tell its origin.
+    client.set("replica-serve-stale-data", "yes")?;
+    // Without a backlog the offset stands still.
+    client.set("repl-backlog-ttl", "0")
+}
+
+/// Lets Redis save and end, and kills it at the `deadline`.
+pub(super) fn stop(config: &Config, deadline: Instant) {
+    let running = processes(config);
+    // A signal makes it wait for replicas that lag, and a command needs the right password.
+    let _no_answer =
+        Client::local(config, deadline).and_then(|mut it| it.call(&["SHUTDOWN", "NOW"]));
+    running.iter().for_each(|process| process.signal(Signal::SIGTERM));
+    while running.iter().any(Process::is_alive) && Instant::now() < deadline {
+        thread::sleep(POLL);
+    }
+    table::kill(|process| running.contains(process), |_, _| true);
+}
+
+/// Returns the Redis that listens where this agent connects. A PID file may be stale or shared.
+pub(super) fn processes(config: &Config) -> Vec<Process> {
+    const LISTEN: &str = "0A";
+    let hosts = [0, u32::from_ne_bytes([127, 0, 0, 1])];
+    let ends = hosts.map(|host| format!("{host:08X}:{:04X}", config.port));
+    let all = fs::read_to_string("/proc/self/net/tcp").unwrap_or_default();
+    let listener = |line: &str| match line.split_whitespace().collect::<Vec<_>>()[..] {
+        [_, end, _, LISTEN, _, _, _, _, _, inode, ..] if ends.iter().any(|it| it == end) => {
+            Some(PathBuf::from(format!("socket:[{inode}]")))
+        }
+        _ => None,
+    };
+    let sockets: Vec<_> = all.lines().filter_map(listener).collect();
+    let listens = |process: &Process| {
+        let mut open = process.entries("fd").filter_map(|link| fs::read_link(link).ok());
+        open.any(|file| sockets.contains(&file))
+    };
+    table::families(|process| process.name == PROGRAM && listens(process), |_, _| true)
+}

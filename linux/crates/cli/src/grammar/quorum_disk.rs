@@ -1,0 +1,29 @@
+//! Arguments and help of `lifesign quorum-disk`.
+
+use std::path::PathBuf;
+
+use clap::Subcommand;
+use lifesign_tools::init::SETTINGS;
+
+pub(super) const EXAMPLES: &str = "\
+Examples:
+  lifesign quorum-disk prepare                  the disk of /etc/lifesign.toml
+  lifesign quorum-disk prepare lifesign.toml";
+
+#[derive(Debug, Subcommand)]
+pub(crate) enum QuorumDiskCommand {
+    /// Prepare the disk that the configuration names as witness; once, on one node
+    ///
+    /// Writes a label with the cluster and its two nodes. A disk that holds anything else is
+    /// refused and not changed. A disk that is already prepared is not changed either, with exit
+    /// status 0.
+    #[command(after_help = EXAMPLES)]
+    Prepare {
+        /// Configuration file
+        #[arg(default_value = SETTINGS)]
+        file: PathBuf,
+    },
+    /// Read and write the disk for the daemon, which runs this command
+    #[command(hide = true, after_help = "Example:\n  lifesign quorum-disk serve")]
+    Serve,
+}

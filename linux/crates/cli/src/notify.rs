@@ -1,0 +1,41 @@
+//! `lifesign notify`, and the commands that become `lifesign-http`.
+
+use std::process::ExitCode;
+
+use lifesign_control::delivery;
+use lifesign_host::config::webhook::Address;
+use lifesign_host::config::{Settings, host_name};
+use lifesign_host::process::http_helper::{self, Method};
+use lifesign_os::error_text;
+use lifesign_tools::notify;
+
+use super::grammar::notify::NotifyCommand;
+use super::{fail, fail_to_load, fail_usage, print_text};
+
+/// Runs `command`, and returns the exit status.
+pub(super) fn main(NotifyCommand::Test { file }: &NotifyCommand) -> ExitCode {
+    let settings = match Settings::load(file) {
+        Ok(settings) => settings,
+        Err(error) => return fail_to_load(&error),
+    };
+    if notify::targets(&settings).next().is_none() {
+        return fail_usage(&format!("{} has no [[notify]]; add one", file.display()));
+    }
+    let host = host_name();
+    let node = settings.node_of_host(&host).map_or(host, |node| settings.name_of(node));
+    let mut status = ExitCode::SUCCESS;
+    for target in notify::targets(&settings) {
+        let name = delivery::name(target);
+        match notify::test(target, &settings, &node) {
+            Ok(()) => print_text(&format!("{name}: delivered")),
+            Err(failure) => status = fail(&format!("{name}: {}", failure.why)),
+        }
+    }
+    status
+}
+
+/// Has `lifesign-http` make a request; returns only if that does not run.
+pub(super) fn request(method: Method, address: &Address) -> ExitCode {
+    let error = error_text(&http_helper::exec(method, address));
+    fail(&format!("run {}: {error}; install it beside lifesign", http_helper::path().display()))
+}

@@ -1,0 +1,140 @@
+//! What a server knows of the rest of the cluster besides its report: the services and checks of
+//! its peers, and how each group has come to its holder.
+
+use lifesign_host::state::history::History;
+use lifesign_os::text::span;
+use serde::{Deserialize, Serialize};
+
+use super::replication::ReplicaReport;
+use super::{CheckReport, GroupReport, PeerReport, ServiceReport};
+
+/// It goes with the answer to `status` and `why`. A daemon of an earlier release has none.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Overview {
+    /// The groups with services or checks on the other living servers.
+    pub elsewhere: Vec<GroupElsewhere>,
+    /// The last move of each group that is held.
+    pub moves: Vec<Move>,
+    /// The servers that are gone because their daemon was killed or has crashed.
+    pub killed: Vec<String>,
+    /// The rest of what there is to say of the last file that was given to this server.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub apply: Option<ApplyOverview>,
+    /// Whether the settings in force are on this server's disk.
+    pub settings_saved: bool,
+    /// The witnesses that use a derived key.
+    pub derived_keys: Vec<String>,
+    /// The replicas of the groups with replicated data.
+    pub replicas: Vec<ReplicaReport>,
+    /// Who has held the groups, for a request whose `since` is not its revision.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub history: Option<History>,
+}
+
+/// A file that goes to all servers.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ApplyOverview {
+    /// When it was given, by the daemon's clock.
+    pub begun_us: u64,
+    pub age_ms: u64,
+    /// Whether `apply` is over, also if a vote goes on.
+    pub is_over: bool,
+    pub servers: Vec<ServerOutcome>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ServerOutcome {
+    pub node: String,
+    pub outcome: Outcome,
+}
+
+/// What has become of such a file on one server.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Outcome {
+    Absent,
+    Unchanged,
+    Installed,
+    InForce,
+    Removed,
+    #[serde(other)]
+    Unknown,
+}
+
+impl Outcome {
+    pub const fn sentence(self) -> &'static str {
+        match self {
+            Self::Absent => "absent, so it was not asked and keeps its old file",
+            Self::Unchanged => "has its old file",
+            Self::Installed => "has installed the file, and has not reported it as active",
+            Self::InForce => "installed and active",
+            Self::Removed => "installed; stop lifesign there",
+            Self::Unknown => "has not answered, and may have either file",
+        }
+    }
+}
+
+/// How a group is on another server, as that one has said within the last seconds.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct GroupElsewhere {
+    pub node: String,
+    pub group: String,
+    pub services: Vec<ServiceReport>,
+    pub checks: Vec<CheckReport>,
+}
+
+/// How a group has come to its holder, as the reporting server has seen it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Move {
+    pub group: String,
+    pub from: String,
+    pub to: String,
+    pub ago_ms: u64,
+    /// A sentence.
+    pub why: String,
+}
+
+impl Overview {
+    pub fn last_move(&self, group: &GroupReport) -> Option<&Move> {
+        self.moves.iter().find(|it| it.group == group.name)
+    }
+
+    /// Returns a sentence for each replica of a group.
+    pub fn replication(&self, group: &GroupReport) -> impl Iterator<Item = String> {
+        self.replicas.iter().filter(|it| it.group == group.name).map(ReplicaReport::sentence)
+    }
+
+    /// Returns the state of a member in one word.
+    pub fn word(&self, peer: &PeerReport) -> &'static str {
+        if self.killed.contains(&peer.name) { "killed" } else { peer.state.word() }
+    }
+
+    /// Returns each other server that has services or checks in a group, with their states.
+    pub fn others(&self, group: &GroupReport) -> impl Iterator<Item = (&str, String)> {
+        let others = self.elsewhere.iter().filter(|it| it.group == group.name);
+        others.map(|it| (it.node.as_str(), states(&it.services, &it.checks)))
+    }
+
+    /// Returns the same with the reporting server, which is `me`, before them.
+    pub fn servers<'s>(&'s self, group: &GroupReport, me: &'s str) -> Vec<(&'s str, String)> {
+        let checks = group.readiness.as_ref().map_or(&[][..], |it| &it.checks);
+        let own = Some((me, states(&group.services, checks))).filter(|it| !it.1.is_empty());
+        own.into_iter().chain(self.others(group)).collect()
+    }
+}
+
+fn states(services: &[ServiceReport], checks: &[CheckReport]) -> String {
+    let services = services.iter().filter(|it| it.as_routing().is_none());
+    let services = services.map(|it| format!("service {}: {}", it.name, it.state));
+    let checks = checks.iter().map(|it| format!("check {}", it.sentence()));
+    services.chain(checks).collect::<Vec<String>>().join("; ")
+}
+
+impl Move {
+    pub fn sentence(&self) -> String {
+        let Self { from, to, why, .. } = self;
+        let way = if from == to { format!("back to {to}") } else { format!("from {from} to {to}") };
+        format!("{way}, {} ago: {why}", span(self.ago_ms))
+    }
+}

@@ -1,0 +1,84 @@
+//! Since when a group has its holder, and why.
+
+use crate::explain::UNHELD;
+use crate::report::overview::Overview;
+use crate::report::{GroupReport, Report};
+
+/// What the reporting node knows of the last change of a holder.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Holding<'r> {
+    /// How long it has been so.
+    pub since_ms: u64,
+    /// Why: a sentence, without a full stop.
+    pub why: &'r str,
+}
+
+impl<'r> Holding<'r> {
+    /// Returns what is known of the last move, or else what the report alone tells.
+    pub fn with(
+        report: &'r Report,
+        overview: &'r Overview,
+        group: &'r GroupReport,
+    ) -> Option<Self> {
+        let moved = overview.last_move(group).map(|it| Self { since_ms: it.ago_ms, why: &it.why });
+        moved.or_else(|| Self::new(report, group))
+    }
+
+    /// Returns what is known, or nothing if only the holder knows.
+    #[must_use]
+    pub fn new(report: &'r Report, group: &'r GroupReport) -> Option<Self> {
+        let GroupReport { since_ms, reason, .. } = group;
+        let known = Self { since_ms: *since_ms, why: reason };
+        match &group.holder {
+            None => Some(Self { why: group.obstacle.as_ref().unwrap_or(reason), ..known }),
+            Some(holder) if *holder == report.node => {
+                Some(Self { why: claimed_because(report, group).unwrap_or(reason), ..known })
+            }
+            // Other moves of the group do not change the role of this node, nor its reason.
+            Some(holder) => Some(known).filter(|_| reason.split(' ').any(|word| word == holder)),
+        }
+    }
+}
+
+/// Returns why this node has claimed the group that it holds, if that is among the last decisions.
+fn claimed_because<'r>(report: &'r Report, group: &GroupReport) -> Option<&'r str> {
+    let start = format!("claims {} (token {}): ", group.name, group.token);
+    let why = report.decisions.iter().find_map(|decision| decision.text.strip_prefix(&start))?;
+    Some(if why == UNHELD { "no node has held the group since this daemon started" } else { why })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::report::Decision;
+    use crate::report::sample::good;
+
+    fn why(report: &Report) -> Option<&str> {
+        Holding::new(report, &report.groups[0]).map(|holding| holding.why)
+    }
+
+    #[test]
+    fn a_holder_says_why_it_has_claimed() {
+        let mut report = good();
+        assert_eq!(why(&report), Some("the group has started"));
+        let text = "claims www (token 17): the holder beta fell silent on every link".to_owned();
+        report.decisions.push(Decision { ago_ms: 7_381_000, text });
+        assert_eq!(why(&report), Some("the holder beta fell silent on every link"));
+        report.decisions.last_mut().unwrap().text = format!("claims www (token 17): {UNHELD}");
+        assert_eq!(why(&report), Some("no node has held the group since this daemon started"));
+        report.groups[0].token = 18;
+        assert_eq!(why(&report), Some("the group has started"), "that was an earlier claim");
+    }
+
+    #[test]
+    fn others_say_only_what_they_know() {
+        let mut report = good();
+        report.groups[0].holder = Some("beta".to_owned());
+        assert_eq!(why(&report), None);
+        report.groups[0].reason = "the group was handed to beta".to_owned();
+        assert_eq!(why(&report), Some("the group was handed to beta"));
+        report.groups[0].holder = None;
+        report.groups[0].obstacle = Some("the claim has no quorum".to_owned());
+        assert_eq!(why(&report), Some("the claim has no quorum"));
+    }
+}

@@ -1,0 +1,107 @@
+//! The settings on which the servers of the cluster agree, and how this one goes from one to the
+//! next while it runs.
+//!
+//! The node takes the [steps](lifesign_node::reload), and knows settings by their digests. Here are
+//! their texts, on the disk and in memory.
+
+use lifesign_core::change::{Digest, Record, Version};
+use lifesign_core::member::Names;
+use lifesign_core::node::NodeId;
+use lifesign_host::config::Settings;
+use lifesign_host::config::numbers::member_name;
+use lifesign_host::state::active_config::{Agreed, AgreedFile, LastRead, Text};
+
+use super::numbered_config::Known;
+
+/// How many texts are kept that were proposed and then replaced, and how many bytes of them. A
+/// change to one of them may have begun without this server's hearing of it.
+const SPARE_TEXTS: usize = 3;
+const SPARE_BYTES: usize = 64 << 10;
+
+/// Returns who is who in frames, or nobody if two names look the same there.
+pub(super) fn names(settings: &Settings, me: NodeId) -> Names {
+    let members: Vec<_> =
+        settings.members().map(|(member, name)| (member, member_name(member, name))).collect();
+    let mut sorted: Vec<_> = members.iter().map(|(_, name)| *name).collect();
+    sorted.sort_unstable();
+    if sorted.windows(2).any(|pair| pair[0] == pair[1]) {
+        return Names::default();
+    }
+    let own = members.iter().find(|(member, _)| *member == me).map(|(_, name)| *name);
+    let others = members.into_iter().filter(|(member, _)| *member != me);
+    own.map_or_else(Names::default, |own| Names::new(own, others))
+}
+
+/// What this server knows of the settings of the cluster.
+#[derive(Debug)]
+pub(super) struct Agreement {
+    file: AgreedFile,
+    /// The settings in force, with this server's own part of its file.
+    pub(super) in_force: Known,
+    /// The file that it has read, if it says something else.
+    pub(super) read: Option<Known>,
+    /// Other texts that it has known since the last change, the latest first.
+    spare: Vec<Text>,
+    /// The digest that its file would have with a mark, and whether another server has given it
+    /// one: under an earlier release, that may have had another witness or other services.
+    pub(super) marked: Option<(Digest, bool)>,
+}
+
+impl Agreement {
+    pub(super) const fn new(in_force: Known, spare: Vec<Text>, file: AgreedFile) -> Self {
+        Self { file, in_force, read: None, spare, marked: None }
+    }
+
+    /// Keeps the text of settings that others have replaced as those that were read.
+    pub(super) fn keep(&mut self, known: &Known) {
+        self.spare.retain(|text| text.digest != known.digest());
+        self.spare.insert(0, known.text());
+        self.spare.truncate(SPARE_TEXTS);
+    }
+
+    /// Returns the settings with which the parts of the daemon work, while the votes of the `next`
+    /// ones are counted.
+    pub(super) fn running(&self, next: Option<Digest>) -> Settings {
+        let settings = self.in_force.numbered.settings.clone().with_room();
+        let Some(read) = &self.read else { return settings };
+        let settings = settings.with_members_of(&read.numbered.settings);
+        // For settings that need a stop, all groups are down instead: their addresses cannot
+        // change.
+        if next == Some(read.digest()) && !self.in_force.compare(read).needs_stop {
+            settings.without_addresses_lost_to(&read.numbered.settings)
+        } else {
+            settings
+        }
+    }
+
+    /// Returns the text of settings that this server knows, with their numbers.
+    pub(super) fn text(&self, digest: Digest) -> Option<Text> {
+        let known = self.known().find(|known| known.digest() == digest).map(Known::text);
+        known.or_else(|| self.spare.iter().find(|text| text.digest == digest).cloned())
+    }
+
+    /// Returns the settings that this server knows.
+    fn known(&self) -> impl Iterator<Item = &Known> {
+        [Some(&self.in_force), self.read.as_ref()].into_iter().flatten()
+    }
+
+    /// Takes the settings with this digest out of those that were read, if they are among them.
+    pub(super) fn take(&mut self, version: Version) -> Option<Known> {
+        let known = self.read.take_if(|read| read.digest() == version.digest)?;
+        (self.spare, self.marked) = (Vec::new(), None);
+        Some(known)
+    }
+
+    /// Returns the file with a record and the texts, by path and contents.
+    pub(super) fn file(&self, record: Record, (digest, epoch): (u32, u32)) -> (String, Vec<u8>) {
+        let named = [Some(record.version.digest), record.accepted.map(|next| next.digest)];
+        let (mut texts, mut room) = (vec![self.in_force.text()], SPARE_BYTES);
+        for text in self.read.iter().map(Known::text).chain(self.spare.iter().cloned()) {
+            if texts.iter().all(|known| known.digest != text.digest) {
+                room = room.saturating_sub(text.source.len());
+                texts.extend((room > 0 || named.contains(&Some(text.digest))).then_some(text));
+            }
+        }
+        self.file.file(&Agreed { record, read: LastRead { digest, epoch }, texts })
+    }
+}

@@ -1,0 +1,265 @@
+//! The jobs of the node as requests to the executor, and what the ends of those mean.
+
+use lifesign_core::fence::{AgentAnswer, FenceAction};
+use lifesign_core::group::{GroupId, Token};
+use lifesign_core::node::NodeId;
+use lifesign_core::time::Duration;
+use lifesign_host::config::Service;
+use lifesign_host::config::action::Action as GroupAction;
+use lifesign_host::config::health_check::{Check, Probe};
+use lifesign_host::config::model::agent::SYSTEMCTL;
+use lifesign_host::process::agent::convention::Convention;
+use lifesign_host::process::agent::fence::{self, fences_of};
+use lifesign_host::process::agent::{self, Action, Call, database_protocol, promotable, unit};
+use lifesign_host::process::executor::GRACE;
+use lifesign_host::process::executor::message::{self, Command, last_words};
+use lifesign_host::process::http_helper;
+use lifesign_host::process::probe::Try;
+use lifesign_node::actions::State;
+use lifesign_node::effect::{Job, ServiceCommand};
+use lifesign_node::input::{Outcome, Said};
+use lifesign_node::replica::{Found, Task};
+use lifesign_node::stamp::Identity;
+use lifesign_node::sweep::Finding;
+
+use super::jobs::Work;
+use super::loading::Order;
+use super::node::Node;
+use super::node_config::{CHECK_GRACE, fingerprint};
+use super::progress;
+
+/// How much of the output of a check is kept, in bytes.
+const CHECK_OUTPUT_LEN: u32 = 1024;
+
+/// How a program has ended, and its output.
+pub(super) type End<'e> = (&'e message::Outcome, &'e str);
+
+/// Returns what the executor is to do for a job, if the settings have a command for it. `service`
+/// is the one that the job is about.
+pub(super) fn work(job: Job, service: Option<&Service>, node: &Node) -> Option<Work> {
+    let names = |group: GroupId| (node.group_name(group.index()), node.name());
+    let agent =
+        |server: NodeId, device: u8| fences_of(&node.settings, server).get(usize::from(device));
+    let mut command = match job {
+        Job::Service(command, token) => of_service(service?, command, token, &names(command.group)),
+        Job::Sweep(command) => of_service(service?, command, Token(0), &names(command.group)),
+        Job::Check(group, at, watch) => {
+            return Some(of_check(check(group, at, node)?, watch, node.id, names(group)));
+        }
+        Job::Action(group, it, state) => {
+            let lost_weight = node.core.group(group)?.checks().lost_weight();
+            Some(of_action(&node.action(group, it)?, (state, lost_weight), names(group)))
+        }
+        Job::Replica(id, task, servers) => {
+            let (service, (group, name)) = (service?, names(id));
+            let token = node.engine().group(id)?.largest_token();
+            let limit = agent::limit(service, task.action(), Duration::ZERO);
+            let call = Call { group: &group, node: &name, token, limit };
+            let mut command = promotable::command(service, task, &call)?;
+            let servers: Vec<_> = servers.iter().map(|it| node.settings.name_of(it)).collect();
+            command.environment.extend(promotable::about(task, &servers));
+            if task == Task::Follow && service.database().is_some() {
+                let file = progress::path(&node.settings, id).display().to_string();
+                command.environment.push((database_protocol::PROGRESS.to_owned(), file));
+            }
+            Some(command)
+        }
+        Job::Fence(_, server, _, order) => agent(server, order.means)?.command(
+            order.deed,
+            &node.settings.name_of(server),
+            order.limit,
+        ),
+        Job::PowerOn(server, device) => {
+            let agent = agent(server, device)?;
+            agent.command(FenceAction::On, &node.settings.name_of(server), agent.limit)
+        }
+        _ => None,
+    }?;
+    if let Job::Service(ServiceCommand { group, .. }, _) | Job::Replica(group, ..) = job {
+        let group = node.settings.groups.get(group.index());
+        let group = group.filter(|_| service.is_some_and(|it| it.replica.is_some()));
+        command
+            .environment
+            .extend(group.iter().flat_map(|it| database_protocol::environment(&node.settings, it)));
+    }
+    Some(Work::Run(command))
+}
+
+/// Returns the command of a service, with the names of its group and of this node.
+pub(super) fn of_service(
+    service: &Service,
+    command: ServiceCommand,
+    token: Token,
+    (group, node): &(String, String),
+) -> Option<Command> {
+    let limit = agent::limit(service, command.action, command.elapsed);
+    let call = Call { group, node, token, limit };
+    if let Some(task) = command.force {
+        return promotable::command(service, task, &call);
+    }
+    agent::command(service, command.action, &call)
+}
+
+/// Returns how a job ends for which the settings have no command.
+pub(super) fn without_command(job: Job) -> (Outcome, Said) {
+    let outcome = match job {
+        Job::Fence(..) | Job::PowerOn(..) => Outcome::Fence(AgentAnswer::Failed),
+        _ => Outcome::Refused,
+    };
+    (outcome, Said::new("has no command".to_owned(), String::new()))
+}
+
+/// Returns what the end of a job's program means. `service` is the one that the job is about.
+pub(super) fn judge(
+    job: Job,
+    service: Option<&Service>,
+    end: End<'_>,
+    node: &Node,
+) -> (Outcome, Said) {
+    let (ended, output) = end;
+    let plain = match ended {
+        message::Outcome::Cancelled => Outcome::Cancelled,
+        _ if ended.is_success() => Outcome::Good,
+        _ => Outcome::Bad,
+    };
+    let probe = if let Job::Check(group, at, _) = job { check(group, at, node) } else { None };
+    let probe = probe.map(|check| &check.probe);
+    if let (Some(Probe::Http(_)), message::Outcome::Exited(_), Some(said)) =
+        (probe, ended, output.lines().last())
+    {
+        return (plain, Said::new(said.to_owned(), String::new()));
+    }
+    let (outcome, brief) = match (job, service) {
+        (Job::Service(command, _), Some(service)) => judge_service(service, command.action, end),
+        (Job::Sweep(command), Some(service)) => {
+            (Outcome::Shown(finding(service, command.action, end)), String::new())
+        }
+        _ if matches!(probe, Some(Probe::Unit(_))) && !unit::has_answered(ended) => {
+            (Outcome::Unanswered, ended.to_string())
+        }
+        (Job::Replica(_, task, _), _) if plain != Outcome::Cancelled => judge_task(task, end),
+        (Job::Fence(.., order), _) if plain == Outcome::Cancelled => {
+            (plain, format!("{} {ended}", fence::deed_word(order.deed)))
+        }
+        (Job::Fence(.., order), _) => {
+            let (answer, said) = fence::judge(order.deed, ended);
+            (Outcome::Fence(answer), format!("{} {said}", fence::deed_word(order.deed)))
+        }
+        (Job::PowerOn(..), _) => {
+            (Outcome::Fence(fence::judge(FenceAction::On, ended).0), ended.to_string())
+        }
+        _ => (plain, ended.to_string()),
+    };
+    (outcome, Said::new(brief, last_words(output)))
+}
+
+/// Returns what the end of a command of a sweep shows.
+pub(super) fn finding(service: &Service, action: Action, end: End<'_>) -> Finding {
+    let as_if = |action| agent::judge(service, action, end);
+    if action == Action::Stop {
+        let stop = as_if(action);
+        return if stop.is_good || stop.is_missing { Finding::Down } else { Finding::Unknown };
+    }
+    let (up, down) = (as_if(Action::Monitor), as_if(Action::Verify));
+    // The monitor of plain commands has only one way to say no.
+    let has_failed =
+        service.convention == Convention::Command && matches!(end.0, message::Outcome::Exited(_));
+    if up.is_good {
+        Finding::Runs
+    } else if up.is_no_answer {
+        Finding::Mute
+    } else if down.is_good || down.is_missing || has_failed {
+        Finding::Down
+    } else {
+        Finding::Unknown
+    }
+}
+
+fn judge_task(task: Task, (ended, output): End<'_>) -> (Outcome, String) {
+    let outcome = match (task, promotable::found(ended)) {
+        (Task::Monitor, found) | (Task::CaughtUp, found @ Found::Down) => Outcome::Found(found),
+        (Task::Start, _) if *ended == message::Outcome::TimedOut => Outcome::Unanswered,
+        _ if !ended.is_success() => Outcome::Bad,
+        (Task::Score, _) => {
+            let score = promotable::score(output).map_or(Outcome::Bad, Outcome::Score);
+            return (score, "not a whole number".to_owned());
+        }
+        (Task::Copy, _) => {
+            let last = output.trim().lines().last().unwrap_or_default();
+            let doubted = last.strip_suffix(database_protocol::NEEDS_COMPARISON);
+            let mut words = doubted.unwrap_or(last).split_whitespace().map(|it| fingerprint(&it));
+            let mut identity = words.next().map(|copy| Identity::new(copy, words.next()));
+            identity.iter_mut().for_each(|it| it.needs_comparison = doubted.is_some());
+            return (identity.map_or(Outcome::Bad, Outcome::Copy), "no id".to_owned());
+        }
+        _ => Outcome::Good,
+    };
+    (outcome, ended.to_string())
+}
+
+fn judge_service(service: &Service, action: Action, end: End<'_>) -> (Outcome, String) {
+    let is_question = service.convention == Convention::Systemd && action == Action::Monitor;
+    if is_question && !unit::has_answered(end.0) {
+        return (Outcome::Unanswered, end.0.to_string());
+    }
+    let judgement = agent::judge(service, action, end);
+    let outcome = match judgement {
+        _ if *end.0 == message::Outcome::Cancelled => Outcome::Cancelled,
+        _ if judgement.is_changing => Outcome::Changing,
+        _ if judgement.is_good => Outcome::Good,
+        _ if judgement.is_missing => Outcome::Missing,
+        _ if judgement.is_no_answer => Outcome::Mute,
+        _ => Outcome::Bad,
+    };
+    (outcome, judgement.said)
+}
+
+fn check(group: GroupId, at: usize, node: &Node) -> Option<&Check> {
+    node.settings.groups.get(group.index())?.checks_on(&node.name()).get(at).copied()
+}
+
+/// Returns a command without arguments that knows the names of its group and of this node.
+fn of_group((group, node): (String, String)) -> Command {
+    let environment = [("LIFESIGN_GROUP", group), ("LIFESIGN_NODE", node)];
+    Command {
+        environment: environment.map(|(name, value)| (name.to_owned(), value)).into(),
+        output_len_max: CHECK_OUTPUT_LEN,
+        ..Command::default()
+    }
+}
+
+fn of_action(
+    action: &GroupAction<'_>,
+    (state, lost_weight): (State, u16),
+    names: (String, String),
+) -> Command {
+    let mut command = of_group(names);
+    command.environment.push(("LIFESIGN_STATE".to_owned(), state.word().to_owned()));
+    Command {
+        arguments: action.command(state, lost_weight),
+        limit_us: action.timeout.map_or(u64::MAX, Duration::as_micros),
+        grace_us: GRACE.as_micros(),
+        ..command
+    }
+}
+
+fn of_check(check: &Check, watch: Duration, me: NodeId, names: (String, String)) -> Work {
+    let Check { probe, limit, .. } = check;
+    let (limit_us, grace_us) = (limit.as_micros(), CHECK_GRACE.as_micros());
+    let mut command = Command { limit_us, grace_us, ends_all: true, ..of_group(names) };
+    match probe {
+        Probe::Command(words) => command.arguments.clone_from(words),
+        Probe::Unit(unit) => {
+            command.arguments = [SYSTEMCTL, "is-active", "--", unit].map(str::to_owned).into();
+        }
+        Probe::Http(address) => {
+            let call = http_helper::Call { address: address.clone(), timeout: *limit };
+            call.put_into(&mut command, http_helper::Method::Get);
+        }
+        Probe::Process(_) | Probe::Tcp(_) | Probe::File(_) | Probe::Adapter(_) => {
+            let attempt = Try { probe: probe.clone(), me, limit: *limit, watch };
+            return Work::Order(Order::Try(attempt).to_bytes());
+        }
+    }
+    Work::Run(command)
+}

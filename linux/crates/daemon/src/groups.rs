@@ -1,0 +1,165 @@
+//! What the kernel and the supervisor have of each group on this node: addresses and their leases,
+//! routes and rules, and how its services are stopped.
+
+mod history;
+mod interfaces;
+mod leases;
+mod moves;
+mod reconfiguration;
+mod routing;
+mod timeline;
+
+use lifesign_core::frame::MAX_FRAME_LEN;
+use lifesign_core::group::{GroupId, GroupSet};
+use lifesign_core::node::LinkId;
+use lifesign_host::config::{Service, Settings};
+use lifesign_host::process::supervisor::Supervisor;
+use lifesign_net::gateway::Gateway;
+use lifesign_net::virtual_ip::Addresses;
+use lifesign_node::effect::Supervision;
+use lifesign_node::witness_keys::Room;
+
+use self::history::History;
+use self::moves::Moves;
+use self::routing::RoutingState;
+use self::timeline::Timeline;
+use super::alert::Alert;
+use super::node::Node;
+
+/// The groups, with what holds them up and what outlives the daemon.
+#[derive(Debug)]
+pub(super) struct Groups {
+    pub(super) addresses: Addresses,
+    pub(super) gateway: Gateway,
+    pub(super) supervisor: Supervisor,
+    pub(super) timeline: Timeline,
+    /// By their numbers, up to the last that was ever in use.
+    all: Vec<Group>,
+    /// The interfaces that are gone or cannot be used, each with what is said of it.
+    lost: Vec<(String, String)>,
+    /// Whether the supervisor has missed something of what is up, or a farewell.
+    is_unsupervised: bool,
+}
+
+/// One group on this node.
+#[derive(Debug, Default)]
+struct Group {
+    /// The services that were started by other settings than would start them now, by index.
+    started_by: Vec<(usize, Service)>,
+    supervision: Supervision,
+    /// How it has come to this node.
+    history: History,
+    moves: Moves,
+    /// The adapters of its addresses that have no carrier.
+    without_carrier: Vec<String>,
+    routing: RoutingState,
+}
+
+impl Group {
+    /// Returns by which settings a service is asked and stopped, where `in_force` would start it.
+    fn service<'s>(&'s self, at: usize, in_force: &'s Service) -> &'s Service {
+        self.started_by.iter().find(|it| it.0 == at).map_or(in_force, |(_, started)| started)
+    }
+}
+
+impl Groups {
+    /// Returns the groups of `node`, of which nothing is up.
+    pub(super) fn new(
+        node: &Node,
+        addresses: Addresses,
+        gateway: Gateway,
+        supervisor: Supervisor,
+    ) -> Self {
+        let all = node.settings.groups_in_use().iter().map(|_| Group::default()).collect();
+        let (timeline, lost) = (Timeline::load(node), Vec::new());
+        Self { addresses, gateway, supervisor, timeline, all, lost, is_unsupervised: false }
+    }
+
+    /// Returns all groups.
+    pub(super) fn ids(&self) -> GroupSet {
+        GroupSet::first(self.all.len())
+    }
+
+    /// Returns the settings of a service: what runs is asked and stopped as it was started.
+    pub(super) fn service<'s>(
+        &'s self,
+        id: GroupId,
+        at: usize,
+        settings: &'s Settings,
+    ) -> Option<&'s Service> {
+        let in_force = settings.groups.get(id.index())?.services.get(at)?;
+        Some(self.all.get(id.index())?.service(at, in_force))
+    }
+
+    /// Notes that a service is started by the `settings` in force.
+    pub(super) fn start_anew(&mut self, id: GroupId, at: usize, settings: &Settings) {
+        let in_force = settings.groups.get(id.index()).and_then(|group| group.services.get(at));
+        let Some((group, in_force)) = self.all.get_mut(id.index()).zip(in_force) else { return };
+        if group.started_by.extract_if(.., |it| it.0 == at).count() > 0 {
+            self.supervisor.set_service(id, at, in_force);
+        }
+    }
+
+    /// Tells the supervisor what is up of a group.
+    pub(super) fn supervise(&mut self, id: GroupId, supervision: Supervision, node: &mut Node) {
+        let Some(group) = self.all.get_mut(id.index()) else { return };
+        group.supervision = supervision;
+        if supervision.token.is_none() {
+            self.supervisor.set_end(id, None);
+        }
+        let is_told = self.supervisor.set_missing(id, supervision.missing)
+            && self.supervisor.set_up(id, supervision.token);
+        self.note_told(is_told, node);
+    }
+
+    /// Leaves with the supervisor what it says when this process is dead.
+    pub(super) fn leave_farewells(&mut self, node: &mut Node) {
+        let (mut buffer, mut room, mut copies) = ([0; MAX_FRAME_LEN], Room::new(), Vec::new());
+        for link in LinkId::all().take(node.engine().config().links.len()) {
+            let len = node.engine().farewell(link, &mut buffer);
+            let is_told = self.supervisor.leave_farewell(link.number(), &buffer[..len]);
+            self.note_told(is_told, node);
+            let (keys, settings) = (&node.witness_keys, node.settings.links.get(link.index()));
+            for witness in
+                keys.users().iter().filter(|it| settings.is_some_and(|link| link.reaches(*it)))
+            {
+                let copy = keys.seal(&buffer[..len], witness, node.engine(), &mut room);
+                copies.extend(copy.map(|copy| (link.number(), copy.to_vec())));
+            }
+        }
+        let is_told = self.supervisor.leave_witness_farewells(copies);
+        self.note_told(is_told, node);
+    }
+
+    /// Has the supervisor told what it had no room for before.
+    pub(super) fn look_at_supervisor(&mut self, node: &mut Node) {
+        if std::mem::take(&mut self.is_unsupervised) {
+            self.leave_farewells(node);
+            for id in self.ids().iter() {
+                self.supervise(id, self.all[id.index()].supervision, node);
+            }
+        }
+        if !self.is_unsupervised {
+            node.set_alert(Alert::Unsupervised, None);
+        }
+        let text = "the supervisor does not respond: it does not know the changed configuration";
+        node.set_alert(
+            Alert::SupervisorUnaware,
+            (!self.supervisor.tell_rest()).then(|| text.into()),
+        );
+    }
+
+    /// Returns whether this machine has the interfaces and routes that a group needs.
+    pub(super) fn can_serve(&self, id: GroupId) -> bool {
+        self.has_adapters(id) && self.routing_obstacle(id).is_none()
+    }
+
+    fn note_told(&mut self, is_told: bool, node: &mut Node) {
+        if !is_told {
+            self.is_unsupervised = true;
+            let text =
+                "the supervisor does not respond: nothing would clean up after a killed daemon";
+            node.set_alert(Alert::Unsupervised, Some(text.to_owned()));
+        }
+    }
+}

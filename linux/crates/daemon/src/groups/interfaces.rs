@@ -1,0 +1,271 @@
+//! The adapters under the addresses of groups: what is lost with one of them, and taken again when
+//! it is back.
+
+use std::net::IpAddr;
+
+use lifesign_core::group::{GroupId, GroupSet};
+use lifesign_core::time::{Duration, Instant};
+use lifesign_host::config::Settings;
+use lifesign_net::virtual_ip::event::AddressEvent;
+use lifesign_net::virtual_ip::mac::written;
+use lifesign_net::virtual_ip::{Learned, ServiceAddress};
+use lifesign_node::input::Input;
+
+use super::{Group, Groups};
+use crate::alert::Alert;
+use crate::node::Node;
+
+impl Groups {
+    /// Notes what has happened to addresses and their adapters, and returns the groups that this
+    /// machine may be able to serve, or not any more: what is held of them is to be
+    /// [recovered](Self::recover).
+    pub(crate) fn handle_address_event(
+        &mut self,
+        event: AddressEvent,
+        node: &mut Node,
+    ) -> GroupSet {
+        let changed = match event {
+            AddressEvent::CarrierLost { adapter, mut groups } => {
+                // Where another adapter was at hand, the addresses are there by now.
+                groups.retain(|group| self.addresses.is_on(*group, &adapter));
+                self.set_carrier(&adapter, &groups, false)
+            }
+            AddressEvent::AdapterLost { adapter, groups } => {
+                if !groups.iter().all(|group| self.addresses.is_placed(*group)) {
+                    self.set_lost(&adapter, Some("is gone".to_owned()));
+                }
+                // What is gone has no carrier to wait for.
+                self.set_carrier(&adapter, &groups, true)
+            }
+            AddressEvent::CarrierBack { adapter, groups }
+            | AddressEvent::AdapterBack { adapter, groups } => {
+                self.set_lost(&adapter, None);
+                self.set_carrier(&adapter, &groups, true)
+            }
+            AddressEvent::AdapterUnusable { adapter, reason } => {
+                self.set_lost(&adapter, Some(format!("cannot be used: {reason}")));
+                GroupSet::EMPTY
+            }
+            AddressEvent::Renamed { from, to } => {
+                self.handle_rename(&from, &to, node);
+                GroupSet::EMPTY
+            }
+            event => {
+                tell(event, node);
+                return GroupSet::EMPTY;
+            }
+        };
+        self.update_alerts(node);
+        changed
+    }
+
+    /// Notes which addresses have no adapter yet, or one that carries nothing. What becomes of such
+    /// an adapter is told by events.
+    pub(crate) fn look_at_adapters(&mut self, node: &mut Node) {
+        for (known, group) in node.settings.groups.iter().zip(&mut self.all) {
+            let idle =
+                known.addresses.iter().filter_map(|it| self.addresses.adapter_of_service(it));
+            let idle = idle.filter(|(_, has_carrier)| !has_carrier);
+            group.without_carrier = idle.map(|(name, _)| name.to_owned()).collect();
+            group.without_carrier.dedup();
+        }
+        self.lost.clear();
+        self.update_alerts(node);
+    }
+
+    /// Notes what is said of an adapter that is gone or cannot be used, or that it is back.
+    fn set_lost(&mut self, adapter: &str, said: Option<String>) {
+        // One that is back may have had another name when it went.
+        let are_back =
+            said.is_none() && self.ids().iter().all(|id| self.addresses.is_placed(id.index()));
+        self.lost.retain(|(name, _)| name != adapter && !are_back);
+        self.lost.extend(said.map(|said| (adapter.to_owned(), said)));
+    }
+
+    fn update_alerts(&self, node: &mut Node) {
+        let idle = self.all.iter().flat_map(|group| &group.without_carrier);
+        let idle = idle
+            .map(|it| (Alert::NoCarrier(it.clone()), format!("interface {it} passes no traffic")));
+        let lost = self.lost.iter();
+        let lost = lost
+            .map(|(it, said)| (Alert::InterfaceLost(it.clone()), format!("interface {it} {said}")));
+        let groups = node.settings.groups().filter(|_| self.lost.is_empty());
+        let missing =
+            groups.filter(|(id, _)| !self.addresses.is_placed(id.index())).map(|(id, known)| {
+                let absent = known
+                    .addresses
+                    .iter()
+                    .filter(|it| self.addresses.adapter_of_service(it).is_none());
+                let mut absent: Vec<String> = absent.map(wanted).collect();
+                absent.dedup();
+                let text =
+                    format!("interface missing: {} waits for {}", known.name, absent.join(", "));
+                (Alert::InterfaceMissing(id), text)
+            });
+        let is_of_kind = |it: &Alert| {
+            matches!(it, Alert::NoCarrier(_) | Alert::InterfaceLost(_) | Alert::InterfaceMissing(_))
+        };
+        node.replace_alerts(is_of_kind, idle.chain(lost).chain(missing).collect());
+    }
+
+    /// Returns which adapter this machine lacks for a group, as a sentence, if it lacks one.
+    pub(crate) fn lacking(&self, id: GroupId, settings: &Settings) -> Option<String> {
+        let known = settings.groups.get(id.index())?;
+        let mut addresses = known.addresses.iter();
+        let absent = addresses.find(|it| self.addresses.adapter_of_service(it).is_none());
+        let idle = || self.all.get(id.index())?.without_carrier.first();
+        match absent {
+            Some(ServiceAddress { ip, prefix, adapter }) if adapter.is_empty() => {
+                Some(format!("no interface of this node is in the subnet of {ip}/{prefix}"))
+            }
+            Some(address) => Some(format!("this node has no interface {}", address.adapter)),
+            None => match idle() {
+                Some(adapter) => Some(format!("interface {adapter} has no carrier")),
+                None => self.routing_obstacle(id).map(ToString::to_string),
+            },
+        }
+    }
+
+    fn handle_rename(&mut self, from: &str, to: &str, node: &mut Node) {
+        for name in self.all.iter_mut().flat_map(|group| &mut group.without_carrier) {
+            if name == from {
+                to.clone_into(name);
+            }
+        }
+        node.decided(format!("interface {from} was renamed to {to}"));
+    }
+
+    /// Notes whether an adapter under the addresses of `groups` has a carrier, and returns them.
+    fn set_carrier(&mut self, adapter: &str, groups: &[usize], has_carrier: bool) -> GroupSet {
+        let mut changed = GroupSet::EMPTY;
+        for at in groups {
+            let Some((group, id)) = self.all.get_mut(*at).zip(GroupId::at(*at)) else { continue };
+            group.without_carrier.retain(|other| other != adapter);
+            if !has_carrier {
+                group.without_carrier.push(adapter.to_owned());
+            }
+            changed.insert(id);
+        }
+        changed
+    }
+
+    /// Takes the addresses of a group again that is up, if its adapters are there and have
+    /// carriers.
+    pub(crate) fn recover(&self, id: GroupId, node: &mut Node) {
+        if self.has_adapters(id) {
+            node.handle(Input::Displaced(id));
+        }
+    }
+
+    /// Takes the addresses of a group again that were moved to other adapters, if it is up.
+    pub(crate) fn handle_moved(&mut self, id: GroupId, node: &mut Node) {
+        let Some(group) = self.all.get_mut(id.index()) else { return };
+        let addresses = &self.addresses;
+        group.without_carrier.retain(|adapter| addresses.is_on(id.index(), adapter));
+        self.update_alerts(node);
+        if self.addresses.is_placed(id.index()) {
+            node.handle(Input::Displaced(id));
+        }
+    }
+
+    /// Returns whether each address of a group has an adapter, and each of those a carrier.
+    pub(crate) fn has_adapters(&self, id: GroupId) -> bool {
+        let has_carriers = |group: &Group| group.without_carrier.is_empty();
+        self.all.get(id.index()).is_some_and(has_carriers) && self.addresses.is_placed(id.index())
+    }
+}
+
+/// Tells the node and people what has happened to addresses.
+fn tell(event: AddressEvent, node: &mut Node) {
+    let uncovered = |way: &str, reason| format!("the kernel lease does not cover {way}: {reason}");
+    let mut conflict = |group, said| {
+        GroupId::at(group)
+            .into_iter()
+            .zip(Some(said))
+            .for_each(|it| node.handle(Input::Conflict(it.0, it.1)));
+    };
+    match event {
+        AddressEvent::Conflict { group, ip, mac } => {
+            conflict(group, format!("{ip} is used by another host, {}", written(mac)));
+        }
+        AddressEvent::MacConflict { group, mac } => {
+            conflict(group, format!("another host sends from its MAC address {}", written(mac)));
+        }
+        AddressEvent::Free { group } => {
+            GroupId::at(group).into_iter().for_each(|id| node.handle(Input::Free(id)));
+        }
+        AddressEvent::AddressRemoved { group, ip } => {
+            take_again(group, &format!("another program removed {ip}"), node);
+        }
+        AddressEvent::MacRemoved { group } => {
+            take_again(group, "another program removed its MAC address", node);
+        }
+        AddressEvent::Unguarded { interface, reason, .. } => {
+            let text = uncovered(&interface, reason);
+            node.set_alert(Alert::LeaseUncovered(interface), Some(text));
+        }
+        AddressEvent::Guarded { interface, .. } => {
+            node.set_alert(Alert::LeaseUncovered(interface), None);
+        }
+        AddressEvent::NatUnguarded { reason, .. } => {
+            let modules =
+                "nf_tables, nft_chain_nat, nft_nat, nft_ct, nft_fib_ipv4 and nft_fib_ipv6";
+            let text =
+                format!("{}; load the modules {modules}", uncovered("the host's NAT", reason));
+            node.set_alert(Alert::NatUncovered, Some(text));
+        }
+        AddressEvent::NatGuarded => node.set_alert(Alert::NatUncovered, None),
+        AddressEvent::StrayDeleted { group, ip, .. } => {
+            let name = node.group_name(group);
+            say_seldom(format!("{name}: deleted {ip}, which another program added here"), node);
+        }
+        AddressEvent::NeighboursLearned { group, ip, learned } => {
+            tell_learned(group, ip, learned, node);
+        }
+        _ => {}
+    }
+}
+
+/// Has the addresses of a group taken again after `what` has happened; says so once a minute.
+fn take_again(group: usize, what: &str, node: &mut Node) {
+    let Some(id) = GroupId::at(group).filter(|id| node.core.is_to_answer(*id)) else { return };
+    say_seldom(format!("{}: {what}; restoring it", node.group_name(group)), node);
+    node.handle(Input::Displaced(id));
+}
+
+/// Says what may happen again and again, once a minute.
+pub(super) fn say_seldom(text: String, node: &mut Node) {
+    let now = node.now;
+    let is_known = |(at, known): (Instant, &str)| known == text && now.since(at) < SAID_AGAIN;
+    if !node.journal.decisions().any(is_known) {
+        node.decided(text);
+    }
+}
+
+/// Returns which adapter an address needs, in words.
+fn wanted(address: &ServiceAddress) -> String {
+    if address.adapter.is_empty() {
+        return format!("one in the subnet of {}/{}", address.ip, address.prefix);
+    }
+    address.adapter.clone()
+}
+
+/// How often the same thing is said that happens again and again.
+const SAID_AGAIN: Duration = Duration::from_millis(60_000);
+
+/// Tells once how many neighbours have learned an address; when the claims of others make it be
+/// announced again and again, that is no news. Of many addresses a group has one line, unless they
+/// differ.
+fn tell_learned(group: usize, ip: IpAddr, learned: Learned, node: &mut Node) {
+    let (name, Learned { answered, asked, last_answer_us }) = (node.group_name(group), learned);
+    let count = node.settings.groups.get(group).map_or(0, |group| group.addresses.len());
+    let what = if count > FEW { "a virtual IP of the group".to_owned() } else { ip.to_string() };
+    let text = format!("{name}: {answered} of {asked} neighbours have learned {what}");
+    if !node.journal.decisions().any(|(_, known)| known.starts_with(&text)) {
+        let when = last_answer_us.map(|us| format!(" within {} ms", us.div_ceil(1000)));
+        node.decided(text + &when.unwrap_or_default());
+    }
+}
+
+/// Up to how many addresses of a group are told of one by one.
+const FEW: usize = 4;

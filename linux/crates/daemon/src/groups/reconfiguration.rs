@@ -1,0 +1,130 @@
+//! Changed settings of groups that run: what is up is not touched, and does not notice.
+//!
+//! Limits, monitors and stop commands count from the next time they are used. Where a service is to
+//! be started in another way, another program may be meant. Then what runs is watched and stopped
+//! as it was started, and the next start is the first by the new settings.
+
+use lifesign_core::group::GroupId;
+use lifesign_host::config::{Service, Settings};
+use lifesign_net::virtual_ip::ServiceAddress;
+
+use super::{Group, Groups};
+use crate::alert::Alert;
+use crate::node::Node;
+
+impl Groups {
+    /// Goes on with the settings that `node` has by now in place of those `before`, and returns
+    /// whether every address has gone that had to.
+    pub(crate) fn take_up(&mut self, before: &Settings, node: &mut Node) -> bool {
+        let count = node.settings.groups_in_use().len().max(self.all.len());
+        self.all.resize_with(count, Group::default);
+        self.take_up_services(before, node);
+        let known = before.groups.iter().zip(&node.settings.groups);
+        let moved = GroupId::all().zip(known);
+        let moved = moved.filter(|(_, (old, new))| old.addresses != new.addresses);
+        let moved: Vec<GroupId> = moved.map(|(id, _)| id).collect();
+        if moved.is_empty() {
+            return true;
+        }
+        let all = node.settings.groups.iter().flat_map(|group| group.addresses.clone());
+        self.supervisor.set_addresses(all.collect());
+        let addresses = |settings: &Settings, id: GroupId| {
+            settings.groups.get(id.index()).map(|group| group.addresses.clone()).unwrap_or_default()
+        };
+        // An address that goes to another group leaves its own first.
+        let mut has_gone = true;
+        for id in &moved {
+            let (mut kept, new) = (addresses(before, *id), addresses(&node.settings, *id));
+            let count = kept.len();
+            kept.retain(|address| new.contains(address));
+            if kept.len() < count {
+                has_gone &= self.change_addresses(*id, &kept, node);
+            }
+        }
+        for id in moved {
+            let services = addresses(&node.settings, id);
+            self.change_addresses(id, &services, node);
+            // Addresses that have moved are taken again, and the others stay as they are.
+            self.recover(id, node);
+        }
+        self.look_at_adapters(node);
+        has_gone
+    }
+
+    fn change_addresses(
+        &mut self,
+        id: GroupId,
+        services: &[ServiceAddress],
+        node: &mut Node,
+    ) -> bool {
+        let result = self.addresses.change(id.index(), services);
+        let name = node.group_name(id.index());
+        let text =
+            result.as_ref().err().map(|it| format!("{name}: {it}; restart lifesign on this node"));
+        node.set_alert(Alert::AddressesUnchanged(id), text);
+        result.is_ok()
+    }
+
+    fn take_up_services(&mut self, before: &Settings, node: &mut Node) {
+        let known = before.groups.iter().zip(&node.settings.groups);
+        for (id, (old, new)) in GroupId::all().zip(known).filter(|(_, (old, new))| old != new) {
+            let Some(group) = self.all.get_mut(id.index()) else { continue };
+            if old.name != new.name {
+                self.supervisor.set_name(id, new);
+                (group.history, group.moves) = Default::default();
+                let events = [Alert::Disputed(id), Alert::Unguarded(id), Alert::Addresses(id)];
+                node.journal.end(|alert| events.contains(alert));
+            }
+            let was_stopped_by = group.stopped_by(&old.services);
+            group.take_up(&old.services, &new.services, node.up().contains(id));
+            let is_stopped_by = group.stopped_by(&new.services);
+            if was_stopped_by != is_stopped_by {
+                self.supervisor.set_services(id, is_stopped_by.iter());
+            }
+            if old.callers.refresh != new.callers.refresh {
+                // The group is there, as it has a number.
+                let _known = self.addresses.refresh(id.index(), &new.callers.refresh);
+            }
+        }
+    }
+}
+
+impl Group {
+    fn take_up(&mut self, old: &[Service], new: &[Service], is_up: bool) {
+        let running = self.stopped_by(old).into_iter().enumerate().zip(new).filter(|_| is_up);
+        let others = running.filter(|((_, runs), new)| runs.program() != new.program());
+        self.started_by = others.map(|(runs, _)| runs).collect();
+    }
+
+    /// Returns by which settings each service would be stopped now.
+    fn stopped_by(&self, services: &[Service]) -> Vec<Service> {
+        services.iter().enumerate().map(|(at, it)| self.service(at, it).clone()).collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use lifesign_host::config::sample::EXAMPLE;
+
+    use super::*;
+
+    /// Returns how the example's service is stopped after a reload while it was up.
+    fn after(changes: &[(&str, &str)]) -> Vec<String> {
+        let changed =
+            changes.iter().fold(EXAMPLE.to_owned(), |text, (from, to)| text.replace(from, to));
+        let services =
+            |text: &str| Settings::parse("test.toml", text).unwrap().groups.remove(0).services;
+        let (mut group, new) = (Group::default(), services(&changed));
+        group.take_up(&services(EXAMPLE), &new, true);
+        group.stopped_by(&new).remove(0).stop
+    }
+
+    #[test]
+    fn what_runs_is_stopped_as_it_was_started() {
+        let stop = ("\"nginx\", \"stop\"", "\"nginx\", \"halt\"");
+        let start = ("\"nginx\", \"start\"", "\"apache2\", \"start\"");
+        assert_eq!(after(&[]), ["/usr/sbin/service", "nginx", "stop"]);
+        assert_eq!(after(&[stop])[2], "halt", "a better way to stop the same");
+        assert_eq!(after(&[stop, start])[2], "stop", "another program");
+    }
+}

@@ -1,0 +1,133 @@
+//! The daemon: one thread that waits, reads, and carries out what a [`lifesign_node::Node`]
+//! decides. It never waits for anything but the next event.
+//!
+//! Each part has a struct of its own. A method of a part gets what else it needs as an argument:
+//! the node in most cases, and the jobs where it may run something. What concerns another part
+//! comes back as a value. Only the files that stand beside the folders of the parts know all of
+//! them.
+//!
+//! | part | what it owns |
+//! |---|---|
+//! | `Node` | what decides, the settings, the quorum disk, and the journal of what people are told |
+//! | `Jobs` | the executor, and what each of its jobs is for |
+//! | `Disk` | the files that outlive the daemon |
+//! | `Agreement`, `Reload` | the settings on which the servers agree, and the file that was read |
+//! | `Texts`, `Given` | files of settings from and to other servers |
+//! | `Groups` | addresses and their leases, routes, the way to the supervisor |
+//! | `Reachability` | links, dongles, pings, networks with several adapters |
+//! | `Operators` | the control socket, notifications |
+//! | `Companions` | client programs, clients' connections, the watchdog, the service manager |
+//! | `WakeUps` | the epoll set, the timer and the signals |
+//!
+//! `event_loop` carries out the node's effects. `node_config` and `commands` translate between its
+//! numbers and the settings, and `wording` says what it has found. `startup` makes the parts,
+//! `reload` has them go on with changed settings, and `leaving` ends them once the node has left.
+#![cfg(any(test, feature = "__internal"))]
+#![allow(
+    missing_docs,
+    missing_debug_implementations,
+    clippy::missing_errors_doc,
+    clippy::missing_panics_doc,
+    clippy::must_use_candidate,
+    reason = "only the workspace uses this crate"
+)]
+
+mod agreement;
+mod alert;
+mod apply;
+mod clean;
+mod commands;
+mod companions;
+mod config_transfer;
+mod disk;
+mod event_loop;
+mod exchange;
+mod files;
+mod first_sweep;
+mod groups;
+mod history_file;
+mod jobs;
+mod journal;
+mod keepalived;
+mod keys;
+mod leaving;
+mod link_trial;
+mod loading;
+mod news;
+mod node;
+mod node_config;
+mod notes;
+mod numbered_config;
+mod operators;
+pub mod options;
+mod overview;
+mod preflight;
+mod prerequisites;
+mod processes;
+mod programs;
+mod progress;
+mod quorum_disk;
+mod reachability;
+mod recovery;
+mod reload;
+mod report;
+mod requests;
+mod single_instance;
+pub mod startup;
+mod startup_config;
+mod stop_time;
+mod wake_ups;
+pub mod witness_server;
+mod witnesses;
+mod wording;
+
+use lifesign_core::node::NodeSet;
+use lifesign_core::time::Instant;
+use nix::unistd::Pid;
+
+use self::agreement::Agreement;
+use self::companions::Companions;
+use self::config_transfer::Texts;
+use self::disk::Disk;
+use self::files::{Given, Reload};
+use self::groups::Groups;
+use self::jobs::Jobs;
+use self::node::Node;
+use self::operators::Operators;
+use self::overview::Elsewhere;
+use self::reachability::Reachability;
+use self::single_instance::SingleInstance;
+use self::wake_ups::{Ready, WakeUps};
+
+pub use self::clean::clean;
+pub use self::options::{Options, StartError};
+pub use self::startup::run;
+pub use self::startup::run_once;
+
+/// Everything the decision thread works with.
+#[derive(Debug)]
+struct Daemon {
+    node: Node,
+    jobs: Jobs,
+    /// The process that runs the jobs.
+    executor: Pid,
+    disk: Disk,
+    agreement: Agreement,
+    texts: Texts,
+    elsewhere: Elsewhere,
+    given: Given,
+    groups: Groups,
+    reachability: Reachability,
+    operators: Operators,
+    companions: Companions,
+    wake_ups: WakeUps,
+    /// What has something to read in this turn.
+    ready: Ready,
+    reload: Reload,
+    /// Keeps another daemon away from this machine, and lets it know when this one ends.
+    instance: SingleInstance,
+    /// When the parts last looked whether people should know of something.
+    last_look: Instant,
+    /// The witnesses to which supervisor and dongles speak under derived keys.
+    derived_key_users: NodeSet,
+}

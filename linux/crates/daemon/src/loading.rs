@@ -1,0 +1,340 @@
+//! What the executor does with files of settings: it reads one and judges it as at a start, and
+//! installs one. It tries checks, too. All that may run agents and wait for disks, databases and
+//! networks, so the decision thread does not do it.
+//!
+//! Loading a file runs its agents. So a text from another server is only parsed at first, and is
+//! loaded once this server has accepted what it says.
+
+use std::fs;
+use std::net::IpAddr;
+use std::path::{Path, PathBuf};
+
+use lifesign_core::group::Token;
+use lifesign_core::node::NodeId;
+use lifesign_core::time::Duration;
+use lifesign_host::config::hazard::{Hazard, hazards};
+use lifesign_host::config::key::ServerKeys;
+use lifesign_host::config::min_score::MinScores;
+use lifesign_host::config::quorum_disk::path_in;
+use lifesign_host::config::routing::Routing;
+use lifesign_host::config::witness_names::WitnessName;
+use lifesign_host::config::{LoadError, Settings, key};
+use lifesign_host::process::agent::inspect::Lack;
+use lifesign_host::process::agent::{Places, unit};
+use lifesign_host::process::keepalived;
+use lifesign_host::process::probe::Try;
+use lifesign_host::state::promises::LongestPromise;
+use lifesign_host::state::tested_lines::TestedLines;
+use lifesign_net::config_transfer::{FileId, id_of};
+use lifesign_net::link::LinkSpec;
+use lifesign_os::{error_text, persist};
+use nix::unistd::{AccessFlags, access};
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+
+use super::companions::clients::{Users, find_users};
+use super::link_trial::LinkTrial;
+use super::options::{self, Options, StartError, refused};
+use super::stop_time::longest_end;
+use super::{preflight, progress};
+
+/// What is to be done.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(super) enum Order {
+    /// Parse a text. Nothing that it names is run, read or written.
+    Parse(Box<Options>),
+    /// Read a file and judge it, for which its agents are run.
+    Load {
+        /// What the command line has said, and the name of this node in any case.
+        options: Box<Options>,
+        /// By how much the kernel lease may overshoot.
+        overshoot: Duration,
+        intent: Intent,
+        /// The links that this server runs with.
+        running: Vec<LinkSpec>,
+    },
+    /// Put a text into the place of a file, which stays beside it.
+    Install(PathBuf, String),
+    /// Undo that, if the file still has this text.
+    Restore(PathBuf, FileId),
+    /// Look these names up again.
+    LookUp(Vec<WitnessName>),
+    /// Read the keys, and which reset lines work.
+    Keys(KeyOrder),
+    /// Try a check, which has nothing to do with a file; [`read_answer`] reads what comes of it.
+    Try(Try),
+    /// Read how far a `follow` has come.
+    Progress(PathBuf),
+    /// Look for a keepalived that has one of these virtual IPs.
+    FindKeepalived(Vec<IpAddr>),
+    /// Replace a file. Unlike `Request::Persist`, this keeps no token and no floor waiting.
+    Save(PathBuf, Vec<u8>),
+}
+
+/// Why a file is loaded.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) enum Intent {
+    /// It is this server's own.
+    Reload,
+    /// The others have agreed on it.
+    Follow,
+    /// It may take the place of this file. Nothing is written.
+    Judge(PathBuf),
+}
+
+impl Order {
+    /// Returns the order as the executor gets it.
+    pub(super) fn to_bytes(&self) -> Vec<u8> {
+        written(self)
+    }
+}
+
+/// Where the keys are, and the reset lines that were tested.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(super) struct KeyOrder {
+    pub(super) key_file: PathBuf,
+    pub(super) state_dir: PathBuf,
+    pub(super) node: String,
+}
+
+/// What was read there, or in one line why it could not. Not `Debug`, since it has the secrets.
+#[derive(Serialize, Deserialize)]
+pub(super) struct KeyFiles {
+    pub(super) keys: Result<String, String>,
+    /// The names of the servers whose lines work.
+    pub(super) tested_lines: Result<Vec<String>, String>,
+}
+
+impl KeyOrder {
+    fn read(&self) -> KeyFiles {
+        let tested_lines = TestedLines::new(&self.state_dir, &self.node).names();
+        KeyFiles {
+            keys: key::read_text(&self.key_file).map_err(|error| error.to_string()),
+            tested_lines: tested_lines.map_err(|error| error.to_string()),
+        }
+    }
+}
+
+/// A file without a mistake, for this machine.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(super) struct Loaded {
+    pub(super) settings: Settings,
+    pub(super) routing: Routing,
+    /// The text of the file.
+    pub(super) source: String,
+    /// As whom its clients run.
+    pub(super) users: Users,
+    /// What is not wise.
+    pub(super) advice: Vec<String>,
+    /// Its witnesses that have DNS names.
+    pub(super) names: Vec<WitnessName>,
+    pub(super) quorum_disk: Option<PathBuf>,
+    pub(super) min_scores: MinScores,
+    pub(super) hazards: Vec<Hazard>,
+}
+
+impl Loaded {
+    /// Returns the settings of a text, of which nothing has been looked up.
+    pub(super) fn new(settings: Settings, routing: Routing, source: String) -> Self {
+        let (names, quorum_disk) = (WitnessName::all(&settings, &source), path_in(&source));
+        Self {
+            min_scores: MinScores::parse(&source),
+            hazards: hazards(&settings, &source),
+            settings,
+            routing,
+            source,
+            users: Users::default(),
+            advice: Vec::new(),
+            names,
+            quorum_disk,
+        }
+    }
+}
+
+/// What comes of reading a file, or in one line what is wrong.
+pub(super) type Outcome = Result<Loaded, String>;
+
+/// Does what is ordered, as the executor's work.
+pub(super) fn work(order: &[u8]) -> Vec<u8> {
+    let outcome = match postcard::from_bytes(order) {
+        Ok(Order::Try(attempt)) => return written(&attempt.run()),
+        Ok(Order::Progress(path)) => return progress::read(&path),
+        Ok(Order::FindKeepalived(addresses)) => return written(&keepalived::find(&addresses)),
+        Ok(Order::Save(path, contents)) => return written(&persist::persist(&path, &contents)),
+        Ok(Order::Keys(order)) => return written(&order.read()),
+        Ok(Order::Install(path, text)) => return written(&install(&path, text.as_bytes())),
+        Ok(Order::Restore(path, file)) => return written(&restore(&path, file)),
+        Ok(Order::LookUp(mut names)) => {
+            names.iter_mut().for_each(WitnessName::look_up);
+            return written(&names);
+        }
+        Ok(Order::Parse(options)) => parse(&options).map_err(|error| line(&error)),
+        Ok(Order::Load { options, overshoot, intent, running }) => {
+            load(&options, overshoot, &intent, &running).map_err(|error| line(&error))
+        }
+        Err(error) => Err(error.to_string()),
+    };
+    written(&outcome)
+}
+
+fn written(outcome: &impl Serialize) -> Vec<u8> {
+    postcard::to_extend(outcome, Vec::new()).unwrap_or_default()
+}
+
+fn install(path: &Path, text: &[u8]) -> Result<(), String> {
+    let path = std::path::absolute(path).map_err(|error| error_text(&error))?;
+    persist::prepare(&path, text).and_then(|()| persist::install(&path))
+}
+
+fn restore(path: &Path, file: FileId) -> Result<(), String> {
+    if fs::read_to_string(path).is_ok_and(|text| id_of(&text) != file) {
+        return Err(format!("another program has changed {} meanwhile", path.display()));
+    }
+    let old = persist::with_ending(path, ".old");
+    let text = fs::read(&old)
+        .map_err(|error| format!("read {}: {}", old.display(), error_text(&error)))?;
+    install(path, &text)
+}
+
+/// Returns what has come of an order from all that the executor has said.
+pub(super) fn read_outcome(said: &[u8]) -> Outcome {
+    read_reply(said)?
+}
+
+/// Reads all that the executor has said, or says in one line why that cannot be done.
+pub(super) fn read_reply<T: DeserializeOwned>(said: &[u8]) -> Result<T, String> {
+    postcard::from_bytes(said).map_err(|error| format!("the executor reported {error}"))
+}
+
+/// Returns what has come of a check: whether it is well, and what there is to say.
+pub(super) fn read_answer(said: &[u8]) -> (bool, String) {
+    match postcard::from_bytes::<Result<String, String>>(said) {
+        Ok(Ok(said)) => (true, said),
+        Ok(Err(said)) => (false, said),
+        Err(_) => (false, "could not be validated: out of memory or threads".to_owned()),
+    }
+}
+
+/// Returns what a text says, with the paths that its agents have on this machine.
+fn parse(options: &Options) -> Result<Loaded, StartError> {
+    let mut parsed = parse_only(options)?;
+    Places::here().settle(&mut parsed.settings);
+    Ok(parsed)
+}
+
+fn parse_only(options: &Options) -> Result<Loaded, StartError> {
+    let (settings, source) = options::load(options)?;
+    let routing =
+        Routing::parse(&options.file.to_string_lossy(), &source).map_err(options::wrong)?;
+    Ok(Loaded::new(settings, routing, source))
+}
+
+fn own_node(options: &Options, settings: &Settings) -> Option<NodeId> {
+    settings.node(options.node.as_deref()?)
+}
+
+fn load(
+    options: &Options,
+    overshoot: Duration,
+    intent: &Intent,
+    running: &[LinkSpec],
+) -> Result<Loaded, StartError> {
+    let (mut loaded, path) = (parse_only(options)?, options.file.to_string_lossy());
+    let keys = ServerKeys::load(&loaded.settings).map_err(refused)?;
+    if *intent != Intent::Follow {
+        loaded.names.iter_mut().for_each(WitnessName::look_up);
+    }
+    // A server that leaves the cluster with the file runs nothing of it.
+    let Some(me) = own_node(options, &loaded.settings) else { return Ok(loaded) };
+    let Loaded { settings, routing, source, users, advice, .. } = &mut loaded;
+    *routing = Routing::parse_here(&path, source).map_err(options::wrong)?;
+    if *intent != Intent::Follow {
+        LinkTrial { settings, me, running }.own_addresses().map_err(refused)?;
+    }
+    *advice = preflight::inspect_agents(settings, me, (&path, source), Lack::Refused)?;
+    settings.engine_config(me, overshoot).map_err(refused)?;
+    *users = find_users(settings, me);
+    if let Intent::Judge(place) = intent {
+        return judge(&loaded, (me, running), &keys, place).map(|()| loaded);
+    }
+    Places::here().prepare(settings, me).map_err(StartError::Refused)?;
+    // Before the daemon may make longer promises, the next start has to know of them.
+    let longest = settings.timing.longest_promise;
+    LongestPromise::open(&settings.state_dir, &settings.name_of(me), Token(1), longest)
+        .map_err(StartError::Refused)?;
+    advice.extend(unit::claim(settings, me, longest_end(settings)).err());
+    Ok(loaded)
+}
+
+/// Finds out whether a file would work on this machine as it is, in the `place` of another.
+fn judge(
+    file: &Loaded,
+    (me, running): (NodeId, &[LinkSpec]),
+    keys: &ServerKeys,
+    place: &Path,
+) -> Result<(), StartError> {
+    let folder = place.with_file_name(".");
+    access(&folder, AccessFlags::W_OK)
+        .map_err(|error| refused(format!("write {}: {}", place.display(), error.desc())))?;
+    if let Some(fault) = file.routing.forecast(&file.settings, me).first() {
+        return Err(refused(fault));
+    }
+    let trial = LinkTrial { settings: &file.settings, me, running };
+    let settings = &file.settings.with_witness_addresses(|link, witness| {
+        let name = file.names.iter().find(|it| it.link == link && it.witness == witness)?;
+        name.address(|ip| trial.in_use().any(|used| used.witnesses.contains(&ip)))
+    });
+    LinkTrial { settings, ..trial }.all_else(keys).map_err(refused)
+}
+
+/// Returns what is wrong in one line.
+fn line(error: &StartError) -> String {
+    match error {
+        StartError::Settings(LoadError::Wrong(mistakes)) => mistakes.summary(),
+        error => error.to_string(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::fs;
+    use std::os::unix::fs::PermissionsExt;
+
+    use lifesign_host::config::sample::{EXAMPLE, example};
+    use lifesign_test_runner::files::Folder;
+
+    use super::*;
+
+    fn parsed(text: String) -> Settings {
+        let node = Some("alpha".to_owned());
+        let options = Options { text: Some(text), node, ..Options::default() };
+        let said = work(&written(&Order::Parse(Box::new(options))));
+        read_outcome(&said).unwrap().settings
+    }
+
+    #[test]
+    fn a_new_agent_is_found_without_running_it() {
+        let folder = Folder::new("parse");
+        let agent = folder.path.join("fence_mock");
+        fs::write(&agent, "#!/bin/sh\n: >$0.called\n").unwrap();
+        fs::set_permissions(&agent, fs::Permissions::from_mode(0o755)).unwrap();
+        let fence = format!("[[node.fence]]\nagent = \"{}\"\n", agent.display());
+        let text = EXAMPLE
+            .replace("guard = \"address\"", "guard = \"fence\"")
+            .replace("votes = 1\n", &fence);
+        let unknown = parsed(text + &fence).unknown_program([&example()].into_iter());
+        assert_eq!(unknown.unwrap(), "a fence agent of node beta");
+        assert!(!agent.with_extension("called").exists());
+    }
+
+    #[test]
+    fn an_agent_is_the_same_before_and_after_it_was_asked() {
+        let head = &EXAMPLE[..EXAMPLE.find("start = ").unwrap()];
+        let text = format!("{head}agent = \"ocf:own:db\"\npromotable = true\n");
+        let mut own = Settings::parse("test.toml", &text).unwrap();
+        Places::here().settle(&mut own);
+        // Its meta-data has no `notify`.
+        own.groups[0].services[0].replica.as_mut().unwrap().follow = None;
+        assert_eq!(parsed(text).unknown_program([&own].into_iter()), None);
+    }
+}

@@ -1,0 +1,76 @@
+//! What servers tell each other of their services and checks, for people. Nothing is decided by it.
+
+use std::collections::BTreeMap;
+
+use lifesign_control::report::ServiceReport;
+use lifesign_control::report::overview::GroupElsewhere;
+use lifesign_core::node::{BootId, NodeId};
+use lifesign_core::time::{Duration, Instant};
+
+use super::node::Node;
+use super::wording;
+
+const REPEAT: Duration = Duration::from_millis(1000);
+/// What is not repeated for so long is not shown any more.
+const FORGET: Duration = Duration::from_millis(5000);
+
+/// The groups on the other servers.
+#[derive(Debug, Default)]
+pub(super) struct Elsewhere {
+    heard: BTreeMap<(NodeId, String), (BootId, Instant, GroupElsewhere)>,
+    /// When the others are told of this server again, if there is anything to tell.
+    due: Option<Instant>,
+}
+
+impl Elsewhere {
+    pub(super) fn handle_heard(
+        &mut self,
+        from: (NodeId, BootId),
+        it: GroupElsewhere,
+        now: Instant,
+    ) {
+        self.heard.retain(|_, (_, at, _)| now.since(*at) < FORGET);
+        self.heard.insert((from.0, it.group.clone()), (from.1, now, it));
+    }
+
+    /// Has the others told at once: a group has come or gone.
+    pub(super) fn hasten(&mut self, now: Instant) {
+        self.due = Some(now);
+    }
+
+    /// Returns what the others are to be told now.
+    pub(super) fn poll_own(&mut self, node: &Node) -> Vec<GroupElsewhere> {
+        if self.due.is_some_and(|due| !node.now.has_reached(due)) {
+            return Vec::new();
+        }
+        let groups = node.settings.groups().filter(|(_, group)| group.prefer.contains(&node.id));
+        let own = groups.filter_map(|(id, group)| {
+            let states = group.services.iter().zip(wording::service_states(id, node));
+            let services = states.map(|(it, state)| ServiceReport { name: it.name.clone(), state });
+            let services: Vec<ServiceReport> = services.collect();
+            let checks = wording::checks::report(id, node).map(|it| it.checks).unwrap_or_default();
+            (!services.is_empty() || !checks.is_empty()).then(|| GroupElsewhere {
+                node: node.name(),
+                group: group.name.clone(),
+                services,
+                checks,
+            })
+        });
+        let own: Vec<GroupElsewhere> = own.collect();
+        self.due = (!own.is_empty()).then_some(node.now + REPEAT);
+        own
+    }
+
+    pub(super) const fn poll_timeout(&self) -> Option<Instant> {
+        self.due
+    }
+
+    /// Returns what living servers have said lately.
+    pub(super) fn report(&self, node: &Node) -> Vec<GroupElsewhere> {
+        let present = self.heard.iter().filter(|((from, _), (boot, at, _))| {
+            let session = node.engine().member().peers.session(*from);
+            session.is_some_and(|it| it.boot == *boot) && node.now.since(*at) < FORGET
+        });
+        present.map(|(_, (.., it))| it.clone()).collect()
+    }
+}

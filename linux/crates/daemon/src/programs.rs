@@ -1,0 +1,141 @@
+//! The programs that the node has run, and what has come of all jobs, handed to who asked for them.
+
+use lifesign_host::config::Service;
+use lifesign_host::process::agent::promotable::Task;
+use lifesign_host::process::agent::{Action, promotable};
+use lifesign_host::process::executor::message::Reply;
+use lifesign_node::effect::{self, JobId};
+use lifesign_node::input::{Input, Outcome, Said};
+
+use super::alert::Alert;
+use super::commands::{self, End};
+use super::history_file;
+use super::jobs::Job;
+use super::loading::read_answer;
+use super::{Daemon, keepalived, wording};
+
+impl Daemon {
+    /// Hands a job of the node to the executor.
+    pub(super) fn run_program(&mut self, id: JobId, job: effect::Job) {
+        if let effect::Job::Service(command, _) = job
+            && matches!(command.action, Action::Look | Action::Start)
+        {
+            self.groups.start_anew(command.group, command.service, &self.node.settings);
+        }
+        let work = commands::work(job, self.service_of(job), &self.node);
+        let (outcome, said) = match work.map(|it| self.jobs.submit_work(Job::Node(id, job), it)) {
+            None => commands::without_command(job),
+            Some(Ok(())) => return wording::tell_begun(job, &mut self.node),
+            Some(Err(_)) => {
+                let why = "is not run: the executor accepts no command";
+                (Outcome::Refused, Said::new(why.to_owned(), String::new()))
+            }
+        };
+        self.end_job(id, job, outcome, said);
+    }
+
+    fn end_job(&mut self, id: JobId, job: effect::Job, outcome: Outcome, said: Said) {
+        wording::actions::tell_ended(job, (outcome, &said), &mut self.node);
+        self.node.handle(Input::Ended(id, outcome, said));
+    }
+
+    pub(super) fn cancel_program(&mut self, id: JobId) {
+        // Its own time limit ends a program that cannot be cancelled.
+        if let Some(number) = self.jobs.find(|job| matches!(job, Job::Node(it, _) if *it == id)) {
+            self.jobs.cancel(number);
+        }
+    }
+
+    /// Hands the results of jobs to the parts that have asked for them.
+    pub(super) fn handle_jobs(&mut self) {
+        while let Some((job, reply)) = self.jobs.poll_ended() {
+            let (node, now) = (&mut self.node, lifesign_os::clock::now());
+            match (job, reply) {
+                (Job::Save(save), Reply::Persisted { failure, .. }) => {
+                    node.handle(Input::Saved(save, failure.map_or(Ok(()), Err)));
+                }
+                (Job::SavePromises, Reply::Persisted { failure, .. }) => {
+                    self.disk.handle_promises_saved(failure, node);
+                }
+                (Job::ListConnections, Reply::Listed { list, .. }) => {
+                    let links = &mut self.reachability.links;
+                    self.companions.connections.handle_listed(list, links, node);
+                }
+                (Job::EndConnections, Reply::Destroyed { result, .. }) => {
+                    self.companions.connections.handle_ended(result, node, now);
+                }
+                (Job::LoadKeys, Reply::Worked { part, .. }) => self.handle_keys_loaded(&part),
+                (Job::LoadTestedLines, Reply::Worked { part, .. }) => {
+                    self.handle_tested_lines_loaded(&part);
+                }
+                (Job::LoadSettings, Reply::Worked { part, .. }) => self.handle_loaded(&part),
+                (Job::LoadText, Reply::Worked { part, .. }) => self.handle_text_loaded(&part),
+                (Job::LoadGiven, Reply::Worked { part, .. }) => self.handle_given_loaded(&part),
+                (Job::WriteFile, Reply::Worked { part, .. }) => self.handle_file_written(&part),
+                (Job::LookUp, Reply::Worked { part, .. }) => self.handle_looked_up(&part),
+                (Job::FindKeepalived, Reply::Worked { part, .. }) => {
+                    keepalived::handle_found(&part, node);
+                }
+                (Job::SaveHistory, Reply::Worked { part, .. }) => {
+                    history_file::handle_saved(&part, node);
+                }
+                (Job::Progress(group), Reply::Worked { part, .. }) => {
+                    node.journal.progress.handle_read(group, &part);
+                }
+                (Job::Node(id, _), Reply::Worked { part, .. }) => {
+                    let (is_good, said) = read_answer(&part);
+                    let outcome = if is_good { Outcome::Good } else { Outcome::Bad };
+                    node.handle(Input::Ended(id, outcome, Said::new(said, String::new())));
+                }
+                (Job::Node(id, job), Reply::Done { outcome, output, .. }) => {
+                    self.handle_program_ended(id, job, (&outcome, &output));
+                }
+                (Job::Notify { target }, Reply::Done { outcome, output, .. }) => {
+                    let notifications = &mut self.operators.notifications;
+                    notifications.handle_ended(target, (&outcome, &output), node, now);
+                }
+                (Job::Client(at), Reply::Done { outcome, output, .. }) => {
+                    self.companions.clients.handle_ended(at, (&outcome, &output), node, now);
+                }
+                _ => {}
+            }
+        }
+        // What has failed is told before what follows from it.
+        wording::update_alerts(&mut self.node);
+    }
+
+    fn handle_program_ended(&mut self, id: JobId, job: effect::Job, end: End<'_>) {
+        let (outcome, said) = commands::judge(job, self.service_of(job), end, &self.node);
+        self.alert_degraded(job, end);
+        self.end_job(id, job, outcome, said);
+    }
+
+    /// Has an alert for as long as the monitor of a built-in agent reports a degraded replica.
+    fn alert_degraded(&mut self, job: effect::Job, (ended, output): End<'_>) {
+        let group = match job {
+            effect::Job::Service(it, _) if it.action == Action::Monitor => it.group,
+            effect::Job::Replica(group, Task::Monitor, _) => group,
+            _ => return,
+        };
+        let Some(service) = self.service_of(job).filter(|it| it.database().is_some()) else {
+            return;
+        };
+        let text = promotable::is_degraded(ended).then(|| {
+            let (name, said) = (self.node.group_name(group.index()), output.lines().last());
+            format!("replica {name}/{}: {}", service.name, said.unwrap_or_default())
+        });
+        self.node.set_alert(Alert::ReplicaDegraded(group), text);
+    }
+
+    /// Returns the service that a job is about.
+    fn service_of(&self, job: effect::Job) -> Option<&Service> {
+        let settings = &self.node.settings;
+        match job {
+            effect::Job::Service(it, _) | effect::Job::Sweep(it) => {
+                self.groups.service(it.group, it.service, settings)
+            }
+            effect::Job::Replica(group, ..) => settings.groups.get(group.index())?.promotable(),
+            _ => None,
+        }
+    }
+}

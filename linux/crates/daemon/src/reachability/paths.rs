@@ -1,0 +1,196 @@
+//! Which ways to the other members are left: lost redundancy, links that work in one direction, and
+//! loops.
+//!
+//! Nothing moves as long as one way to a peer is left. An alert names what is lost, because the
+//! next failure would count.
+
+use lifesign_core::frame::LinkClass;
+use lifesign_core::member::Rejected;
+use lifesign_core::node::{LinkId, LinkSet, MAX_LINKS, NodeId};
+use lifesign_core::peer::Session;
+use lifesign_net::link::failure::Failure;
+use lifesign_net::link::{Link, State};
+use lifesign_os::text::list;
+
+use crate::alert::Alert;
+use crate::node::Node;
+
+/// How alerts on redundancy begin.
+const REDUNDANCY: &str = "redundancy is lost";
+
+/// Raises an alert for each link that waits for its adapter, and ends the others.
+pub(super) fn look_for_adapters(links: &[Link], node: &mut Node) {
+    let is_waiting = |id: LinkId| {
+        let link = links.get(id.index());
+        link.is_some_and(|link| link.state() == State::Down(Failure::AdapterMissing))
+    };
+    let waiting = node.settings.links().filter(|(id, _)| is_waiting(*id));
+    let texts = waiting.map(|(id, settings)| {
+        let adapter = settings.adapter(node.id).unwrap_or_default();
+        (
+            Alert::LinkWaits(id),
+            format!("no interface {adapter}: link {} waits for it", settings.name),
+        )
+    });
+    let texts = texts.collect();
+    node.replace_alerts(|alert| matches!(alert, Alert::LinkWaits(_)), texts);
+}
+
+/// Raises an alert for each link that carries frames in one direction only, and ends the others.
+pub(super) fn look_at_directions(node: &mut Node) {
+    node.replace_alerts(|alert| matches!(alert, Alert::OneWay(..)), one_way_links(node));
+}
+
+/// Raises an alert for each peer that is heard over one way only, and ends the others.
+pub(super) fn look_at_redundancy(node: &mut Node) {
+    node.replace_alerts(|alert| matches!(alert, Alert::Redundancy(_)), lost_redundancy(node));
+}
+
+/// How many frames in this node's name had arrived on each link at the last look: its own, and
+/// those of somebody else.
+#[derive(Debug, Default)]
+pub(super) struct OwnFrames([[u64; 2]; MAX_LINKS]);
+
+impl OwnFrames {
+    /// Raises an alert for each link on which more of them have arrived.
+    pub(super) fn look(&mut self, node: &mut Node) {
+        for (link, known) in LinkId::all().zip(&mut self.0) {
+            let rejected = node.engine().member().counters(link).rejected;
+            let count = |kind: Rejected| rejected.get(kind.kind().0).map_or(0, |it| u64::from(*it));
+            let before = std::mem::replace(known, [Rejected::Loop, Rejected::OwnId].map(count));
+            let name = node.settings.links.get(link.index()).filter(|_| before != *known);
+            let Some(name) = name.map(|link| link.name.clone()) else { continue };
+            if known[0] != before[0] {
+                let text = format!("link {name} is a loop: this node's own frames come back");
+                node.alert_event(Alert::Loop(link), text);
+            }
+            if known[1] != before[1] {
+                let me = node.name();
+                let text =
+                    format!("link {name}: another daemon or another host sends frames as {me}");
+                node.alert_event(Alert::Impostor(link), text);
+            }
+        }
+    }
+}
+
+/// Returns each peer that was alive for long enough to be heard everywhere, its session, and the
+/// links on which it is heard.
+fn settled_peers(node: &Node) -> impl Iterator<Item = (NodeId, &Session, LinkSet)> {
+    let (peers, now) = (&node.engine().member().peers, node.engine().now());
+    let settled =
+        peers.sessions().filter(move |(_, it)| now.since(it.since) >= peers.dead().times(4));
+    settled.map(move |(peer, session)| {
+        let heard = peers.get(peer).map(|peer| peer.heard_on(peers.dead().times(2), now));
+        (peer, session, heard.unwrap_or_default())
+    })
+}
+
+/// Returns which links carry frames in one direction only, in words.
+fn one_way_links(node: &Node) -> Vec<(Alert, String)> {
+    let mut found = Vec::new();
+    for (peer, session, heard) in settled_peers(node).filter(|(peer, ..)| !peer.is_witness()) {
+        let hears = session.body.echo_of(node.id).map(|echo| echo.links).unwrap_or_default();
+        let (name, own) = (node.settings.name_of(peer), node.name());
+        for (id, link) in node.settings.links() {
+            let (from, to) = match (heard.contains(id), hears.contains(id)) {
+                (true, false) => (&own, &name),
+                (false, true) => (&name, &own),
+                _ => continue,
+            };
+            let text = format!("one way: {from} to {to} is lost on link {}", link.name);
+            found.push((Alert::OneWay(peer, id), text));
+        }
+    }
+    found
+}
+
+fn lost_redundancy(node: &Node) -> Vec<(Alert, String)> {
+    let mut found = Vec::new();
+    for (peer, _, heard) in settled_peers(node) {
+        let paths: Vec<Path<'_>> = node
+            .settings
+            .links()
+            .filter(|(_, link)| link.reaches(peer))
+            .map(|(id, link)| Path { id, name: &link.name, class: link.class() })
+            .collect();
+        let text = redundancy(&node.settings.name_of(peer), &paths, heard);
+        found.extend(text.map(|text| (Alert::Redundancy(peer), text)));
+    }
+    found
+}
+
+/// A link on which a peer could be heard.
+#[derive(Clone, Copy, Debug)]
+struct Path<'a> {
+    id: LinkId,
+    name: &'a str,
+    class: LinkClass,
+}
+
+/// Returns whether links of `class` need IP, like most clients.
+pub(super) fn is_ip(class: LinkClass) -> bool {
+    class == LinkClass::Udp
+}
+
+/// Returns what is lost of the `paths` to `peer`, which is heard on some of them, in a sentence.
+fn redundancy(peer: &str, paths: &[Path<'_>], heard: LinkSet) -> Option<String> {
+    let (alive, silent): (Vec<Path<'_>>, Vec<Path<'_>>) =
+        paths.iter().partition(|path| heard.contains(path.id));
+    let is_other = |path: &Path<'_>| !is_ip(path.class);
+    let names: Vec<&str> = silent.iter().map(|path| path.name).collect();
+    let verb = if names.len() == 1 { "is" } else { "are" };
+    match alive.as_slice() {
+        [] => None,
+        all if all.iter().all(is_other) && !silent.iter().all(is_other) => {
+            let others: Vec<&str> = all.iter().map(|path| path.name).collect();
+            Some(format!(
+                "{REDUNDANCY}: {peer} is heard only on links without IP ({}); {} {verb} silent",
+                list(&others),
+                list(&names)
+            ))
+        }
+        [only] if !silent.is_empty() => Some(format!(
+            "{REDUNDANCY}: {peer} is heard only on {}; {} {verb} silent",
+            only.name,
+            list(&names)
+        )),
+        _ => None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn what_is_left_is_told_from_what_is_lost() {
+        let link = |number| LinkId::new(number).unwrap();
+        let path = |number, name, class| Path { id: link(number), name, class };
+        let paths = [
+            path(0, "lan", LinkClass::Udp),
+            path(1, "direct", LinkClass::Udp),
+            path(2, "wire", LinkClass::Serial),
+        ];
+        let heard = |numbers: &[u8]| {
+            let mut set = LinkSet::EMPTY;
+            numbers.iter().for_each(|number| set.insert(link(*number)));
+            set
+        };
+        for (numbers, expected) in [
+            (&[0, 1, 2][..], None),
+            (&[0, 1], None),
+            (&[0, 2], None),
+            (&[0], Some("beta is heard only on lan; direct and wire are silent")),
+            (
+                &[2],
+                Some("beta is heard only on links without IP (wire); lan and direct are silent"),
+            ),
+            (&[], None),
+        ] {
+            let expected = expected.map(|text| format!("redundancy is lost: {text}"));
+            assert_eq!(redundancy("beta", &paths, heard(numbers)), expected, "{numbers:?}");
+        }
+        assert_eq!(redundancy("beta", &paths[2..], heard(&[2])), None, "there is no other");
+    }
+}

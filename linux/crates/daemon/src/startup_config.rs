@@ -1,0 +1,136 @@
+//! The settings with which a server starts: those that it remembers, or else its file.
+
+use lifesign_core::change::Record;
+use lifesign_core::engine::Engine;
+use lifesign_core::group::{GroupSet, Token};
+use lifesign_core::node::NodeId;
+use lifesign_core::time::{Duration, Instant};
+use lifesign_host::config::Settings;
+use lifesign_host::config::change::{Change, Circumstances, moves};
+use lifesign_host::config::numbers::Numbers;
+use lifesign_host::state::active_config::{Agreed, AgreedFile, LastRead, Memory, Text};
+
+use super::agreement::names;
+use super::loading::Loaded;
+use super::numbered_config::Known;
+use super::options::{StartError, refused};
+
+/// The settings with which this server starts.
+#[derive(Debug)]
+pub(super) struct Outset {
+    pub(super) me: NodeId,
+    pub(super) in_force: Known,
+    /// The file, if it says something else.
+    pub(super) read: Option<Known>,
+    pub(super) last_read: LastRead,
+    /// The texts on the disk.
+    pub(super) texts: Vec<Text>,
+    record: Option<Record>,
+    is_empty: bool,
+}
+
+/// Returns what a server remembers that has used tokens up to `reserved`, and a warning if its
+/// `file` cannot be read: then others tell it what is in force.
+pub(super) fn recall(file: &AgreedFile, reserved: Token) -> (Memory, Option<String>) {
+    match file.recall(reserved) {
+        Ok(memory) => (memory, None),
+        Err(error) => (Memory::Empty, Some(error.to_string())),
+    }
+}
+
+impl Outset {
+    /// Chooses between the `file` of the server `name` and what is in force as far as it remembers.
+    /// `parse` reads a text.
+    pub(super) fn new(
+        file: &Loaded,
+        (me, name): (NodeId, &str),
+        memory: Memory,
+        parse: impl FnOnce(&str) -> Result<Loaded, StartError>,
+    ) -> Result<Self, StartError> {
+        let first = |record, is_empty| {
+            let in_force = Known::first(file, (me, name)).map_err(refused)?;
+            let last_read = LastRead { digest: in_force.plain(), epoch: 0 };
+            Ok(Self { me, in_force, read: None, last_read, texts: Vec::new(), record, is_empty })
+        };
+        let Agreed { record, read: last, texts } = match memory {
+            Memory::Agreed(agreed) => *agreed,
+            Memory::Unagreed => return first(None, false),
+            Memory::Empty => return first(None, true),
+        };
+        // Without the text in force, it goes on with the last one that it ran with.
+        let text = texts.iter().find(|text| text.digest == record.version.digest);
+        let Some(text) = text.or_else(|| texts.first()) else { return first(Some(record), false) };
+        let numbers = text.numbers.after(&Numbers::of(&file.settings)).ok();
+        // A server that was taken out may be in the file again.
+        let place = text.numbers.node(name).or_else(|| numbers.as_ref()?.node(name));
+        let me = (place.unwrap_or(me), name);
+        let plain = numbers.filter(|_| file.names.is_empty()).map(|it| Known::new(file, it, me));
+        // An earlier release took witnesses and services from the file, and kept an older text.
+        let is_earlier = plain.as_ref().is_some_and(|it| it.numbered.plain == last.digest);
+        let mut in_force = match plain.filter(|it| is_earlier && it.digest() == text.digest) {
+            Some(own) => own,
+            None if text.source == file.source => Known::new(file, text.numbers.clone(), me),
+            None => Known::new(&parse(&text.source)?, text.numbers.clone(), me),
+        };
+        let own = in_force.followed_by(file, me).ok();
+        let digest = own.as_ref().map_or(last.digest, Known::plain);
+        let epoch =
+            if is_earlier || digest == last.digest { last.epoch } else { record.version.epoch };
+        let read = match own {
+            Some(own) if own.digest() == in_force.digest() => {
+                in_force = own;
+                None
+            }
+            own => own.inspect(|own| take_own_part(&mut in_force, own, me.0)),
+        };
+        let (running, own) = (&mut in_force.numbered.settings, file.settings.clone());
+        (running.state_dir, running.control) = (own.state_dir, own.control);
+        (running.key_file, running.enforcer) = (own.key_file, own.enforcer);
+        let last_read = LastRead { digest, epoch };
+        Ok(Self {
+            me: me.0,
+            in_force,
+            read,
+            last_read,
+            texts,
+            record: Some(record),
+            is_empty: false,
+        })
+    }
+
+    /// Returns the settings that the parts of the daemon begin with.
+    pub(super) fn running(&self) -> Settings {
+        let settings = self.in_force.numbered.settings.clone().with_room();
+        match &self.read {
+            Some(read) => settings.with_members_of(&read.agreed),
+            None => settings,
+        }
+    }
+
+    /// Returns the longest promise that this server may make by any of these settings.
+    pub(super) fn longest_promise(&self) -> Duration {
+        let all = [Some(&self.in_force), self.read.as_ref()].into_iter().flatten();
+        all.map(|known| known.agreed.timing.longest_promise).max().unwrap_or_default()
+    }
+
+    /// Tells a new `engine` what it has to know before anything else.
+    pub(super) fn begin(&self, engine: &mut Engine, now: Instant) {
+        engine.handle_absent_groups(self.in_force.numbered.vacant_groups());
+        match self.record {
+            Some(record) => engine.handle_saved_settings(record, now),
+            None if self.is_empty => engine.handle_empty_disk(),
+            None => {}
+        }
+        engine.agree_from_first_meeting(self.in_force.terms(), self.record.is_some());
+        engine.set_names(names(&self.running(), self.me));
+    }
+}
+
+/// Gives the settings `in_force` what the server `me` has for itself in its `own` file.
+fn take_own_part(in_force: &mut Known, own: &Known, me: NodeId) {
+    let here =
+        Circumstances { me, up: GroupSet::EMPTY, overshoot: Duration::ZERO, authorities: &[] };
+    let (file, _) = moves::without_moves(&own.agreed, &in_force.agreed);
+    in_force.numbered.settings = Change::new(&in_force.agreed, &file, &here).settings;
+    in_force.routing.take_own_part(&own.routing);
+}

@@ -1,0 +1,38 @@
+//! How long a daemon may take to end.
+
+use lifesign_core::time::Duration;
+use lifesign_host::config::action::Action;
+use lifesign_host::config::{Service, Settings};
+use lifesign_host::process::executor::GRACE;
+
+use super::companions::clients::PATIENCE;
+
+/// How long a node that has left waits for its last notices.
+pub(super) const LAST_DELIVERIES: Duration = Duration::from_millis(2000);
+/// How long it waits for the actions of its groups.
+pub(super) const LAST_ACTIONS: Duration = Duration::from_millis(60_000);
+/// How long addresses, frames and files take at most when a daemon ends.
+const ALL_ELSE: Duration = Duration::from_millis(10_000);
+
+/// Returns how long a daemon may take to end: each service and each client as long as its limit
+/// lets it, one after the other, as the supervisor of a killed daemon stops them.
+pub(super) fn longest_end(settings: &Settings) -> Duration {
+    let services = settings.groups.iter().flat_map(|group| &group.services);
+    // After a demotion, the other replicas have to reach the last score.
+    let closing = |it: &Service| {
+        it.replica.as_ref().map(|_| it.monitor_limit + it.replication().limits.lag + it.start_limit)
+    };
+    let limits =
+        services.map(|it| it.stop_limit + GRACE.times(4) + closing(it).unwrap_or_default());
+    // It votes on until the quorum disk supports the other server.
+    let timing = &settings.timing;
+    let ticket = settings.quorum_disk().map(|_| timing.longest_promise + timing.dead.times(2));
+    let rest = timing.offer + longest_end_of_clients(settings) + ALL_ELSE;
+    let actions = settings.notify.iter().find_map(Action::of).map(|_| LAST_ACTIONS);
+    limits.chain(ticket).chain(actions).fold(rest, |sum, limit| sum + limit)
+}
+
+pub(super) fn longest_end_of_clients(settings: &Settings) -> Duration {
+    let limits = settings.clients.iter().map(|client| client.stop_limit + PATIENCE);
+    limits.fold(LAST_DELIVERIES, |sum, limit| sum + limit)
+}

@@ -1,0 +1,163 @@
+//! Witnesses that go to another machine, and services that go to another group. In all of this,
+//! both settings have the same numbers.
+
+use lifesign_core::group::{GroupSet, Guard};
+use lifesign_core::node::{NodeId, NodeSet};
+
+use crate::config::{Group, Link, LinkKind, Service, Settings};
+
+/// Returns the witnesses that `next` looks for where they were not `in_force`. Nothing tells
+/// whether the same machine is there.
+pub fn replaced_witnesses(in_force: &Settings, next: &Settings) -> NodeSet {
+    let is_same = |witness: NodeId, old: &Link, new: &Link| match (old.udp(), new.udp()) {
+        (Some(old), Some(new)) => old.address(witness) == new.address(witness),
+        (None, None) => old.name == new.name && old.reaches(witness),
+        _ => false,
+    };
+    let has_moved = |witness: &NodeId| {
+        let mut links = next.links.iter().filter(|link| link.reaches(*witness));
+        links.any(|new| !in_force.links.iter().any(|old| is_same(*witness, old, new)))
+            || (next.quorum_disk() == Some(*witness) && in_force.quorum_disk().is_none())
+    };
+    in_force.quorum.witness_ids().iter().filter(has_moved).collect()
+}
+
+/// Returns the groups that have to be down on the way to `next`: a guarded one that loses a
+/// service, both ends of a service's move, and one that reserves other disks.
+pub fn restarted_groups(in_force: &Settings, next: &Settings) -> GroupSet {
+    let (lost, gained) = (only_in(in_force, next), only_in(next, in_force));
+    let is_among = |service: &Service, others: &[(&Group, &Service)]| {
+        others.iter().any(|(_, it)| it.name == service.name || it.program() == service.program())
+    };
+    let losers = lost.iter().filter(|it| it.0.guard != Guard::Address || is_among(it.1, &gained));
+    let gainers = gained.iter().filter(|it| is_among(it.1, &lost));
+    let has_other_disks = |group: &&Group| {
+        in_force.groups.iter().any(|old| old.name == group.name && old.disks().ne(group.disks()))
+    };
+    losers
+        .chain(gainers)
+        .map(|(group, _)| *group)
+        .chain(next.groups.iter().filter(has_other_disks))
+        .filter_map(|group| next.group(&group.name).and_then(|_| in_force.group(&group.name)))
+        .collect()
+}
+
+/// Returns the services that their groups have in `these` settings and not in `those`.
+pub(super) fn only_in<'s>(these: &'s Settings, those: &Settings) -> Vec<(&'s Group, &'s Service)> {
+    all_services(these).filter(|(group, it)| find(those, group, it).is_none()).collect()
+}
+
+/// Returns a service of `next` that keeps its name and takes the program of a guarded service of
+/// another group. The servers agree on names, and would not notice.
+pub fn swapped_service<'s>(
+    in_force: &Settings,
+    next: &'s Settings,
+) -> Option<(&'s Group, &'s Service)> {
+    let changed = |these, those| {
+        let has_changed = move |(group, service): &(&Group, &Service)| {
+            find(those, group, service).is_some_and(|it| it.program() != service.program())
+        };
+        all_services(these).filter(has_changed).collect::<Vec<_>>()
+    };
+    let given_up = [changed(in_force, next), only_in(in_force, next)].concat();
+    let is_taken = |group: &Group, service: &Service| {
+        given_up.iter().any(|(from, old)| {
+            let keeps_a_name = find(in_force, group, service).or_else(|| find(next, from, old));
+            from.guard != Guard::Address
+                && from.name != group.name
+                && old.program() == service.program()
+                && keeps_a_name.is_some()
+        })
+    };
+    let is_new = |group, it: &Service| {
+        find(in_force, group, it).is_none_or(|old| old.program() != it.program())
+    };
+    all_services(next).find(|(group, service)| is_new(group, service) && is_taken(group, service))
+}
+
+/// Returns a `file` with the witnesses and services on which the servers have `agreed`, and in
+/// which of these it differs.
+pub fn without_moves(file: &Settings, agreed: &Settings) -> (Settings, Vec<String>) {
+    let (mut settings, mut differing) = (file.clone(), Vec::new());
+    for (link, old) in settings.links.iter_mut().zip(&agreed.links) {
+        let (LinkKind::Udp(udp), Some(old)) = (&mut link.kind, old.udp()) else { continue };
+        let Some((_, own)) = udp.members.first().copied().filter(|_| !old.members.is_empty())
+        else {
+            continue;
+        };
+        if old.witnesses().chain(udp.witnesses()).any(|(it, _)| udp.address(it) != old.address(it))
+        {
+            udp.members.retain(|(member, _)| !member.is_witness());
+            udp.members.extend(old.witnesses().filter(|(_, ip)| ip.is_ipv4() == own.is_ipv4()));
+            differing.push(format!("link {}: the address of a witness", link.name));
+        }
+    }
+    let others = [only_in(file, agreed), only_in(agreed, file)].concat();
+    for (group, old) in settings.groups.iter_mut().zip(&agreed.groups) {
+        if group.name == old.name && others.iter().any(|(other, _)| other.name == old.name) {
+            let newer = |it: &Service| {
+                let new =
+                    find(file, old, it).filter(|new| new.replica.is_some() == it.replica.is_some());
+                new.unwrap_or(it).clone()
+            };
+            group.services = old.services.iter().map(newer).collect();
+            differing.push(format!("group {}: services", group.name));
+        }
+    }
+    (settings, differing)
+}
+
+fn all_services(settings: &Settings) -> impl Iterator<Item = (&Group, &Service)> {
+    settings.groups().flat_map(|(_, group)| group.services.iter().map(move |it| (group, it)))
+}
+
+/// Returns the service of `settings` that has these names.
+fn find<'s>(settings: &'s Settings, group: &Group, service: &Service) -> Option<&'s Service> {
+    let group = settings.groups.iter().find(|it| it.name == group.name)?;
+    group.services.iter().find(|it| it.name == service.name)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Returns settings whose two groups have services of these names and programs.
+    fn with(guard: &str, groups: [&[(&str, &str)]; 2]) -> Settings {
+        let mut text = "version = 1\ncluster = 'a'\nkey_file = '/k'\n[[node]]\nname = 'a'\n\
+                        [[link]]\nname = 'a'\nkind = 'ether'\nadapter = 'eth0'\n"
+            .to_owned();
+        for (at, services) in groups.into_iter().enumerate() {
+            text += &format!("[[group]]\nname = 'g{at}'\nguard = '{guard}'\n");
+            text += &format!("addresses = ['10.0.0.1{at}/24']\n");
+            for (name, program) in [&[("base", "base")], services].concat() {
+                text += &format!("[[group.service]]\nname = '{name}'\n");
+                text += &format!("start = ['/{program}']\nstop = ['/stop']\n");
+            }
+        }
+        Settings::parse("", &text).unwrap()
+    }
+
+    #[test]
+    fn a_service_is_followed_by_its_name_or_its_program() {
+        let restarted = |guard, next| {
+            restarted_groups(&with(guard, [&[("db", "pg")], &[]]), &with(guard, next)).len()
+        };
+        for (guard, for_a_loss) in [("address", 0), ("stop", 1), ("fence", 1)] {
+            assert_eq!(restarted(guard, [&[], &[("db", "new")]]), 2);
+            assert_eq!(restarted(guard, [&[], &[("new", "pg")]]), 2);
+            assert_eq!(restarted(guard, [&[], &[]]), for_a_loss);
+            assert_eq!(restarted(guard, [&[("db", "new")], &[("web", "nginx")]]), 0);
+        }
+    }
+
+    #[test]
+    fn a_guarded_program_does_not_change_groups_under_names_that_stay() {
+        let old = with("fence", [&[("app", "pg")], &[("app", "nfs")]]);
+        let is_swapped = |next| swapped_service(&old, &with("fence", next)).is_some();
+        assert!(is_swapped([&[("app", "nfs")], &[("app", "pg")]]));
+        assert!(is_swapped([&[], &[("app", "pg")]]));
+        assert!(is_swapped([&[("app", "new")], &[("app", "nfs"), ("db", "pg")]]));
+        assert!(!is_swapped([&[], &[("app", "nfs"), ("db", "pg")]]));
+        assert!(!is_swapped([&[("app", "new")], &[("app", "new")]]));
+    }
+}

@@ -1,0 +1,177 @@
+//! The keys of a service that runs on every server and is promoted where its group is.
+
+mod refused;
+
+use std::mem::replace;
+
+use lifesign_core::node::NodeId;
+use toml::Spanned;
+
+use super::group::read_command;
+use super::members::Members;
+use super::mistake::Mistakes;
+use super::model::Replica;
+use super::model::agent::{Agent, Convention};
+use super::model::replication::{Commands, Limits, Replication};
+use super::table::Table;
+use super::{Service, database, min_score, value};
+
+/// What an agent does by itself.
+const COMMANDS: [&str; 3] = ["promote", "demote", "follow"];
+
+/// What a promotable service can have with or without an agent.
+const OPTIONAL: [&str; 7] =
+    ["score", "min_score", "copy", "wait_for", "caught_up", "follow_limit", "lag_limit"];
+
+/// Makes `service`, which has been read from `table`, a promotable one if the table says so.
+pub(super) fn read(
+    table: &mut Table<'_>,
+    agent: Option<&Agent>,
+    service: &mut Service,
+    mistakes: &mut Mistakes,
+) {
+    if !table.boolean("promotable", false, mistakes) {
+        for key in COMMANDS.into_iter().chain(OPTIONAL) {
+            let what = "a service that runs on one node";
+            table.refuse(key, what, "add `promotable = true`", mistakes);
+        }
+        return;
+    }
+    let hint = "leave it out: when this replica fails, another one is promoted";
+    table.refuse("restarts", "a promotable service", hint, mistakes);
+    let mut replica =
+        Replica { score: read_command(table, "score", mistakes), ..Replica::default() };
+    min_score::read(table, mistakes);
+    if table.has("agent") {
+        for key in COMMANDS {
+            let hint = "the agent replaces this command: remove one of the two";
+            table.refuse(key, "a service with an `agent`", hint, mistakes);
+        }
+    } else {
+        for key in ["promote", "demote", "monitor"].into_iter().filter(|key| !table.has(key)) {
+            table.missing(key, "[\"/usr/local/sbin/db\", \"..\"]", mistakes);
+        }
+        let [promote, demote, follow] = COMMANDS.map(|key| read_command(table, key, mistakes));
+        replica.start = replace(&mut service.start, promote.unwrap_or_default());
+        replica.stop = replace(&mut service.stop, demote.unwrap_or_default());
+        replica.follow = follow;
+    }
+    if let Some(agent) = agent {
+        refused::check_agent(agent, mistakes);
+    }
+    service.convention = Convention::Ocf;
+    service.restarts = 0;
+    service.replica = Some(replica);
+    let commands = read_commands(table, mistakes);
+    service.set_replication(&Replication { commands, limits: read_limits(table, mistakes) });
+}
+
+fn read_commands(table: &mut Table<'_>, mistakes: &mut Mistakes) -> Commands {
+    if table.has("wait_for") {
+        for key in ["caught_up", "copy"].into_iter().filter(|key| !table.has(key)) {
+            table.missing(key, "[\"/usr/local/sbin/db\", \"..\"]", mistakes);
+        }
+    }
+    let [copy, wait_for, caught_up] =
+        ["copy", "wait_for", "caught_up"].map(|key| read_command(table, key, mistakes));
+    Commands { copy, wait_for, caught_up }
+}
+
+pub(super) fn read_limits(table: &mut Table<'_>, mistakes: &mut Mistakes) -> Limits {
+    let [follow, lag] = ["follow_limit", "lag_limit"]
+        .map(|key| table.parsed(key, mistakes, value::span).map(Spanned::into_inner));
+    Limits { follow, lag: lag.unwrap_or_else(|| Limits::default().lag) }
+}
+
+/// Notes if a group cannot have the promotable ones among its `services`.
+pub(super) fn check_group(
+    group: &Table<'_>,
+    services: &[Service],
+    follows: bool,
+    (members, prefer): (&Members, &[NodeId]),
+    mistakes: &mut Mistakes,
+) {
+    let mut all = services.iter().enumerate();
+    let Some((at, service)) = all.rfind(|(_, service)| service.replica.is_some()) else { return };
+    let is_built_in = service.database().is_some();
+    let keeps_data = is_built_in || service.replication().commands.wait_for.is_some();
+    let (what, hint) = if at > 0 {
+        ("is not the first of its group", "put it first, or into a group of its own")
+    } else if follows {
+        ("is in a group with `with`", "let the other group follow this group")
+    } else if keeps_data && group.peek("guard") == Some("address") {
+        ("could be promoted twice with guard = \"address\"", "write guard = \"stop\" or \"fence\"")
+    } else if keeps_data && prefer.len() > 1 && members.links.iter().all(|it| it.serial().is_some())
+    {
+        ("needs a link that is not serial", "add a `[[link]]` on the network that carries the data")
+    } else if !group.has("guard") && !is_built_in {
+        let hint = "write guard = \"fence\" or \"stop\"; \"address\" only if two promoted \
+                    replicas do no harm";
+        ("is in a group without `guard`", hint)
+    } else {
+        return database::check_nodes(group, service, (members, prefer), mistakes);
+    };
+    mistakes
+        .add(group.span(), format!("the promotable service {} {what}", service.name))
+        .hint(hint);
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::config::sample::EXAMPLE;
+    use crate::config::{Group, Settings};
+
+    const GUARD: &str = "guard = \"stop\"";
+    const OWN: &str = "promotable = true\nstart = [\"/up\"]\nstop = [\"/down\"]\n\
+        monitor = [\"/role\"]\npromote = [\"/promote\"]\ndemote = [\"/demote\"]\n";
+    const REDIS: &str = "promotable = true\nagent = \"ocf:heartbeat:redis\"\n";
+
+    fn read(group: &str, keys: &str) -> Result<Group, String> {
+        let text = format!(
+            "{EXAMPLE}[[group]]\nname = \"db\"\naddresses = [\"10.77.0.222/24\"]\n{group}\n\
+             [[group.service]]\nname = \"db\"\n{keys}"
+        );
+        let mut settings = Settings::parse("test.toml", &text).map_err(|all| all.summary())?;
+        Ok(settings.groups.pop().unwrap())
+    }
+
+    #[test]
+    fn the_group_promotes_and_demotes_what_runs_anyway() {
+        for (keys, expected) in [
+            (OWN, ["/promote", "/demote", "/up", "/down"]),
+            (REDIS, ["promote", "demote", "start", "stop"]),
+        ] {
+            let service = read(GUARD, keys).unwrap().services.remove(0);
+            let replica = service.replica.unwrap();
+            let commands = [service.start, service.stop, replica.start, replica.stop];
+            assert_eq!(commands.map(|mut words| words.pop().unwrap()), expected);
+        }
+    }
+
+    #[test]
+    fn what_follows_a_primary_has_data_under_any_guard() {
+        let has_data = |keys: &str| read("guard = \"address\"", keys).unwrap().has_data();
+        assert!(has_data(REDIS) && has_data(&format!("{OWN}follow = [\"/a\"]")));
+        assert!(!has_data(OWN) && !has_data(&REDIS.replace("redis", "conntrackd")));
+        assert!(read(GUARD, OWN).unwrap().has_data());
+    }
+
+    #[test]
+    fn a_mistake_is_one_clear_line() {
+        let second = format!("agent = \"lsb:a\"\n[[group.service]]\nname = \"b\"\n{REDIS}");
+        for (group, keys, part) in [
+            ("", REDIS, "without `guard`"),
+            ("with = \"www\"", REDIS, "with `with`"),
+            (GUARD, &second, "is not the first"),
+            (GUARD, &OWN.replace("true", "false"), "`promote` does not belong"),
+            (GUARD, &OWN.replace("monitor", "score"), "`monitor`"),
+            (GUARD, &format!("{REDIS}restarts = 1"), "`restarts` does not belong"),
+            (GUARD, &format!("{REDIS}follow = [\"/a\"]"), "`follow` does not belong"),
+            (GUARD, &REDIS.replace("redis", "pgsql"), "cannot be promoted"),
+            (GUARD, &REDIS.replace("ocf:heartbeat", "systemd"), "cannot be promoted"),
+        ] {
+            let said = read(group, keys).unwrap_err();
+            assert!(said.contains(part) && !said.contains('\n'), "{keys}: {said}");
+        }
+    }
+}

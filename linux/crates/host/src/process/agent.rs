@@ -1,0 +1,360 @@
+//! Service agents: programs that start, stop and monitor a service for a cluster manager.
+//!
+//! | kind | program | called with | said by |
+//! |---|---|---|---|
+//! | `ocf:PROVIDER:TYPE` | `$OCF_ROOT/resource.d/PROVIDER/TYPE` | `start` `stop` `monitor` | exit code |
+//! | `systemd:UNIT` | `systemctl`; to stop, this one | `start` `stop` `is-active` | exit code and word |
+//! | `lsb:SCRIPT` | `/etc/init.d/SCRIPT` | `start` `stop` `status` | exit code |
+//! | `heartbeat:SCRIPT` | `/etc/ha.d/resource.d/SCRIPT`, `/etc/init.d/SCRIPT` | arguments, then the same | text |
+//! | `lifesign:dns`, `lifesign:route` | this one, `agent dns` | `start` `stop` `monitor`, parameters | exit code |
+//!
+//! The settings name an [`Agent`] and turn it into the commands and the environment of a
+//! [`Service`]; [`Places::settle`] lets them lead to where the program is on this machine.
+//! [`command`] is what the daemon and its supervisor run, and [`convention::judge`] how both read
+//! the outcome. A stop is believed when the agent, asked again, says that nothing runs.
+//!
+//! | file | what it is |
+//! |---|---|
+//! | [`convention`] | what exit codes and output mean |
+//! | [`built_in`] | those that are part of lifesign |
+//! | `database_protocol` | what the daemon and the agents for replicated data tell each other |
+//! | [`ocf`] | the environment and the exit codes of OCF |
+//! | `promotable` | the commands of a service that runs on every server, and their answers |
+//! | `pacemaker` | what promotable OCF agents expect of Pacemaker |
+//! | [`fence`] | the agents that make certain that a server is silent |
+//! | [`inspect`] | whether a machine has its agents, and whether they know their parameters |
+//! | [`metadata`] | what an OCF agent says of itself |
+//! | `unit` | units of systemd, which leaves them to lifesign when the machine goes down |
+//! | `child` | a program that is asked something, bounded in time and output |
+
+pub mod built_in;
+mod child;
+pub mod convention;
+pub mod database_protocol;
+pub mod fence;
+pub mod inspect;
+pub mod metadata;
+pub mod ocf;
+mod pacemaker;
+pub mod promotable;
+pub mod unit;
+
+use std::fs::DirBuilder;
+use std::os::unix::fs::DirBuilderExt;
+use std::path::PathBuf;
+
+use lifesign_core::group::Token;
+use lifesign_core::node::NodeId;
+use lifesign_core::time::Duration;
+use lifesign_os::error_text;
+
+use self::convention::{Convention, Judgement};
+use crate::config::invocation::Invocation;
+use crate::config::model::agent::OCF_ROOTS;
+use crate::config::{Group, Service, Settings};
+use crate::process::executor::message::{Command, Outcome};
+use crate::process::executor::{GRACE, OUTPUT_LEN_MAX};
+
+pub use lifesign_node::service::Action;
+
+pub use crate::config::model::agent::{Agent, Kind, Parameter, Places, instance};
+
+impl Places {
+    /// Returns those of this machine: `OCF_ROOT` and `HA_RSCTMP` of the environment, else the usual
+    /// ones that are there.
+    #[must_use]
+    pub fn here() -> Self {
+        let variable = |name: &str| {
+            std::env::var_os(name).map(PathBuf::from).filter(|path| path.is_absolute())
+        };
+        let usual = || OCF_ROOTS.iter().map(PathBuf::from).find(|root| root.is_dir());
+        let default = Self::default();
+        Self {
+            ocf_root: variable("OCF_ROOT").or_else(usual).unwrap_or(default.ocf_root),
+            temporary: variable("HA_RSCTMP").unwrap_or(default.temporary),
+        }
+    }
+
+    /// Lets every service with an agent run the program that is on this machine. What is nowhere
+    /// keeps its best place.
+    pub fn settle(&self, settings: &mut Settings) {
+        for group in &mut settings.groups {
+            for service in &mut group.services {
+                let Some(agent) = service.agent.take() else { continue };
+                let programs = agent.kind.programs(self);
+                let there = programs.iter().find(|program| program.is_file());
+                if let Some(program) = there.or_else(|| programs.first()) {
+                    agent.equip(service, &group.name, program, self);
+                }
+                service.agent = Some(agent);
+            }
+            for service in group.services.iter_mut().filter(|it| it.replica.is_some()) {
+                promotable::settle(service, &settings.state_dir);
+            }
+        }
+    }
+
+    /// Makes the folder in which agents keep what they remember, if node `me` may run one that
+    /// wants it, and the tools that promotable ones call.
+    ///
+    /// # Errors
+    /// Why it cannot be made, in one line.
+    pub fn prepare(&self, settings: &Settings, me: NodeId) -> Result<(), String> {
+        let wants_folder = |service: &Service| {
+            matches!(service.convention, Convention::Ocf | Convention::Heartbeat)
+        };
+        let mut own = settings.groups.iter().filter(|group| group.prefer.contains(&me));
+        if own.clone().filter_map(Group::promotable).any(|service| service.agent.is_some()) {
+            pacemaker::install(&settings.state_dir, &settings.name_of(me))?;
+        }
+        if self.temporary.is_dir() || !own.any(|group| group.services.iter().any(wants_folder)) {
+            return Ok(());
+        }
+        // As its package makes it: everybody may write there, and remove nothing of others.
+        let made = DirBuilder::new().recursive(true).mode(0o1755).create(&self.temporary);
+        made.map_err(|error| {
+            let folder = self.temporary.display();
+            format!(
+                "create {folder}: {}; agents keep their state there, or where HA_RSCTMP says",
+                error_text(&error)
+            )
+        })
+    }
+}
+
+impl Service {
+    /// Returns how it is started. Where that differs, another program may be meant.
+    pub fn program(&self) -> (&[String], Vec<&(String, String)>, Convention) {
+        (Invocation::split(&self.start).1, self.program_environment(), self.convention)
+    }
+}
+
+/// The circumstances under which a service's command runs.
+#[derive(Clone, Copy, Debug)]
+pub struct Call<'a> {
+    /// The name of its group.
+    pub group: &'a str,
+    /// The name of this node.
+    pub node: &'a str,
+    /// Under which the group is held.
+    pub token: Token,
+    /// How long it may run.
+    pub limit: Duration,
+}
+
+/// Returns what to run for `action` of `service`, if it has a command for it.
+#[must_use]
+pub fn command(service: &Service, action: Action, call: &Call<'_>) -> Option<Command> {
+    let arguments = match action {
+        Action::Start => &service.start,
+        Action::Stop => &service.stop,
+        Action::Look | Action::Verify | Action::Monitor => service.monitor.as_ref()?,
+    };
+    let mut environment = service.variables();
+    if service.convention == Convention::Ocf {
+        environment.extend(ocf::call(action, call.limit, service.monitor_interval));
+        if action == Action::Monitor {
+            environment.retain(|(name, _)| name != ocf::CHECK_LEVEL);
+            environment.push((ocf::CHECK_LEVEL.to_owned(), service.check_level.to_string()));
+        }
+    }
+    let own = [
+        ("LIFESIGN_GROUP", call.group.to_owned()),
+        ("LIFESIGN_SERVICE", service.name.clone()),
+        ("LIFESIGN_ACTION", action.word().to_owned()),
+        ("LIFESIGN_TOKEN", call.token.0.to_string()),
+        ("LIFESIGN_NODE", call.node.to_owned()),
+    ];
+    environment.extend(own.map(|(name, value)| (name.to_owned(), value)));
+    if service.replica.is_some() {
+        promotable::adapt(&mut environment, action, call.node);
+        environment.extend(promotable::in_turn(service, call).filter(|_| action.is_change()));
+    }
+    Some(Command {
+        arguments: arguments.clone(),
+        environment,
+        limit_us: call.limit.as_micros(),
+        grace_us: GRACE.as_micros(),
+        output_len_max: OUTPUT_LEN,
+        input: Vec::new(),
+        ..Command::default()
+    })
+}
+
+/// Judges what came of `action` of `service`.
+pub fn judge(service: &Service, action: Action, how: (&Outcome, &str)) -> Judgement {
+    let mut judgement = convention::judge(service.convention, action, how.0, how.1);
+    // What is not installed cannot run. What has only lost the file of a secret can.
+    judgement.is_missing &= Invocation::split(&service.stop).0.secrets.is_empty();
+    if service.replica.is_some() { promotable::judge(judgement, action, how.0) } else { judgement }
+}
+
+/// Returns how long `action` of `service` may run, if the change that it is part of began
+/// `elapsed` ago: a change and the question that belongs to it share one limit.
+#[must_use]
+pub fn limit(service: &Service, action: Action, elapsed: Duration) -> Duration {
+    let left = |limit: Duration| limit.checked_sub(elapsed).unwrap_or_default();
+    match action {
+        Action::Look => service.monitor_limit.min(left(service.start_limit)),
+        Action::Start => left(service.start_limit),
+        Action::Stop | Action::Verify => left(service.stop_limit),
+        Action::Monitor => service.monitor_limit,
+    }
+}
+
+/// How much of a command's output is kept, in bytes: what a script of Linux-HA says of its state is
+/// in it.
+const OUTPUT_LEN: u32 = 4096;
+
+const _: () = assert!(OUTPUT_LEN as usize <= OUTPUT_LEN_MAX, "the executor keeps as much");
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::config::sample::EXAMPLE;
+
+    /// Returns the first service of the example with `lines` in place of its commands.
+    fn service(lines: &str) -> Service {
+        let begin = EXAMPLE.find("start = ").unwrap();
+        let source = format!("{}{lines}\n", &EXAMPLE[..begin]);
+        let settings = Settings::parse("test.toml", &source);
+        settings.unwrap_or_else(|mistakes| panic!("{mistakes}")).groups[0].services[0].clone()
+    }
+
+    fn environment(service: &Service, action: Action) -> Vec<(String, String)> {
+        let limit = Duration::from_millis(1500);
+        let call = Call { group: "www", node: "alpha", token: Token(7), limit };
+        command(service, action, &call).unwrap().environment
+    }
+
+    #[test]
+    fn each_kind_of_agent_becomes_three_commands() {
+        let words = |text: &str| text.split(' ').map(str::to_owned).collect::<Vec<String>>();
+        for (lines, program, arguments, asked) in [
+            (
+                "agent = \"ocf:heartbeat:nginx\"",
+                "/usr/lib/ocf/resource.d/heartbeat/nginx",
+                "",
+                "monitor",
+            ),
+            ("agent = \"lsb:nginx\"", "/etc/init.d/nginx", "", "status"),
+            ("agent = \"lsb:/opt/nginx\"", "/opt/nginx", "", "status"),
+            ("agent = \"heartbeat:db\"", "/etc/ha.d/resource.d/db", "", "status"),
+            (
+                "agent = \"heartbeat:/opt/db\"\narguments = [\"10.0.0.1\", \"x\"]",
+                "/opt/db",
+                "10.0.0.1 x ",
+                "status",
+            ),
+        ] {
+            let service = service(lines);
+            assert_eq!(service.start, words(&format!("{program} {arguments}start")), "{lines}");
+            assert_eq!(service.stop, words(&format!("{program} {arguments}stop")), "{lines}");
+            let monitor = words(&format!("{program} {arguments}{asked}"));
+            assert_eq!(service.monitor.unwrap(), monitor, "{lines}");
+        }
+        let unit = service("agent = \"systemd:nginx.service\"");
+        assert_eq!(unit.start, ["systemctl", "start", "--", "nginx.service"]);
+        assert_eq!(unit.stop, ["/proc/self/exe", "stop-unit", "--", "nginx.service"]);
+        assert_eq!(unit.monitor.unwrap(), ["systemctl", "is-active", "--", "nginx.service"]);
+    }
+
+    #[test]
+    fn an_ocf_agent_is_told_its_parameters_and_what_the_standard_wants() {
+        let service = service(
+            "agent = \"ocf:heartbeat:nginx\"\nparameters = { port = \"80\", options = \"\" }\n\
+             monitor_interval = \"3s\"",
+        );
+        let environment = environment(&service, Action::Monitor);
+        let said = |name: &str| {
+            let mut values = environment.iter().filter(|(other, _)| other == name);
+            let value = values.next().map(|(_, value)| value.as_str());
+            assert_eq!(values.next(), None, "{name} is there once");
+            value
+        };
+        for (name, value) in [
+            ("OCF_ROOT", "/usr/lib/ocf"),
+            ("OCF_RA_VERSION_MAJOR", "1"),
+            ("OCF_RA_VERSION_MINOR", "0"),
+            ("OCF_RESOURCE_INSTANCE", "www_nginx"),
+            ("OCF_RESOURCE_TYPE", "nginx"),
+            ("OCF_RESOURCE_PROVIDER", "heartbeat"),
+            ("OCF_RESKEY_port", "80"),
+            ("OCF_RESKEY_options", ""),
+            ("OCF_RESKEY_CRM_meta_timeout", "1500"),
+            ("OCF_RESKEY_CRM_meta_interval", "3000"),
+            ("OCF_RESKEY_CRM_meta_name", "monitor"),
+            ("__OCF_ACTION", "monitor"),
+            ("HA_RSCTMP", "/run/resource-agents"),
+            ("HA_LOGFACILITY", "none"),
+            ("LIFESIGN_GROUP", "www"),
+            ("LIFESIGN_SERVICE", "nginx"),
+            ("LIFESIGN_ACTION", "monitor"),
+            ("LIFESIGN_TOKEN", "7"),
+            ("LIFESIGN_NODE", "alpha"),
+        ] {
+            assert_eq!(said(name), Some(value), "{name}");
+        }
+    }
+
+    #[test]
+    fn only_the_regular_question_is_as_deep_as_the_settings_say() {
+        let service = service("agent = \"ocf:heartbeat:nginx\"\ncheck_level = 10");
+        for action in [Action::Start, Action::Stop, Action::Verify, Action::Monitor] {
+            let environment = environment(&service, action);
+            let levels = environment.iter().filter(|(name, _)| name == "OCF_CHECK_LEVEL");
+            let levels: Vec<&str> = levels.map(|(_, level)| level.as_str()).collect();
+            assert_eq!(levels, [if action == Action::Monitor { "10" } else { "0" }], "{action:?}");
+        }
+    }
+
+    #[test]
+    fn a_question_before_or_after_a_change_is_none_of_the_regular_ones() {
+        let service = service("agent = \"ocf:heartbeat:nginx\"");
+        for action in [Action::Look, Action::Start, Action::Stop, Action::Verify] {
+            let environment = environment(&service, action);
+            let interval = ("OCF_RESKEY_CRM_meta_interval".to_owned(), "0".to_owned());
+            assert!(environment.contains(&interval), "{action:?}");
+        }
+    }
+
+    #[test]
+    fn plain_commands_are_told_what_lifesign_knows_and_nothing_else() {
+        let service = service("start = [\"/bin/a\"]\nstop = [\"/bin/b\"]");
+        let environment = environment(&service, Action::Stop);
+        assert!(environment.iter().all(|(name, _)| name.starts_with("LIFESIGN_")));
+        assert_eq!(environment.len(), 5);
+        let call =
+            Call { group: "www", node: "alpha", token: Token(7), limit: Duration::from_millis(1) };
+        assert_eq!(command(&service, Action::Monitor, &call), None);
+    }
+
+    #[test]
+    fn a_change_and_its_question_share_one_limit() {
+        let service = service(
+            "agent = \"lsb:x\"\nstart_limit = \"3s\"\nstop_limit = \"2s\"\nmonitor_limit = \"1s\"",
+        );
+        for (action, elapsed_ms, expected_ms) in [
+            (Action::Look, 0, 1000),
+            (Action::Look, 2500, 500),
+            (Action::Start, 1000, 2000),
+            (Action::Stop, 0, 2000),
+            (Action::Verify, 1900, 100),
+            (Action::Verify, 5000, 0),
+            (Action::Monitor, 5000, 1000),
+        ] {
+            let left = limit(&service, action, Duration::from_millis(elapsed_ms));
+            assert_eq!(left, Duration::from_millis(expected_ms), "{action:?} after {elapsed_ms}");
+        }
+    }
+
+    #[test]
+    fn a_lost_secret_does_not_show_that_a_service_is_down() {
+        let is_missing = |more: &str| {
+            let service = service(&format!("start = [\"/up\"]\nstop = [\"/down\"]\n{more}"));
+            judge(&service, Action::Stop, (&Outcome::NotStarted(String::new()), "")).is_missing
+        };
+        assert!(is_missing(""));
+        assert!(!is_missing("secrets = { WORD = \"/word\" }"));
+    }
+}

@@ -1,0 +1,38 @@
+//! What the daemon and the built-in agents for replicated data tell each other.
+//!
+//! The supervisor and the first sweep do not add [`environment`]. So `monitor`, `demote` and `stop`
+//! have only the parameters, the node and the limit.
+
+use std::path;
+
+use crate::config::database::address;
+use crate::config::{Group, Service, Settings};
+
+pub const SERVERS: &str = "LIFESIGN_SERVERS";
+pub const ADDRESSES: &str = "LIFESIGN_ADDRESSES";
+pub const KEY_FILE: &str = "LIFESIGN_KEY_FILE";
+pub const STATE_DIR: &str = "LIFESIGN_STATE_DIR";
+/// Names the file whose first line says how far `follow` has come.
+pub const PROGRESS: &str = "LIFESIGN_PROGRESS";
+
+/// Ends the answer to `copy` if the replica may have missed writes without a trace.
+pub const NEEDS_COMPARISON: &str = " needs-comparison";
+
+/// Returns the variables that describe the cluster to the built-in agent of `group`.
+pub fn environment(settings: &Settings, group: &Group) -> Vec<(String, String)> {
+    let Some((_, parameters)) = group.promotable().and_then(Service::database) else {
+        return Vec::new();
+    };
+    let servers = settings.members().filter(|(id, _)| group.prefer.contains(id)).map(|node| {
+        let address = address(parameters, &settings.links, node);
+        format!("{}={}", node.1, address.map(|it| it.to_string()).unwrap_or_default())
+    });
+    let addresses = group.addresses.iter().map(|address| address.ip.to_string());
+    let state_dir = path::absolute(&settings.state_dir).unwrap_or_default();
+    vec![
+        (STATE_DIR.to_owned(), state_dir.display().to_string()),
+        (SERVERS.to_owned(), servers.collect::<Vec<_>>().join(" ")),
+        (ADDRESSES.to_owned(), addresses.collect::<Vec<_>>().join(" ")),
+        (KEY_FILE.to_owned(), settings.key_file.display().to_string()),
+    ]
+}

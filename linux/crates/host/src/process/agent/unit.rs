@@ -1,0 +1,223 @@
+//! Units of systemd that belong to groups: when the machine goes down, they are left to lifesign.
+//!
+//! By itself systemd stops all units at the same moment, a database beside the program that uses
+//! it. A drop-in file below `/run` (systemd.unit(5)) orders each unit of a group before the unit of
+//! the daemon. What is ordered so is stopped in reverse: systemd waits until the daemon has ended,
+//! and the daemon has stopped the units by then, in the order of their group.
+//!
+//! The same order would hold back what the daemon itself has stopped while its own unit is being
+//! stopped. So [`stop`] has systemd ignore the order in that case.
+//!
+//! Systemd reads a drop-in when it reads all of its files again. By that it forgets for how much
+//! time the daemon has asked, so the daemon's own unit gets a drop-in with that time.
+
+use std::collections::BTreeSet;
+use std::os::unix::process::CommandExt;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::{fs, io};
+
+use lifesign_core::node::NodeId;
+use lifesign_core::time::Duration;
+use lifesign_os::error_text;
+
+use super::{Kind, child};
+use crate::config::Settings;
+use crate::config::model::agent::SYSTEMCTL;
+use crate::process::executor::message::Outcome;
+
+/// Where drop-ins are that are forgotten when the machine goes down.
+const FOLDER: &str = "/run/systemd/system";
+/// The name of ours.
+const FILE: &str = "50-lifesign.conf";
+/// How long systemd may take to answer, or to read its files again.
+const PATIENCE: Duration = Duration::from_millis(10_000);
+/// How much it may say, in bytes.
+const LONGEST: usize = 4096;
+
+/// Has systemd stop every unit that node `me` may run after the daemon, if that is a unit itself,
+/// which may take so long to start or to stop.
+///
+/// # Errors
+/// Why it does not, in one line.
+pub fn claim(settings: &Settings, me: NodeId, longest: Duration) -> Result<(), String> {
+    let groups = settings.groups.iter().filter(|group| group.prefer.contains(&me));
+    let agents = groups.flat_map(|group| &group.services).filter_map(|it| it.agent.as_ref());
+    let units = agents.filter_map(|agent| match &agent.kind {
+        Kind::Systemd { unit } => Some(unit.as_str()),
+        _ => None,
+    });
+    let units: Vec<&str> = units.collect();
+    let Some(own) = own_unit().filter(|_| !units.is_empty()) else { return Ok(()) };
+    let failed = |error| {
+        let units = units.join(", ");
+        format!("{units}: stopped by systemd at shutdown, in no order: {error}")
+    };
+    let is_news = write(Path::new(FOLDER), &units, (&own, longest));
+    if is_news.map_err(|error| failed(error_text(&error)))? {
+        reload().map_err(failed)
+    } else {
+        Ok(())
+    }
+}
+
+/// Stops a unit, and becomes the program that does: returns only why that cannot be run.
+pub fn stop(unit: &str) -> String {
+    let own = own_unit().filter(|own| path(Path::new(FOLDER), unit).exists() && has_job(own));
+    let mut command = Command::new(SYSTEMCTL);
+    command.arg("stop");
+    if let Some(own) = own {
+        // In this mode systemd stops no other unit, so those that need this one are stopped here.
+        const MODE: &str = "--job-mode=ignore-dependencies";
+        for other in stop_order(unit, &own, &dependents).iter().filter(|other| *other != unit) {
+            let _ = Command::new(SYSTEMCTL).args(["stop", MODE, "--", other]).status();
+        }
+        command.arg(MODE);
+    }
+    format!("run {SYSTEMCTL}: {}", error_text(&command.args(["--", unit]).exec()))
+}
+
+/// Returns a unit behind all that systemd would stop with it, except the daemon's `own`.
+fn stop_order(unit: &str, own: &str, dependents: &dyn Fn(&str) -> Vec<String>) -> Vec<String> {
+    let mut seen = BTreeSet::from([own.to_owned(), unit.to_owned()]);
+    let (mut order, mut open) = (Vec::new(), vec![(unit.to_owned(), dependents(unit))]);
+    while let Some((_, rest)) = open.last_mut() {
+        match rest.pop() {
+            Some(next) if seen.insert(next.clone()) => open.push((next.clone(), dependents(&next))),
+            Some(_) => {}
+            None => order.extend(open.pop().map(|(unit, _)| unit)),
+        }
+    }
+    order
+}
+
+/// Returns the units to which systemd passes on the stop of a unit.
+fn dependents(unit: &str) -> Vec<String> {
+    let properties = "--property=RequiredBy,RequisiteOf,BoundBy,ConsistsOf";
+    let question = [SYSTEMCTL, "show", properties, "--value", "--", unit];
+    let answer = child::ask(&question, &[], b"", PATIENCE, LONGEST);
+    answer.map(|it| it.text.split_whitespace().map(str::to_owned).collect()).unwrap_or_default()
+}
+
+/// Returns whether `systemctl is-active` has told how a unit is. It has not if systemd was too busy
+/// to answer in time, or could not be reached: that says nothing of the unit.
+pub const fn has_answered(outcome: &Outcome) -> bool {
+    // Active, not active, no such unit. A missing `systemctl` will not answer later either.
+    matches!(outcome, Outcome::Exited(0 | 3 | 4) | Outcome::NotStarted(_))
+}
+
+/// Writes the drop-ins of `units` and of the daemon's `own` unit, and returns whether any is new.
+fn write(folder: &Path, units: &[&str], (own, longest): (&str, Duration)) -> io::Result<bool> {
+    let order = format!(
+        "# Written by lifesign, which stops this unit itself, in the order of its group.\n[Unit]\n\
+         Before={own}\n"
+    );
+    let seconds = longest.as_millis().div_ceil(1000);
+    let time = format!(
+        "# Written by lifesign: as long as its services may take to stop.\n[Service]\n\
+         TimeoutStartSec={}\nTimeoutStopSec={seconds}\n",
+        // A start may wait for the end of the daemon before it.
+        seconds + START_S
+    );
+    let orders = units.iter().map(|unit| (*unit, &order));
+    let mut is_news = false;
+    for (unit, text) in orders.chain([(own, &time)]) {
+        let path = path(folder, unit);
+        if fs::read_to_string(&path).is_ok_and(|known| known == *text) {
+            continue;
+        }
+        fs::create_dir_all(path.parent().unwrap_or(folder))?;
+        fs::write(&path, text)?;
+        is_news = true;
+    }
+    Ok(is_news)
+}
+
+/// How long a start may take besides, in seconds: what systemd allows by itself.
+const START_S: u64 = 90;
+
+/// Returns where the drop-in of a unit is. A name without a type is that of a service.
+fn path(folder: &Path, unit: &str) -> PathBuf {
+    let has_type = TYPES.iter().any(|kind| unit.ends_with(kind));
+    let kind = if has_type { "" } else { ".service" };
+    folder.join(format!("{unit}{kind}.d")).join(FILE)
+}
+
+/// How the names of units end that can be started and stopped.
+const TYPES: [&str; 8] =
+    [".service", ".socket", ".target", ".mount", ".automount", ".swap", ".timer", ".path"];
+
+/// Returns the unit that this process belongs to, if it is a service.
+fn own_unit() -> Option<String> {
+    unit_of(&fs::read_to_string("/proc/self/cgroup").ok()?)
+}
+
+/// Returns the service that is named last in what the kernel says of a process's control groups.
+fn unit_of(groups: &str) -> Option<String> {
+    let mut names = groups.lines().filter_map(|line| line.rsplit('/').next());
+    names.find(|name| name.ends_with(".service")).map(str::to_owned)
+}
+
+/// Returns whether systemd is about to stop or restart a unit.
+fn has_job(unit: &str) -> bool {
+    let question = [SYSTEMCTL, "show", "--property=Job", "--value", "--", unit];
+    let answer = child::ask(&question, &[], b"", PATIENCE, LONGEST);
+    answer.is_ok_and(|answer| !matches!(answer.text.trim(), "" | "0"))
+}
+
+/// Has systemd read its files again.
+fn reload() -> Result<(), String> {
+    let answer = child::ask(&[SYSTEMCTL, "daemon-reload"], &[], b"", PATIENCE, LONGEST)?;
+    answer.good(|code| format!("systemctl daemon-reload: exit status {code}")).map(drop)
+}
+
+#[cfg(test)]
+mod tests {
+    use lifesign_test_runner::files::Folder;
+
+    use super::*;
+
+    #[test]
+    fn a_drop_in_orders_a_unit_before_the_daemon_and_is_written_once() {
+        let folder = Folder::new("units");
+        let units = ["postgresql@15-main.service", "nginx"];
+        let own = ("lifesign.service", Duration::from_millis(70_500));
+        assert!(write(&folder.path, &units, own).unwrap());
+        assert!(!write(&folder.path, &units, own).unwrap());
+        for unit in ["postgresql@15-main.service.d", "nginx.service.d"] {
+            let text = fs::read_to_string(folder.path.join(unit).join(FILE)).unwrap();
+            assert!(text.ends_with("\n[Unit]\nBefore=lifesign.service\n"), "{text}");
+        }
+        let text = fs::read_to_string(path(&folder.path, own.0)).unwrap();
+        let expected = "\n[Service]\nTimeoutStartSec=161\nTimeoutStopSec=71\n";
+        assert!(text.ends_with(expected), "{text}");
+        assert!(write(&folder.path, &units, ("other.service", own.1)).unwrap());
+    }
+
+    #[test]
+    fn what_needs_a_unit_stops_before_it_and_only_once() {
+        let dependents = |unit: &str| {
+            let all: &[&str] = match unit {
+                "db" => &["app", "lifesign", "backup"],
+                "app" => &["proxy", "db"],
+                "backup" => &["app"],
+                _ => &[],
+            };
+            all.iter().map(|&it| it.to_owned()).collect()
+        };
+        assert_eq!(stop_order("db", "lifesign", &dependents), ["proxy", "app", "backup", "db"]);
+    }
+
+    #[test]
+    fn only_a_service_of_systemd_is_a_unit() {
+        for (groups, expected) in [
+            ("0::/system.slice/lifesign.service\n", Some("lifesign.service")),
+            ("1:name=systemd:/system.slice/lifesign.service\n0::/\n", Some("lifesign.service")),
+            ("0::/user.slice/user-0.slice/session-3.scope\n", None),
+            ("0::/user.slice/user@0.service/app.slice/term.scope\n", None),
+            ("0::/\n", None),
+        ] {
+            assert_eq!(unit_of(groups).as_deref(), expected, "{groups}");
+        }
+    }
+}

@@ -1,0 +1,84 @@
+//! How the daemon has the program `lifesign-http` make a request.
+//!
+//! It runs `lifesign get SERVER` or `lifesign post SERVER`, which becomes that program. All else is
+//! in the environment, because every user can read a command line.
+
+use std::os::unix::process::CommandExt;
+use std::path::PathBuf;
+use std::{env, io, process};
+
+use lifesign_core::time::Duration;
+use serde::{Deserialize, Serialize};
+
+use crate::config::model::agent::OURSELVES;
+use crate::config::webhook::Address;
+use crate::process::executor::message::{Command, Place, Secret};
+
+/// The program, which stands beside `lifesign`.
+pub(crate) const PROGRAM: &str = "lifesign-http";
+/// Its exit status if the receiver will refuse the same request again.
+pub const REFUSED: u8 = 3;
+/// The variable with the [`Call`].
+const CALL: &str = "LIFESIGN_HTTP";
+/// How much longer than its request the program may take, to start and to report.
+const MARGIN: Duration = Duration::from_millis(500);
+
+/// What is done with an address.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Method {
+    /// It is checked.
+    Get,
+    /// It gets the event on standard input.
+    Post,
+}
+
+impl Method {
+    const fn word(self) -> &'static str {
+        match self {
+            Self::Get => "get",
+            Self::Post => "post",
+        }
+    }
+}
+
+/// One request.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct Call {
+    pub address: Address,
+    pub timeout: Duration,
+}
+
+impl Call {
+    /// Returns the call that the daemon has put into the environment.
+    pub fn of_environment() -> Option<serde_json::Result<Self>> {
+        env::var(CALL).ok().map(|text| serde_json::from_str(&text))
+    }
+
+    /// Makes this call the program of `command`.
+    pub fn put_into(&self, command: &mut Command, method: Method) {
+        command.arguments = vec![OURSELVES.into(), method.word().into(), self.address.server()];
+        command.environment.push((CALL.into(), serde_json::to_string(self).unwrap_or_default()));
+        command.limit_us = (self.timeout + MARGIN).as_micros();
+        let secrets = self.address.options.secrets.iter().map(|(name, path)| Secret {
+            name: secret_variable(name),
+            path: path.clone(),
+            place: Place::Environment,
+        });
+        command.secrets = secrets.collect();
+    }
+}
+
+/// Returns the variable in which the program finds the secret `name`.
+pub fn secret_variable(name: &str) -> String {
+    format!("LIFESIGN_SECRET_{name}")
+}
+
+/// Returns where the program has to be.
+pub fn path() -> PathBuf {
+    env::current_exe().unwrap_or_default().with_file_name(PROGRAM)
+}
+
+/// Replaces this process by the program. Returns only why it does not run.
+pub fn exec(method: Method, address: &Address) -> io::Error {
+    process::Command::new(path()).arg(method.word()).arg(address.to_string()).exec()
+}

@@ -1,0 +1,43 @@
+//! The operating system, as the rest of the crate sees it.
+//!
+//! | module | what it is |
+//! |---|---|
+//! | [`clock`] | the only place where a clock is read |
+//! | [`log`] | log lines that never make the daemon wait |
+//! | [`realtime`] | real-time priority and locked memory |
+//! | `account` | giving up root |
+//! | [`service_manager`] | readiness and watchdog messages to systemd |
+//! | `persist`, `private` | files that survive a crash whole, and files that hold secrets |
+//! | `error_text` | an error of the system, as it stands in messages |
+//! | `foreign` | configuration files of other programs |
+//! | [`socket_pair`] | two connected sockets for two processes |
+//! | [`stopwatch`] | boot time beside the kernel's stamps on packets |
+//! | [`text`] | text for terminals: widths, tables, suggestions |
+//! | `worker` | a thread for system calls that may wait |
+//! | `sys` | every call without a safe wrapper; the only unsafe code |
+#![cfg(any(test, feature = "__internal"))]
+#![allow(
+    missing_docs,
+    missing_debug_implementations,
+    clippy::missing_errors_doc,
+    clippy::missing_panics_doc,
+    clippy::must_use_candidate,
+    reason = "only the workspace uses this crate"
+)]
+
+pub mod account;
+pub mod clock;
+mod error_text;
+pub mod foreign;
+pub mod log;
+pub mod persist;
+pub mod private;
+pub mod realtime;
+pub mod service_manager;
+pub mod socket_pair;
+pub mod stopwatch;
+pub mod sys;
+pub mod text;
+pub mod worker;
+
+pub use self::error_text::error_text;

@@ -1,0 +1,428 @@
+//! Sends commands to a running daemon, and waits until groups have moved.
+
+pub mod admin;
+
+pub use self::admin::{AdminCommand, run_admin_command};
+
+use std::path::Path;
+
+use lifesign_control::client::{ask, ask_status, give_order};
+use lifesign_control::protocol::{Command, Order, Picture, Request, Response};
+use lifesign_control::report::overview::Overview;
+use lifesign_control::report::replication::Failover;
+use lifesign_control::report::{GroupReport, GroupRole, PeerKind, PeerState, Report};
+use lifesign_core::time::{Duration, Instant};
+use lifesign_os::clock;
+use lifesign_os::text::{span, unknown};
+
+/// The longest time to wait for an answer.
+pub const LIMIT: Duration = Duration::from_millis(5000);
+/// The interval at which the daemon is asked whether groups have moved.
+const EACH: Duration = Duration::from_millis(10);
+
+/// The target of groups.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Move {
+    /// To this node.
+    Here,
+    /// To any other node.
+    Away,
+}
+
+/// The result of a command.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Outcome {
+    /// Whether every group is where it should be.
+    pub has_moved: bool,
+    /// Where the groups are, and how long it took: one line each.
+    pub text: String,
+}
+
+/// Returns the report of the daemon or quorum server at `control`.
+///
+/// # Errors
+/// Says why there is none.
+pub fn status(control: &Path) -> Result<Picture, String> {
+    status_with_overview(control).map(|(picture, _)| picture)
+}
+
+pub fn status_with_overview(control: &Path) -> Result<(Picture, Overview), String> {
+    match ask_status(control, None, LIMIT).map_err(|error| error.to_string())? {
+        (Response::Report { report }, overview) => Ok((Picture::Report(report), overview)),
+        (Response::Witness { report }, overview) => Ok((Picture::Witness(report), overview)),
+        (Response::Refused { reason }, _) => Err(reason),
+        _ => Err(MISMATCH.to_owned()),
+    }
+}
+
+/// Sends `request` to `control`, and returns the answer as converted by `understood`.
+///
+/// # Errors
+/// Says why there is no answer, why the request was refused, or that the answer was unexpected.
+pub(super) fn answer<T>(
+    control: &Path,
+    request: &Request,
+    understood: impl FnOnce(Response) -> Option<T>,
+) -> Result<T, String> {
+    match ask(control, request, LIMIT).map_err(|error| error.to_string())? {
+        Response::Refused { reason } => Err(reason),
+        response => understood(response).ok_or_else(|| MISMATCH.to_owned()),
+    }
+}
+
+/// Gives the daemon at `control` an order, and returns how long that can take.
+pub(super) fn order(control: &Path, order: Order) -> Result<Duration, String> {
+    match give_order(control, order, LIMIT).map_err(|error| error.to_string())? {
+        Response::Refused { reason } => Err(reason),
+        response => accepted(response).ok_or_else(|| MISMATCH.to_owned()),
+    }
+}
+
+/// The error for an unexpected answer.
+pub const MISMATCH: &str =
+    "unexpected answer from the daemon; it may be another version of lifesign";
+
+/// Returns the report of the daemon at `control`.
+///
+/// # Errors
+/// Says why there is none.
+pub fn report(control: &Path) -> Result<Report, String> {
+    report_with_overview(control).map(|(report, _)| report)
+}
+
+pub fn report_with_overview(control: &Path) -> Result<(Report, Overview), String> {
+    match status_with_overview(control)? {
+        (Picture::Report(report), overview) => Ok((*report, overview)),
+        (Picture::Witness(_), _) => Err(format!(
+            "{} belongs to a witness server, which holds no groups; use `lifesign status` there",
+            control.display()
+        )),
+    }
+}
+
+/// Asks the daemon at `control` to move `group`, or all groups, and waits for the result as long as
+/// the daemon says that it can take.
+///
+/// # Errors
+/// Says why the daemon refused, or why the result is unknown.
+pub fn relocate(control: &Path, group: Option<&str>, to: Move) -> Result<Outcome, String> {
+    let before = report_after_joins(control, group)?;
+    let command = match to {
+        Move::Here => Command::Takeover,
+        Move::Away => Command::Standby,
+    };
+    let start = clock::now();
+    let request = Request::new(command, group.map(str::to_owned));
+    let until = start + answer(control, &request, accepted)?;
+    await_move(control, &before, (group, to), (start, until))
+}
+
+/// Has a stale replica of `group` promoted here, or lets the one here follow that was passed over.
+pub fn lose_data(control: &Path, group: &str, to: Move) -> Result<Outcome, String> {
+    let (before, start) = (report(control)?, clock::now());
+    if to == Move::Away {
+        order(control, Order::DiscardData { group: group.to_owned() })?;
+        let text =
+            format!("the replica of {group} on {} was asked to follow the primary", before.node);
+        return Ok(Outcome { has_moved: true, text });
+    }
+    let until = start + order(control, Order::PromoteStale { group: group.to_owned() })?;
+    await_move(control, &before, (Some(group), to), (start, until))
+}
+
+/// Returns a report once no replica of `group` is just being taken in, as after each move. Those
+/// whose lag is unknown are first asked to show that they are connected.
+fn report_after_joins(control: &Path, group: Option<&str>) -> Result<Report, String> {
+    let (until, mut has_asked) = (clock::now() + LIMIT.times(2), false);
+    loop {
+        let (report, mut overview) = report_with_overview(control)?;
+        demand_known(&report, group)?;
+        overview.replicas.retain(|it| group.is_none_or(|name| it.group == name));
+        let is_first = !has_asked;
+        let unknown = overview.replicas.iter().filter(|it| it.failover == Some(Failover::Unknown));
+        for replica in unknown.filter(|_| is_first) {
+            order(control, Order::ProveReplicas { group: replica.group.clone() })?;
+            has_asked = true;
+        }
+        let waits = (is_first && has_asked) || overview.replicas.iter().any(|it| it.joining);
+        if !waits || clock::now().has_reached(until) {
+            return Ok(report);
+        }
+        std::thread::sleep(std::time::Duration::from_micros(EACH.as_micros()));
+    }
+}
+
+/// Returns whether the holder of a group has yet to promote its replica, and may fail to.
+fn is_promoting(group: &GroupReport) -> bool {
+    let holder = group.standings.iter().find(|it| Some(&it.node) == group.holder.as_ref());
+    holder.and_then(|it| it.replica.as_deref()).is_some_and(|role| role != "promoted")
+}
+
+/// Returns whether there are other servers, and all have left the cluster.
+fn is_last_server(report: &Report) -> bool {
+    let mut others = report.peers.iter().filter(|peer| peer.kind == PeerKind::Node).peekable();
+    others.peek().is_some() && others.all(|peer| peer.state == PeerState::Left)
+}
+
+fn await_move(
+    control: &Path,
+    before: &Report,
+    (group, to): (Option<&str>, Move),
+    (start, until): (Instant, Instant),
+) -> Result<Outcome, String> {
+    await_outcome(control, until, |report, now| {
+        let has_moved = chosen(report, group).all(|group| has_moved(before, report, group, to));
+        let is_in_vain = to == Move::Away && is_last_server(report);
+        let is_over = has_moved || is_in_vain || now.has_reached(until);
+        Ok(is_over.then(|| outcome(before, report, group, to, now.since(start))))
+    })
+}
+
+/// Returns how long an accepted move can take.
+pub(super) fn accepted(response: Response) -> Option<Duration> {
+    match response {
+        Response::Accepted { wait_ms } => Some(Duration::from_millis(wait_ms)),
+        _ => None,
+    }
+}
+
+/// Asks the daemon at `control` for reports until `judged` returns a result; at least once after
+/// `until` is reached.
+fn await_outcome(
+    control: &Path,
+    until: Instant,
+    mut judged: impl FnMut(&Report, Instant) -> Result<Option<Outcome>, String>,
+) -> Result<Outcome, String> {
+    loop {
+        let report = report(control)?;
+        let now = clock::now();
+        if let Some(outcome) = judged(&report, now)? {
+            return Ok(outcome);
+        }
+        let span = EACH.min(until.since(now));
+        std::thread::sleep(std::time::Duration::from_micros(span.as_micros()));
+    }
+}
+
+/// Confirms to the daemon at `control` that `node`, in its start `boot`, is off.
+///
+/// # Errors
+/// Says why the confirmation was refused.
+pub fn confirm(control: &Path, node: &str, boot: &str) -> Result<(), String> {
+    answer(control, &Request::confirm(node, boot), accepted).map(|_| ())
+}
+
+/// Has `node` fenced by the holder of a group, and waits for as long as that takes.
+pub fn fence(control: &Path, node: &str, holding: &str) -> Result<(), String> {
+    // The daemon has had the request for at least as long as its first answer is old.
+    let mut answered = None;
+    loop {
+        let waited_ms = answered.map_or(0, |at| clock::now().since(at).as_millis());
+        let (node, holding) = (node.to_owned(), holding.to_owned());
+        let pause = order(control, Order::Fence { node, holding, waited_ms })?;
+        if pause.as_millis() == 0 {
+            return Ok(());
+        }
+        answered.get_or_insert_with(clock::now);
+        std::thread::sleep(std::time::Duration::from_millis(pause.as_millis()));
+    }
+}
+
+/// Returns an error if there is no such group.
+fn demand_known(report: &Report, group: Option<&str>) -> Result<(), String> {
+    let known = report.groups.iter().map(|group| group.name.as_str());
+    match group {
+        Some(name) if !known.clone().any(|known| known == name) => {
+            Err(unknown("group", name, known))
+        }
+        _ => Ok(()),
+    }
+}
+
+fn chosen<'a>(report: &'a Report, group: Option<&'a str>) -> impl Iterator<Item = &'a GroupReport> {
+    report.groups.iter().filter(move |known| group.is_none_or(|group| known.name == group))
+}
+
+/// Returns whether a group is where it should be. A group that this node may not hold need not come
+/// here, and one that it did not hold need not leave.
+fn has_moved(before: &Report, report: &Report, group: &GroupReport, to: Move) -> bool {
+    let is_here = group.holder.as_ref() == Some(&report.node);
+    let was_elsewhere =
+        before.groups.iter().any(|known| known.name == group.name && !known.role.is_up());
+    match to {
+        Move::Here => {
+            is_here && group.role == GroupRole::Holding || !group.nodes.contains(&report.node)
+        }
+        Move::Away => {
+            !is_here
+                && !group.role.is_up()
+                && (group.holder.is_some() && !is_promoting(group) || was_elsewhere)
+        }
+    }
+}
+
+fn place(group: &GroupReport) -> String {
+    format!("held by {}", group.holder.as_deref().unwrap_or("nobody"))
+}
+
+fn outcome(
+    before: &Report,
+    report: &Report,
+    group: Option<&str>,
+    to: Move,
+    took: Duration,
+) -> Outcome {
+    let mut lines = Vec::new();
+    let mut all = true;
+    for group in chosen(report, group) {
+        let has_moved = has_moved(before, report, group, to);
+        all &= has_moved;
+        let (name, place) = (&group.name, place(group));
+        let took = span(took.as_millis());
+        lines.push(match (has_moved, &group.obstacle) {
+            (true, _) => format!("{name} is {place}, after {took}"),
+            (false, obstacle) => {
+                let still = if group.holder.is_some() { "still " } else { "" };
+                let why = match obstacle {
+                    _ if to == Move::Away && is_last_server(report) => "no other node is running",
+                    obstacle => obstacle.as_ref().unwrap_or(&group.reason),
+                };
+                format!("{name} is {still}{place} after {took}: {why}")
+            }
+        });
+    }
+    if lines.is_empty() {
+        lines.push("there is no group".to_owned());
+    }
+    Outcome { has_moved: all, text: lines.join("\n") }
+}
+
+#[cfg(test)]
+mod tests {
+    use lifesign_control::report::sample::{good, held};
+    use lifesign_control::server::Control;
+    use lifesign_test_runner::files::Folder;
+
+    use super::*;
+
+    fn operated(
+        reports: Vec<Report>,
+        response: Response,
+        group: Option<&str>,
+        to: Move,
+    ) -> Result<Outcome, String> {
+        served(reports, response, |path| relocate(path, group, to))
+    }
+
+    /// Answers each `status` of `asks` with the next of `reports`, the last one repeatedly, and
+    /// everything else with `response`.
+    pub(crate) fn served(
+        mut reports: Vec<Report>,
+        response: Response,
+        asks: impl FnOnce(&Path) -> Result<Outcome, String> + Send,
+    ) -> Result<Outcome, String> {
+        let folder = Folder::new("operate");
+        let path = folder.path.join("control");
+        let mut control = Control::bind(&path).unwrap();
+        std::thread::scope(|scope| {
+            let client = scope.spawn(|| asks(&path));
+            while !client.is_finished() {
+                control.handle_ready(clock::now());
+                while let Some((id, request)) = control.poll_request() {
+                    let answer = match request.command {
+                        Command::Status => {
+                            let report = Box::new(reports[0].clone());
+                            if reports.len() > 1 {
+                                reports.remove(0);
+                            }
+                            Response::Report { report }
+                        }
+                        _ => response.clone(),
+                    };
+                    control.answer(id, &answer, clock::now());
+                }
+                std::thread::yield_now();
+            }
+            client.join().unwrap()
+        })
+    }
+
+    /// Returns the text without the time it took.
+    fn untimed(outcome: &Outcome) -> String {
+        let words = outcome.text.split(' ');
+        words
+            .filter(|word| !word.ends_with("ms") && word.parse::<f64>().is_err())
+            .collect::<Vec<_>>()
+            .join(" ")
+    }
+
+    fn patient() -> Response {
+        Response::Accepted { wait_ms: 60_000 }
+    }
+
+    #[test]
+    fn a_move_is_waited_for() {
+        let mut between = good();
+        between.groups = vec![held("www", "beta", GroupRole::Stopping)];
+        let mut after = good();
+        after.groups = vec![held("www", "beta", GroupRole::Idle)];
+        let reports = vec![good(), good(), between, after];
+        let outcome = operated(reports, patient(), Some("www"), Move::Away).unwrap();
+        assert!(outcome.has_moved);
+        assert!(untimed(&outcome).starts_with("www is held by beta, after"), "{}", outcome.text);
+    }
+
+    #[test]
+    fn a_move_that_does_not_happen_is_told_with_its_obstacle() {
+        let mut report = good();
+        report.groups = vec![held("www", "beta", GroupRole::Claiming)];
+        report.groups[0].obstacle = Some("it has no quorum".to_owned());
+        let answer = Response::Accepted { wait_ms: 30 };
+        let outcome = operated(vec![report], answer, None, Move::Here).unwrap();
+        assert!(!outcome.has_moved);
+        assert!(outcome.text.starts_with("www is still held by beta after "), "{}", outcome.text);
+        assert!(outcome.text.ends_with(": it has no quorum"), "{}", outcome.text);
+    }
+
+    #[test]
+    fn the_last_server_waits_for_no_successor() {
+        let mut report = good();
+        report.peers[0].state = PeerState::Left;
+        let for_ever = Response::Accepted { wait_ms: 1 << 40 };
+        let outcome = operated(vec![report], for_ever, None, Move::Away).unwrap();
+        assert!(!outcome.has_moved);
+        assert!(outcome.text.ends_with(": no other node is running"), "{}", outcome.text);
+    }
+
+    #[test]
+    fn what_this_node_may_not_hold_is_not_waited_for() {
+        let mut report = good();
+        report.groups.push(held("mail", "beta", GroupRole::Idle));
+        report.groups[1].nodes = vec!["beta".to_owned()];
+        let outcome = operated(vec![report], patient(), None, Move::Here).unwrap();
+        assert!(outcome.has_moved);
+        assert_eq!(outcome.text.lines().count(), 2);
+    }
+
+    #[test]
+    fn what_nobody_has_taken_has_not_moved() {
+        let mut dropped = good();
+        dropped.groups[0].holder = None;
+        dropped.groups[0].role = GroupRole::Idle;
+        let answer = Response::Accepted { wait_ms: 30 };
+        let outcome = operated(vec![good(), dropped.clone()], answer, None, Move::Away).unwrap();
+        assert!(!outcome.has_moved, "{}", outcome.text);
+        assert!(outcome.text.starts_with("www is held by nobody after "), "{}", outcome.text);
+        let outcome = operated(vec![dropped], patient(), None, Move::Away).unwrap();
+        assert!(outcome.has_moved, "it was not here to begin with: {}", outcome.text);
+    }
+
+    #[test]
+    fn a_refusal_and_an_unknown_group_are_told_at_once() {
+        let refused = Response::refused("this node has just started");
+        let error = operated(vec![good()], refused, None, Move::Here).unwrap_err();
+        assert_eq!(error, "this node has just started");
+        let error = operated(vec![good()], patient(), Some("mail"), Move::Away).unwrap_err();
+        assert_eq!(error, "there is no group \"mail\"; known: www");
+    }
+}

@@ -1,0 +1,135 @@
+//! The first screen: the verdict, who holds what, the next failure, members, and the last moves.
+
+use lifesign_control::report::overview::Overview;
+use lifesign_control::report::{GroupReport, GroupRole, PeerKind, PeerState, Report};
+use lifesign_control::summary::{Holding, Summary};
+use lifesign_os::text::{Page, Paint, span};
+
+use super::line::{Line, wrapped};
+use crate::status::{column, mark};
+
+/// The longest name of a group or member that is shown whole.
+const NAME_LEN: usize = 16;
+
+/// Returns the lines for `report`; `chosen` is the chosen group, counted from 1.
+pub(super) fn lines(
+    report: &Report,
+    overview: &Overview,
+    chosen: usize,
+    page: Page,
+    width: usize,
+) -> Vec<Line> {
+    let summary = Summary::new(report);
+    let verdict = summary.verdict;
+    let mut lines = wrapped(verdict.paint(), verdict.word(), &summary.why, width);
+    let (cluster, node) = (&report.cluster, &report.node);
+    let up = span(report.uptime_ms);
+    lines.push(Line::painted(
+        Paint::Heading,
+        &format!("cluster {cluster}, seen from {node}, up {up}"),
+    ));
+    if !summary.calm.is_calm {
+        lines.extend(wrapped(Paint::Warning, "RESTLESS", &summary.calm.text, width));
+    }
+    for change in &summary.under_way {
+        lines.extend(wrapped(Paint::Warning, "NOW", change, width));
+    }
+    lines.push(Line::default());
+    add_groups(&mut lines, report, overview, chosen, page);
+    if let Some(next) = &summary.next_failure {
+        lines.push(Line::default());
+        let paint = if next.survived { Paint::Good } else { Paint::Bad };
+        let word = if next.survived { "SURVIVES" } else { "DOES NOT SURVIVE" };
+        let mut line = Line::painted(paint, word);
+        line.add(None, " the next failure");
+        lines.push(line);
+        lines.extend(next.effects.iter().map(|effect| Line::from(format!("  {effect}").as_str())));
+    }
+    lines.push(Line::default());
+    add_members(&mut lines, report, overview, page);
+    if summary.calm.is_calm {
+        lines.push(Line::painted(Paint::Heading, &format!("  calm: {}", summary.calm.text)));
+    }
+    if !report.alerts.is_empty() {
+        lines.push(Line::default());
+    }
+    for alert in &report.alerts {
+        lines.extend(wrapped(Paint::Warning, "ALERT", &alert.text, width));
+    }
+    lines.push(Line::default());
+    lines.push(Line::painted(Paint::Heading, "LATELY"));
+    lines.extend(report.decisions.iter().map(|decision| {
+        let ago = format!("{:>12} ago  ", span(decision.ago_ms));
+        Line::from(format!("{ago}{}", decision.text).as_str())
+    }));
+    lines
+}
+
+fn add_groups(
+    lines: &mut Vec<Line>,
+    report: &Report,
+    overview: &Overview,
+    chosen: usize,
+    page: Page,
+) {
+    let names = report.groups.iter().map(|group| group.name.as_str());
+    let names = column("GROUP", names, NAME_LEN);
+    let holders = report.groups.iter().filter_map(|group| group.holder.as_deref());
+    let holders = column("HOLDER", holders, NAME_LEN);
+    let heading = format!("  {:names$}{:holders$}{:14}WHY", "GROUP", "HOLDER", "SINCE");
+    lines.push(Line::painted(Paint::Heading, &heading));
+    for (number, group) in (1..).zip(&report.groups) {
+        let mark = if number == chosen { "> " } else { "  " };
+        let mut line = Line::from(format!("{mark}{}  ", page.fit(&group.name, names - 2)).as_str());
+        let holder = group.holder.as_deref().unwrap_or("nobody");
+        line.add(Some(paint(group)), page.fit(holder, holders - 2));
+        let (since, why) = match Holding::with(report, overview, group) {
+            Some(known) => (span(known.since_ms), known.why.to_owned()),
+            None => (String::new(), format!("{holder} knows")),
+        };
+        line.add(None, format!("  {since:14}{why}"));
+        lines.push(line);
+        let servers = overview.servers(group, &report.node).into_iter();
+        lines.extend(
+            servers.map(|(server, states)| Line::from(&*format!("    on {server}: {states}"))),
+        );
+        lines.extend(overview.replication(group).map(|it| Line::from(&*format!("    {it}"))));
+    }
+}
+
+const fn paint(group: &GroupReport) -> Paint {
+    match (&group.holder, group.role) {
+        (_, GroupRole::Stuck) | (None, _) => Paint::Bad,
+        (Some(_), _) => Paint::Good,
+    }
+}
+
+fn add_members(lines: &mut Vec<Line>, report: &Report, overview: &Overview, page: Page) {
+    let names = report.peers.iter().map(|peer| peer.name.as_str()).chain([report.node.as_str()]);
+    let names = column("MEMBER", names, NAME_LEN);
+    let links: Vec<usize> =
+        report.links.iter().map(|link| link.name.chars().count().max(2) + 2).collect();
+    let mut heading = format!("  {:names$}{:11}", "MEMBER", "");
+    for (link, width) in report.links.iter().zip(&links) {
+        heading.push_str(&page.fit(&link.name, *width));
+    }
+    lines.push(Line::painted(Paint::Heading, &heading));
+    lines.push(Line::from(format!("  {}  this node", page.fit(&report.node, names - 2)).as_str()));
+    for peer in &report.peers {
+        let mut line = Line::from(format!("  {}  ", page.fit(&peer.name, names - 2)).as_str());
+        let paint = match peer.state {
+            PeerState::Alive => Paint::Good,
+            PeerState::Left => Paint::Warning,
+            PeerState::Lost | PeerState::Unmet | PeerState::OneWay => Paint::Bad,
+        };
+        line.add(Some(paint), format!("{:11}", overview.word(peer)));
+        for (link, width) in report.links.iter().zip(&links) {
+            let mark = mark(peer, &link.name, page).to_string();
+            line.add(None, page.fit(&mark, *width));
+        }
+        if peer.kind == PeerKind::Witness {
+            line.add(None, "witness");
+        }
+        lines.push(line);
+    }
+}
