@@ -10,10 +10,9 @@ pub mod agreed {
 }
 
 pub mod check {
+    pub use crate::copies::commands::{Check, missing_adapters};
     pub use lifesign_tools::check::bounds::{Bounds, Swap, longest_switchover};
-    pub use lifesign_tools::check::{
-        Check, GroupCheck, Survives, Terms, expected, missing_adapters,
-    };
+    pub use lifesign_tools::check::{GroupCheck, Survives, Terms, expected};
 
     pub mod line {
         pub use lifesign_tools::check::line::LineCheck;
@@ -36,7 +35,8 @@ pub mod dongle {
     }
 
     pub mod history {
-        pub use lifesign_tools::dongle::history::{Entry, History};
+        pub use crate::copies::dongle::History;
+        pub use lifesign_tools::dongle::history::Entry;
     }
 
     pub mod line {
@@ -48,11 +48,13 @@ pub mod dongle {
     }
 
     pub mod provision {
-        pub use lifesign_tools::dongle::provision::{ProvisionOptions, Provisioning};
+        pub use crate::copies::dongle::Provisioning;
+        pub use lifesign_tools::dongle::provision::ProvisionOptions;
     }
 
     pub mod state {
-        pub use lifesign_tools::dongle::state::{DongleState, Port, Room, cause};
+        pub use crate::copies::dongle::DongleState;
+        pub use lifesign_tools::dongle::state::{Port, Room, cause};
     }
 
     pub mod trial {
@@ -60,7 +62,7 @@ pub mod dongle {
     }
 
     pub mod try_reset {
-        pub use lifesign_tools::dongle::try_reset::ResetTest;
+        pub use crate::copies::dongle::ResetTest;
     }
 }
 
@@ -109,13 +111,13 @@ pub mod keygen {
 }
 
 pub mod layers {
-    pub use lifesign_tools::layers::{Caches, Client, GroupLayers, Keeps, Layer, Layers};
+    pub use crate::copies::commands::Layers;
+    pub use lifesign_tools::layers::{Caches, Client, GroupLayers, Keeps, Layer};
 }
 
 pub mod linux_ha {
-    pub use lifesign_tools::linux_ha::{
-        Choices, ImportError, Imported, NodeAddress, Witness, import,
-    };
+    pub use crate::copies::commands::{Imported, import};
+    pub use lifesign_tools::linux_ha::{Choices, ImportError, NodeAddress, Witness};
 
     pub use crate::settings::authkeys::fault;
 
@@ -181,11 +183,13 @@ pub mod replay {
     }
 
     pub mod player {
-        pub use lifesign_tools::replay::player::{Counts, Difference, Player, Step};
+        pub use crate::copies::view::Player;
+        pub use lifesign_tools::replay::player::{Counts, Difference, Step};
     }
 
     pub mod segment {
-        pub use lifesign_tools::replay::segment::{Ending, Entries, ReadError, Segment};
+        pub use crate::copies::view::Segment;
+        pub use lifesign_tools::replay::segment::{Ending, Entries, ReadError};
     }
 }
 

@@ -89,5 +89,6 @@ pub mod verdict {
 }
 
 pub mod view {
-    pub use lifesign_control::view::{Surroundings, View};
+    pub use crate::copies::view::View;
+    pub use lifesign_control::view::Surroundings;
 }

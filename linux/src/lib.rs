@@ -10,6 +10,7 @@ mod aliases;
 pub mod cli;
 pub mod commands;
 pub mod control;
+mod copies;
 pub mod daemon;
 pub mod lab;
 pub mod net;

@@ -1,13 +1,15 @@
 //! The released names below `lifesign::process`.
 
 pub mod agent {
-    pub use lifesign_host::process::agent::{Call, command, limit};
+    pub use crate::copies::agent::{command, limit};
+    pub use lifesign_host::process::agent::Call;
     pub use lifesign_node::service::Action;
 
     pub use crate::settings::model::agent::{Agent, Kind, Parameter, Places, instance};
 
     pub mod attempt {
-        pub use lifesign_agents::fence_test::{Attempt, all};
+        pub use crate::copies::commands::all;
+        pub use lifesign_agents::fence_test::Attempt;
     }
 
     pub mod convention {
@@ -25,7 +27,8 @@ pub mod agent {
     }
 
     pub mod inspect {
-        pub use lifesign_host::process::agent::inspect::{Lack, inspect};
+        pub use crate::copies::settings_methods::inspect;
+        pub use lifesign_host::process::agent::inspect::Lack;
     }
 
     pub mod metadata {
@@ -39,7 +42,7 @@ pub mod agent {
     }
 
     pub mod own {
-        pub use lifesign_host::process::agent::built_in::{Deed, run};
+        pub use crate::copies::agent::{Deed, run};
 
         pub use crate::settings::model::own::{Fault, Own};
 
@@ -98,11 +101,14 @@ pub mod executor {
     }
 }
 
-pub mod probe;
+pub mod probe {
+    pub use crate::copies::probe::Try;
+}
 
 pub mod supervisor {
-    pub use lifesign_host::process::supervisor::farewell::{Way, way, ways};
-    pub use lifesign_host::process::supervisor::{Parted, Post, Supervisor, Tools};
+    pub use crate::copies::supervisor::{Parted, Post, Supervisor, Tools};
+    pub use crate::copies::supervisor::{way, ways};
+    pub use lifesign_host::process::supervisor::farewell::Way;
 }
 
 pub mod watchdog {
@@ -126,7 +132,7 @@ pub mod watchdog {
 }
 
 pub mod webhook {
-    pub use lifesign_web::webhook::post;
+    pub use crate::copies::url::post;
 
     pub use crate::settings::webhook::Address;
 }

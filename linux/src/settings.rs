@@ -1,13 +1,14 @@
 //! The released names below `lifesign::settings`.
 
+pub use crate::copies::settings::Client;
+pub use crate::copies::settings::{Target, Way};
 pub use lifesign_host::config::callers::Callers;
-pub use lifesign_host::config::client::Client;
 pub use lifesign_host::config::link::ether::EtherLinkSettings;
 pub use lifesign_host::config::link::serial::SerialLinkSettings;
 pub use lifesign_host::config::link::udp::UdpLinkSettings;
 pub use lifesign_host::config::link::{Link, LinkKind};
 pub use lifesign_host::config::network::Network;
-pub use lifesign_host::config::notify::{EventKind, Target, Way};
+pub use lifesign_host::config::notify::EventKind;
 pub use lifesign_host::config::watchdog::Watchdog;
 pub use lifesign_host::config::{LONGEST_FILE, LoadError, host_name};
 
@@ -22,15 +23,17 @@ pub mod authkeys {
 }
 
 pub mod change {
-    pub use lifesign_host::config::change::active::needs_stop;
-    pub use lifesign_host::config::change::effects::effects;
+    pub use crate::copies::settings_methods::Change;
+    pub use crate::copies::settings_methods::effects;
+    pub use crate::copies::settings_methods::needs_stop;
     pub use lifesign_host::config::change::needs::Needs;
-    pub use lifesign_host::config::change::{Change, Circumstances, Waiting};
+    pub use lifesign_host::config::change::{Circumstances, Waiting};
 }
 
 pub mod key {
+    pub use crate::copies::settings_methods::load_for;
     pub use lifesign_host::config::key::{
-        KeyError, KeyFile, Kind, load, load as load_for_dongle, load_for, verb,
+        KeyError, KeyFile, Kind, load, load as load_for_dongle, verb,
     };
 }
 
@@ -43,26 +46,27 @@ pub mod mistake {
 }
 
 pub mod model {
-    pub use lifesign_host::config::model::{Group, LeftOut, Node, Replica, Service, Settings};
+    pub use crate::copies::settings::{Group, Replica, Service, Settings};
+    pub use lifesign_host::config::model::Node;
+    pub use lifesign_host::config::model::service::LeftOut;
 
     pub mod agent {
-        pub use lifesign_host::config::model::agent::{
-            Agent, Convention, Kind, Parameter, Places, instance,
-        };
+        pub use crate::copies::agent::{Agent, Kind, Places};
+        pub use lifesign_host::config::model::agent::{Convention, Parameter, instance};
     }
 
     pub mod fence {
-        pub use lifesign_host::config::model::fence::{
-            Fence, Kind, LINE_LIMIT, fences_of, has_line, means_against,
-        };
+        pub use crate::copies::settings_methods::{fences_of, has_line, means_against};
+        pub use lifesign_host::config::model::fence::{Fence, Kind, LINE_LIMIT};
     }
 
     pub mod ocf {
-        pub use lifesign_host::config::model::ocf::{environment, surroundings};
+        pub use crate::copies::agent::{environment, surroundings};
     }
 
     pub mod own {
-        pub use lifesign_host::config::model::built_in::{Fault, Own};
+        pub use crate::copies::agent::Own;
+        pub use lifesign_host::config::model::built_in::Fault;
 
         pub mod dns {
             pub use lifesign_host::config::model::built_in::dns::Plan;
@@ -70,13 +74,14 @@ pub mod model {
         }
 
         pub mod route {
-            pub use lifesign_host::config::model::built_in::route::RoutePlan;
+            pub use crate::copies::agent::RoutePlan;
         }
     }
 }
 
 pub mod numbers {
-    pub use lifesign_host::config::numbers::{MOST_GROUPS, Numbered, Numbers, member_name};
+    pub use crate::copies::numbers::{Numbered, Numbers};
+    pub use lifesign_host::config::numbers::{MOST_GROUPS, member_name};
 }
 
 pub mod profile {
@@ -84,11 +89,11 @@ pub mod profile {
 }
 
 pub mod ready {
-    pub use lifesign_host::config::health_check::{Check, Probe};
+    pub use crate::copies::settings::{Check, Probe};
 }
 
 pub mod routing {
-    pub use lifesign_host::config::routing::Routing;
+    pub use crate::copies::numbers::Routing;
 }
 
 pub mod safety {
@@ -100,7 +105,7 @@ pub mod value {
 }
 
 pub mod webhook {
-    pub use lifesign_host::config::webhook::Address;
+    pub use crate::copies::url::Address;
 }
 
 pub mod witness {

@@ -1,11 +1,13 @@
 //! The released names below `lifesign::state`.
 
 pub mod admin {
-    pub use lifesign_host::state::admin::{Keep, Kept, machine};
+    pub use crate::copies::state::Keep;
+    pub use lifesign_host::state::admin::{Kept, machine};
 }
 
 pub mod agreed {
-    pub use lifesign_host::state::active_config::{Agreed, AgreedFile, LastRead, Text};
+    pub use crate::copies::numbers::{Agreed, AgreedFile, Text};
+    pub use lifesign_host::state::active_config::LastRead;
 }
 
 pub mod promises {
@@ -13,7 +15,7 @@ pub mod promises {
 }
 
 pub mod recording {
-    pub use lifesign_host::state::recording::recorded::Recorded;
+    pub use crate::copies::state::Recorded;
     pub use lifesign_host::state::recording::ring::{RING_LEN, Waker};
     pub use lifesign_host::state::recording::{Health, Plan, Recorder, directory, open};
 
@@ -27,9 +29,9 @@ pub mod recording {
     }
 
     pub mod entry {
+        pub use crate::copies::state::Addition;
         pub use lifesign_host::state::recording::entry::{
-            Addition, Entry, Keys, Note, Penalty, Start, WRONG_TAG, Wrote, check, judgement,
-            judgement_text,
+            Entry, Keys, Note, Penalty, Start, WRONG_TAG, Wrote, check, judgement, judgement_text,
         };
     }
 
@@ -43,7 +45,7 @@ pub mod recording {
 }
 
 pub mod tested_lines {
-    pub use lifesign_host::state::tested_lines::TestedLines;
+    pub use crate::copies::state::TestedLines;
 }
 
 pub mod tokens {

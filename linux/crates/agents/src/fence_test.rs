@@ -7,7 +7,7 @@ use std::thread;
 use lifesign_core::fence::{AgentAnswer, FenceAction};
 use lifesign_core::node::NodeId;
 use lifesign_core::time::Duration;
-use lifesign_host::config::{Group, Settings, host_name};
+use lifesign_host::config::{Config, Group, host_name};
 use lifesign_host::process::agent::fence::{Fence, Kind, fences_of, has_line, judge};
 use lifesign_host::process::agent::metadata::Metadata;
 use lifesign_host::process::executor;
@@ -28,7 +28,7 @@ pub struct Attempt {
 
 /// Tries everything that `settings` name against `node`, on this machine. Nothing is switched.
 #[must_use]
-pub fn all(settings: &Settings, node: NodeId) -> Vec<Attempt> {
+pub fn all(settings: &Config, node: NodeId) -> Vec<Attempt> {
     let name = settings.name_of(node);
     let named = fences_of(settings, node).iter();
     let mut attempts: Vec<Attempt> = named.map(|fence| attempt(fence, &name)).collect();
@@ -43,7 +43,7 @@ pub fn all(settings: &Settings, node: NodeId) -> Vec<Attempt> {
 }
 
 /// A disk may hang, so it is tried by a thread that nobody waits for in the end.
-fn of_disk(settings: &Settings, group: &Group, disk: &str) -> Attempt {
+fn of_disk(settings: &Config, group: &Group, disk: &str) -> Attempt {
     let (path, owner) = (PathBuf::from(disk), Owner::new(&settings.cluster, &group.name));
     let nodes: Vec<String> = group.prefer.iter().map(|node| settings.name_of(*node)).collect();
     let me = settings.node_of_host(&host_name()).map(|me| settings.name_of(me));

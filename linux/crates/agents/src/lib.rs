@@ -2,8 +2,10 @@
 //!
 //! | module | what it is |
 //! |---|---|
-//! | [`database`] | the agents for replicated data |
-//! | [`reservation`] | the agent for a shared disk |
+//! | `pointer` | the agents that lead clients to the holder |
+//! | `database` | the agents for replicated data |
+//! | `reservation` | the agent for a shared disk |
+//! | `request` | what the daemon has told an agent |
 //! | [`fence_test`] | tries fence agents and shared disks without harm |
 #![cfg(any(test, feature = "__internal"))]
 #![allow(
@@ -15,6 +17,58 @@
     reason = "only the workspace uses this crate"
 )]
 
-pub mod database;
+mod database;
 pub mod fence_test;
-pub mod reservation;
+mod pointer;
+mod request;
+mod reservation;
+
+use core::error::Error;
+
+use lifesign_host::config::model::built_in::{BuiltIn, Operation};
+use lifesign_host::process::agent::ocf;
+
+pub use self::pointer::{dns, route};
+pub use self::request::{Request, RequestError};
+
+/// How a command ends that has not failed.
+#[derive(Debug, PartialEq, Eq)]
+pub struct Reply {
+    /// Its exit status.
+    pub code: i32,
+    pub text: String,
+}
+
+impl Reply {
+    const DONE: Self = Self::code(ocf::SUCCESS);
+
+    const fn code(code: i32) -> Self {
+        Self { code, text: String::new() }
+    }
+
+    const fn text(text: String) -> Self {
+        Self { code: ocf::SUCCESS, text }
+    }
+}
+
+/// Runs one command of an agent.
+pub fn run(
+    agent: BuiltIn,
+    operation: Operation,
+    request: &Request,
+) -> Result<Reply, Box<dyn Error>> {
+    let Request { parameters, node, .. } = request;
+    Ok(match agent {
+        BuiltIn::Dns => Reply::text(dns(operation, parameters, node, request.token()?)?),
+        BuiltIn::Route => Reply::text(route(operation, parameters)?),
+        BuiltIn::Postgres => database::postgres::run(operation, request)?,
+        BuiltIn::Redis => database::redis::run(operation, request)?,
+        BuiltIn::Drbd => database::drbd::run(operation, request)?,
+        BuiltIn::Reservation => reservation::answer(operation, request)?,
+    })
+}
+
+/// An operation that the agent does not have.
+fn unknown(operation: Operation) -> String {
+    format!("this agent has no operation {}", operation.word())
+}

@@ -7,12 +7,10 @@
 //! - **R3** The reservation is never released. A disk without one takes the writes of anybody,
 //!   also those of a server that was paused through a takeover.
 //! - **R4** A disk with a key of anybody else than this group is not touched.
-//!
-//! Each command is a process of its own, `lifesign reservation`, and may hang.
 
 mod disk;
-pub mod error;
-pub mod key;
+mod error;
+mod key;
 
 use core::fmt;
 use std::path::Path;
@@ -22,18 +20,30 @@ use lifesign_core::group::Token;
 use self::disk::{Disk, Keys, ScsiDisk};
 pub(crate) use self::error::Error;
 use self::key::Key;
-pub use self::key::Owner;
-use lifesign_host::config::model::reservation::Operation;
+pub(crate) use self::key::Owner;
+use crate::{Reply, Request, unknown};
+use lifesign_host::config::model::built_in::{CLUSTER, DISK, Operation};
 use lifesign_os::sys::scsi::Change;
 
-/// Runs one command for the holder `node` with this `token`.
-pub fn run(
+/// Runs one command.
+pub(crate) fn answer(
+    operation: Operation,
+    request: &Request,
+) -> Result<Reply, Box<dyn core::error::Error>> {
+    let told = |name| request.parameter(name).unwrap_or_default();
+    let disk = (Path::new(told(DISK)), Owner::new(told(CLUSTER), &request.group()?));
+    let is_known = run(operation, disk, (&request.node, request.token().unwrap_or_default()))?;
+    if is_known { Ok(Reply::DONE) } else { Err(unknown(operation).into()) }
+}
+
+/// Does that for the holder `node` with this `token`. Returns whether there is such an operation.
+fn run(
     operation: Operation,
     (path, owner): (&Path, Owner),
     (node, token): (&str, Token),
-) -> Result<(), Error> {
+) -> Result<bool, Error> {
     let own = Key::new(owner, node, token);
-    match operation {
+    let done = match operation {
         Operation::Start => take(&mut ScsiDisk::open_unused(path)?, own),
         Operation::Stop => Ok(()),
         // A sweep has no token, and need not wait for a disk to learn that it holds none.
@@ -43,7 +53,9 @@ pub fn run(
             if keys.holder == Some(own) { Ok(()) } else { Err(Error::Lost) }
         }
         Operation::Check => ours(&mut ScsiDisk::open(path)?, owner).map(drop),
-    }
+        _ => return Ok(false),
+    };
+    done.map(|()| true)
 }
 
 /// Returns the keys of a disk, unless one is foreign.

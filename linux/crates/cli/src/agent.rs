@@ -1,70 +1,46 @@
 //! `lifesign agent`, `replica`, `reservation`, `stop-unit`, `in-turn` and `run-as`: what the
 //! executor runs.
 
-use std::env;
 use std::process::ExitCode;
 
-use lifesign_agents::database::{self, Reply, Request};
-use lifesign_agents::reservation::{self, Owner};
-use lifesign_core::group::Token;
-use lifesign_host::process::agent::{built_in, ocf, unit};
+use lifesign_agents::{Reply, Request};
+use lifesign_host::config::model::built_in::{BuiltIn, CLUSTER, DISK};
+use lifesign_host::process::agent::{ocf, unit};
 use lifesign_host::process::executor::identity;
 use lifesign_host::process::process_tracking;
 use lifesign_os::error_text;
 
-use super::grammar::agent::{
-    AgentArgs, InTurnArgs, ReplicaArgs, ReservationArgs, RunAsArgs, UnitArgs,
-};
+use super::grammar::agent::{AgentArgs, InTurnArgs, ReservationArgs, RunAsArgs, UnitArgs};
 use super::{fail, print_text};
 
-fn variable(name: &str) -> Option<String> {
-    env::var(name).ok().filter(|value| !value.is_empty())
-}
-
-fn token() -> Option<Token> {
-    variable("LIFESIGN_TOKEN")?.parse().ok().map(Token)
-}
-
-/// Runs the agent for the node and the token that the environment names.
+/// Runs a built-in agent. Its last line is its answer, or why it has failed.
 pub(super) fn main(args: &AgentArgs) -> ExitCode {
-    let (Some(node), Some(token)) = (variable("LIFESIGN_NODE"), token()) else {
-        return fail("the environment variables LIFESIGN_NODE and LIFESIGN_TOKEN are not set");
-    };
-    match built_in::run(args.own, args.deed, &args.parameters, &node, token) {
-        Ok(remark) => {
-            if !remark.is_empty() {
-                print_text(&remark);
-            }
-            ExitCode::SUCCESS
-        }
-        Err(why) => fail(&why),
-    }
+    run(args, |why| eprintln!("{why}"))
 }
 
-/// Runs an agent for replicated data. Its last line is its answer, or why it has failed.
-pub(super) fn replica(ReplicaArgs { agent, action, parameters }: ReplicaArgs) -> ExitCode {
+pub(super) fn replica(args: &AgentArgs) -> ExitCode {
+    run(args, print_text)
+}
+
+pub(super) fn reservation(ReservationArgs { action, cluster, disk }: &ReservationArgs) -> ExitCode {
+    let parameters = vec![format!("{CLUSTER}={cluster}"), format!("{DISK}={disk}")];
+    replica(&AgentArgs { agent: BuiltIn::Reservation, action: *action, parameters })
+}
+
+fn run(AgentArgs { agent, action, parameters }: &AgentArgs, complain: fn(&str)) -> ExitCode {
     let request = match Request::new(parameters) {
         Ok(request) => request,
         Err(error) => return fail(&error.to_string()),
     };
-    let Reply { code, text } = database::run(agent, action, &request)
-        .unwrap_or_else(|error| Reply { code: 1, text: error.to_string() });
-    if !text.is_empty() {
-        print_text(&text);
-    }
-    u8::try_from(code).map_or(ExitCode::FAILURE, ExitCode::from)
-}
-
-/// Runs the agent for a shared disk.
-pub(super) fn reservation(ReservationArgs { action, cluster, disk }: &ReservationArgs) -> ExitCode {
-    let (Some(node), Some(group)) = (variable("LIFESIGN_NODE"), variable("LIFESIGN_GROUP")) else {
-        return fail("the environment variables LIFESIGN_NODE and LIFESIGN_GROUP are not set");
-    };
-    let holder = (node.as_str(), token().unwrap_or_default());
-    match reservation::run(*action, (disk, Owner::new(cluster, &group)), holder) {
-        Ok(()) => ExitCode::SUCCESS,
+    match lifesign_agents::run(*agent, *action, &request) {
+        Ok(Reply { code, text }) => {
+            if !text.is_empty() {
+                print_text(&text);
+            }
+            u8::try_from(code).map_or(ExitCode::FAILURE, ExitCode::from)
+        }
         Err(error) => {
-            print_text(&error.to_string());
+            complain(&error.to_string());
             ExitCode::FAILURE
         }
     }

@@ -8,7 +8,7 @@ use std::process::ExitCode;
 use lifesign_core::dongle::Info;
 use lifesign_core::group::GroupId;
 use lifesign_core::time::Duration;
-use lifesign_host::config::{Settings, host_name};
+use lifesign_host::config::{Config, host_name};
 use lifesign_lab::dongle_emulator;
 use lifesign_os::clock;
 use lifesign_os::text::Page;
@@ -71,16 +71,16 @@ fn flash(FlashArgs { drive, image }: FlashArgs) -> ExitCode {
     }
 }
 
-fn control<'a>(daemon: &'a DaemonArgs, settings: Option<&'a Settings>) -> &'a Path {
+fn control<'a>(daemon: &'a DaemonArgs, settings: Option<&'a Config>) -> &'a Path {
     let named = daemon.control.as_deref().or_else(|| settings.map(|it| it.control.as_path()));
     named.unwrap_or_else(|| Path::new(CONTROL))
 }
 
-fn open(at: &DeviceArgs, daemon: &DaemonArgs, settings: &Settings) -> Result<Line, DongleError> {
+fn open(at: &DeviceArgs, daemon: &DaemonArgs, settings: &Config) -> Result<Line, DongleError> {
     route::open(&at.device, at.line.speed, control(daemon, Some(settings)))
 }
 
-fn connect(args: &QueryArgs, settings: Option<&Settings>) -> Result<Client, DongleError> {
+fn connect(args: &QueryArgs, settings: Option<&Config>) -> Result<Client, DongleError> {
     let control = control(&args.daemon, settings);
     Ok(Client::new(match &args.device {
         Some(device) => route::open(device, args.line.speed, control)?,
@@ -88,8 +88,8 @@ fn connect(args: &QueryArgs, settings: Option<&Settings>) -> Result<Client, Dong
     }))
 }
 
-fn load(path: Option<&Path>) -> Result<Option<Settings>, DongleError> {
-    path.map(Settings::load).transpose().map_err(DongleError::Settings)
+fn load(path: Option<&Path>) -> Result<Option<Config>, DongleError> {
+    path.map(Config::load).transpose().map_err(DongleError::Settings)
 }
 
 fn info(args: &QueryArgs) -> Result<ExitCode, DongleError> {
@@ -120,7 +120,7 @@ fn info(args: &QueryArgs) -> Result<ExitCode, DongleError> {
 fn provision(args: ProvisionArgs) -> Result<ExitCode, DongleError> {
     let ProvisionArgs { at, daemon, settings, ports, witness, resets, pulse, cluster_key, yes } =
         args;
-    let settings = Settings::load(&settings).map_err(DongleError::Settings)?;
+    let settings = Config::load(&settings).map_err(DongleError::Settings)?;
     let plan = Provisioning::new(&settings, &ProvisionOptions { ports, witness, resets, pulse })?;
     let plan = if cluster_key { plan.with_cluster_keys() } else { plan };
     let mut client = Client::new(open(&at, &daemon, &settings)?);
@@ -174,7 +174,7 @@ fn test(args: &TestArgs) -> Result<ExitCode, DongleError> {
 
 fn try_reset(args: TryResetArgs) -> Result<ExitCode, DongleError> {
     let TryResetArgs { at, daemon, target, settings, node, state_dir, limit, yes } = args;
-    let settings = Settings::load(&settings).map_err(DongleError::Settings)?;
+    let settings = Config::load(&settings).map_err(DongleError::Settings)?;
     let me = node.unwrap_or_else(host_name);
     let line = open(&at, &daemon, &settings)?;
     let mut test = ResetTest::new(line, &settings, (&me, &target), state_dir)?;

@@ -2,7 +2,7 @@
 
 use std::process::ExitCode;
 
-use lifesign_host::config::Settings;
+use lifesign_host::config::Config;
 use lifesign_tools::check::expected;
 use lifesign_tools::layers::{Caches, Layers};
 
@@ -12,7 +12,7 @@ use super::{fail_to_load, print_json, print_text};
 /// Runs `command`, and returns the exit status.
 pub(super) fn main(command: &ExplainCommand) -> ExitCode {
     let ExplainCommand::Layers(args) = command;
-    let settings = match Settings::load(&args.file) {
+    let settings = match Config::load(&args.file) {
         Ok(settings) => settings,
         Err(error) => return fail_to_load(&error),
     };

@@ -3,7 +3,7 @@
 use std::process::ExitCode;
 
 use lifesign_agents::fence_test;
-use lifesign_host::config::Settings;
+use lifesign_host::config::Config;
 use lifesign_tools::operate;
 
 use super::grammar::fence::{ConfirmArgs, FenceCommand, NowArgs, TestArgs};
@@ -35,7 +35,7 @@ fn now(NowArgs { at, node, holding, yes }: &NowArgs) -> ExitCode {
 }
 
 fn test(args: &TestArgs) -> ExitCode {
-    let settings = match Settings::load(&args.settings) {
+    let settings = match Config::load(&args.settings) {
         Ok(settings) => settings,
         Err(error) => return fail_to_load(&error),
     };

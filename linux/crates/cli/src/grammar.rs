@@ -320,10 +320,10 @@ pub(super) enum Command {
     /// The daemon runs this for services with `agent = "lifesign:..."`.
     #[command(hide = true, after_help = AGENT_EXAMPLE)]
     Agent(AgentArgs),
-    /// Run an agent for replicated data, as the daemon does for `agent = "lifesign:postgres"`
+    /// The same as `agent`, with errors on standard output
     #[command(hide = true, after_help = agent::REPLICA_EXAMPLE)]
-    Replica(agent::ReplicaArgs),
-    /// Reserve a shared disk, as the daemon does for `agent = "lifesign:reservation"`
+    Replica(AgentArgs),
+    /// The same as `replica reservation ACTION cluster=CLUSTER disk=DISK`
     #[command(hide = true, after_help = agent::RESERVATION_EXAMPLE)]
     Reservation(agent::ReservationArgs),
     /// Stop a systemd unit, as the daemon does for `agent = "systemd:..."`

@@ -47,7 +47,7 @@ use lifesign_core::node::NodeId;
 use lifesign_daemon::StartError;
 use lifesign_daemon::witness_server::{self, WitnessError};
 use lifesign_host::config::witness::WitnessSettings;
-use lifesign_host::config::{LoadError, Settings, host_name};
+use lifesign_host::config::{Config, LoadError, host_name};
 use lifesign_host::process::http_helper::Method;
 use lifesign_lab::demo::{self, DemoError};
 use lifesign_lab::stage::{Arbiter, Family};
@@ -108,7 +108,7 @@ pub fn main() -> ExitCode {
         Command::InTurn(args) => agent::in_turn(&args),
         Command::RunAs(args) => agent::run_as(&args),
         Command::Agent(args) => agent::main(&args),
-        Command::Replica(args) => agent::replica(args),
+        Command::Replica(args) => agent::replica(&args),
         Command::Reservation(args) => agent::reservation(&args),
         Command::StopUnit(args) => agent::stop_unit(&args),
         Command::Completions { shell } => print_completions(shell),
@@ -184,7 +184,7 @@ fn check(args: &CheckArgs) -> ExitCode {
     if WitnessSettings::is_meant(&args.file) {
         return check_witness(args);
     }
-    let (settings, source) = match Settings::load_with_source(&args.file) {
+    let (mut settings, source) = match Config::load_with_source(&args.file) {
         Ok(loaded) => loaded,
         Err(error) => return fail_to_load(&error),
     };
@@ -193,14 +193,16 @@ fn check(args: &CheckArgs) -> ExitCode {
         Err(error) => return fail_usage(&error),
     };
     let path = args.file.to_string_lossy();
-    let check = Check::new(&settings, expected(settings.enforcer)).with_hazards(&settings, &source);
-    let mut check = match check.with_routing(&settings, me, (&path, &source)) {
-        Ok(check) => check,
-        Err(mistakes) => return fail_to_load(&LoadError::Wrong(mistakes)),
-    };
+    if let Some(Err(mistakes)) = me.map(|_| settings.look_up_tables(&path, &source)) {
+        return fail_to_load(&LoadError::Wrong(mistakes));
+    }
+    let mut check = Check::new(&settings, expected(settings.enforcer));
     if let Some(me) = me {
-        check = check.on_this_machine(&settings, me).with_quorum_disk(&settings, &source);
-        check = match check.with_agents(settings, me, (&path, &source)) {
+        check = match check.on_this_machine(&settings, me).with_agents(
+            settings,
+            me,
+            (&path, &source),
+        ) {
             Ok(check) => check,
             Err(mistakes) => return fail_to_load(&LoadError::Wrong(mistakes)),
         };
@@ -237,7 +239,7 @@ fn check_witness(args: &CheckArgs) -> ExitCode {
 
 /// Returns which node this machine is: the node `name`, else the node with the host name, if there
 /// is one.
-fn this_node(settings: &Settings, name: Option<&str>) -> Result<Option<NodeId>, String> {
+fn this_node(settings: &Config, name: Option<&str>) -> Result<Option<NodeId>, String> {
     match name {
         Some(name) => settings.known_node(name).map(Some),
         None => Ok(settings.node_of_host(&host_name())),

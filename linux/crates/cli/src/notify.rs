@@ -4,7 +4,7 @@ use std::process::ExitCode;
 
 use lifesign_control::delivery;
 use lifesign_host::config::webhook::Address;
-use lifesign_host::config::{Settings, host_name};
+use lifesign_host::config::{Config, host_name};
 use lifesign_host::process::http_helper::{self, Method};
 use lifesign_os::error_text;
 use lifesign_tools::notify;
@@ -14,17 +14,17 @@ use super::{fail, fail_to_load, fail_usage, print_text};
 
 /// Runs `command`, and returns the exit status.
 pub(super) fn main(NotifyCommand::Test { file }: &NotifyCommand) -> ExitCode {
-    let settings = match Settings::load(file) {
+    let settings = match Config::load(file) {
         Ok(settings) => settings,
         Err(error) => return fail_to_load(&error),
     };
-    if notify::targets(&settings).next().is_none() {
+    if settings.notify.is_empty() {
         return fail_usage(&format!("{} has no [[notify]]; add one", file.display()));
     }
     let host = host_name();
     let node = settings.node_of_host(&host).map_or(host, |node| settings.name_of(node));
     let mut status = ExitCode::SUCCESS;
-    for target in notify::targets(&settings) {
+    for target in &settings.notify {
         let name = delivery::name(target);
         match notify::test(target, &settings, &node) {
             Ok(()) => print_text(&format!("{name}: delivered")),

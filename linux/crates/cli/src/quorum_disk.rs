@@ -3,8 +3,7 @@
 use std::path::Path;
 use std::process::ExitCode;
 
-use lifesign_host::config::Settings;
-use lifesign_host::config::quorum_disk::path_in;
+use lifesign_host::config::Config;
 use lifesign_host::process::quorum_disk::serve;
 use lifesign_tools::quorum_disk::{self, Prepared};
 
@@ -23,18 +22,18 @@ pub(super) fn main(command: &QuorumDiskCommand) -> ExitCode {
 }
 
 fn prepare(file: &Path) -> ExitCode {
-    let (settings, source) = match Settings::load_with_source(file) {
+    let settings = match Config::load(file) {
         Ok(loaded) => loaded,
         Err(error) => return fail_to_load(&error),
     };
-    let Some(disk) = path_in(&source) else {
+    let Some(disk) = settings.quorum_disk_path() else {
         let file = file.display();
         return fail_usage(&format!("{file} names no quorum disk: add `disk` to its [[witness]]"));
     };
-    let when = match quorum_disk::prepare(&disk, &settings) {
+    let when = match quorum_disk::prepare(disk, &settings) {
         Ok(Prepared::Now) => "is prepared",
         Ok(Prepared::Before) => "was prepared already",
-        Err(refusal) => return fail(&refusal.sentence(&disk, &settings)),
+        Err(refusal) => return fail(&refusal.sentence(disk, &settings)),
     };
     print_text(&format!("{} {when} for the cluster {}", disk.display(), settings.cluster));
     ExitCode::SUCCESS

@@ -2,7 +2,7 @@
 
 use std::process::ExitCode;
 
-use lifesign_host::config::Settings;
+use lifesign_host::config::Config;
 use lifesign_tools::{active_config, recover};
 
 use super::grammar::settings::{ApplyArgs, RecoverArgs, SettingsArgs};
@@ -10,7 +10,7 @@ use super::{fail, fail_to_load, is_confirmed, print_text};
 
 pub(super) fn apply(args: &ApplyArgs) -> ExitCode {
     // Mistakes are shown where they stand, before anybody is asked.
-    if let Some(Err(error)) = args.file.as_deref().map(Settings::load) {
+    if let Some(Err(error)) = args.file.as_deref().map(Config::load) {
         return fail_to_load(&error);
     }
     let mut tell = |text: &str| eprintln!("{text}");

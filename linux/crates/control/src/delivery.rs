@@ -1,7 +1,9 @@
 //! The command that takes a notice to a target, and what its end means.
 
-use lifesign_host::config::{Target, Way, invocation};
+use lifesign_host::config::programs::SENDMAIL;
+use lifesign_host::config::{Target, Way};
 use lifesign_host::process::executor::GRACE;
+use lifesign_host::process::executor::message::invocation;
 use lifesign_host::process::executor::message::{Command, Outcome, last_words};
 use lifesign_host::process::http_helper::{self, Call, Method};
 
@@ -21,7 +23,7 @@ pub struct Failure {
 /// Returns the name of a target, without what may be secret.
 pub fn name(target: &Target) -> String {
     match &target.way {
-        Way::Command(words) => invocation::program(words).to_owned(),
+        Way::Command(command) => command.program().to_owned(),
         Way::Mail(address) => format!("mail to {address}"),
         Way::Webhook(address) => address.server(),
     }
@@ -37,9 +39,11 @@ pub fn command(target: &Target, notice: &Notice) -> Command {
         ..Command::default()
     };
     match &target.way {
-        Way::Command(words) => command.arguments.clone_from(words),
+        Way::Command(own) => {
+            Command { arguments: command.arguments, secrets: command.secrets, .. } = invocation(own)
+        }
         Way::Mail(address) => {
-            command.arguments = ["/usr/sbin/sendmail", "-t", "-i"].map(str::to_owned).into();
+            command.arguments = SENDMAIL.map(str::to_owned).into();
             command.input = notice.mail(address).into_bytes();
         }
         Way::Webhook(address) => {

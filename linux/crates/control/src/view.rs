@@ -13,7 +13,7 @@ use lifesign_core::engine::{Condition, Engine, Event, Group as State, Obstacle};
 use lifesign_core::group::{GroupId, GroupSet, Guard, Reason, Role, Token};
 use lifesign_core::node::NodeId;
 use lifesign_core::time::Instant;
-use lifesign_host::config::{Group, Settings};
+use lifesign_host::config::{Config, Group};
 use lifesign_net::virtual_ip::mac::GroupMac;
 use lifesign_os::text::{list, span};
 
@@ -72,7 +72,7 @@ pub trait Surroundings {
 #[derive(Clone, Copy)]
 pub struct View<'v> {
     /// The settings.
-    pub settings: &'v Settings,
+    pub settings: &'v Config,
     /// The engine.
     pub engine: &'v Engine,
     /// Facts from outside the engine.
@@ -272,7 +272,7 @@ impl View<'_> {
 
     /// Returns why this node is not ready for a group that has `require_ready`.
     fn failed_requirement(&self, group: GroupId) -> Option<String> {
-        let is_required = self.settings.groups.get(group.index())?.requires_ready();
+        let is_required = self.settings.groups.get(group.index())?.require_ready;
         let me = self.settings.name_of(self.me());
         let is_ready = self.around.standings(group).iter().any(|it| it.node == me && it.ready);
         self.around.unready(group).filter(|_| is_required && !is_ready)

@@ -7,7 +7,7 @@
 use lifesign_core::change::{Digest, Record, Version};
 use lifesign_core::member::Names;
 use lifesign_core::node::NodeId;
-use lifesign_host::config::Settings;
+use lifesign_host::config::Config;
 use lifesign_host::config::numbers::member_name;
 use lifesign_host::state::active_config::{Agreed, AgreedFile, LastRead, Text};
 
@@ -19,7 +19,7 @@ const SPARE_TEXTS: usize = 3;
 const SPARE_BYTES: usize = 64 << 10;
 
 /// Returns who is who in frames, or nobody if two names look the same there.
-pub(super) fn names(settings: &Settings, me: NodeId) -> Names {
+pub(super) fn names(settings: &Config, me: NodeId) -> Names {
     let members: Vec<_> =
         settings.members().map(|(member, name)| (member, member_name(member, name))).collect();
     let mut sorted: Vec<_> = members.iter().map(|(_, name)| *name).collect();
@@ -61,7 +61,7 @@ impl Agreement {
 
     /// Returns the settings with which the parts of the daemon work, while the votes of the `next`
     /// ones are counted.
-    pub(super) fn running(&self, next: Option<Digest>) -> Settings {
+    pub(super) fn running(&self, next: Option<Digest>) -> Config {
         let settings = self.in_force.numbered.settings.clone().with_room();
         let Some(read) = &self.read else { return settings };
         let settings = settings.with_members_of(&read.numbered.settings);

@@ -3,7 +3,7 @@
 
 use std::path::Path;
 
-use lifesign_host::config::Settings;
+use lifesign_host::config::Config;
 use lifesign_net::gateway::Gateway;
 use lifesign_net::virtual_ip::lease::EnforcerChoice;
 use lifesign_net::virtual_ip::{Addresses, MacPlan, ServiceAddress};
@@ -18,7 +18,7 @@ use super::stop_time::longest_end;
 /// # Errors
 /// A daemon is running here, the file cannot be read, or the kernel refuses.
 pub fn clean(file: &Path) -> Result<(), StartError> {
-    let settings = Settings::load(file).map_err(StartError::Settings)?;
+    let settings = Config::load(file).map_err(StartError::Settings)?;
     preflight::check_rights().map_err(StartError::Refused)?;
     let mut wait = Wait { longest: longest_end(&settings), tell: &mut || () };
     let Ok(_instance @ SingleInstance::Yes(_)) = SingleInstance::claim(&mut wait) else {

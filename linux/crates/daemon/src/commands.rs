@@ -8,10 +8,12 @@ use lifesign_host::config::Service;
 use lifesign_host::config::action::Action as GroupAction;
 use lifesign_host::config::health_check::{Check, Probe};
 use lifesign_host::config::model::agent::SYSTEMCTL;
+use lifesign_host::config::{self, reservation};
 use lifesign_host::process::agent::convention::Convention;
 use lifesign_host::process::agent::fence::{self, fences_of};
 use lifesign_host::process::agent::{self, Action, Call, database_protocol, promotable, unit};
 use lifesign_host::process::executor::GRACE;
+use lifesign_host::process::executor::message::invocation;
 use lifesign_host::process::executor::message::{self, Command, last_words};
 use lifesign_host::process::http_helper;
 use lifesign_host::process::probe::Try;
@@ -44,11 +46,11 @@ pub(super) fn work(job: Job, service: Option<&Service>, node: &Node) -> Option<W
         Job::Service(command, token) => of_service(service?, command, token, &names(command.group)),
         Job::Sweep(command) => of_service(service?, command, Token(0), &names(command.group)),
         Job::Check(group, at, watch) => {
-            return Some(of_check(check(group, at, node)?, watch, node.id, names(group)));
+            return Some(of_check(check(group, at, node)?, watch, node, names(group)));
         }
         Job::Action(group, it, state) => {
             let lost_weight = node.core.group(group)?.checks().lost_weight();
-            Some(of_action(&node.action(group, it)?, (state, lost_weight), names(group)))
+            Some(of_action(node.action(group, it)?, (state, lost_weight), names(group)))
         }
         Job::Replica(id, task, servers) => {
             let (service, (group, name)) = (service?, names(id));
@@ -218,48 +220,47 @@ fn check(group: GroupId, at: usize, node: &Node) -> Option<&Check> {
     node.settings.groups.get(group.index())?.checks_on(&node.name()).get(at).copied()
 }
 
-/// Returns a command without arguments that knows the names of its group and of this node.
-fn of_group((group, node): (String, String)) -> Command {
+/// Returns a command that knows the names of its group and of this node.
+fn of_group(own: &config::command::Command, (group, node): (String, String)) -> Command {
     let environment = [("LIFESIGN_GROUP", group), ("LIFESIGN_NODE", node)];
     Command {
         environment: environment.map(|(name, value)| (name.to_owned(), value)).into(),
         output_len_max: CHECK_OUTPUT_LEN,
-        ..Command::default()
+        ..invocation(own)
     }
 }
 
 fn of_action(
-    action: &GroupAction<'_>,
+    action: &GroupAction,
     (state, lost_weight): (State, u16),
     names: (String, String),
 ) -> Command {
-    let mut command = of_group(names);
+    let mut command = of_group(&action.command(state, lost_weight), names);
     command.environment.push(("LIFESIGN_STATE".to_owned(), state.word().to_owned()));
     Command {
-        arguments: action.command(state, lost_weight),
         limit_us: action.timeout.map_or(u64::MAX, Duration::as_micros),
         grace_us: GRACE.as_micros(),
         ..command
     }
 }
 
-fn of_check(check: &Check, watch: Duration, me: NodeId, names: (String, String)) -> Work {
+fn of_check(check: &Check, watch: Duration, node: &Node, names: (String, String)) -> Work {
     let Check { probe, limit, .. } = check;
-    let (limit_us, grace_us) = (limit.as_micros(), CHECK_GRACE.as_micros());
-    let mut command = Command { limit_us, grace_us, ends_all: true, ..of_group(names) };
-    match probe {
-        Probe::Command(words) => command.arguments.clone_from(words),
-        Probe::Unit(unit) => {
-            command.arguments = [SYSTEMCTL, "is-active", "--", unit].map(str::to_owned).into();
-        }
-        Probe::Http(address) => {
-            let call = http_helper::Call { address: address.clone(), timeout: *limit };
-            call.put_into(&mut command, http_helper::Method::Get);
-        }
+    let own = match probe {
+        Probe::Command(command) => command.clone(),
+        Probe::Disk(disk) => reservation::check(&node.settings.cluster, disk),
+        Probe::Unit(unit) => config::command::Command::new([SYSTEMCTL, "is-active", "--", unit]),
+        Probe::Http(_) => config::command::Command::default(),
         Probe::Process(_) | Probe::Tcp(_) | Probe::File(_) | Probe::Adapter(_) => {
-            let attempt = Try { probe: probe.clone(), me, limit: *limit, watch };
+            let attempt = Try { probe: probe.clone(), me: node.id, limit: *limit, watch };
             return Work::Order(Order::Try(attempt).to_bytes());
         }
+    };
+    let (limit_us, grace_us) = (limit.as_micros(), CHECK_GRACE.as_micros());
+    let mut command = Command { limit_us, grace_us, ends_all: true, ..of_group(&own, names) };
+    if let Probe::Http(address) = probe {
+        let call = http_helper::Call { address: address.clone(), timeout: *limit };
+        call.put_into(&mut command, http_helper::Method::Get);
     }
     Work::Run(command)
 }

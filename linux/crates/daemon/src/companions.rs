@@ -10,7 +10,7 @@ pub(super) mod watchdog;
 use lifesign_core::auth::Keyring;
 use lifesign_core::node::NodeId;
 use lifesign_core::time::Instant;
-use lifesign_host::config::Settings;
+use lifesign_host::config::Config;
 use lifesign_os::service_manager::Notifier;
 
 use self::clients::{Clients, Users, find_users};
@@ -34,7 +34,7 @@ pub(super) struct Companions {
 impl Companions {
     /// Returns the companions of node `me` at its start. Asks the machine's user database.
     pub(super) fn new(
-        (settings, me): (&Settings, NodeId),
+        (settings, me): (&Config, NodeId),
         keyring: &Keyring,
         (watchdog, notifier): (Watchdog, Option<Notifier>),
         now: Instant,

@@ -5,7 +5,7 @@ use lifesign_core::auth::Keyring;
 use lifesign_core::node::{BootId, ClusterId, NodeId};
 use lifesign_core::time::{Duration, Instant};
 use lifesign_host::config::safety::cluster_id;
-use lifesign_host::config::{LONGEST_FILE, Settings};
+use lifesign_host::config::{Config, LONGEST_FILE};
 use lifesign_host::state::active_config::Text;
 use lifesign_host::state::recording::Recorded;
 use lifesign_net::config_transfer::{self, FileId, Message, PIECE_LEN, PIECES, What};
@@ -70,7 +70,7 @@ pub(super) enum Purpose {
 }
 
 impl Texts {
-    pub(super) fn new(settings: &Settings, keyring: &Keyring) -> Self {
+    pub(super) fn new(settings: &Config, keyring: &Keyring) -> Self {
         Self {
             cluster: cluster_id(&settings.cluster),
             keys: config_transfer::keys(keyring),

@@ -5,7 +5,7 @@ use lifesign_core::floor::{GroupName, Mark};
 use lifesign_core::group::Token;
 use lifesign_core::node::NodeSet;
 use lifesign_core::time::{Duration, Instant};
-use lifesign_host::config::Settings;
+use lifesign_host::config::Config;
 use lifesign_host::process::executor::message::Request;
 use lifesign_host::state::admin::{self, Keep, Kept};
 use lifesign_host::state::floors::FloorFiles;
@@ -46,7 +46,7 @@ impl Disk {
     /// # Errors
     /// In one line, why a daemon must not start on that.
     pub(super) fn load(
-        (settings, name): (&Settings, &str),
+        (settings, name): (&Config, &str),
         (reservation, reserved): (Reservation, Token),
         longest: Duration,
     ) -> Result<Self, String> {

@@ -2,7 +2,7 @@
 
 use lifesign_core::node::{BootId, NodeId};
 use lifesign_core::time::{Duration, Instant};
-use lifesign_host::config::Settings;
+use lifesign_host::config::Config;
 use lifesign_host::state::active_config::Text;
 use lifesign_net::config_transfer::{Message, PIECE_LEN, PIECES, What, id_of};
 use lifesign_net::link::Audience;
@@ -290,7 +290,7 @@ impl Daemon {
     }
 
     /// Returns a program or a path of settings that no file of this server names.
-    fn unknown_program(&self, settings: &Settings) -> Option<String> {
+    fn unknown_program(&self, settings: &Config) -> Option<String> {
         let own = [Some(&self.node.settings), Some(&self.reload.file.settings)];
         let read = self.agreement.read.as_ref().map(|read| &read.numbered.settings);
         let known = || own.into_iter().chain([read]).flatten();

@@ -9,7 +9,7 @@ use lifesign_control::report::{
 use lifesign_core::engine::{ChangeObstacle, Wish};
 use lifesign_core::node::NodeId;
 use lifesign_core::time::Instant;
-use lifesign_host::config::Settings;
+use lifesign_host::config::Config;
 use lifesign_host::config::change::{Needs, Waiting};
 use lifesign_net::config_transfer::{FileId, id_of};
 use lifesign_node::apply::{self, Refusal, Stage};
@@ -86,13 +86,13 @@ pub(super) struct Given {
     pub(super) source: String,
     pub(super) effects: Vec<String>,
     /// Settings that have the members before it and after it.
-    pub(super) members: Option<Settings>,
+    pub(super) members: Option<Config>,
     /// The text of the last file that another server has offered and this one has found good.
     pub(super) offered: String,
 }
 
 impl Given {
-    pub(super) fn new(path: PathBuf, settings: &Settings) -> Self {
+    pub(super) fn new(path: PathBuf, settings: &Config) -> Self {
         Self { path, members: Some(settings.clone()), ..Self::default() }
     }
 

@@ -6,9 +6,9 @@ use std::os::fd::AsFd;
 use lifesign_core::group::{GroupId, Token};
 use lifesign_core::node::NodeId;
 use lifesign_core::time::Duration;
-use lifesign_host::config::Settings;
+use lifesign_host::config::Config;
 use lifesign_host::process::executor::message::Reply;
-use lifesign_node::config::Config;
+use lifesign_node::config::Config as NodeConfig;
 use lifesign_node::effect::ServiceCommand;
 use lifesign_node::first_sweep::{FirstSweep, Swept};
 use lifesign_node::sweep::Finding;
@@ -25,7 +25,7 @@ use super::{commands, wording};
 /// # Errors
 /// In one line, that a service may still run of which others would believe that it does not.
 pub(super) fn sweep(
-    (settings, config, me): (&Settings, &Config, NodeId),
+    (settings, config, me): (&Config, &NodeConfig, NodeId),
     reserved: Token,
     jobs: &mut Jobs,
     logger: &Logger,
@@ -49,7 +49,7 @@ pub(super) fn sweep(
 }
 
 /// Returns how long it can take to ask and stop all services.
-pub(super) fn longest(settings: &Settings) -> Duration {
+pub(super) fn longest(settings: &Config) -> Duration {
     let services = settings.groups.iter().flat_map(|group| &group.services);
     services.fold(longest_end(settings), |sum, service| sum + service.monitor_limit)
 }
@@ -57,7 +57,7 @@ pub(super) fn longest(settings: &Settings) -> Duration {
 /// Runs a command and waits for it. The executor ends it at its time limit.
 fn run(
     command: ServiceCommand,
-    (settings, me): (&Settings, NodeId),
+    (settings, me): (&Config, NodeId),
     jobs: &mut Jobs,
 ) -> Option<Finding> {
     let group = settings.groups.get(command.group.index())?;

@@ -12,7 +12,7 @@ mod timeline;
 use lifesign_core::frame::MAX_FRAME_LEN;
 use lifesign_core::group::{GroupId, GroupSet};
 use lifesign_core::node::LinkId;
-use lifesign_host::config::{Service, Settings};
+use lifesign_host::config::{Config, Service};
 use lifesign_host::process::supervisor::Supervisor;
 use lifesign_net::gateway::Gateway;
 use lifesign_net::virtual_ip::Addresses;
@@ -85,14 +85,14 @@ impl Groups {
         &'s self,
         id: GroupId,
         at: usize,
-        settings: &'s Settings,
+        settings: &'s Config,
     ) -> Option<&'s Service> {
         let in_force = settings.groups.get(id.index())?.services.get(at)?;
         Some(self.all.get(id.index())?.service(at, in_force))
     }
 
     /// Notes that a service is started by the `settings` in force.
-    pub(super) fn start_anew(&mut self, id: GroupId, at: usize, settings: &Settings) {
+    pub(super) fn start_anew(&mut self, id: GroupId, at: usize, settings: &Config) {
         let in_force = settings.groups.get(id.index()).and_then(|group| group.services.get(at));
         let Some((group, in_force)) = self.all.get_mut(id.index()).zip(in_force) else { return };
         if group.started_by.extract_if(.., |it| it.0 == at).count() > 0 {

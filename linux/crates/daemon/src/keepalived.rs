@@ -2,7 +2,7 @@
 
 use std::net::IpAddr;
 
-use lifesign_host::config::Settings;
+use lifesign_host::config::Config;
 use lifesign_host::process::keepalived::{self, Rival};
 
 use super::alert::Alert;
@@ -13,12 +13,12 @@ use super::node::Node;
 /// Every how many seconds the executor looks for one.
 const INTERVAL_S: u64 = 3;
 
-fn virtual_ips(settings: &Settings) -> Vec<IpAddr> {
+fn virtual_ips(settings: &Config) -> Vec<IpAddr> {
     settings.groups.iter().flat_map(|group| &group.addresses).map(|address| address.ip).collect()
 }
 
 /// Refuses to start beside one: this daemon would take its virtual IP down.
-pub(super) fn refuse(settings: &Settings) -> Result<(), String> {
+pub(super) fn refuse(settings: &Config) -> Result<(), String> {
     let rival = keepalived::find(&virtual_ips(settings)).filter(|it| it.address.is_some());
     rival.map_or(Ok(()), |rival| Err(rival.to_string()))
 }

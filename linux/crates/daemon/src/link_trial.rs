@@ -15,7 +15,7 @@ use lifesign_core::node::{BootId, LinkId, MemberName, NodeId};
 use lifesign_core::time::Duration;
 use lifesign_host::config::key::ServerKeys;
 use lifesign_host::config::safety::cluster_id;
-use lifesign_host::config::{Link, Settings};
+use lifesign_host::config::{Config, Link};
 use lifesign_net::link::udp::UdpSpec;
 use lifesign_net::link::{LinkSpec, Specification, socket_address};
 use lifesign_os::error_text;
@@ -66,7 +66,7 @@ impl fmt::Display for LinkFault {
 
 /// The links of a file on the server `me`, and those that it runs with.
 pub(super) struct LinkTrial<'a> {
-    pub(super) settings: &'a Settings,
+    pub(super) settings: &'a Config,
     pub(super) me: NodeId,
     pub(super) running: &'a [LinkSpec],
 }

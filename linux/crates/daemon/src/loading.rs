@@ -12,13 +12,9 @@ use std::path::{Path, PathBuf};
 use lifesign_core::group::Token;
 use lifesign_core::node::NodeId;
 use lifesign_core::time::Duration;
-use lifesign_host::config::hazard::{Hazard, hazards};
 use lifesign_host::config::key::ServerKeys;
-use lifesign_host::config::min_score::MinScores;
-use lifesign_host::config::quorum_disk::path_in;
-use lifesign_host::config::routing::Routing;
 use lifesign_host::config::witness_names::WitnessName;
-use lifesign_host::config::{LoadError, Settings, key};
+use lifesign_host::config::{Config, LoadError, key};
 use lifesign_host::process::agent::inspect::Lack;
 use lifesign_host::process::agent::{Places, unit};
 use lifesign_host::process::keepalived;
@@ -118,8 +114,7 @@ impl KeyOrder {
 /// A file without a mistake, for this machine.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) struct Loaded {
-    pub(super) settings: Settings,
-    pub(super) routing: Routing,
+    pub(super) settings: Config,
     /// The text of the file.
     pub(super) source: String,
     /// As whom its clients run.
@@ -128,26 +123,13 @@ pub(super) struct Loaded {
     pub(super) advice: Vec<String>,
     /// Its witnesses that have DNS names.
     pub(super) names: Vec<WitnessName>,
-    pub(super) quorum_disk: Option<PathBuf>,
-    pub(super) min_scores: MinScores,
-    pub(super) hazards: Vec<Hazard>,
 }
 
 impl Loaded {
     /// Returns the settings of a text, of which nothing has been looked up.
-    pub(super) fn new(settings: Settings, routing: Routing, source: String) -> Self {
-        let (names, quorum_disk) = (WitnessName::all(&settings, &source), path_in(&source));
-        Self {
-            min_scores: MinScores::parse(&source),
-            hazards: hazards(&settings, &source),
-            settings,
-            routing,
-            source,
-            users: Users::default(),
-            advice: Vec::new(),
-            names,
-            quorum_disk,
-        }
+    pub(super) fn new(settings: Config, source: String) -> Self {
+        let names = WitnessName::all(&settings);
+        Self { settings, source, users: Users::default(), advice: Vec::new(), names }
     }
 }
 
@@ -224,12 +206,10 @@ fn parse(options: &Options) -> Result<Loaded, StartError> {
 
 fn parse_only(options: &Options) -> Result<Loaded, StartError> {
     let (settings, source) = options::load(options)?;
-    let routing =
-        Routing::parse(&options.file.to_string_lossy(), &source).map_err(options::wrong)?;
-    Ok(Loaded::new(settings, routing, source))
+    Ok(Loaded::new(settings, source))
 }
 
-fn own_node(options: &Options, settings: &Settings) -> Option<NodeId> {
+fn own_node(options: &Options, settings: &Config) -> Option<NodeId> {
     settings.node(options.node.as_deref()?)
 }
 
@@ -246,8 +226,8 @@ fn load(
     }
     // A server that leaves the cluster with the file runs nothing of it.
     let Some(me) = own_node(options, &loaded.settings) else { return Ok(loaded) };
-    let Loaded { settings, routing, source, users, advice, .. } = &mut loaded;
-    *routing = Routing::parse_here(&path, source).map_err(options::wrong)?;
+    let Loaded { settings, source, users, advice, .. } = &mut loaded;
+    settings.look_up_tables(&path, source).map_err(options::wrong)?;
     if *intent != Intent::Follow {
         LinkTrial { settings, me, running }.own_addresses().map_err(refused)?;
     }
@@ -276,7 +256,7 @@ fn judge(
     let folder = place.with_file_name(".");
     access(&folder, AccessFlags::W_OK)
         .map_err(|error| refused(format!("write {}: {}", place.display(), error.desc())))?;
-    if let Some(fault) = file.routing.forecast(&file.settings, me).first() {
+    if let Some(fault) = file.settings.refused_routes(me).first() {
         return Err(refused(fault));
     }
     let trial = LinkTrial { settings: &file.settings, me, running };
@@ -305,7 +285,7 @@ mod tests {
 
     use super::*;
 
-    fn parsed(text: String) -> Settings {
+    fn parsed(text: String) -> Config {
         let node = Some("alpha".to_owned());
         let options = Options { text: Some(text), node, ..Options::default() };
         let said = work(&written(&Order::Parse(Box::new(options))));
@@ -331,7 +311,7 @@ mod tests {
     fn an_agent_is_the_same_before_and_after_it_was_asked() {
         let head = &EXAMPLE[..EXAMPLE.find("start = ").unwrap()];
         let text = format!("{head}agent = \"ocf:own:db\"\npromotable = true\n");
-        let mut own = Settings::parse("test.toml", &text).unwrap();
+        let mut own = Config::parse("test.toml", &text).unwrap();
         Places::here().settle(&mut own);
         // Its meta-data has no `notify`.
         own.groups[0].services[0].replica.as_mut().unwrap().follow = None;

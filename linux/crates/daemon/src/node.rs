@@ -3,7 +3,7 @@
 use lifesign_core::group::{GroupId, GroupSet};
 use lifesign_core::node::{LinkId, NodeId};
 use lifesign_core::time::Instant;
-use lifesign_host::config::Settings;
+use lifesign_host::config::Config;
 use lifesign_host::config::action::Action;
 use lifesign_host::state::recording::Recorded;
 use lifesign_node::config::Fingerprint;
@@ -14,14 +14,14 @@ use lifesign_os::realtime::Obtained;
 
 use super::alert::Alert;
 use super::journal::Journal;
-use super::node_config::fingerprint;
+use super::node_config::action_fingerprint;
 use super::quorum_disk::QuorumDisk;
 
 /// What every part works with: what decides, the settings that have the names for its numbers, and
 /// the journal for people.
 #[derive(Debug)]
 pub(super) struct Node {
-    pub(super) settings: Settings,
+    pub(super) settings: Config,
     pub(super) id: NodeId,
     // Not on the stack, where each copy would stay locked in memory.
     pub(super) core: Box<lifesign_node::Node<Recorded>>,
@@ -61,9 +61,9 @@ impl Node {
     }
 
     /// Returns the action of a group that the core knows by `mark`.
-    pub(super) fn action(&self, group: GroupId, mark: Fingerprint) -> Option<Action<'_>> {
-        let all = self.settings.actions(&self.group_name(group.index()), &self.name());
-        all.into_iter().find(|action| fingerprint(&action.words) == mark)
+    pub(super) fn action(&self, group: GroupId, mark: Fingerprint) -> Option<&Action> {
+        let group = self.settings.groups.get(group.index())?;
+        group.actions.iter().find(|action| action_fingerprint(action, &group.name) == mark)
     }
 
     /// Returns the name of this node.

@@ -7,24 +7,20 @@ use lifesign_core::node::NodeId;
 use lifesign_core::time::Duration;
 use lifesign_host::config::action::Action;
 use lifesign_host::config::health_check::{Check, Probe};
-use lifesign_host::config::min_score::MinScores;
-use lifesign_host::config::model::Replica;
-use lifesign_host::config::model::replication::{Replication, floor_name};
-use lifesign_host::config::{Group, Service, Settings};
-use lifesign_host::process::agent::Kind;
+use lifesign_host::config::model::service::floor_name;
+use lifesign_host::config::{Config, Group, Service};
 use lifesign_host::process::agent::built_in::route::RoutePlan;
 use lifesign_host::process::agent::fence::means_against;
 use lifesign_net::link::serial::line_time;
 use lifesign_node::config::{
-    ActionConfig, CheckConfig, Config, DongleConfig, FenceConfig, Fingerprint, GroupConfig,
-    ReplicaConfig, ServiceConfig, Site,
+    ActionConfig, CheckConfig, Config as NodeConfig, DongleConfig, FenceConfig, Fingerprint,
+    GroupConfig, ReplicaConfig, ServiceConfig, Site,
 };
 use lifesign_node::failures::Budget;
 use serde::Serialize;
 use sha2::{Digest, Sha256};
 
 use super::jobs::RETRY;
-use super::loading::Loaded;
 
 /// How long the command of a check may take to end once its time is over.
 pub(super) const CHECK_GRACE: Duration = Duration::from_millis(100);
@@ -41,14 +37,13 @@ const FRAMES_PER_REPLICA: u64 = 3;
 const LONGEST_PROBE: Duration = Duration::from_millis(1000);
 
 /// Returns the configuration of the node `me`; it `has_file` unless the settings were made of
-/// other files. `disk` is the path of its quorum disk, and `files` are its own and the active one.
+/// other files. `disk` is the path of its quorum disk.
 pub(super) fn config(
-    settings: &Settings,
+    settings: &Config,
     me: NodeId,
     has_file: bool,
     disk: Option<&Path>,
-    files: [&Loaded; 2],
-) -> Config {
+) -> NodeConfig {
     let fence = |(server, node): (NodeId, &lifesign_host::config::Node)| {
         let mut config = FenceConfig::default();
         config.fingerprint = fingerprint(&node.fence);
@@ -66,11 +61,10 @@ pub(super) fn config(
     });
     let own_name = settings.name_of(me);
     let later = settings.members().filter(|(_, name)| own_name.as_str() < *name);
-    let mut config = Config::default();
+    let mut config = NodeConfig::default();
     let note_interval = note_interval(settings);
     let groups = settings.groups_in_use().iter();
-    let min_scores = files.map(|file| &file.min_scores);
-    let group = |it| group(it, (settings, &own_name), replica(it, note_interval, min_scores));
+    let group = |it| group(it, &own_name, replica(it, note_interval));
     config.groups = groups.map(group).collect();
     config.retry = RETRY;
     config.granularity = settings.timing.heartbeat;
@@ -91,7 +85,7 @@ pub(super) fn fingerprint(part: &impl Serialize) -> Fingerprint {
 }
 
 /// Returns how often each replica can be heard of. On serial links, notes take turns in frames.
-fn note_interval(settings: &Settings) -> Duration {
+fn note_interval(settings: &Config) -> Duration {
     if settings.links().any(|(_, link)| link.serial().is_none()) {
         return Duration::ZERO;
     }
@@ -99,11 +93,7 @@ fn note_interval(settings: &Settings) -> Duration {
     settings.timing.heartbeat.times(FRAMES_PER_REPLICA * replicas as u64)
 }
 
-fn group(
-    group: &Group,
-    (settings, me): (&Settings, &str),
-    replica: Option<ReplicaConfig>,
-) -> GroupConfig {
+fn group(group: &Group, me: &str, replica: Option<ReplicaConfig>) -> GroupConfig {
     let mut config = GroupConfig::default();
     config.nodes = group.prefer.to_vec();
     config.guard = group.effective_guard();
@@ -114,32 +104,25 @@ fn group(
     config.conflict_probe = group.conflict_probe;
     config.watchdog = group.watchdog.then(|| group.stop_time());
     config.services = group.services.iter().map(|it| service(it, &group.name)).collect();
-    config.early = group.services.iter().take_while(|it| it.is_early()).count();
+    config.early = group.early_services();
     config.checks = group.checks_on(me).into_iter().map(check).collect();
-    config.requires_ready = group.requires_ready() && !config.checks.is_empty();
-    config.actions = settings.actions(&group.name, me).into_iter().map(action).collect();
+    config.requires_ready = group.require_ready && !config.checks.is_empty();
+    config.actions = group.actions_on(me).map(|it| action(it, &group.name)).collect();
     config.replica = replica;
     config
 }
 
-fn replica(
-    group: &Group,
-    note_interval: Duration,
-    min_scores: [&MinScores; 2],
-) -> Option<ReplicaConfig> {
+fn replica(group: &Group, note_interval: Duration) -> Option<ReplicaConfig> {
     let service = group.promotable()?;
-    let (Replica { follow, score, .. }, mut config) =
-        (service.replica.as_ref()?, ReplicaConfig::default());
-    let Replication { commands, limits } = service.replication();
-    (config.has_score, config.has_follow) = (score.is_some(), follow.is_some());
-    (config.has_copy, config.has_caught_up) =
-        (commands.copy.is_some(), commands.caught_up.is_some());
-    config.is_synchronous = commands.wait_for.is_some();
+    let (replica, mut config) = (service.replica.as_ref()?, ReplicaConfig::default());
+    (config.has_score, config.has_follow) = (replica.score.is_some(), replica.follow.is_some());
+    (config.has_copy, config.has_caught_up) = (replica.copy.is_some(), replica.caught_up.is_some());
+    config.is_synchronous = replica.wait_for.is_some();
     config.floor = group.has_data().then(|| floor_name(&group.name, &service.name));
-    config.least_score = MinScores::of(min_scores, group);
-    let probe = limits.lag.scaled(1, 5).clamp(LONGEST_PROBE.scaled(1, 10), LONGEST_PROBE);
+    config.least_score = replica.min_score;
+    let probe = replica.lag_limit.scaled(1, 5).clamp(LONGEST_PROBE.scaled(1, 10), LONGEST_PROBE);
     (config.monitor_interval, config.probe) = (service.monitor_interval, probe.max(note_interval));
-    config.lag_limit = limits.lag.max(note_interval.times(5));
+    config.lag_limit = replica.lag_limit.max(note_interval.times(5));
     Some(config)
 }
 
@@ -150,7 +133,7 @@ fn service(service: &Service, group: &str) -> ServiceConfig {
     config.probes = service.convention.probes();
     if RoutePlan::of(service).is_some() {
         config.site = Site::Route;
-    } else if service.agent.as_ref().is_some_and(|it| matches!(it.kind, Kind::Lifesign(_))) {
+    } else if service.leads_clients() {
         config.site = Site::Remote;
     }
     config.has_monitor = service.monitor.is_some();
@@ -160,9 +143,15 @@ fn service(service: &Service, group: &str) -> ServiceConfig {
     config
 }
 
-fn action(action: Action<'_>) -> ActionConfig {
+/// Returns what the node knows an action of `group` by. Another timeout makes no other action.
+pub(crate) fn action_fingerprint(action: &Action, group: &str) -> Fingerprint {
+    fingerprint(&(group, Action { timeout: None, ..action.clone() }))
+}
+
+fn action(action: &Action, group: &str) -> ActionConfig {
     let mut config = ActionConfig::default();
-    (config.fingerprint, config.states) = (fingerprint(&action.words), action.states);
+    config.fingerprint = action_fingerprint(action, group);
+    config.states = action.states.iter().map(|trigger| trigger.0).collect();
     config
 }
 
@@ -171,14 +160,13 @@ fn check(check: &Check) -> CheckConfig {
     config.fingerprint = fingerprint(check);
     config.interval = check.interval;
     config.timeout = check.limit + CHECK_GRACE + CHECK_SLACK;
-    (config.rise, config.fall, config.weight) = (check.rise, check.fall, check.written_weight());
+    (config.rise, config.fall, config.weight) = (check.rise, check.fall, check.weight);
     config.can_watch = matches!(check.probe, Probe::Process(_));
     config
 }
 
 #[cfg(test)]
 mod tests {
-    use lifesign_host::config::routing::Routing;
     use lifesign_host::config::sample::EXAMPLE;
 
     use super::*;
@@ -188,10 +176,8 @@ mod tests {
         let head = &EXAMPLE[..EXAMPLE.find("start = ").unwrap()];
         let keys = "promotable = true\nagent = 'ocf:own:db'\nscore = ['/a']\nmin_score = 3";
         let text = format!("{head}{keys}");
-        let settings = Settings::parse("test.toml", &text).unwrap();
-        let file = Loaded::new(settings, Routing::default(), text);
-        let me = file.settings.node("alpha").unwrap();
-        let config = config(&file.settings, me, true, None, [&file; 2]);
+        let settings = Config::parse("test.toml", &text).unwrap();
+        let config = config(&settings, settings.node("alpha").unwrap(), true, None);
         assert_eq!(config.groups[0].replica.unwrap().least_score, 3);
     }
 }

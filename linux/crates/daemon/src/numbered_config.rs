@@ -6,11 +6,10 @@ use lifesign_core::change::Digest;
 use lifesign_core::engine::{Candidate, Terms};
 use lifesign_core::node::NodeId;
 use lifesign_core::time::Duration;
-use lifesign_host::config::Settings;
+use lifesign_host::config::Config;
 use lifesign_host::config::change::{moves, needs_stop};
 use lifesign_host::config::digest_extension::Mark;
 use lifesign_host::config::numbers::{Numbered, Numbers};
-use lifesign_host::config::routing::Routing;
 use lifesign_host::config::witness_names::WitnessName;
 use lifesign_host::state::active_config::Text;
 use lifesign_net::config_transfer::id_of;
@@ -21,12 +20,11 @@ use super::loading::Loaded;
 /// Settings with their text.
 #[derive(Clone, Debug)]
 pub(super) struct Known {
-    /// Its digests count the routes and rules too. While it is in force, this server's own part of
+    /// While it is in force, this server's own part of
     /// its file goes into it, and a group that is up keeps its services.
     pub(super) numbered: Numbered,
-    pub(super) routing: Routing,
     /// The settings with their numbers, as the text has them.
-    pub(super) agreed: Settings,
+    pub(super) agreed: Config,
     pub(super) file: Loaded,
 }
 
@@ -59,7 +57,7 @@ impl fmt::Display for Unfit {
 impl Known {
     /// Returns a `file` with these numbers, for the server `me`.
     pub(super) fn new(file: &Loaded, numbers: Numbers, me: (NodeId, &str)) -> Self {
-        let (settings, numbers) = match numbers.mark() {
+        let (settings, numbers) = match numbers.mark.clone() {
             None => (file.settings.clone(), numbers),
             // Made anew, so that the digest is another one if the mark does not fit the text.
             Some(given) => {
@@ -69,13 +67,8 @@ impl Known {
                 (settings, numbers.with_mark(&mark))
             }
         };
-        let numbered = file.routing.count_in(Numbered::new(&settings, numbers, me));
-        Self {
-            agreed: numbered.settings.clone(),
-            numbered,
-            routing: file.routing.clone(),
-            file: file.clone(),
-        }
+        let numbered = Numbered::new(&settings, numbers, me);
+        Self { agreed: numbered.settings.clone(), numbered, file: file.clone() }
     }
 
     /// Returns a file that follows no other.
@@ -99,14 +92,14 @@ impl Known {
             });
         }
         let is_marked =
-            own.mark().is_some() || !file.names.is_empty() || mark != Mark::of(&self.agreed);
+            own.mark.is_some() || !file.names.is_empty() || mark != Mark::of(&self.agreed);
         Ok(Self::new(file, if is_marked { numbers.with_mark(&mark) } else { numbers }, me))
     }
 
     /// Returns these settings with a mark, by which the members called `gone` are gone too.
     pub(super) fn marked(&self, gone: &[String], me: (NodeId, &str)) -> Self {
         let numbers = self.numbered.numbers.clone();
-        let mut mark = numbers.mark().unwrap_or_else(|| Mark::of(&self.agreed));
+        let mut mark = numbers.mark.clone().unwrap_or_else(|| Mark::of(&self.agreed));
         mark.gone.extend_from_slice(gone);
         mark.gone.retain(|name| gone.is_empty() || name != me.1);
         mark.gone.sort_unstable();
@@ -132,7 +125,7 @@ impl Known {
     pub(super) fn terms(&self) -> Terms {
         let mut terms = Terms::default();
         terms.bindings = self.agreed.bindings();
-        let mark = self.numbered.numbers.mark();
+        let mark = self.numbered.numbers.mark.clone();
         terms.gone = mark.map(|mark| mark.gone_of(&self.agreed)).unwrap_or_default();
         terms
     }
@@ -145,7 +138,7 @@ impl Known {
         (file.id, file.terms) = (id_of(&other.file.source), other.terms());
         file.needs_stop = needs_stop(old, new).is_some();
         file.is_renamed = old.cluster != new.cluster;
-        file.is_marked = other.numbered.numbers.mark().is_some();
+        file.is_marked = other.numbered.numbers.mark.is_some();
         file.terms.replaced = moves::replaced_witnesses(&self.agreed, new);
         file.terms.restarted = match file.needs_stop {
             true => self.agreed.groups().map(|(group, _)| group).collect(),

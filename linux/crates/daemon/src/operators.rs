@@ -5,7 +5,7 @@ pub(super) mod notifications;
 mod outbox;
 
 use lifesign_control::server::Control;
-use lifesign_host::config::Settings;
+use lifesign_host::config::Config;
 
 use self::notices::EventNotices;
 use self::notifications::Notifications;
@@ -21,7 +21,7 @@ pub(super) struct Operators {
 
 impl Operators {
     /// Begins with the `control` socket open and no notice sent.
-    pub(super) fn new(control: Control, settings: &Settings) -> Self {
+    pub(super) fn new(control: Control, settings: &Config) -> Self {
         let notices = EventNotices::new(settings);
         Self { control, notices, notifications: Notifications::new(settings) }
     }

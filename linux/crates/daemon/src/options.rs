@@ -5,7 +5,7 @@ use std::{fmt, io};
 
 use lifesign_core::node::NodeId;
 use lifesign_host::config::mistake::Mistakes;
-use lifesign_host::config::{LoadError, Settings, host_name};
+use lifesign_host::config::{Config, LoadError, host_name};
 use lifesign_os::error_text;
 use nix::errno::Errno;
 use serde::{Deserialize, Serialize};
@@ -66,12 +66,12 @@ pub(super) fn failed_call(what: &'static str) -> impl FnOnce(Errno) -> StartErro
 }
 
 /// Reads the settings, above which the command line stands, and their text.
-pub(super) fn load(options: &Options) -> Result<(Settings, String), StartError> {
+pub(super) fn load(options: &Options) -> Result<(Config, String), StartError> {
     let loaded = match &options.text {
-        Some(text) => Settings::parse(&options.file.to_string_lossy(), text)
+        Some(text) => Config::parse(&options.file.to_string_lossy(), text)
             .map(|settings| (settings, text.clone()))
             .map_err(LoadError::Wrong),
-        None => Settings::load_with_source(&options.file),
+        None => Config::load_with_source(&options.file),
     };
     let (mut settings, source) = loaded.map_err(StartError::Settings)?;
     if let Some(state_dir) = &options.state_dir {
@@ -85,7 +85,7 @@ pub(super) fn load(options: &Options) -> Result<(Settings, String), StartError> 
 }
 
 /// Returns which node this machine is.
-pub(super) fn choose_node(settings: &Settings, named: Option<&str>) -> Result<NodeId, StartError> {
+pub(super) fn choose_node(settings: &Config, named: Option<&str>) -> Result<NodeId, StartError> {
     if let Some(name) = named {
         return settings.known_node(name).map_err(refused);
     }

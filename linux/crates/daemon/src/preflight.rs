@@ -6,7 +6,7 @@ use std::path::Path;
 use lifesign_core::node::NodeId;
 use lifesign_core::time::Duration;
 use lifesign_host::config::hazard::multipath_warnings;
-use lifesign_host::config::{LoadError, Settings};
+use lifesign_host::config::{Config, LoadError};
 use lifesign_host::process::agent::inspect::{Lack, inspect, longest_inspection};
 use lifesign_host::process::agent::{Places, unit};
 use lifesign_os::log::{self, Level};
@@ -23,7 +23,7 @@ use super::stop_time::longest_end;
 /// # Errors
 /// An agent is not here or does not know its parameters, or agents could not keep their state.
 pub(super) fn prepare_agents(
-    settings: &mut Settings,
+    settings: &mut Config,
     me: NodeId,
     file: (&str, &str),
     manager: Option<&mut Notifier>,
@@ -38,7 +38,7 @@ pub(super) fn prepare_agents(
 
 /// Does the part of that which writes nothing.
 pub(super) fn inspect_agents(
-    settings: &mut Settings,
+    settings: &mut Config,
     me: NodeId,
     file: (&str, &str),
     lack: Lack,
@@ -74,7 +74,7 @@ fn look_for_heartbeat(run: &Path, processes: &Path) -> Result<(), String> {
 /// # Errors
 /// In one line, that another daemon is running, or what the kernel refused.
 pub(super) fn await_others_end(
-    settings: &Settings,
+    settings: &Config,
     me: NodeId,
     mut manager: Option<&mut Notifier>,
 ) -> Result<(Flock<File>, SingleInstance, Vec<String>), String> {

@@ -3,7 +3,7 @@
 
 use lifesign_control::server::Control;
 use lifesign_core::node::NodeId;
-use lifesign_host::config::{self, Settings};
+use lifesign_host::config::{self, Config};
 use lifesign_host::process::executor::{self, Started};
 use lifesign_host::process::supervisor::{self, Parted, Supervisor, Tools};
 use lifesign_host::process::watchdog::feeder::{self, Feeding};
@@ -31,11 +31,7 @@ pub(super) struct Processes {
 }
 
 impl Processes {
-    pub(super) fn start(
-        settings: &Settings,
-        me: NodeId,
-        writer: Writer,
-    ) -> Result<Self, StartError> {
+    pub(super) fn start(settings: &Config, me: NodeId, writer: Writer) -> Result<Self, StartError> {
         let signals = catch_signals().map_err(failed_call("catch signals"))?;
         let executor = executor::start_with(&settings.name_of(me), Some(writer), loading::work);
         let executor = executor.map_err(failed("start the executor"))?;
@@ -63,7 +59,7 @@ pub(super) struct Sockets {
 }
 
 impl Sockets {
-    pub(super) fn open(settings: &Settings, me: NodeId) -> Result<Self, StartError> {
+    pub(super) fn open(settings: &Config, me: NodeId) -> Result<Self, StartError> {
         let links = settings.links.iter().map(|link| open_link(settings, link, me));
         let links = links.collect::<Result<Vec<_>, _>>()?;
         let control = Control::bind(&settings.control).map_err(refused)?;
@@ -83,7 +79,7 @@ impl Sockets {
 
 /// Forks the supervisor, which ends here in its own process.
 pub(super) fn start_supervisor(
-    settings: &Settings,
+    settings: &Config,
     me: NodeId,
     (processes, sockets): (Processes, Sockets),
 ) -> Result<(Supervisor, Processes, Sockets), StartError> {
@@ -127,7 +123,7 @@ pub(super) fn clean_up(
     Ok(())
 }
 
-fn open_link(settings: &Settings, link: &config::Link, me: NodeId) -> Result<Link, StartError> {
+fn open_link(settings: &Config, link: &config::Link, me: NodeId) -> Result<Link, StartError> {
     if link.name.is_empty() {
         return Ok(Link::vacant());
     }

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 
 use lifesign_core::group::GroupId;
 use lifesign_core::time::{Duration, Instant};
-use lifesign_host::config::{Service, Settings};
+use lifesign_host::config::{Config, Service};
 use lifesign_host::process::output::plain;
 use lifesign_node::effect;
 use lifesign_node::replica::Task;
@@ -28,7 +28,7 @@ impl Progress {
         self.0.get(&group).map(|(_, line)| line.as_str()).filter(|line| !line.is_empty())
     }
 
-    pub(super) fn look(&mut self, jobs: &mut Jobs, settings: &Settings, now: Instant) {
+    pub(super) fn look(&mut self, jobs: &mut Jobs, settings: &Config, now: Instant) {
         self.0.retain(|id, _| is_following(jobs, *id));
         for (id, group) in settings.groups() {
             if group.promotable().and_then(Service::database).is_none() || !is_following(jobs, id) {
@@ -59,7 +59,7 @@ fn is_following(jobs: &Jobs, group: GroupId) -> bool {
 }
 
 /// Returns the file of a group. It is beside the control socket, where no copy fills the disk.
-pub(super) fn path(settings: &Settings, group: GroupId) -> PathBuf {
+pub(super) fn path(settings: &Config, group: GroupId) -> PathBuf {
     with_ending(&settings.control, &format!(".progress{}", group.index()))
 }
 

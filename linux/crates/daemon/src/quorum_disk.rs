@@ -4,7 +4,7 @@
 use std::path::{Path, PathBuf};
 
 use lifesign_core::quorum_disk::{Block, Fault, Request};
-use lifesign_host::config::Settings;
+use lifesign_host::config::Config;
 use lifesign_host::process::quorum_disk::device::DiskError;
 use lifesign_host::process::quorum_disk::{DiskProcess, Unusable};
 use lifesign_node::input::Input;
@@ -28,7 +28,8 @@ pub(super) struct QuorumDisk {
 impl QuorumDisk {
     /// Starts the process if one of the `files` names a disk; the first one counts.
     pub(super) fn start(files: [&Loaded; 2]) -> Result<Self, StartError> {
-        let path = files.into_iter().find_map(|file| file.quorum_disk.clone());
+        let path =
+            files.into_iter().find_map(|file| file.settings.quorum_disk_path()).map(Path::to_owned);
         let process = path.as_ref().map(|_| DiskProcess::start()).transpose();
         let process = process.map_err(failed("start the process for the quorum disk"))?;
         Ok(Self { path, process, error: None })
@@ -47,22 +48,22 @@ impl QuorumDisk {
     pub(super) fn follow(&mut self, file: &Loaded) -> bool {
         let is_new = self.is_unknown(file);
         if is_new {
-            self.path.clone_from(&file.quorum_disk);
+            self.path = file.settings.quorum_disk_path().map(Path::to_owned);
         }
         is_new
     }
 
     /// Returns whether a file names another disk than this server's own has.
     pub(super) fn is_unknown(&self, file: &Loaded) -> bool {
-        file.quorum_disk.is_some() && file.quorum_disk != self.path
+        file.settings.quorum_disk_path().is_some_and(|path| Some(path) != self.path())
     }
 
-    pub(super) const fn needs_restart_for(&self, file: &Loaded) -> bool {
-        file.quorum_disk.is_some() && self.process.is_none()
+    pub(super) fn needs_restart_for(&self, file: &Loaded) -> bool {
+        file.settings.quorum_disk().is_some() && self.process.is_none()
     }
 
     /// Returns the text of an alert.
-    pub(super) fn sentence(&self, fault: Fault, settings: &Settings) -> String {
+    pub(super) fn sentence(&self, fault: Fault, settings: &Config) -> String {
         let error = self.error.filter(|_| matches!(fault, Fault::Unreadable | Fault::Unwritable));
         let unusable = error.map_or(Unusable::Fault(fault), Unusable::Device);
         match self.path() {

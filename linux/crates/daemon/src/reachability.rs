@@ -18,7 +18,7 @@ use lifesign_core::auth::Keyring;
 use lifesign_core::member::Rejected;
 use lifesign_core::node::{LinkId, LinkSet, NodeId};
 use lifesign_core::time::Instant;
-use lifesign_host::config::{self, LinkKind, Settings};
+use lifesign_host::config::{self, Config, LinkKind};
 use lifesign_net::link::serial::port::Port;
 use lifesign_net::link::{self, Link};
 
@@ -51,7 +51,7 @@ impl Reachability {
     /// As [`IpSide::new`].
     pub(super) fn new(
         links: Vec<Link>,
-        (settings, me): (&Settings, NodeId),
+        (settings, me): (&Config, NodeId),
         keyring: &Keyring,
         now: Instant,
     ) -> io::Result<Self> {
@@ -68,7 +68,7 @@ impl Reachability {
 
     /// Goes on with the settings that `node` has by now in place of those `before`, and returns the
     /// places of the links that are opened anew. All others carry on.
-    pub(super) fn take_up(&mut self, before: &Settings, node: &mut Node) -> Vec<LinkId> {
+    pub(super) fn take_up(&mut self, before: &Config, node: &mut Node) -> Vec<LinkId> {
         let (settings, me, now) = (&node.settings, node.id, node.now);
         let both = || LinkId::all().zip(settings.links.iter().zip(&before.links));
         let specs = both().filter_map(|(id, (new, old))| {

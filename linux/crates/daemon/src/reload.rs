@@ -9,7 +9,8 @@
 use lifesign_core::change::Version;
 use lifesign_core::time::Duration;
 use lifesign_host::config::change::{Change, Circumstances, Needs, Waiting, moves};
-use lifesign_host::config::{Group, Settings};
+use lifesign_host::config::hazard::hazards;
+use lifesign_host::config::{Config, Group};
 use lifesign_host::process::supervisor;
 use lifesign_node::input::Input;
 use lifesign_node::reload::Proposal;
@@ -69,16 +70,14 @@ impl Daemon {
 
     /// Brings into force what can be of the file, which `is_new` if it was just read.
     pub(super) fn take_up(&mut self, is_new: bool) {
-        let mut has_other_scores = false;
         if let Some(newer) = self.reload.newer.take_if(|_| is_new) {
-            has_other_scores = newer.min_scores != self.reload.file.min_scores;
             for text in &newer.advice {
                 self.node.journal.log(Level::Warning, format_args!("{text}"));
             }
             self.reload.file = newer;
             self.jobs.abandon(|job| *job == Job::LookUp);
         }
-        if self.node.quorum_disk.follow(&self.reload.file) || has_other_scores {
+        if self.node.quorum_disk.follow(&self.reload.file) {
             self.configure_node();
         }
         let waiting = match self.numbered(&self.reload.file) {
@@ -110,9 +109,7 @@ impl Daemon {
         let Change { settings, mut waiting } = self.change(&own, Change::new);
         let in_force = &mut self.agreement.in_force;
         in_force.numbered.settings = settings;
-        let routed = in_force.routing.take_own_part(&file.routing).into_iter();
-        let rest = routed.map(|group| format!("group {group}: routes or rules")).chain(moved);
-        waiting.extend(rest.map(|what| Waiting { what, needs: Needs::RestartOfEach }));
+        waiting.extend(moved.into_iter().map(|what| Waiting { what, needs: Needs::RestartOfEach }));
         if file.digest() == in_force.digest() {
             (in_force.agreed, in_force.file) = (file.agreed.clone(), file.file.clone());
         }
@@ -122,8 +119,8 @@ impl Daemon {
     /// Compares settings with those in force on this server, by `compare`.
     fn change(
         &self,
-        with: &Settings,
-        compare: impl Fn(&Settings, &Settings, &Circumstances<'_>) -> Change,
+        with: &Config,
+        compare: impl Fn(&Config, &Config, &Circumstances<'_>) -> Change,
     ) -> Change {
         let groups = self.node.engine().config().groups.iter();
         let authorities: Vec<Duration> = groups.map(|group| group.authority).collect();
@@ -197,7 +194,7 @@ impl Daemon {
         let settings = self.agreement.running(self.node.core.next_settings());
         let has_gone = settings == self.node.settings || self.adopt_settings(settings);
         // After the addresses, through which gateways are reached.
-        self.groups.take_up_routing(&self.agreement.in_force.routing, &mut self.node);
+        self.groups.take_up_routing(&mut self.node);
         self.look_at_routing();
         self.alert_hazards();
         has_gone
@@ -209,12 +206,12 @@ impl Daemon {
             Some(_) => ", of the file that `lifesign import` prints",
             None => "",
         };
-        let hazards = self.agreement.in_force.file.hazards.iter().enumerate();
+        let hazards = hazards(&self.agreement.in_force.file.settings).into_iter().enumerate();
         let alerts = hazards.map(|(at, it)| (Alert::Hazard(at), format!("{it}{first}"))).collect();
         self.node.replace_alerts(|alert| matches!(alert, Alert::Hazard(_)), alerts);
     }
 
-    fn adopt_settings(&mut self, settings: Settings) -> bool {
+    fn adopt_settings(&mut self, settings: Config) -> bool {
         let (before, now) = (std::mem::replace(&mut self.node.settings, settings), self.node.now);
         let has_gone = self.groups.take_up(&before, &mut self.node);
         self.take_up_links(&before);
@@ -239,13 +236,12 @@ impl Daemon {
 
     fn configure_node(&mut self) {
         let (node, has_file) = (&mut self.node, self.reload.options.text.is_none());
-        let (disk, files) =
-            (node.quorum_disk.path(), [&*self.reload.file, &self.agreement.in_force.file]);
-        let config = node_config::config(&node.settings, node.id, has_file, disk, files);
+        let config =
+            node_config::config(&node.settings, node.id, has_file, node.quorum_disk.path());
         node.handle(Input::Config(config));
     }
 
-    fn take_up_links(&mut self, before: &Settings) {
+    fn take_up_links(&mut self, before: &Config) {
         for id in self.reachability.take_up(before, &mut self.node) {
             let (settings, at) = (&self.node.settings, id.index());
             if let Some((open, link)) = self.reachability.links.get(at).zip(settings.links.get(at))

@@ -8,14 +8,14 @@ use lifesign_control::report::{
 use lifesign_core::admin::Stamp;
 use lifesign_core::group::GroupSet;
 use lifesign_core::time::Instant;
-use lifesign_host::config::Settings;
+use lifesign_host::config::Config;
 
 use super::companions::recording;
 use super::{Daemon, wording};
 
 /// Returns the name under which people know an admin state: its number, and on which node it was
 /// said.
-pub(super) fn stamp_name(stamp: Stamp, settings: &Settings) -> String {
+pub(super) fn stamp_name(stamp: Stamp, settings: &Config) -> String {
     format!("{} of {}", stamp.number, settings.name_of(stamp.by))
 }
 

@@ -7,7 +7,7 @@ use lifesign_control::view::Surroundings;
 use lifesign_core::admin::AdminCommand;
 use lifesign_core::group::GroupId;
 use lifesign_core::time::{Duration, Instant};
-use lifesign_host::config::{Group, Link, Settings};
+use lifesign_host::config::{Config, Group, Link};
 use lifesign_node::Refusal;
 use lifesign_node::fencing::REQUEST_LIFE;
 
@@ -302,7 +302,7 @@ impl Daemon {
 fn admin_command(
     request: &Request,
     group: Option<GroupId>,
-    settings: &Settings,
+    settings: &Config,
 ) -> Result<AdminCommand, String> {
     let one = || group.ok_or_else(|| "no group is named".to_owned());
     Ok(match request.command {
@@ -321,7 +321,7 @@ fn admin_command(
 }
 
 /// Returns the longest that a move of `group`, or of all groups, may take.
-fn longest_move(group: Option<GroupId>, settings: &Settings) -> Duration {
+fn longest_move(group: Option<GroupId>, settings: &Config) -> Duration {
     let limits = |group: &Group| {
         let limits = group.services.iter().map(|service| service.start_limit + service.stop_limit);
         limits.fold(group.conflict_probe, |sum, limit| sum + limit)

@@ -1,13 +1,12 @@
 //! From a file of settings to a running daemon: everything that can fail does so here, in one line,
 //! before anything is touched.
 
-use lifesign_core::config::Config;
+use lifesign_core::config::Config as EngineConfig;
 use lifesign_core::engine::Engine;
 use lifesign_core::node::{BootId, NodeId, NodeSet};
 use lifesign_core::time::{Duration, Instant};
-use lifesign_host::config::Settings;
+use lifesign_host::config::Config;
 use lifesign_host::config::key::ServerKeys;
-use lifesign_host::config::routing::Routing;
 use lifesign_host::config::witness_names::WitnessName;
 use lifesign_host::process::agent::Places;
 use lifesign_host::process::agent::inspect::Lack;
@@ -64,7 +63,7 @@ pub fn run_once(options: &Options) -> Result<Option<&'static str>, StartError> {
     let mut notifier = notifier.map_err(failed("reach the service manager"))?;
     let place = (options.file.to_string_lossy(), source.as_str());
     let place = (&*place.0, place.1);
-    let routing = Routing::parse_here(place.0, place.1).map_err(wrong)?;
+    settings.look_up_tables(place.0, place.1).map_err(wrong)?;
     let advice = preflight::prepare_agents(&mut settings, me, place, notifier.as_mut())?;
     let name = settings.name_of(me);
     let (_lock, instance, warnings) = preflight::await_others_end(&settings, me, notifier.as_mut())
@@ -74,8 +73,7 @@ pub fn run_once(options: &Options) -> Result<Option<&'static str>, StartError> {
     let reserved = reservation.load().map_err(refused)?;
     let agreed = AgreedFile::new(&settings.state_dir, &name);
     let (memory, forgotten) = recall(&agreed, reserved);
-    let mut file =
-        Loaded { users: find_users(&settings, me), ..Loaded::new(settings, routing, source) };
+    let mut file = Loaded { users: find_users(&settings, me), ..Loaded::new(settings, source) };
     file.names.iter_mut().for_each(WitnessName::look_up);
     let outset = Outset::new(&file, (me, &name), memory, |text| remembered(text, &name))?;
     let running = outset.running();
@@ -98,12 +96,13 @@ pub fn run_once(options: &Options) -> Result<Option<&'static str>, StartError> {
 /// agent of theirs may be gone, and the file that does without it must get its chance.
 fn remembered(text: &str, name: &str) -> Result<Loaded, StartError> {
     let place = "the active configuration";
-    let mut settings = Settings::parse(place, text).map_err(wrong)?;
+    let mut settings = Config::parse(place, text).map_err(wrong)?;
     if let Some(me) = settings.node(name) {
         let _mistakes = preflight::inspect_agents(&mut settings, me, (place, text), Lack::Noted);
         Places::here().prepare(&settings, me).map_err(StartError::Refused)?;
     }
-    Ok(Loaded::new(settings, Routing::parse_here(place, text).map_err(wrong)?, text.to_owned()))
+    settings.look_up_tables(place, text).map_err(wrong)?;
+    Ok(Loaded::new(settings, text.to_owned()))
 }
 
 /// What a daemon has before it starts a process.
@@ -120,7 +119,7 @@ struct Means {
 
 /// Starts the daemon's processes, touches the kernel, and makes each part of the daemon.
 fn prepare(
-    (outset, settings): (Outset, Settings),
+    (outset, settings): (Outset, Config),
     Means { boot, mut notifier, instance, keys, disk, agreed, file }: Means,
     (recorder, writer): (Recorder, Writer),
     options: &Options,
@@ -136,7 +135,7 @@ fn prepare(
     clean_up(&mut addresses, &mut gateway, &executor.logger)?;
     let (mut jobs, files) = (Jobs::new(executor.daemon), [&file, &outset.in_force.file]);
     let quorum_disk = QuorumDisk::start(files)?;
-    let own = node_config::config(&settings, me, options.text.is_none(), quorum_disk.path(), files);
+    let own = node_config::config(&settings, me, options.text.is_none(), quorum_disk.path());
     notifier.iter_mut().for_each(|it| _ = it.extend(first_sweep::longest(&settings)));
     let swept =
         first_sweep::sweep((&settings, &own, me), disk.reserved, &mut jobs, &executor.logger);
@@ -185,7 +184,7 @@ fn prepare(
 #[inline(never)]
 fn make_node(
     recorder: Recorder,
-    settings: &Settings,
+    settings: &Config,
     (config, start): (lifesign_node::config::Config, Start),
     make: impl FnOnce() -> Engine,
 ) -> Box<lifesign_node::Node<Recorded>> {
@@ -200,7 +199,7 @@ fn make_node(
 
 /// Returns the node as the decision thread has it, which runs in real time from here on.
 fn run_node(
-    (settings, id): (Settings, NodeId),
+    (settings, id): (Config, NodeId),
     core: Box<lifesign_node::Node<Recorded>>,
     witness_keys: WitnessKeys,
     quorum_disk: QuorumDisk,
@@ -240,7 +239,7 @@ fn obtainable(choice: EnforcerChoice) -> Result<Enforcer, StartError> {
     Err(refused(format!("no kernel lease is available on this host: {}", reasons.join("; "))))
 }
 
-fn configure(outset: &Outset, enforcer: Enforcer) -> Result<Config, StartError> {
+fn configure(outset: &Outset, enforcer: Enforcer) -> Result<EngineConfig, StartError> {
     let overshoot = Duration::from_micros(enforcer.overshoot_us());
     outset.in_force.numbered.config(outset.me, overshoot).map_err(refused)
 }

@@ -5,7 +5,7 @@ use lifesign_core::engine::Engine;
 use lifesign_core::group::{GroupSet, Token};
 use lifesign_core::node::NodeId;
 use lifesign_core::time::{Duration, Instant};
-use lifesign_host::config::Settings;
+use lifesign_host::config::Config;
 use lifesign_host::config::change::{Change, Circumstances, moves};
 use lifesign_host::config::numbers::Numbers;
 use lifesign_host::state::active_config::{Agreed, AgreedFile, LastRead, Memory, Text};
@@ -99,7 +99,7 @@ impl Outset {
     }
 
     /// Returns the settings that the parts of the daemon begin with.
-    pub(super) fn running(&self) -> Settings {
+    pub(super) fn running(&self) -> Config {
         let settings = self.in_force.numbered.settings.clone().with_room();
         match &self.read {
             Some(read) => settings.with_members_of(&read.agreed),
@@ -132,5 +132,4 @@ fn take_own_part(in_force: &mut Known, own: &Known, me: NodeId) {
         Circumstances { me, up: GroupSet::EMPTY, overshoot: Duration::ZERO, authorities: &[] };
     let (file, _) = moves::without_moves(&own.agreed, &in_force.agreed);
     in_force.numbered.settings = Change::new(&in_force.agreed, &file, &here).settings;
-    in_force.routing.take_own_part(&own.routing);
 }

@@ -1,8 +1,7 @@
 //! How long a daemon may take to end.
 
 use lifesign_core::time::Duration;
-use lifesign_host::config::action::Action;
-use lifesign_host::config::{Service, Settings};
+use lifesign_host::config::{Config, Service};
 use lifesign_host::process::executor::GRACE;
 
 use super::companions::clients::PATIENCE;
@@ -16,11 +15,11 @@ const ALL_ELSE: Duration = Duration::from_millis(10_000);
 
 /// Returns how long a daemon may take to end: each service and each client as long as its limit
 /// lets it, one after the other, as the supervisor of a killed daemon stops them.
-pub(super) fn longest_end(settings: &Settings) -> Duration {
+pub(super) fn longest_end(settings: &Config) -> Duration {
     let services = settings.groups.iter().flat_map(|group| &group.services);
     // After a demotion, the other replicas have to reach the last score.
     let closing = |it: &Service| {
-        it.replica.as_ref().map(|_| it.monitor_limit + it.replication().limits.lag + it.start_limit)
+        it.replica.as_ref().map(|replica| it.monitor_limit + replica.lag_limit + it.start_limit)
     };
     let limits =
         services.map(|it| it.stop_limit + GRACE.times(4) + closing(it).unwrap_or_default());
@@ -28,11 +27,11 @@ pub(super) fn longest_end(settings: &Settings) -> Duration {
     let timing = &settings.timing;
     let ticket = settings.quorum_disk().map(|_| timing.longest_promise + timing.dead.times(2));
     let rest = timing.offer + longest_end_of_clients(settings) + ALL_ELSE;
-    let actions = settings.notify.iter().find_map(Action::of).map(|_| LAST_ACTIONS);
+    let actions = settings.groups.iter().any(|it| !it.actions.is_empty()).then_some(LAST_ACTIONS);
     limits.chain(ticket).chain(actions).fold(rest, |sum, limit| sum + limit)
 }
 
-pub(super) fn longest_end_of_clients(settings: &Settings) -> Duration {
+pub(super) fn longest_end_of_clients(settings: &Config) -> Duration {
     let limits = settings.clients.iter().map(|client| client.stop_limit + PATIENCE);
     limits.fold(LAST_DELIVERIES, |sum, limit| sum + limit)
 }

@@ -9,7 +9,7 @@ pub(super) mod replicas;
 pub(super) mod replication;
 
 use lifesign_core::group::GroupId;
-use lifesign_host::config::Settings;
+use lifesign_host::config::Config;
 use lifesign_node::alert::Alert as Kind;
 use lifesign_node::effect::{Job, News};
 use lifesign_node::reload::Restart;
@@ -179,7 +179,7 @@ pub(super) fn swept(name: &str, fate: Fate) -> String {
 }
 
 /// Returns the name of a service with that of its group.
-pub(super) fn service_name(group: GroupId, service: usize, settings: &Settings) -> String {
+pub(super) fn service_name(group: GroupId, service: usize, settings: &Config) -> String {
     let Some(group) = settings.groups.get(group.index()) else { return group.number().to_string() };
     let service = group.services.get(service);
     service.map_or_else(|| group.name.clone(), |service| format!("{}/{}", group.name, service.name))

@@ -1,13 +1,14 @@
 //! The settings: one file, the same on every node, checked in full before anything is touched.
 //!
-//! [`Settings::load`] reads the file and either returns settings without a contradiction or *all*
+//! [`Config::load`] reads the file and either returns settings without a contradiction or *all*
 //! the mistakes it found, each with its line, a caret and a hint. What depends on the machine
 //! (adapters, keys, enforcers of the lease) is not judged here: [`key::load`] reads keys, and
-//! [`Settings::engine_config`] proves the inequality of [`lifesign_core::config`] for one of these.
+//! [`Config::engine_config`] proves the inequality of [`lifesign_core::config`] for one of these.
 //!
 //! | file | what it is |
 //! |---|---|
 //! | [`model`] | the settings as data |
+//! | [`fields`] | what each field means to the digest, a reload, a recording and the list of programs |
 //! | [`mistake`] | mistakes, shown where they stand |
 //! | `table` | a TOML table, read key by key |
 //! | [`value`] | durations, percentages, addresses, names |
@@ -18,7 +19,6 @@
 //! | `link` | links, and below it each kind of them |
 //! | `network` | networks with several adapters |
 //! | `group`, `service`, `replica` | groups, their services, and those that are promoted |
-//! | `min_score` | the score below which a replica is not attached |
 //! | `hazard` | services that are not safe as they are configured |
 //! | `link_local` | one link-local address on several interfaces |
 //! | `mac` | the hardware addresses of groups |
@@ -35,7 +35,7 @@
 //! | [`health_check`] | what has to work on a server for a group |
 //! | `action` | commands that run when the state of a group changes |
 //! | [`webhook`], `http` | the URL of a check or a webhook, and the keys beside it |
-//! | `invocation` | `user`, `secrets` and `nodes` of a command |
+//! | [`command`] | a command with its `user`, `secrets` and `nodes` |
 //! | `keepalived` | the syntax of keepalived.conf |
 //! | `redact` | what may be a password, and is not shown |
 //! | [`change`] | what of a changed file may be in force at once |
@@ -57,15 +57,16 @@ mod built_in;
 pub mod callers;
 pub mod change;
 pub mod client;
+pub mod command;
 pub(crate) mod database;
 pub mod digest_extension;
 mod document;
 pub mod fence;
+pub mod fields;
 mod group;
 pub mod hazard;
 pub mod health_check;
 pub mod http;
-pub mod invocation;
 pub mod keepalived;
 pub mod key;
 pub mod line;
@@ -73,7 +74,6 @@ pub mod link;
 mod link_local;
 mod mac;
 mod members;
-pub mod min_score;
 pub mod mistake;
 pub mod model;
 pub mod network;
@@ -85,7 +85,7 @@ pub mod programs;
 pub mod quorum_disk;
 pub(crate) mod redact;
 mod replica;
-mod reservation;
+pub mod reservation;
 pub mod routing;
 pub mod safety;
 #[cfg(any(test, feature = "__tests"))]
@@ -114,12 +114,14 @@ pub use self::link::ether::EtherLinkSettings;
 pub use self::link::serial::SerialLinkSettings;
 pub use self::link::udp::UdpLinkSettings;
 pub use self::link::{Link, LinkKind};
-pub use self::model::{Group, Node, Service, Settings};
+pub use self::model::group::Group;
+pub use self::model::service::Service;
+pub use self::model::{Config, Node};
 pub use self::network::Network;
 pub use self::notify::{EventKind, Target, Way};
 pub use self::watchdog::Watchdog;
 
-impl Settings {
+impl Config {
     /// Reads the settings in the file at `path`.
     ///
     /// # Errors

@@ -9,12 +9,11 @@ mod arp;
 pub mod bounds;
 pub(super) mod lateness;
 pub mod line;
-mod page;
+pub mod page;
 pub mod watchdog;
 pub mod witness;
 
 use std::collections::BTreeMap;
-use std::path::PathBuf;
 
 use lifesign_core::group::Guard;
 use lifesign_core::node::NodeId;
@@ -26,9 +25,7 @@ use serde::Serialize;
 pub use self::bounds::{Bounds, Swap, longest_switchover};
 use lifesign_host::config::hazard::{Hazard, hazards};
 use lifesign_host::config::mistake::Mistakes;
-use lifesign_host::config::quorum_disk::path_in;
-use lifesign_host::config::routing::Routing;
-use lifesign_host::config::{Group, Link, Settings, key};
+use lifesign_host::config::{Config, Group, Link, key};
 use lifesign_host::process::agent::Places;
 use lifesign_host::process::agent::inspect::{Lack, inspect};
 use lifesign_host::process::quorum_disk::probe;
@@ -133,7 +130,7 @@ pub struct Survives {
 impl Check {
     /// Checks `settings` for machines where `enforcement` enforces the kernel lease.
     #[must_use]
-    pub fn new(settings: &Settings, enforcement: Enforcer) -> Self {
+    pub fn new(settings: &Config, enforcement: Enforcer) -> Self {
         let overshoot = Duration::from_micros(enforcement.overshoot_us());
         let mut errors = Vec::new();
         let groups: Vec<GroupCheck> = settings
@@ -148,11 +145,17 @@ impl Check {
             let first = NodeId::new(0).map(|first| settings.engine_config(first, overshoot));
             errors.extend(first.and_then(Result::err).map(|error| error.to_string()));
         }
+        let (hazards, mut warnings) = (hazards(settings), advice::warnings(settings));
+        warnings.extend(hazards.iter().map(ToString::to_string));
+        let may_split = settings.quorum.modules().contains(&Module::TwoNodes);
+        let routed = settings.groups.iter().filter(|group| !group.routes.is_empty());
+        let routes =
+            |it: &Group| (it.name.clone(), it.entries().map(ToString::to_string).collect());
         Self {
             version: 1,
             cluster: settings.cluster.clone(),
             accepted: errors.is_empty(),
-            safe: errors.is_empty() && !settings.quorum.modules().contains(&Module::TwoNodes),
+            safe: errors.is_empty() && hazards.is_empty() && !may_split,
             enforcer: enforcement.to_string(),
             heartbeat_ms: millis(settings.timing.heartbeat),
             dead_ms: millis(settings.timing.dead),
@@ -161,10 +164,10 @@ impl Check {
             lines,
             record_bytes: settings.record,
             assumptions: advice::assumptions(settings),
-            warnings: advice::warnings(settings),
+            warnings,
             errors,
-            routing: BTreeMap::new(),
-            hazards: Vec::new(),
+            routing: routed.map(routes).collect(),
+            hazards,
             heading: heading(settings),
         }
     }
@@ -172,8 +175,9 @@ impl Check {
     /// Adds warnings about this machine as node `me`: missing adapters, devices and keys,
     /// and what would keep it from answering.
     #[must_use]
-    pub fn on_this_machine(mut self, settings: &Settings, me: NodeId) -> Self {
+    pub fn on_this_machine(mut self, settings: &Config, me: NodeId) -> Self {
         let name = settings.name_of(me);
+        self.warnings.extend(settings.refused_routes(me).iter().map(ToString::to_string));
         for adapter in missing_adapters(settings, me) {
             self.warnings.push(format!("this host, as {name}, has no interface {adapter}"));
         }
@@ -189,47 +193,13 @@ impl Check {
         if let Err(error) = key::load_for(settings) {
             self.warnings.push(error.to_string());
         }
-        self
-    }
-
-    /// Adds the hazards of `settings`, whose text is `source`.
-    pub fn with_hazards(mut self, settings: &Settings, source: &str) -> Self {
-        self.hazards = hazards(settings, source);
-        self.safe &= self.hazards.is_empty();
-        self.warnings.extend(self.hazards.iter().map(ToString::to_string));
+        let unusable = |path| Some(probe(path, settings).err()?.sentence(path, settings));
+        self.warnings.extend(settings.quorum_disk_path().and_then(unusable));
         self
     }
 
     pub const fn has_hazards(&self) -> bool {
         !self.hazards.is_empty()
-    }
-
-    /// Adds a warning if this machine cannot use the quorum disk that `source` names.
-    pub fn with_quorum_disk(mut self, settings: &Settings, source: &str) -> Self {
-        let unusable =
-            |path: PathBuf| Some(probe(&path, settings).err()?.sentence(&path, settings));
-        self.warnings.extend(path_in(source).and_then(unusable));
-        self
-    }
-
-    /// Adds the routes and rules of the groups, with a warning for each that this machine would
-    /// refuse if it is node `me`.
-    pub fn with_routing(
-        mut self,
-        settings: &Settings,
-        me: Option<NodeId>,
-        (path, source): (&str, &str),
-    ) -> Result<Self, Mistakes> {
-        let parse = if me.is_some() { Routing::parse_here } else { Routing::parse };
-        let routing = parse(path, source)?;
-        self.digest = format!("{:08x}", routing.digest(settings.digest()));
-        for (group, entries) in routing.groups() {
-            self.routing
-                .insert(group.to_owned(), entries.iter().map(ToString::to_string).collect());
-        }
-        let faults = me.into_iter().flat_map(|me| routing.forecast(settings, me));
-        self.warnings.extend(faults.map(|fault| fault.to_string()));
-        Ok(self)
     }
 
     /// Adds warnings about the agents that node `me`, which is this machine, may run. `file` is the
@@ -239,7 +209,7 @@ impl Check {
     /// Every parameter that an agent does not know, or that is missing.
     pub fn with_agents(
         mut self,
-        mut settings: Settings,
+        mut settings: Config,
         me: NodeId,
         file: (&str, &str),
     ) -> Result<Self, Mistakes> {
@@ -252,7 +222,7 @@ impl Check {
 /// Returns the adapters that the settings name for node `me`, but that do not exist in the network
 /// namespace of the calling process.
 #[must_use]
-pub fn missing_adapters(settings: &Settings, me: NodeId) -> Vec<&str> {
+pub fn missing_adapters(settings: &Config, me: NodeId) -> Vec<&str> {
     let of_links = settings.links.iter().filter_map(|link| link.adapter(me));
     let addresses = settings.groups.iter().flat_map(|group| &group.addresses);
     let of_groups = addresses.map(|address| address.adapter.as_str());
@@ -275,7 +245,7 @@ pub const fn expected(choice: EnforcerChoice) -> Enforcer {
 
 impl GroupCheck {
     fn new(
-        settings: &Settings,
+        settings: &Config,
         group: &Group,
         overshoot: Duration,
         errors: &mut Vec<String>,
@@ -315,7 +285,7 @@ impl GroupCheck {
 }
 
 /// Returns how many heartbeats fit into `span` after a round trip, not counting the first `always`.
-fn lost_in_a_row(settings: &Settings, span: Duration, always: u64) -> u64 {
+fn lost_in_a_row(settings: &Config, span: Duration, always: u64) -> u64 {
     let heartbeat = settings.timing.heartbeat;
     let room = span.checked_sub(settings.round_trip()).unwrap_or_default();
     (room.as_micros() / heartbeat.as_micros().max(1)).saturating_sub(always)
@@ -329,7 +299,7 @@ const fn word(guard: Guard) -> &'static str {
     }
 }
 
-fn heading(settings: &Settings) -> String {
+fn heading(settings: &Config) -> String {
     let counted = |count: usize, one: &str| match (count, one) {
         (1, one) => format!("1 {one}"),
         (count, "witness") => format!("{count} witnesses"),

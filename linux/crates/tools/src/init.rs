@@ -36,7 +36,7 @@ use lifesign_core::time::Duration;
 
 pub use self::answers::Question;
 use lifesign_host::config::witness::WitnessSettings;
-use lifesign_host::config::{LoadError, Settings, host_name};
+use lifesign_host::config::{Config, LoadError, host_name};
 
 use crate::check::witness::WitnessCheck;
 use crate::check::{Check, expected};
@@ -148,9 +148,8 @@ fn checked(file: &Path, is_witness: bool, more: Vec<String>) -> Result<String, I
         let settings = WitnessSettings::load(file).map_err(InitError::Settings)?;
         (WitnessCheck::new(&settings).warnings, "the configuration is valid")
     } else {
-        let (settings, source) = Settings::load_with_source(file).map_err(InitError::Settings)?;
-        let mut check =
-            Check::new(&settings, expected(settings.enforcer)).with_hazards(&settings, &source);
+        let settings = Config::load(file).map_err(InitError::Settings)?;
+        let mut check = Check::new(&settings, expected(settings.enforcer));
         if let Some(me) = settings.node_of_host(&host_name()) {
             check = check.on_this_machine(&settings, me);
         }

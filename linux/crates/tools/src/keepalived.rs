@@ -39,7 +39,7 @@ use std::path::{Path, PathBuf};
 pub(crate) use self::servers::is_stand_in;
 pub use lifesign_host::config::keepalived::Fault;
 
-use lifesign_host::config::Settings;
+use lifesign_host::config::Config;
 use lifesign_host::config::keepalived::{Place, Reading};
 use lifesign_host::config::mistake::Mistakes;
 
@@ -101,7 +101,7 @@ pub fn import(
     files.iter().for_each(|file| account.add_rest(&file.reading));
     account.check()?;
     account.write(&mut output.text);
-    output.finish(|text| Settings::parse("settings.toml", text).err())
+    output.finish(|text| Config::parse("settings.toml", text).err())
 }
 
 /// A file, as one node reads it.

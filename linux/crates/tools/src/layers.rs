@@ -9,9 +9,9 @@
 use core::fmt;
 
 use lifesign_core::time::Duration;
-use lifesign_host::config::{Group, Network, Settings};
+use lifesign_host::config::model::built_in::BuiltIn;
+use lifesign_host::config::{Config, Group, Network};
 use lifesign_host::process::agent::Kind;
-use lifesign_host::process::agent::built_in::Own;
 use lifesign_host::process::agent::built_in::record::Plan;
 use lifesign_host::process::agent::built_in::route::RoutePlan;
 use lifesign_net::connections::tickle;
@@ -108,7 +108,7 @@ impl Layers {
     /// Explains `settings` for machines where `enforcement` enforces the kernel lease, and for
     /// hosts and switches with `caches`.
     #[must_use]
-    pub fn new(settings: &Settings, enforcement: Enforcer, caches: Caches) -> Self {
+    pub fn new(settings: &Config, enforcement: Enforcer, caches: Caches) -> Self {
         let check = Check::new(settings, enforcement);
         let groups = settings.groups.iter().zip(&check.groups);
         let groups = groups
@@ -119,7 +119,7 @@ impl Layers {
 }
 
 impl GroupLayers {
-    fn new(settings: &Settings, group: &Group, bounds: &Bounds, caches: Caches) -> Self {
+    fn new(settings: &Config, group: &Group, bounds: &Bounds, caches: Caches) -> Self {
         let (crash_ms, start_ms) = (bounds.crash_ms, bounds.services_start_ms);
         let is_near = group.addresses.iter().any(|address| address.adapter != LOOPBACK);
         let (mut layers, mut clients) = (Vec::new(), Vec::new());
@@ -137,7 +137,7 @@ impl GroupLayers {
         }
         for agent in group.services.iter().filter_map(|service| service.agent.as_ref()) {
             match agent.kind {
-                Kind::Lifesign(Own::Route) => {
+                Kind::BuiltIn(BuiltIn::Route) => {
                     let Ok(plan) = RoutePlan::read(&agent.parameters) else { continue };
                     let layer = route(&plan);
                     // The hold time of the router also begins with the crash, not with its
@@ -156,7 +156,7 @@ impl GroupLayers {
                     }
                     layers.push(layer);
                 }
-                Kind::Lifesign(Own::Dns) => {
+                Kind::BuiltIn(BuiltIn::Dns) => {
                     let Ok(plan) = Plan::read(&agent.parameters) else { continue };
                     let layer = name(&plan);
                     let worst = layer.keeps.after(held);
@@ -387,7 +387,7 @@ mod tests {
 
     fn explained(from: &str, to: &str) -> Layers {
         assert!(EXAMPLE.contains(from), "{from}");
-        let settings = Settings::parse("test.toml", &EXAMPLE.replacen(from, to, 1)).unwrap();
+        let settings = Config::parse("test.toml", &EXAMPLE.replacen(from, to, 1)).unwrap();
         Layers::new(&settings, Enforcer::Bpf, Caches::default())
     }
 
@@ -409,7 +409,7 @@ mod tests {
         );
         assert!(in_a_line(&page).contains("0, 100, 1000, 3000, 10000 ms."), "{page}");
         assert!(page.lines().all(|line| line.chars().count() <= WIDTH), "{page}");
-        let settings = Settings::parse("test.toml", EXAMPLE).unwrap();
+        let settings = Config::parse("test.toml", EXAMPLE).unwrap();
         let caches =
             Caches { neighbours: Duration::from_millis(4 * 3_600_000), ..Caches::default() };
         let slow = Layers::new(&settings, Enforcer::Bpf, caches);
@@ -434,7 +434,7 @@ mod tests {
                 &EXAMPLE[..begin]
             );
             assert!(EXAMPLE.contains(service));
-            let settings = Settings::parse("test.toml", &source);
+            let settings = Config::parse("test.toml", &source);
             let settings = settings.unwrap_or_else(|mistakes| panic!("{mistakes}"));
             Layers::new(&settings, Enforcer::Nftables, Caches::default()).groups[0].clone()
         };

@@ -44,7 +44,7 @@ use lifesign_core::time::Duration;
 
 pub use lifesign_host::config::authkeys::fault;
 
-use lifesign_host::config::Settings;
+use lifesign_host::config::Config;
 use lifesign_host::config::authkeys::Authkeys;
 use lifesign_host::config::hazard::hazards;
 use lifesign_host::config::key::KeyFile;
@@ -115,7 +115,7 @@ pub struct Imported {
     /// The text of the settings.
     pub text: String,
     /// The parsed settings.
-    pub settings: Settings,
+    pub settings: Config,
     /// The keys of authkeys, if that file was read.
     pub keys: Option<KeyFile>,
     /// Which node this machine is.
@@ -197,17 +197,17 @@ pub fn import(
         warnings.push(NO_WITNESS.to_owned());
     }
     // They stay in the text: with `--ha-d`, an earlier release has to get the same digest.
-    warnings.extend(hazards(&settings, &text).iter().map(ToString::to_string));
+    warnings.extend(hazards(&settings).iter().map(ToString::to_string));
     let keys = authkeys.map(|authkeys| authkeys.keys);
     Ok(Imported { text, settings, keys, node, warnings })
 }
 
 /// Returns the settings, as text and parsed, with promises that are long enough.
-fn lengthened(translation: &Translation<'_>) -> Result<(String, Settings), ImportError> {
+fn lengthened(translation: &Translation<'_>) -> Result<(String, Config), ImportError> {
     let mut promise = whole_millis(translation.ha.dead());
     loop {
         let text = translation.text(promise);
-        let settings = Settings::parse("settings.toml", &text).map_err(ImportError::Settings)?;
+        let settings = Config::parse("settings.toml", &text).map_err(ImportError::Settings)?;
         let enforcer = expected(settings.enforcer);
         let overshoot = Duration::from_micros(enforcer.overshoot_us());
         let groups = settings.groups.iter();

@@ -4,7 +4,7 @@ use std::path::Path;
 
 use lifesign_core::node::BootId;
 use lifesign_core::quorum_disk::{CONTENT_LEN, Fault, NoLabel};
-use lifesign_host::config::Settings;
+use lifesign_host::config::Config;
 use lifesign_host::process::quorum_disk::device::{BLOCK_LEN, Device, DiskError};
 use lifesign_host::process::quorum_disk::{Unusable, judge_label};
 
@@ -37,7 +37,7 @@ impl From<DiskError> for Refusal {
 }
 
 impl Refusal {
-    pub fn sentence(self, path: &Path, settings: &Settings) -> String {
+    pub fn sentence(self, path: &Path, settings: &Config) -> String {
         match self {
             Self::Unusable(unusable) => unusable.sentence(path, settings),
             Self::NotEmpty(at) => format!(
@@ -51,7 +51,7 @@ impl Refusal {
 }
 
 /// Prepares the disk at `path` for the servers of `settings`.
-pub fn prepare(path: &Path, settings: &Settings) -> Result<Prepared, Refusal> {
+pub fn prepare(path: &Path, settings: &Config) -> Result<Prepared, Refusal> {
     let mut device = Device::open_unused(path)?;
     let refused = |fault| Refusal::Unusable(Unusable::Fault(fault));
     let judged = |device: &mut Device| {
@@ -93,7 +93,7 @@ mod tests {
     use super::*;
 
     fn prepared(image: &Image, text: &str) -> Result<Prepared, Refusal> {
-        prepare(&image.0, &Settings::parse("", text).unwrap())
+        prepare(&image.0, &Config::parse("", text).unwrap())
     }
 
     #[test]

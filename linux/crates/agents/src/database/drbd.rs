@@ -30,7 +30,7 @@ use super::{Operation, Reply, Request, ocf};
 
 const POLL: Duration = Duration::from_millis(200);
 
-pub(super) fn run(operation: Operation, request: &Request) -> Result<Reply, Error> {
+pub(crate) fn run(operation: Operation, request: &Request) -> Result<Reply, Error> {
     let name = request.parameter("resource").unwrap_or_default();
     match operation {
         Operation::Check => return Ok(Reply::text(options::advice(name, request).join("\n"))),

@@ -50,7 +50,7 @@ use self::instance::Instance;
 use self::session::Session;
 use super::{Operation, Reply, Request, ocf};
 
-pub(super) fn run(operation: Operation, request: &Request) -> Result<Reply> {
+pub(crate) fn run(operation: Operation, request: &Request) -> Result<Reply> {
     // Only root can read the keys.
     let passwords = request.passwords("postgres").map_err(Error::from);
     let instance = match Instance::find(request) {

@@ -22,7 +22,7 @@ const POLL: Duration = Duration::from_millis(20);
 /// How long a replica may take to confirm an offset.
 const CONFIRMATION: Duration = Duration::from_secs(1);
 
-pub(super) fn run(operation: Operation, request: &Request) -> Result<Reply, Error> {
+pub(crate) fn run(operation: Operation, request: &Request) -> Result<Reply, Error> {
     let config = match Config::read(request) {
         Err(error @ Error::NotInstalled(_)) => {
             return Ok(Reply { code: ocf::NOT_INSTALLED, text: error.to_string() });

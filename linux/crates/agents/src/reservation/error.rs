@@ -8,7 +8,7 @@ use lifesign_os::error_text;
 use super::key::Key;
 
 #[derive(Debug)]
-pub enum Error {
+pub(crate) enum Error {
     System(io::Error),
     Gone,
     InUse,

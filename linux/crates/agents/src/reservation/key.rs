@@ -10,10 +10,10 @@ const LOW_24: u32 = 0xff_ffff;
 
 /// Stands for one group of one cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Owner(u32);
+pub(crate) struct Owner(u32);
 
 impl Owner {
-    pub fn new(cluster: &str, group: &str) -> Self {
+    pub(crate) fn new(cluster: &str, group: &str) -> Self {
         // A key of zero is none, and people choose small ones.
         Self(first_word(&format!("lifesign disk {cluster} {group}")) & LOW_24 | 1 << 23)
     }
@@ -30,7 +30,7 @@ impl Owner {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Key(u64);
+pub(crate) struct Key(u64);
 
 impl Key {
     pub(super) fn new(owner: Owner, node: &str, token: Token) -> Self {

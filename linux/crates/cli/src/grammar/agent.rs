@@ -1,9 +1,7 @@
 //! Arguments and help of the commands that the daemon's executor runs.
 
 use clap::Args;
-use lifesign_host::config::model::database::{Database, Operation};
-use lifesign_host::config::model::reservation;
-use lifesign_host::process::agent::built_in::{Deed, Own};
+use lifesign_host::config::model::built_in::{BuiltIn, Operation};
 
 pub(crate) const AGENT_EXAMPLE: &str = "\
 Example:
@@ -26,10 +24,10 @@ pub(crate) struct UnitArgs {
 
 #[derive(Debug, Args)]
 pub(crate) struct AgentArgs {
-    /// The agent: dns or route
-    pub(crate) own: Own,
-    /// The action: start, stop or monitor
-    pub(crate) deed: Deed,
+    /// The agent, without `lifesign:`
+    pub(crate) agent: BuiltIn,
+    /// The action, such as start, stop or monitor
+    pub(crate) action: Operation,
     /// Parameters of the agent, as in the configuration
     #[arg(value_name = "NAME=VALUE")]
     pub(crate) parameters: Vec<String>,
@@ -53,17 +51,6 @@ pub(crate) const REPLICA_EXAMPLE: &str = "\
 Example:
   LIFESIGN_NODE=alpha lifesign replica postgres monitor cluster=main";
 
-#[derive(Debug, Args)]
-pub(crate) struct ReplicaArgs {
-    /// The agent
-    pub(crate) agent: Database,
-    /// The action
-    pub(crate) action: Operation,
-    /// Parameters of the agent, as in the configuration
-    #[arg(value_name = "NAME=VALUE")]
-    pub(crate) parameters: Vec<String>,
-}
-
 pub(crate) const RESERVATION_EXAMPLE: &str = "\
 Example:
   LIFESIGN_NODE=alpha LIFESIGN_GROUP=files lifesign reservation check lab \\
@@ -72,11 +59,11 @@ Example:
 #[derive(Debug, Args)]
 pub(crate) struct ReservationArgs {
     /// The action
-    pub(crate) action: reservation::Operation,
+    pub(crate) action: Operation,
     /// Name of the cluster
     pub(crate) cluster: String,
     /// The disk
-    pub(crate) disk: std::path::PathBuf,
+    pub(crate) disk: String,
 }
 
 pub(crate) const IN_TURN_EXAMPLE: &str = "\

@@ -36,7 +36,7 @@ impl View<'_> {
 
     /// Returns who would take a group if its holder failed, or why nobody would.
     pub(super) fn failover(&self, id: GroupId, now: Instant) -> Option<FailoverReport> {
-        let requires_ready = self.settings.groups.get(id.index())?.requires_ready();
+        let requires_ready = self.settings.groups.get(id.index())?.require_ready;
         let why = match outlook::outlook(self.engine, id, self)? {
             Outlook::Successor(_, Some(Doubt::Unready)) if requires_ready => {
                 "no other node is ready".to_owned()

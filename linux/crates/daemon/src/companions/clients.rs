@@ -9,8 +9,10 @@
 use lifesign_control::report::ClientReport;
 use lifesign_core::node::NodeId;
 use lifesign_core::time::{Duration, Instant};
-use lifesign_host::config::{Client, Settings};
+use lifesign_host::config;
+use lifesign_host::config::{Client, Config};
 use lifesign_host::process::executor::identity::Identity;
+use lifesign_host::process::executor::message::invocation;
 use lifesign_host::process::executor::message::{Command, Outcome, Request, last_words};
 
 use crate::alert::Alert;
@@ -40,10 +42,14 @@ pub(crate) struct Clients {
 /// As whom the users of clients run here, or why they cannot.
 pub(crate) type Users = Vec<(String, Result<Option<Identity>, String>)>;
 
+fn own_clients(settings: &Config, me: NodeId) -> impl Iterator<Item = &Client> {
+    let name = settings.name_of(me);
+    settings.clients.iter().filter(move |client| client.command.runs_on(&name))
+}
+
 /// Returns the users that the clients of node `me` name. Asks the machine's user database.
-pub(crate) fn find_users(settings: &Settings, me: NodeId) -> Users {
-    let own = settings.clients.iter().filter(|client| client.runs_on(me));
-    let named = own.filter_map(|client| client.user.as_deref());
+pub(crate) fn find_users(settings: &Config, me: NodeId) -> Users {
+    let named = own_clients(settings, me).filter_map(|client| client.command.user.as_deref());
     named
         .map(|user| (user.to_owned(), Identity::find(user).map_err(|error| error.to_string())))
         .collect()
@@ -171,7 +177,7 @@ impl Life {
 impl Program {
     fn new(number: usize, settings: &Client, users: &Users, now: Instant) -> Self {
         let mut life = Life::new(now);
-        let name = settings.user.as_ref();
+        let name = settings.command.user.as_ref();
         let found = name.and_then(|name| users.iter().find(|(user, _)| user == name));
         let identity = match found {
             None if name.is_none() => None,
@@ -192,22 +198,25 @@ impl Program {
 
     /// Returns whether it is the program that these settings mean.
     fn is(&self, settings: &Client) -> bool {
-        let key = |it: &Client| (it.name.clone(), it.command.clone(), it.user.clone());
-        !self.is_ending
-            && key(&self.settings) == key(settings)
-            && self.settings.stop_limit == settings.stop_limit
+        let key = |it: &Client| {
+            let mut it = it.clone();
+            it.command.nodes.clear();
+            it
+        };
+        !self.is_ending && key(&self.settings) == key(settings)
     }
 
     fn command(&self, node: &str, cluster: &str) -> Command {
+        // Its user was looked up when the file was read.
+        let own = config::command::Command { user: None, ..self.settings.command.clone() };
         let told = [("LIFESIGN_NODE", node), ("LIFESIGN_CLUSTER", cluster)];
         Command {
-            arguments: self.settings.command.clone(),
             environment: told.map(|(name, value)| (name.to_owned(), value.to_owned())).into(),
             grace_us: self.settings.stop_limit.as_micros(),
             output_len_max: OUTPUT_LEN,
             identity: self.identity.clone(),
             stays: true,
-            ..Command::default()
+            ..invocation(&own)
         }
     }
 
@@ -225,7 +234,7 @@ impl Program {
 
 impl Clients {
     /// Returns the clients of node `me`, to be started.
-    pub(crate) fn new(settings: &Settings, me: NodeId, users: &Users, now: Instant) -> Self {
+    pub(crate) fn new(settings: &Config, me: NodeId, users: &Users, now: Instant) -> Self {
         let mut clients = Self { all: Vec::new(), last: 0 };
         clients.begin(settings, me, users, now);
         clients
@@ -235,8 +244,9 @@ impl Clients {
     /// otherwise end, and start as they are now once they have ended.
     pub(super) fn take_up(&mut self, node: &Node, users: &Users, jobs: &mut Jobs, now: Instant) {
         for program in &mut self.all {
-            let own = node.settings.clients.iter().filter(|client| client.runs_on(node.id));
-            if program.is_ending || own.into_iter().any(|client| program.is(client)) {
+            if program.is_ending
+                || own_clients(&node.settings, node.id).any(|client| program.is(client))
+            {
                 continue;
             }
             let job = Job::Client(program.number);
@@ -249,9 +259,9 @@ impl Clients {
     }
 
     /// Puts the clients of the settings into their order, and adds those that are new.
-    fn begin(&mut self, settings: &Settings, me: NodeId, users: &Users, now: Instant) {
+    fn begin(&mut self, settings: &Config, me: NodeId, users: &Users, now: Instant) {
         let mut before = std::mem::take(&mut self.all);
-        for client in settings.clients.iter().filter(|client| client.runs_on(me)) {
+        for client in own_clients(settings, me) {
             let known = before.iter().position(|program| program.is(client));
             let program = match known {
                 Some(at) => before.remove(at),
@@ -400,9 +410,10 @@ mod tests {
     fn a_user_that_was_not_looked_up_is_not_root() {
         let client = Client {
             name: "mon".to_owned(),
-            command: vec!["/mon".to_owned()],
-            user: Some("nobody".to_owned()),
-            nodes: Vec::new(),
+            command: config::command::Command {
+                user: Some("nobody".into()),
+                ..config::command::Command::new(["/mon"])
+            },
             stop_limit: QUICK,
         };
         let program = Program::new(1, &client, &Users::new(), Instant::ZERO);

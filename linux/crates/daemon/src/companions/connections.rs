@@ -9,7 +9,7 @@ use lifesign_core::auth::Keyring;
 use lifesign_core::group::{GroupId, GroupSet};
 use lifesign_core::node::ClusterId;
 use lifesign_core::time::Instant;
-use lifesign_host::config::Settings;
+use lifesign_host::config::Config;
 use lifesign_host::config::safety::cluster_id;
 use lifesign_host::process::executor::message::Request;
 use lifesign_host::state::recording::Recorded;
@@ -53,7 +53,7 @@ pub(crate) struct Connections {
 
 impl Connections {
     /// Returns what is known at the start: nothing.
-    pub(crate) fn new(settings: &Settings, keyring: &Keyring, now: Instant) -> Self {
+    pub(crate) fn new(settings: &Config, keyring: &Keyring, now: Instant) -> Self {
         Self {
             cluster: cluster_id(&settings.cluster),
             keys: note::keys(keyring),
@@ -129,7 +129,7 @@ impl Connections {
     }
 
     /// Returns when there is something to do, while the addresses of `here` are up on this node.
-    pub(crate) fn poll_timeout(&self, here: GroupSet, settings: &Settings) -> Option<Instant> {
+    pub(crate) fn poll_timeout(&self, here: GroupSet, settings: &Config) -> Option<Instant> {
         let is_listed = !self.is_listing && addresses(here, settings).next().is_some();
         let tickling = self.tickling.iter().filter_map(Tickling::poll_timeout);
         tickling.chain(is_listed.then_some(self.due)).min()
@@ -248,7 +248,7 @@ impl Connections {
     }
 
     /// Returns what the status says of connections, where clients are to be tickled at all.
-    pub(crate) fn report(&self, settings: &Settings) -> Option<ConnectionsReport> {
+    pub(crate) fn report(&self, settings: &Config) -> Option<ConnectionsReport> {
         let is_wanted = settings.groups.iter().any(|group| group.callers.tickle);
         is_wanted.then(|| ConnectionsReport {
             own: self.own.count() as u64,
@@ -264,7 +264,7 @@ impl Connections {
 }
 
 /// Returns the addresses of `groups` whose clients are to be tickled.
-fn addresses(groups: GroupSet, settings: &Settings) -> impl Iterator<Item = IpAddr> {
+fn addresses(groups: GroupSet, settings: &Config) -> impl Iterator<Item = IpAddr> {
     let groups = settings.groups().filter(move |(id, _)| groups.contains(*id));
     let tickled = groups.filter(|(_, group)| group.callers.tickle);
     tickled.flat_map(|(_, group)| group.addresses.iter().map(|address| address.ip))

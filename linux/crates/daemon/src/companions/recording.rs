@@ -4,7 +4,7 @@
 use std::path::{Path, PathBuf};
 
 use lifesign_control::report::RecordingReport;
-use lifesign_host::config::Settings;
+use lifesign_host::config::Config;
 use lifesign_host::state::recording::block::Origin;
 use lifesign_host::state::recording::writer::Writer;
 use lifesign_host::state::recording::{Health, Plan, Recorder};
@@ -15,7 +15,7 @@ use crate::node::Node;
 
 /// Prepares a recording, which begins when the engine is given a bound.
 pub(crate) fn open(
-    settings: &Settings,
+    settings: &Config,
     name: &str,
     file: &Path,
 ) -> Result<(Recorder, Writer), String> {

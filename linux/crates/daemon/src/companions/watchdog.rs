@@ -6,7 +6,7 @@ use std::io;
 use lifesign_control::report::{WatchdogReport, WatchdogResetReport};
 use lifesign_core::node::NodeId;
 use lifesign_core::time::Instant;
-use lifesign_host::config::Settings;
+use lifesign_host::config::Config;
 use lifesign_host::process::watchdog::Limit;
 use lifesign_host::process::watchdog::feeder::{self, Facts, Keeper, Plan, State};
 use lifesign_host::process::watchdog::note::{self, Note};
@@ -43,12 +43,12 @@ struct Device {
 ///
 /// # Errors
 /// As [`feeder::part`].
-pub(crate) fn part(settings: &Settings, me: NodeId) -> io::Result<Option<(Plan, feeder::Parted)>> {
+pub(crate) fn part(settings: &Config, me: NodeId) -> io::Result<Option<(Plan, feeder::Parted)>> {
     let Some(plan) = plan(settings, me) else { return Ok(None) };
     Ok(Some((plan.clone(), feeder::part(plan)?)))
 }
 
-fn plan(settings: &Settings, me: NodeId) -> Option<Plan> {
+fn plan(settings: &Config, me: NodeId) -> Option<Plan> {
     let watchdog = settings.watchdog.as_ref()?;
     let device = watchdog.device(me)?.to_owned();
     let is_needed = settings.groups.iter().any(|it| it.watchdog && it.prefer.contains(&me));

@@ -5,7 +5,7 @@ use std::net::IpAddr;
 
 use lifesign_core::group::{GroupId, GroupSet};
 use lifesign_core::time::{Duration, Instant};
-use lifesign_host::config::Settings;
+use lifesign_host::config::Config;
 use lifesign_net::virtual_ip::event::AddressEvent;
 use lifesign_net::virtual_ip::mac::written;
 use lifesign_net::virtual_ip::{Learned, ServiceAddress};
@@ -109,7 +109,7 @@ impl Groups {
     }
 
     /// Returns which adapter this machine lacks for a group, as a sentence, if it lacks one.
-    pub(crate) fn lacking(&self, id: GroupId, settings: &Settings) -> Option<String> {
+    pub(crate) fn lacking(&self, id: GroupId, settings: &Config) -> Option<String> {
         let known = settings.groups.get(id.index())?;
         let mut addresses = known.addresses.iter();
         let absent = addresses.find(|it| self.addresses.adapter_of_service(it).is_none());

@@ -5,7 +5,7 @@
 //! as it was started, and the next start is the first by the new settings.
 
 use lifesign_core::group::GroupId;
-use lifesign_host::config::{Service, Settings};
+use lifesign_host::config::{Config, Service};
 use lifesign_net::virtual_ip::ServiceAddress;
 
 use super::{Group, Groups};
@@ -15,7 +15,7 @@ use crate::node::Node;
 impl Groups {
     /// Goes on with the settings that `node` has by now in place of those `before`, and returns
     /// whether every address has gone that had to.
-    pub(crate) fn take_up(&mut self, before: &Settings, node: &mut Node) -> bool {
+    pub(crate) fn take_up(&mut self, before: &Config, node: &mut Node) -> bool {
         let count = node.settings.groups_in_use().len().max(self.all.len());
         self.all.resize_with(count, Group::default);
         self.take_up_services(before, node);
@@ -28,7 +28,7 @@ impl Groups {
         }
         let all = node.settings.groups.iter().flat_map(|group| group.addresses.clone());
         self.supervisor.set_addresses(all.collect());
-        let addresses = |settings: &Settings, id: GroupId| {
+        let addresses = |settings: &Config, id: GroupId| {
             settings.groups.get(id.index()).map(|group| group.addresses.clone()).unwrap_or_default()
         };
         // An address that goes to another group leaves its own first.
@@ -65,7 +65,7 @@ impl Groups {
         result.is_ok()
     }
 
-    fn take_up_services(&mut self, before: &Settings, node: &mut Node) {
+    fn take_up_services(&mut self, before: &Config, node: &mut Node) {
         let known = before.groups.iter().zip(&node.settings.groups);
         for (id, (old, new)) in GroupId::all().zip(known).filter(|(_, (old, new))| old != new) {
             let Some(group) = self.all.get_mut(id.index()) else { continue };
@@ -113,10 +113,10 @@ mod tests {
         let changed =
             changes.iter().fold(EXAMPLE.to_owned(), |text, (from, to)| text.replace(from, to));
         let services =
-            |text: &str| Settings::parse("test.toml", text).unwrap().groups.remove(0).services;
+            |text: &str| Config::parse("test.toml", text).unwrap().groups.remove(0).services;
         let (mut group, new) = (Group::default(), services(&changed));
         group.take_up(&services(EXAMPLE), &new, true);
-        group.stopped_by(&new).remove(0).stop
+        group.stopped_by(&new).remove(0).stop.words
     }
 
     #[test]

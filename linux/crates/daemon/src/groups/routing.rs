@@ -10,7 +10,6 @@
 use lifesign_control::report::ServiceReport;
 use lifesign_core::group::{GroupId, GroupSet};
 use lifesign_core::time::{Duration, Instant};
-use lifesign_host::config::routing::Routing;
 use lifesign_net::gateway::{Entry, Fault};
 use lifesign_node::input::Input;
 
@@ -39,10 +38,12 @@ pub(super) struct RoutingState {
 
 impl Groups {
     /// Goes on with the routes and rules that are in force; groups that are held get them at once.
-    pub(crate) fn take_up_routing(&mut self, routing: &Routing, node: &mut Node) {
+    pub(crate) fn take_up_routing(&mut self, node: &mut Node) {
         let now = node.now;
         let all = GroupId::all().zip(&node.settings.groups);
-        let all = all.map(|(id, group)| (id, routing.of(&group.name)));
+        let all: Vec<(_, Vec<_>)> =
+            all.map(|(id, it)| (id, it.entries().cloned().collect())).collect();
+        let all = all.iter().map(|(id, entries)| (*id, entries.as_slice()));
         let changed: Vec<_> = all.filter(|(id, new)| self.gateway.wanted(*id) != *new).collect();
         if changed.is_empty() {
             return;

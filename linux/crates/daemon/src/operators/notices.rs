@@ -4,7 +4,7 @@ use lifesign_control::notice::{Kind, Notice};
 use lifesign_core::engine::{Condition, Event};
 use lifesign_core::group::{GroupId, Role};
 use lifesign_core::node::NodeId;
-use lifesign_host::config::Settings;
+use lifesign_host::config::Config;
 
 use crate::node::Node;
 
@@ -32,7 +32,7 @@ struct Acquisition {
 
 impl EventNotices {
     /// Begins with nothing announced of the groups of `settings`.
-    pub(crate) fn new(settings: &Settings) -> Self {
+    pub(crate) fn new(settings: &Config) -> Self {
         Self(vec![Announced::default(); settings.groups.len()])
     }
 

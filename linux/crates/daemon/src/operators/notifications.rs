@@ -4,7 +4,7 @@
 use lifesign_control::delivery::{self, Failure};
 use lifesign_control::notice::Notice;
 use lifesign_core::time::Instant;
-use lifesign_host::config::{Settings, Target};
+use lifesign_host::config::{Config, Target};
 use lifesign_host::process::executor::message::{Outcome, Request};
 
 use super::outbox::Outbox;
@@ -32,7 +32,7 @@ struct Recipient {
 
 impl Notifications {
     /// Begins with nothing that waits for the targets of `settings`.
-    pub(crate) fn new(settings: &Settings) -> Self {
+    pub(crate) fn new(settings: &Config) -> Self {
         let mut notifications = Self { recipients: Vec::new(), next: 0 };
         notifications.take_up(&settings.notify);
         notifications

@@ -9,7 +9,7 @@ use std::io;
 
 use lifesign_core::node::LinkId;
 use lifesign_core::time::{Duration, Instant};
-use lifesign_host::config::Settings;
+use lifesign_host::config::Config;
 use lifesign_net::link::failure::Failure;
 use lifesign_net::link::{self, Link};
 use lifesign_net::virtual_ip::Addresses;
@@ -38,7 +38,7 @@ impl IpSide {
     ///
     /// # Errors
     /// Out of descriptors, or of random numbers.
-    pub(crate) fn new(settings: &Settings, now: Instant) -> io::Result<Self> {
+    pub(crate) fn new(settings: &Config, now: Instant) -> io::Result<Self> {
         Ok(Self {
             scopes: Vec::new(),
             pinger: Pinger::new(&[], ping_interval(settings), now)?,
@@ -83,7 +83,7 @@ impl IpSide {
     }
 }
 
-fn ping_interval(settings: &Settings) -> Duration {
+fn ping_interval(settings: &Config) -> Duration {
     settings.timing.heartbeat.times(10).max(LEAST_PING)
 }
 

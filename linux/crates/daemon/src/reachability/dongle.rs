@@ -12,7 +12,7 @@ use lifesign_core::frame::Flags;
 use lifesign_core::node::{BootId, ClusterId, LinkId, MemberName, NodeId};
 use lifesign_core::reset::{ResetAnswer, Step};
 use lifesign_core::time::{Duration, Instant};
-use lifesign_host::config::Settings;
+use lifesign_host::config::Config;
 use lifesign_host::config::safety::cluster_id;
 use lifesign_host::config::witness::place_of_witness;
 use lifesign_net::link::Link;
@@ -101,7 +101,7 @@ fn every(speed: u32) -> Duration {
 
 impl Dongles {
     /// Returns every dongle of `settings`, with the keys of a cluster.
-    pub(crate) fn new(settings: &Settings, keyring: &Keyring, now: Instant) -> Self {
+    pub(crate) fn new(settings: &Config, keyring: &Keyring, now: Instant) -> Self {
         let keys = control_keys(keyring);
         let mut dongles = Self {
             all: Vec::new(),
@@ -115,7 +115,7 @@ impl Dongles {
     }
 
     /// Goes on with the dongles of changed `settings`.
-    pub(super) fn take_up(&mut self, settings: &Settings, now: Instant) {
+    pub(super) fn take_up(&mut self, settings: &Config, now: Instant) {
         let mut before = std::mem::take(&mut self.all);
         self.all.extend(settings.links().filter_map(|(link, settings)| {
             let serial = settings.serial()?;
@@ -182,7 +182,7 @@ impl Dongles {
     }
 
     /// Asks each dongle how it is, if it is time.
-    pub(crate) fn handle_timeout(&mut self, links: &mut [Link], settings: &Settings, now: Instant) {
+    pub(crate) fn handle_timeout(&mut self, links: &mut [Link], settings: &Config, now: Instant) {
         for dongle in &mut self.all {
             if !now.has_reached(dongle.next) {
                 continue;
@@ -277,7 +277,7 @@ impl Dongles {
     pub(super) fn report(
         &self,
         link: LinkId,
-        settings: &Settings,
+        settings: &Config,
         now: Instant,
     ) -> Option<DongleReport> {
         let dongle = self.all.iter().find(|dongle| dongle.link == link)?;
@@ -317,7 +317,7 @@ struct Demands {
 }
 
 impl Demands {
-    fn of(settings: &Settings) -> Self {
+    fn of(settings: &Config) -> Self {
         Self {
             cluster: cluster_id(&settings.cluster),
             clock_error: settings.clock_error,

@@ -13,7 +13,7 @@ use lifesign_core::network::{self, Choice, Origin, Sight, Verdict};
 use lifesign_core::node::{LinkId, NodeId, NodeSet};
 use lifesign_core::peer::Session;
 use lifesign_core::time::Instant;
-use lifesign_host::config::Settings;
+use lifesign_host::config::Config;
 use lifesign_net::virtual_ip::{AdapterStatus, Addresses};
 
 use crate::alert::Alert;
@@ -74,7 +74,7 @@ impl Network {
 
 impl Networks {
     /// Returns the networks of `settings` as they are at the start of node `me`.
-    pub(crate) fn new(settings: &Settings, me: NodeId) -> Self {
+    pub(crate) fn new(settings: &Config, me: NodeId) -> Self {
         let links = |network: &lifesign_host::config::Network| -> Vec<LinkId> {
             let has_adapter =
                 |id: &LinkId| settings.links.get(id.index())?.adapter(me).map(|_| *id);
@@ -185,7 +185,7 @@ impl Networks {
     }
 
     /// Returns whether this node can serve on all networks of a group.
-    pub(crate) fn can_serve(&self, group: GroupId, settings: &Settings) -> bool {
+    pub(crate) fn can_serve(&self, group: GroupId, settings: &Config) -> bool {
         let mut networks = self.0.iter().enumerate();
         networks.all(|(at, network)| network.is_able || !is_on(group, at, settings))
     }
@@ -214,7 +214,7 @@ impl Networks {
 }
 
 /// Returns whether a group has an address on the network with the index `at`.
-fn is_on(group: GroupId, at: usize, settings: &Settings) -> bool {
+fn is_on(group: GroupId, at: usize, settings: &Config) -> bool {
     let network = settings.networks.get(at).zip(settings.groups.get(group.index()));
     network.is_some_and(|(network, group)| {
         group.addresses.iter().any(|address| network.services.contains(&address.ip))

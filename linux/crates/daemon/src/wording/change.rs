@@ -3,7 +3,7 @@
 use lifesign_control::view::View;
 use lifesign_core::engine::{ChangeObstacle, RecoveryRefusal};
 use lifesign_core::node::{NodeId, NodeSet};
-use lifesign_host::config::Settings;
+use lifesign_host::config::Config;
 use lifesign_node::alert::Alert;
 use lifesign_node::apply::Refusal;
 use lifesign_node::outlook::holder;
@@ -11,13 +11,13 @@ use lifesign_os::text::{list, span};
 
 use crate::node::Node;
 
-fn names(members: NodeSet, settings: &Settings) -> String {
+fn names(members: NodeSet, settings: &Config) -> String {
     let names = settings.members().filter(|(member, _)| members.contains(*member));
     list(&names.map(|(_, name)| name).collect::<Vec<_>>())
 }
 
 /// Returns what keeps a file from coming into force, and what to do.
-pub(crate) fn obstacle(obstacle: ChangeObstacle, settings: &Settings) -> String {
+pub(crate) fn obstacle(obstacle: ChangeObstacle, settings: &Config) -> String {
     let name = |member| settings.name_of(member);
     match obstacle {
         ChangeObstacle::Outdated => {
@@ -63,7 +63,7 @@ pub(crate) fn obstacle(obstacle: ChangeObstacle, settings: &Settings) -> String 
 }
 
 /// Returns why a server does not take a file.
-pub(crate) fn refusal(refusal: &Refusal, settings: &Settings) -> String {
+pub(crate) fn refusal(refusal: &Refusal, settings: &Config) -> String {
     match refusal {
         Refusal::Cluster(what) => return obstacle(*what, settings),
         Refusal::Said(why) => why,
@@ -141,7 +141,7 @@ pub(super) fn alert(alert: Alert, node: &Node) -> Option<String> {
 }
 
 /// Returns which groups the `next` settings take from their holders, in sentences.
-pub(crate) fn moves(next: &Settings, node: &Node) -> Vec<String> {
+pub(crate) fn moves(next: &Config, node: &Node) -> Vec<String> {
     let alive = node.engine().member().peers.alive().with(node.id);
     let moves = next.groups().filter_map(|(id, group)| {
         let from = holder(node.engine(), id).filter(|holder| !group.prefer.contains(holder))?;

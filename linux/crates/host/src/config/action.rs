@@ -1,19 +1,19 @@
 //! `[[group.action]]`: commands that run when the state of a group changes on a node.
-//!
-//! The released [`Group`](super::Group) has no field for them. So each is kept as a [`Target`]
-//! without events, whose [invocation](super::invocation) says when it runs.
 
 use lifesign_core::time::Duration;
 use lifesign_node::actions::State;
+use serde::{Deserialize, Serialize};
 use toml::Spanned;
 use toml::de::DeValue;
 
+use super::command::{self, Command};
 use super::document::unknown_word;
-use super::invocation::{self, Invocation};
 use super::members::Members;
 use super::mistake::Mistakes;
+use super::model::built_in::UnknownWord;
 use super::table::{Table, parsed_of};
-use super::{Settings, Target, Way, value};
+use super::value;
+use crate::config::Group;
 
 /// The most actions of one group.
 pub(crate) const MAX_ACTIONS: usize = 256;
@@ -23,77 +23,72 @@ pub const STATE: &str = "{state}";
 pub const PRIORITY: &str = "{priority}";
 
 /// One action.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Action<'s> {
-    pub(crate) group: &'s str,
-    pub states: Vec<State>,
-    priority: u16,
-    /// Its command, with user, secrets and nodes.
-    pub words: &'s [String],
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Action {
+    pub command: Command,
+    pub states: Vec<Trigger>,
+    pub priority: u16,
     pub timeout: Option<Duration>,
 }
 
-impl<'s> Action<'s> {
-    /// Returns the action that `target` stands for.
-    pub fn of(target: &'s Target) -> Option<Self> {
-        let Way::Command(words) = &target.way else { return None };
-        let mut trigger = Invocation::split(words).0.trigger?.split(' ');
-        let (group, priority) = (trigger.next()?, trigger.next()?.parse().ok()?);
-        let timeout = Some(target.limit).filter(|limit| *limit != Duration::ZERO);
-        Some(Self {
-            group,
-            states: trigger.filter_map(state_of).collect(),
-            priority,
-            words,
-            timeout,
-        })
-    }
+/// A state in which an action runs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(try_from = "String", into = "&str")]
+pub struct Trigger(pub State);
 
+impl From<Trigger> for &str {
+    fn from(trigger: Trigger) -> Self {
+        trigger.0.word()
+    }
+}
+
+impl TryFrom<String> for Trigger {
+    type Error = UnknownWord;
+
+    fn try_from(word: String) -> Result<Self, UnknownWord> {
+        state_of(&word).map(Self).ok_or_else(|| UnknownWord(State::ALL.map(State::word).into()))
+    }
+}
+
+impl Action {
     /// Returns its command with the values for `{state}` and `{priority}`.
-    pub fn command(&self, state: State, lost_weight: u16) -> Vec<String> {
+    pub fn command(&self, state: State, lost_weight: u16) -> Command {
         let filled = |word: &String| match word.as_str() {
             STATE => state.word().to_owned(),
             PRIORITY => self.priority.saturating_sub(lost_weight).max(1).to_string(),
             _ => word.clone(),
         };
-        self.words.iter().map(filled).collect()
+        Command { words: self.command.words.iter().map(filled).collect(), ..self.command.clone() }
     }
 }
 
-impl Settings {
-    /// Returns the actions of `group` that `node` runs, in the order of the file.
-    pub fn actions(&self, group: &str, node: &str) -> Vec<Action<'_>> {
-        let all = self.notify.iter().filter_map(Action::of);
-        all.filter(|it| it.group == group && Invocation::split(it.words).0.runs_on(node)).collect()
+impl Group {
+    /// Returns the actions that `node` runs, in the order of the file.
+    pub fn actions_on(&self, node: &str) -> impl Iterator<Item = &Action> {
+        self.actions.iter().filter(move |action| action.command.runs_on(node))
     }
 }
 
-/// Reads the actions of the group called `name`.
+/// Reads the actions of a group.
 pub(super) fn read(
     group: &mut Table<'_>,
-    name: &str,
     members: &Members,
     mistakes: &mut Mistakes,
-) -> Vec<Target> {
-    let mut targets = Vec::new();
+) -> Vec<Action> {
+    let mut actions = Vec::new();
     for mut table in group.tables("action", MAX_ACTIONS, mistakes) {
-        let states = read_states(&mut table, mistakes);
+        let states = read_states(&mut table, mistakes).into_iter().map(Trigger).collect();
         if !table.has("command") {
             table.missing("command", "[\"/usr/local/bin/..\"]", mistakes);
         }
-        let words = invocation::read_with_nodes(&mut table, members, mistakes);
-        let priority =
-            table.integer("priority", 1..=255, mistakes).map_or(100, Spanned::into_inner);
-        let limit = table.parsed("limit", mistakes, value::span).map(Spanned::into_inner);
+        let command = command::read_with_nodes(&mut table, members, mistakes);
+        let priority = table.integer("priority", 1..=255, mistakes);
+        let priority = priority.and_then(|it| u16::try_from(it.into_inner()).ok()).unwrap_or(100);
+        let timeout = table.parsed("limit", mistakes, value::span).map(Spanned::into_inner);
         table.finish(mistakes);
-        let Some(words) = words else { continue };
-        let states: Vec<&str> = states.into_iter().map(State::word).collect();
-        let trigger = format!("{name} {priority} {}", states.join(" "));
-        let (invocation, own) = Invocation::split(&words);
-        let way = Way::Command(Invocation { trigger: Some(&trigger), ..invocation }.join(own));
-        targets.push(Target { way, events: Vec::new(), limit: limit.unwrap_or(Duration::ZERO) });
+        actions.extend(command.map(|command| Action { command, states, priority, timeout }));
     }
-    targets
+    actions
 }
 
 /// Reads `on`: one state or several, and all if the key is not there.
@@ -123,11 +118,13 @@ fn state_of(text: &str) -> Option<State> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::config::Config;
+    use crate::config::change::{Change, Circumstances};
     use crate::config::sample::{EXAMPLE, example};
 
-    fn parsed(keys: &str) -> Result<Settings, String> {
+    fn parsed(keys: &str) -> Result<Config, String> {
         let text = format!("{EXAMPLE}[[group.action]]\n{keys}\n");
-        Settings::parse("test.toml", &text).map_err(|all| all.summary())
+        Config::parse("test.toml", &text).map_err(|all| all.summary())
     }
 
     #[test]
@@ -135,16 +132,28 @@ mod tests {
         let keys = "on = ['master', 'STOP']\nnodes = ['beta']\npriority = 102\nuser = 'db'\n\
                     command = ['/tell', '{state}', '{priority}', 'a {state}']";
         let settings = parsed(keys).unwrap();
-        assert_eq!(settings.actions("www", "alpha"), []);
-        let [action] = settings.actions("www", "beta").try_into().unwrap();
-        assert_eq!((&action.states[..], action.timeout), (&[State::Master, State::Stop][..], None));
+        assert_eq!(settings.groups[0].actions_on("alpha").count(), 0);
+        let action = settings.groups[0].actions_on("beta").next().unwrap();
+        assert_eq!(action.states, [State::Master, State::Stop].map(Trigger));
+        assert_eq!(action.timeout, None);
         let command = action.command(State::Master, 2);
-        let (invocation, own) = Invocation::split(&command);
-        assert_eq!(invocation.user, Some("db"));
-        assert_eq!(own, ["/tell", "MASTER", "100", "a {state}"]);
+        assert_eq!(command.user.as_deref(), Some("db"));
+        assert_eq!(command.words, ["/tell", "MASTER", "100", "a {state}"]);
         assert_eq!(settings.digest(), example().digest());
         let unknown = settings.unknown_program([&example()].into_iter());
         assert_eq!(unknown.unwrap(), "an action of group www");
+    }
+
+    #[test]
+    fn a_group_that_the_file_has_lost_keeps_its_actions() {
+        let active = parsed("command = ['/tell']").unwrap();
+        let renamed = Config::parse("", &EXAMPLE.replace("\"www\"", "\"web\"")).unwrap();
+        let (me, up) = (active.node("alpha").unwrap(), active.groups().map(|it| it.0).collect());
+        let here = Circumstances { me, up, overshoot: Duration::ZERO, authorities: &[] };
+        for change in [Change::new, Change::agreed] {
+            let running = change(&active, &renamed, &here).settings;
+            assert_eq!(running.groups[0].actions, active.groups[0].actions);
+        }
     }
 
     #[test]

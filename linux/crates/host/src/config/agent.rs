@@ -2,15 +2,13 @@
 
 use core::ops::Range;
 
-use clap::ValueEnum;
 use toml::Spanned;
 
 use super::document::unknown_word;
 use super::members::Members;
 use super::mistake::{Mistakes, did_you_mean};
 use super::model::agent::{Agent, Kind, Parameter};
-use super::model::built_in::Own;
-use super::model::database::Database;
+use super::model::built_in::UnknownWord;
 use super::table::{Misfit, Table, printable};
 use super::{built_in, value};
 
@@ -44,9 +42,7 @@ pub(super) fn read(
         kind.as_ref().is_none_or(|kind| matches!(kind.get_ref(), Kind::Heartbeat { .. }));
     let parameters = match kind.as_ref().map(Spanned::get_ref) {
         None | Some(Kind::Ocf { .. }) => read_parameters(table, mistakes),
-        Some(Kind::Lifesign(own)) => {
-            built_in::read_parameters(table, (own.word(), own.parameters()), members, mistakes)
-        }
+        Some(Kind::BuiltIn(agent)) => built_in::read_parameters(table, *agent, members, mistakes),
         Some(Kind::Systemd { .. } | Kind::Lsb { .. } | Kind::Heartbeat { .. }) => {
             let hint = "only agents of kind `ocf` and `lifesign` take parameters";
             table.refuse("parameters", "a service with such an agent", hint, mistakes);
@@ -204,7 +200,9 @@ fn kind_of(text: &str) -> Result<Kind, Misfit> {
         }
         "systemd" if is_unit(rest) => Kind::Systemd { unit: rest.to_owned() },
         "systemd" => return Err(misfit("this is not a valid unit name")),
-        "lifesign" => Kind::Lifesign(rest.parse().map_err(|_| unknown_own(rest))?),
+        "lifesign" => Kind::BuiltIn(
+            rest.parse().map_err(|UnknownWord(known)| unknown_word("agent", rest, &known))?,
+        ),
         "lsb" => Kind::Lsb { script: script(rest, misfit)? },
         _ => Kind::Heartbeat { script: script(rest, misfit)? },
     };
@@ -217,20 +215,13 @@ fn kind_of(text: &str) -> Result<Kind, Misfit> {
     Ok(kind)
 }
 
-fn unknown_own(word: &str) -> Misfit {
-    let databases: Vec<String> = Database::value_variants().iter().map(|it| it.word()).collect();
-    let mut known = Own::ALL.map(Own::word).to_vec();
-    known.extend(databases.iter().map(String::as_str).chain(["reservation"]));
-    unknown_word("agent", word, &known)
-}
-
 /// Returns whether an agent adds service addresses, which lifesign does itself.
 fn adds_address(kind: &Kind) -> bool {
     let file = |script: &str| script.rsplit('/').next().unwrap_or_default().to_owned();
     let name = match kind {
         Kind::Ocf { name, .. } => name.clone(),
         Kind::Lsb { script } | Kind::Heartbeat { script } => file(script),
-        Kind::Systemd { .. } | Kind::Lifesign(_) => return false,
+        Kind::Systemd { .. } | Kind::BuiltIn(_) => return false,
     };
     name.starts_with("IPaddr") || name == "IPv6addr"
 }

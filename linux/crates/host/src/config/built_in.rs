@@ -9,34 +9,49 @@ use super::Service;
 use super::members::Members;
 use super::mistake::{Mistakes, did_you_mean};
 use super::model::agent::{Agent, Kind, Parameter};
+use super::model::built_in::Fault;
 use super::model::built_in::dns::Plan;
 use super::model::built_in::route::RoutePlan;
-use super::model::built_in::{Fault, Own};
+use super::model::built_in::{BuiltIn, Form, Rule};
+use super::table::{Misfit, parsed_of};
 use super::table::{Table, printable, text_of, wrong_kind};
+use super::{agent, reservation, value};
 
-/// Reads the parameters of the agent `own`. One of the `known` that differs by node becomes one
-/// parameter for each.
+/// Reads a service's `agent`, which is `built_in`, with its parameters in the order of their names.
+pub(super) fn read(
+    table: &mut Table<'_>,
+    built_in: BuiltIn,
+    members: &Members,
+    mistakes: &mut Mistakes,
+) -> Agent {
+    let span = table.value("agent").map(Spanned::span).unwrap_or_default();
+    let mut parameters = read_parameters(table, built_in, members, mistakes);
+    parameters.sort_by_cached_key(|it| format!("{}=", it.name));
+    Agent { kind: Kind::BuiltIn(built_in), span, parameters, arguments: Vec::new() }
+}
+
+/// Reads the parameters of an agent. One that differs by node becomes one parameter for each.
 pub(super) fn read_parameters(
     table: &mut Table<'_>,
-    (own, known): (&str, &[(&str, bool)]),
+    built_in: BuiltIn,
     members: &Members,
     mistakes: &mut Mistakes,
 ) -> Vec<Parameter> {
     let Some(table) = table.table("parameters", mistakes) else { return Vec::new() };
-    let mut parameters = Vec::new();
+    let (known, mut parameters) = (built_in.description().parameters, Vec::new());
     for (name, value) in table.named_values() {
-        let Some((_, may_differ)) = known.iter().find(|(known, _)| known == name.get_ref()) else {
-            let names = known.iter().map(|(name, _)| *name);
+        let Some(rule) = known.iter().find(|rule| rule.name == *name.get_ref()) else {
+            let names = known.iter().map(|rule| rule.name);
             let all: Vec<&str> = names.clone().collect();
             let meant = did_you_mean(name.get_ref(), names);
             mistakes
                 .add(name.span(), format!("unknown parameter `{}`", printable(name.get_ref())))
-                .label(format!("lifesign:{own} has no such parameter"))
+                .label(format!("{built_in} has no such parameter"))
                 .hint(meant.unwrap_or_else(|| format!("known: {}", all.join(", "))));
             continue;
         };
         match value.get_ref() {
-            DeValue::Table(each) if *may_differ => {
+            DeValue::Table(each) if rule.is_per_node => {
                 for (node, value) in each {
                     let owner = Spanned::new(node.span(), &**node.get_ref());
                     let text = text_of(value, name.get_ref(), mistakes);
@@ -44,21 +59,22 @@ pub(super) fn read_parameters(
                         continue;
                     };
                     let name = format!("{}.{}", name.get_ref(), owner.get_ref());
-                    add(&mut parameters, name, &text, mistakes);
+                    add(&mut parameters, (rule, name), &text, mistakes);
                 }
             }
             DeValue::String(_) => {
                 if let Some(text) = text_of(value, name.get_ref(), mistakes) {
-                    add(&mut parameters, (*name.get_ref()).to_owned(), &text, mistakes);
+                    add(&mut parameters, (rule, rule.name.to_owned()), &text, mistakes);
                 }
             }
             _ => {
-                let what = if *may_differ { "a string, or one for each node" } else { "a string" };
+                let what =
+                    if rule.is_per_node { "a string, or one for each node" } else { "a string" };
                 wrong_kind(value, name.get_ref(), what, mistakes);
             }
         }
     }
-    super::agent::check_length(&parameters, table.span(), MOST_BYTES, mistakes);
+    agent::check_length(&parameters, table.span(), MOST_BYTES, mistakes);
     parameters
 }
 
@@ -67,7 +83,7 @@ const MOST_BYTES: usize = 8 * 1024;
 
 fn add(
     parameters: &mut Vec<Parameter>,
-    name: String,
+    (rule, name): (&Rule, String),
     text: &Spanned<&str>,
     mistakes: &mut Mistakes,
 ) {
@@ -75,7 +91,21 @@ fn add(
         mistakes.add(text.span(), format!("`{name}` has a NUL"));
         return;
     }
+    parsed_of(text, rule.name, mistakes, |text| check_form(rule.form, text));
     parameters.push(Parameter { name, value: (*text.get_ref()).to_owned(), span: text.span() });
+}
+
+fn check_form(form: Form, text: &str) -> Result<(), Misfit> {
+    match form {
+        Form::Planned => Ok(()),
+        Form::Disk => reservation::check_name(text),
+        Form::Address => value::host(text).map(drop),
+        Form::Path => value::path(text).map(drop),
+        Form::Name if agent::is_file_name(text) => Ok(()),
+        Form::Name => {
+            Err(Misfit::new("this is not a valid name", "use letters, digits and `_.+-`"))
+        }
+    }
 }
 
 /// Notes what our own agents among `services` cannot do, of a group with `addresses` that the nodes
@@ -88,25 +118,23 @@ pub(super) fn check(
     mistakes: &mut Mistakes,
 ) {
     for (at, service) in services.iter().enumerate() {
-        let Some(agent) = &service.agent else { continue };
-        let Kind::Lifesign(own) = agent.kind else { continue };
+        let Some((built_in, agent)) = service.built_in().filter(|_| service.leads_clients()) else {
+            continue;
+        };
         let behind = services.get(at + 1..).unwrap_or_default();
-        if let Some(other) = behind.iter().find(|other| !is_own(other)) {
+        if let Some(other) = behind.iter().find(|other| !other.leads_clients()) {
             let other = &other.name;
             mistakes
                 .add(agent.span.clone(), format!("{} comes before {other:?}", agent.kind))
                 .label("it would direct clients to a service that has not started")
                 .hint("move it to the end of the group: it starts last and stops first");
         }
-        match own {
-            Own::Dns => check_dns(agent, service, members, prefer, mistakes),
-            Own::Route => check_route(agent, addresses, mistakes),
+        match built_in {
+            BuiltIn::Dns => check_dns(agent, service, members, prefer, mistakes),
+            BuiltIn::Route => check_route(agent, addresses, mistakes),
+            _ => {}
         }
     }
-}
-
-pub(super) fn is_own(service: &Service) -> bool {
-    service.agent.as_ref().is_some_and(|agent| matches!(agent.kind, Kind::Lifesign(_)))
 }
 
 fn check_dns(

@@ -1,7 +1,7 @@
 //! A changed file, while a daemon runs with the one before: what of it may be in force at once, and
 //! what has to wait.
 //!
-//! What all servers must agree upon ([`Settings::agreement`]) stays as it is. The rest is this
+//! What all servers must agree upon ([`Config::agreement`]) stays as it is. The rest is this
 //! server's own. Tables are compared by name, and what has a name keeps its number. So whoever
 //! holds the settings in force can go on with those that [`Change`] makes of them.
 
@@ -17,7 +17,8 @@ use lifesign_net::virtual_ip::ServiceAddress;
 
 use super::link_local::is_same;
 use super::model::fence::Fence;
-use super::{Group, Link, LinkKind, Network, Service, Settings, Watchdog};
+use super::routing;
+use super::{Config, Group, Link, LinkKind, Network, Service, Watchdog};
 
 pub use self::active::needs_stop;
 pub use self::effects::effects;
@@ -27,7 +28,7 @@ pub use self::needs::Needs;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Change {
     /// The settings that are in force from now on.
-    pub settings: Settings,
+    pub settings: Config,
     /// What is not, in the order of the file.
     pub waiting: Vec<Waiting>,
 }
@@ -57,7 +58,7 @@ pub struct Circumstances<'a> {
 impl Change {
     /// Compares the `file` with the settings in force on a server.
     #[must_use]
-    pub fn new(in_force: &Settings, file: &Settings, here: &Circumstances<'_>) -> Self {
+    pub fn new(in_force: &Config, file: &Config, here: &Circumstances<'_>) -> Self {
         let mut merge = Merge { settings: in_force.clone(), waiting: Vec::new(), file, here };
         merge.take_top();
         merge.take_members();
@@ -86,9 +87,9 @@ impl Change {
 
 /// The settings in force on their way to those of the file.
 struct Merge<'a> {
-    settings: Settings,
+    settings: Config,
     waiting: Vec<Waiting>,
-    file: &'a Settings,
+    file: &'a Config,
     here: &'a Circumstances<'a>,
 }
 
@@ -99,17 +100,11 @@ impl Merge<'_> {
         }
     }
 
-    /// Takes what stands above the first table, and who is told of what happens.
+    /// Takes what stands above the first table, and the programs outside of groups.
     fn take_top(&mut self) {
         let (file, own) = (self.file, &mut self.settings);
-        own.key_file.clone_from(&file.key_file);
-        own.ping.clone_from(&file.ping);
-        own.notify.clone_from(&file.notify);
-        own.record = file.record;
+        own.take_own_part(file);
         let is_timed_alike = own.timing == file.timing && own.clock_error == file.clock_error;
-        if is_timed_alike {
-            own.profile = file.profile;
-        }
         for (differs, what, needs) in [
             (own.cluster != file.cluster, "cluster", Needs::ClusterStop),
             (own.state_dir != file.state_dir, "state_dir", Needs::Restart),
@@ -121,7 +116,7 @@ impl Merge<'_> {
         }
     }
 
-    /// Takes how servers are fenced and the programs beside the daemon.
+    /// Takes how servers are fenced.
     fn take_members(&mut self) {
         let (file, is_same) = (self.file, self.has_same_members());
         self.wait_if(!is_same, "nodes and witnesses", Needs::ClusterStop);
@@ -137,9 +132,6 @@ impl Merge<'_> {
             }
             self.wait_if(has_other_votes, format!("node {name}: votes"), Needs::ClusterStop);
             self.wait_if(!is_fenced_alike, format!("node {name}: fence"), Needs::RestartOfEach);
-        }
-        if is_same {
-            self.settings.clients.clone_from(&file.clients);
         }
     }
 
@@ -215,14 +207,14 @@ impl Merge<'_> {
 
     /// Notes what of a group all servers must agree upon and is otherwise in the file.
     fn wait_for_agreement(&mut self, own: Group, new: &Group) {
-        let nodes = |group: &Group, settings: &Settings| -> Vec<String> {
+        let nodes = |group: &Group, settings: &Config| -> Vec<String> {
             group.prefer.iter().map(|node| settings.name_of(*node)).collect()
         };
-        let leader = |group: &Group, settings: &Settings| {
+        let leader = |group: &Group, settings: &Config| {
             let leader = group.with.and_then(|with| settings.groups.get(with.index()));
             leader.map(|leader| leader.name.clone())
         };
-        let apart = |group: &Group, settings: &Settings| -> Vec<String> {
+        let apart = |group: &Group, settings: &Config| -> Vec<String> {
             let others = group.apart.iter().filter_map(|id| settings.groups.get(id.index()));
             others.map(|other| other.name.clone()).collect()
         };
@@ -251,8 +243,10 @@ impl Merge<'_> {
         let (all, moved) = (what(&names.join(", ")), what("a virtual IP of another group"));
         let has_other_adapters = own.addresses != new.addresses && has_same_addresses;
         let is_tied = has_other_adapters && self.are_tied(&own);
-        let adapters = what("the interface of a virtual IP");
+        let (adapters, routes) = (what("the interface of a virtual IP"), what("routes or rules"));
+        let has_other_routes = routing::agreement(&own.routes) != routing::agreement(&new.routes);
         self.wait_if(!names.is_empty(), all, Needs::RestartOfEach);
+        self.wait_if(has_other_routes, routes, Needs::RestartOfEach);
         self.wait_if(comes_from_another, moved, Needs::ClusterStop);
         self.wait_if(is_tied, adapters, Needs::Restart);
     }
@@ -273,16 +267,13 @@ impl Merge<'_> {
         if is_movable {
             own.addresses.clone_from(&new.addresses);
         }
-        own.conflict_probe = new.conflict_probe;
-        own.failure_window = new.failure_window;
-        own.moves = new.moves;
-        own.callers.clone_from(&new.callers);
+        own.take_own_part(new);
         if own.disks().ne(new.disks()) {
             // The services rest on the disks, on which all servers have to agree first.
             return;
         }
-        own.ready.clone_from(&new.ready);
         let before = own.services.clone();
+        let were_last = std::mem::replace(&mut own.addresses_last, new.addresses_last);
         // With two roles in place of one it is another service.
         let name = |service: &Service| (service.name.clone(), service.replica.is_some());
         let names = |services: &[Service]| -> Vec<_> { services.iter().map(name).collect() };
@@ -298,7 +289,7 @@ impl Merge<'_> {
         let waits = names(&own.services) != names(&new.services);
         let has_time = self.leaves_authority(id);
         if !has_time && let Some(own) = self.settings.groups.get_mut(id.index()) {
-            own.services = before;
+            (own.services, own.addresses_last) = (before, were_last);
         }
         self.wait_if(waits && has_time, &what, Needs::GroupStart);
         let what = format!("{what}, which take longer to stop");

@@ -1,12 +1,10 @@
 //! `[[client]]`: programs that run beside the daemon.
 
-use lifesign_core::node::NodeId;
 use lifesign_core::time::Duration;
 use serde::{Deserialize, Serialize};
 use toml::Spanned;
 
-use super::group::read_command;
-use super::invocation::Invocation;
+use super::command::{Command, read_command, read_nodes, read_secrets};
 use super::members::{Members, Names};
 use super::mistake::Mistakes;
 use super::table::{Misfit, Table};
@@ -17,22 +15,9 @@ use super::value;
 pub struct Client {
     /// Its name.
     pub name: String,
-    /// Its program, as an absolute path, and arguments.
-    pub command: Vec<String>,
-    /// As whom it runs, if not as the daemon's user.
-    pub user: Option<String>,
-    /// The nodes on which it runs; all of them if there are none.
-    pub nodes: Vec<NodeId>,
+    pub command: Command,
     /// How long it may take to end when it is asked to.
     pub stop_limit: Duration,
-}
-
-impl Client {
-    /// Returns whether it runs on `node`.
-    #[must_use]
-    pub fn runs_on(&self, node: NodeId) -> bool {
-        self.nodes.is_empty() || self.nodes.contains(&node)
-    }
 }
 
 /// Reads the clients.
@@ -45,30 +30,16 @@ pub(super) fn read(top: &mut Table<'_>, members: &Members, mistakes: &mut Mistak
             table.missing("command", "[\"/usr/local/bin/..\"]", mistakes);
         }
         let command = read_command(&mut table, "command", mistakes);
-        let invocation = Invocation::read_secrets(&mut table, mistakes);
-        let command = command.map(|words| invocation.join(&words));
+        let secrets = read_secrets(&mut table, mistakes);
         let user = table.parsed("user", mistakes, user_of).map(Spanned::into_inner);
         let nodes = read_nodes(&mut table, members, mistakes);
         let limit = table.parsed("stop_limit", mistakes, value::span);
         table.finish(mistakes);
         let stop_limit = limit.map_or(STOP_LIMIT, Spanned::into_inner);
-        clients.extend(command.map(|command| Client { name, command, user, nodes, stop_limit }));
+        let command = command.map(|command| Command { user, secrets, nodes, ..command });
+        clients.extend(command.map(|command| Client { name, command, stop_limit }));
     }
     clients
-}
-
-pub(super) fn read_nodes(
-    table: &mut Table<'_>,
-    members: &Members,
-    mistakes: &mut Mistakes,
-) -> Vec<NodeId> {
-    let Some(names) = table.texts("nodes", mistakes) else { return Vec::new() };
-    if names.get_ref().is_empty() {
-        mistakes
-            .add(names.span(), "`nodes` names no node")
-            .hint("leave the key out if the command runs on all nodes");
-    }
-    names.get_ref().iter().filter_map(|name| members.node(name, mistakes)).collect()
 }
 
 /// Returns the user that is called `text`, which need not be known on this machine.
@@ -94,11 +65,11 @@ const STOP_LIMIT: Duration = Duration::from_millis(5000);
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::config::Settings;
+    use crate::config::Config;
     use crate::config::sample::EXAMPLE;
 
     fn parsed(text: &str) -> Result<Vec<Client>, String> {
-        Settings::parse("test.toml", &format!("{EXAMPLE}{text}"))
+        Config::parse("test.toml", &format!("{EXAMPLE}{text}"))
             .map(|settings| settings.clients)
             .map_err(|mistakes| mistakes.to_string())
     }
@@ -111,14 +82,12 @@ mod tests {
              stop_limit = \"1s\"\n",
         );
         let [mon, log] = clients.unwrap().try_into().unwrap();
-        assert_eq!(mon.command, ["/bin/mon", "-x"]);
-        assert_eq!((mon.user.as_deref(), mon.stop_limit), (None, STOP_LIMIT));
-        assert_eq!(log.user.as_deref(), Some("hacluster"));
+        assert_eq!(mon.command.words, ["/bin/mon", "-x"]);
+        assert_eq!((mon.command.user.as_deref(), mon.stop_limit), (None, STOP_LIMIT));
+        assert_eq!(log.command.user.as_deref(), Some("hacluster"));
         assert_eq!(log.stop_limit, Duration::from_millis(1000));
-        let on = |client: &Client| {
-            NodeId::all().take(2).map(|node| client.runs_on(node)).collect::<Vec<bool>>()
-        };
-        assert_eq!((on(&mon), on(&log)), (vec![true, true], vec![false, true]));
+        let on = |client: &Client| ["alpha", "beta"].map(|node| client.command.runs_on(node));
+        assert_eq!((on(&mon), on(&log)), ([true, true], [false, true]));
         assert!(parsed("").unwrap().is_empty());
     }
 

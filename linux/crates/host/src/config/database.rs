@@ -7,12 +7,11 @@ use toml::Spanned;
 
 use super::members::Members;
 use super::mistake::Mistakes;
-use super::model::Replica;
-use super::model::agent::Convention;
-use super::model::database::{ADDRESS, Database, Form, Operation, parameter};
-use super::model::replication::{Commands, Replication};
-use super::table::{Misfit, Table, parsed_of};
-use super::{Link, Service, agent, built_in, replica, value};
+use super::model::agent::{Agent, Parameter};
+use super::model::built_in::{ADDRESS, BuiltIn, parameter};
+use super::table::Table;
+use super::{Link, Service, replica};
+use crate::config::model::service::Replica;
 
 /// The keys of all commands of a service. The agent does their work.
 pub(super) const COMMANDS: [&str; 10] = [
@@ -28,14 +27,8 @@ pub(super) const COMMANDS: [&str; 10] = [
     "caught_up",
 ];
 
-/// Gives `service`, which has been read from `table`, the commands of `database`.
-pub(super) fn read(
-    table: &mut Table<'_>,
-    database: Database,
-    service: &mut Service,
-    members: &Members,
-    mistakes: &mut Mistakes,
-) {
+/// Reads the keys of a service with the agent `database`, but for its parameters.
+pub(super) fn read(table: &mut Table<'_>, database: BuiltIn, mistakes: &mut Mistakes) -> Replica {
     let what = format!("a service with {database}");
     let span = table.value("agent").map(Spanned::span).unwrap_or_default();
     for key in COMMANDS {
@@ -52,64 +45,12 @@ pub(super) fn read(
     if !table.boolean("promotable", true, mistakes) {
         mistakes.add(span, format!("{database} is always promotable")).hint("leave the key out");
     }
-    let parameters = read_parameters(table, database, members, mistakes);
-    let command = |operation| database.command(operation, &parameters);
-    service.convention = Convention::Ocf;
-    service.restarts = 0;
-    service.start = command(Operation::Promote);
-    service.stop = command(Operation::Demote);
-    service.monitor = Some(command(Operation::Monitor));
-    service.replica = Some(Replica {
-        start: command(Operation::Start),
-        stop: command(Operation::Stop),
-        follow: Some(command(Operation::Follow)),
-        score: Some(command(Operation::Score)),
-    });
-    let commands = Commands {
-        copy: Some(command(Operation::Copy)),
-        wait_for: database.description().is_synchronous.then(|| command(Operation::WaitFor)),
-        caught_up: Some(command(Operation::CaughtUp)),
-    };
-    let limits = replica::read_limits(table, mistakes);
-    service.set_replication(&Replication { commands, limits });
-}
-
-fn read_parameters(
-    table: &mut Table<'_>,
-    database: Database,
-    members: &Members,
-    mistakes: &mut Mistakes,
-) -> Vec<String> {
-    let forms = database.description().parameters;
-    let known: Vec<_> = forms.iter().map(|(name, _)| (*name, true)).collect();
-    let parameters =
-        built_in::read_parameters(table, (&database.word(), &known), members, mistakes);
-    for (name, form) in forms {
-        for given in parameters.iter().filter(|it| it.name.split('.').next() == Some(name)) {
-            let text = Spanned::new(given.span.clone(), given.value.as_str());
-            parsed_of(&text, name, mistakes, |text| check_form(*form, text));
-        }
-    }
-    let mut words: Vec<_> =
-        parameters.iter().map(|it| format!("{}={}", it.name, it.value)).collect();
-    words.sort_unstable();
-    words
-}
-
-fn check_form(form: Form, text: &str) -> Result<(), Misfit> {
-    match form {
-        Form::Address => value::host(text).map(drop),
-        Form::Path => value::path(text).map(drop),
-        Form::Name if agent::is_file_name(text) => Ok(()),
-        Form::Name => {
-            Err(Misfit::new("this is not a valid name", "use letters, digits and `_.+-`"))
-        }
-    }
+    replica::read_limits(table, mistakes)
 }
 
 /// Returns the address at which the other replicas reach the one on a node.
 pub(crate) fn address(
-    parameters: &[String],
+    parameters: &[Parameter],
     links: &[Link],
     (node, name): (NodeId, &str),
 ) -> Option<IpAddr> {
@@ -124,16 +65,17 @@ pub(super) fn check_nodes(
     (members, prefer): (&Members, &[NodeId]),
     mistakes: &mut Mistakes,
 ) {
-    let Some((database, parameters)) = service.database() else { return };
+    let Some((database, Agent { parameters, .. })) = service.database() else { return };
     let nodes = || members.node_ids().filter(|(id, _)| prefer.contains(id));
-    for (key, example) in database.description().required {
+    let rules = database.description().parameters;
+    for (key, example) in rules.iter().filter_map(|rule| Some((rule.name, rule.required?))) {
         if nodes().any(|(_, name)| parameter(parameters, key, name).is_none()) {
             mistakes
                 .add(group.span(), format!("{database} needs the parameter `{key}` on each node"))
                 .hint(format!("add `parameters = {{ {key} = {example:?} }}`"));
         }
     }
-    if database.description().parameters.iter().all(|(name, _)| *name != ADDRESS) {
+    if rules.iter().all(|rule| rule.name != ADDRESS) {
         return;
     }
     let mut taken = Vec::new();
@@ -154,15 +96,15 @@ mod tests {
     use lifesign_core::group::Guard;
 
     use super::*;
-    use crate::config::Settings;
+    use crate::config::Config;
     use crate::config::sample::EXAMPLE;
 
-    fn read(cluster: &str, group: &str, keys: &str) -> Result<Settings, String> {
+    fn read(cluster: &str, group: &str, keys: &str) -> Result<Config, String> {
         let text = format!(
             "{cluster}[[group]]\nname = 'db'\naddresses = ['10.77.0.222/24@eth0']\n{group}\n\
              [[group.service]]\nname = 'db'\nagent = 'lifesign:postgres'\n{keys}"
         );
-        Settings::parse("test.toml", &text).map_err(|all| all.summary())
+        Config::parse("test.toml", &text).map_err(|all| all.summary())
     }
 
     #[test]
@@ -170,8 +112,8 @@ mod tests {
         let keys = "promotable = true\nsecrets = { A = '/a' }\nparameters.address.beta = 'fd00::2'";
         let settings = read(EXAMPLE, "", keys).unwrap();
         let group = settings.groups.last().unwrap();
-        let (database, parameters) = group.promotable().unwrap().database().unwrap();
-        assert_eq!((database, group.guard), (Database::Postgres, Guard::Stop));
+        let (database, Agent { parameters, .. }) = group.promotable().unwrap().database().unwrap();
+        assert_eq!((database, group.guard), (BuiltIn::Postgres, Guard::Stop));
         let of = |node| address(parameters, &settings.links, node).unwrap().to_string();
         assert_eq!(
             settings.members().take(2).map(of).collect::<Vec<_>>(),

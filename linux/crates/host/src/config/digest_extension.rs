@@ -1,4 +1,4 @@
-//! What the servers agree on besides [`Settings::agreement`]: which machine each witness is, which
+//! What the servers agree on besides [`Config::agreement`]: which machine each witness is, which
 //! group each service belongs to, and who was declared gone.
 //!
 //! Earlier releases compute a digest without these, and must get the same one. So settings have a
@@ -13,7 +13,7 @@ use lifesign_core::node::{NodeId, NodeSet};
 use serde::{Deserialize, Serialize};
 
 use super::safety::first_word;
-use super::{Group, LinkKind, Settings};
+use super::{Config, Group, LinkKind};
 
 /// The mark of settings.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -28,7 +28,7 @@ pub struct Mark {
 
 impl Mark {
     /// Returns the mark of settings from which nobody is gone.
-    pub fn of(settings: &Settings) -> Self {
+    pub fn of(settings: &Config) -> Self {
         let links = settings.links().filter_map(|(_, link)| Some((&link.name, link.udp()?)));
         let mut witnesses: Vec<_> = links
             .flat_map(|(name, udp)| udp.witnesses().map(|(id, ip)| (name.clone(), id, ip)))
@@ -53,14 +53,14 @@ impl Mark {
     }
 
     /// Returns the members of `settings` that are gone.
-    pub fn gone_of(&self, settings: &Settings) -> NodeSet {
+    pub fn gone_of(&self, settings: &Config) -> NodeSet {
         let gone = settings.members().filter(|(_, name)| self.gone.iter().any(|it| it == name));
         gone.map(|(member, _)| member).collect()
     }
 
     /// Returns a `file` as it is meant with this mark. Servers that are gone stay in it without
     /// votes and groups, so that they are told what is in force if they come back after all.
-    pub fn applied_to(&self, file: &Settings) -> Settings {
+    pub fn applied_to(&self, file: &Config) -> Config {
         let mut settings = file.with_witness_addresses(|link, witness| self.address(link, witness));
         let gone = self.gone_of(file);
         let is_voter = |(id, votes): (NodeId, u8)| votes > 0 && !gone.contains(id);
@@ -78,7 +78,7 @@ impl Mark {
     }
 }
 
-impl Settings {
+impl Config {
     /// Returns what servers compare when they meet. Services without a guard may run anywhere.
     pub fn bindings(&self) -> Bindings {
         let (mut bindings, mark) = (Bindings::default(), Mark { services: 0, ..Mark::of(self) });
@@ -101,7 +101,7 @@ impl Settings {
     }
 }
 
-fn services(settings: &Settings, counts: impl Fn(&Group) -> bool) -> u32 {
+fn services(settings: &Config, counts: impl Fn(&Group) -> bool) -> u32 {
     let groups = settings.groups().map(|(_, group)| group).filter(|group| counts(group));
     let mut names: Vec<String> = groups
         .flat_map(|group| group.services.iter().map(|it| format!("{} {}\n", group.name, it.name)))

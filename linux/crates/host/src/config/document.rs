@@ -15,12 +15,10 @@ use super::members::Members;
 use super::mistake::{Mistakes, did_you_mean};
 use super::profile::{Preset, Profile};
 use super::table::{Misfit, Table};
-use super::{
-    Group, Settings, client, group, members, network, notify, quorum_disk, value, watchdog,
-};
+use super::{Config, Group, client, group, members, network, notify, quorum_disk, value, watchdog};
 
 /// Reads the settings of a server.
-pub(super) fn parse(path: &str, source: &str) -> Result<Settings, Mistakes> {
+pub(super) fn parse(path: &str, source: &str) -> Result<Config, Mistakes> {
     parse_with(path, source, read_top)
 }
 
@@ -45,7 +43,7 @@ pub(super) fn parse_with<T>(
     }
 }
 
-fn read_top(mut top: Table<'_>, mistakes: &mut Mistakes) -> Option<Settings> {
+fn read_top(mut top: Table<'_>, mistakes: &mut Mistakes) -> Option<Config> {
     read_version(&mut top, mistakes);
     let cluster = top.required("cluster", "\"web\"", mistakes, value::name);
     let key_file = top.required("key_file", "\"/etc/lifesign/key\"", mistakes, value::path);
@@ -68,17 +66,17 @@ fn read_top(mut top: Table<'_>, mistakes: &mut Mistakes) -> Option<Settings> {
         timing: &timing,
         watchdog: watchdog.as_ref(),
     };
-    let (mut networks, mut actions) = (network::read(&mut top, &members, mistakes), Vec::new());
-    let groups = group::read(&mut top, &basis, (&mut networks, &mut actions), mistakes);
+    let mut networks = network::read(&mut top, &members, mistakes);
+    let groups = group::read(&mut top, &basis, &mut networks, mistakes);
     watchdog::check(watchdog.as_ref(), &groups, &members, mistakes);
     quorum_disk::check(&members, &groups, timing.dead, mistakes);
     let longest = groups.iter().map(|group| group.promise).max().unwrap_or(timing.promise);
     let complete = timing.complete(longest, mistakes);
     let ping = read_ping(&mut top, &members, &groups, mistakes);
-    let notify = [notify::read(&mut top, mistakes), actions].concat();
+    let notify = notify::read(&mut top, mistakes);
     let clients = client::read(&mut top, &members, mistakes);
     top.finish(mistakes);
-    Some(Settings {
+    Some(Config {
         cluster: cluster?.into_inner(),
         key_file: key_file?.into_inner(),
         state_dir: state_dir.map_or_else(|| PathBuf::from(STATE_DIR), Spanned::into_inner),
@@ -89,12 +87,12 @@ fn read_top(mut top: Table<'_>, mistakes: &mut Mistakes) -> Option<Settings> {
         quorum: quorum?,
         clock_error: timing.clock_error,
         timing: complete,
+        witnesses: members.whole_witnesses(),
         links: members.links,
         watchdog,
         ping,
         networks,
         nodes: members.nodes,
-        witnesses: members.witnesses,
         groups,
         notify,
         clients,

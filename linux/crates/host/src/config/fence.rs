@@ -9,8 +9,8 @@ use lifesign_core::time::Duration;
 use toml::Spanned;
 
 use super::agent::{check_length, is_file_name};
+use super::command::check_secret_file;
 use super::document::unknown_word;
-use super::invocation::check_secret_file;
 use super::mistake::Mistakes;
 use super::model::agent::Parameter;
 use super::model::fence::{Fence, Kind, LINE_LIMIT};

@@ -1,6 +1,6 @@
 //! `[[group]]`.
 
-use lifesign_core::group::{Failback, GroupSet, Guard, MAX_GROUPS};
+use lifesign_core::group::{Failback, Guard, MAX_GROUPS};
 use lifesign_core::node::NodeId;
 use lifesign_core::time::Duration;
 use lifesign_net::virtual_ip::{MAX_ADDRESSES, ServiceAddress, is_link_local};
@@ -18,7 +18,7 @@ use super::profile::Profile;
 use super::table::{Misfit, Table, parsed_of};
 use super::watchdog::{self, Watchdog};
 use super::{
-    Group, Network, Service, Target, action, built_in, health_check, network, replica, reservation,
+    Group, Network, Service, action, built_in, health_check, network, replica, reservation,
     routing, safety, service, value,
 };
 
@@ -35,66 +35,105 @@ pub(super) struct Basis<'b> {
 
 const SPANS: [&str; 3] = ["promise", "conflict_probe", "failure_window"];
 
-/// Reads the groups, and adds their actions to `actions`.
+/// Reads the groups.
 pub(super) fn read(
     top: &mut Table<'_>,
-    &Basis { cluster, members, base, timing, watchdog }: &Basis<'_>,
-    (networks, actions): (&mut [Network], &mut Vec<Target>),
+    basis: &Basis<'_>,
+    networks: &mut [Network],
     mistakes: &mut Mistakes,
 ) -> Vec<Group> {
-    let (mut names, mut taken, mut instances) = (Names::new("group"), Vec::new(), Vec::new());
-    let (mut groups, mut places, mut macs) = (Vec::new(), Vec::new(), Vec::new());
-    let mut routing = routing::Reader::for_any_machine();
-    for mut table in group_tables(top, mistakes) {
-        let name = names.read(&mut table, mistakes);
+    let mut reader = Reader {
+        names: Names::new("group"),
+        addresses: Vec::new(),
+        instances: Vec::new(),
+        routing: routing::Reader::default(),
+        groups: Vec::new(),
+        places: Vec::new(),
+        macs: Vec::new(),
+    };
+    for table in group_tables(top, mistakes) {
+        reader.read(table, basis, networks, mistakes);
+    }
+    placement::resolve(&mut reader.groups, &reader.places, mistakes);
+    mac::settle(basis.cluster, &mut reader.groups, &reader.macs, mistakes);
+    reader.groups
+}
+
+/// The groups that were read so far, and what they have taken.
+struct Reader {
+    names: Names,
+    addresses: Vec<Spanned<ServiceAddress>>,
+    instances: Vec<Spanned<String>>,
+    routing: routing::Reader,
+    groups: Vec<Group>,
+    places: Vec<Place>,
+    macs: Vec<Option<RawMac>>,
+}
+
+impl Reader {
+    fn read(
+        &mut self,
+        mut table: Table<'_>,
+        &Basis { cluster, members, base, timing, watchdog }: &Basis<'_>,
+        networks: &mut [Network],
+        mistakes: &mut Mistakes,
+    ) {
+        let name = self.names.read(&mut table, mistakes);
         let guard = table.parsed("guard", mistakes, guard_of);
-        let addresses = read_addresses(&mut table, members, &mut taken, mistakes);
+        let addresses = read_addresses(&mut table, members, &mut self.addresses, mistakes);
         let callers = Callers::read(&mut table, &addresses, mistakes);
-        macs.push(RawMac::read(&mut table, &addresses, mistakes));
+        self.macs.push(RawMac::read(&mut table, &addresses, mistakes));
         network::seat(&mut table, &addresses, members, networks, mistakes);
-        routing.read(&mut table, mistakes);
+        let routes = self.routing.read(&mut table, mistakes);
         let place = Place::read(&mut table, mistakes);
         let (prefer, home, failback) = read_order(&mut table, &place, members, mistakes);
         let [promise, probe, window] = SPANS.map(|key| table.parsed(key, mistakes, value::span));
         let moves = read_moves(&mut table, &place, prefer.len(), mistakes);
+        let addresses_last = table.boolean("addresses_last", false, mistakes);
         let services =
-            service::read(&mut table, (cluster, &name), members, &mut instances, mistakes);
+            service::read(&mut table, (cluster, &name), members, &mut self.instances, mistakes);
         replica::check_group(&table, &services, place.follows(), (members, &prefer), mistakes);
         let guard = guard.map_or_else(|| default_guard(&services), Spanned::into_inner);
-        reservation::check_group(&table, (&services, guard, place.follows()), &groups, mistakes);
-        let ready = health_check::read(&mut table, place.follows(), members, mistakes);
-        actions.extend(action::read(&mut table, &name, members, mistakes));
+        reservation::check_group(
+            &table,
+            (&services, guard, place.follows()),
+            &self.groups,
+            mistakes,
+        );
+        let (ready, require_ready) =
+            health_check::read(&mut table, place.follows(), members, mistakes);
+        let actions = action::read(&mut table, members, mistakes);
         built_in::check(&services, &addresses, members, &prefer, mistakes);
         check_content(&mut table, guard, mistakes);
         let is_guarded = watchdog::read_guarded(&mut table, guard, watchdog, mistakes);
         let overshoot = watchdog.filter(|_| is_guarded).map(Watchdog::overshoot);
         let default = safety::default_promise(guard, &services, overshoot, timing);
         let promise = own_promise(&table, promise, default, timing, mistakes);
+        let is_guard_written = table.has("guard");
         table.finish(mistakes);
-        groups.push(Group {
+        self.groups.push(Group {
             name,
             guard,
+            is_guard_written,
             watchdog: is_guarded,
             addresses,
-            mac: None,
+            addresses_last,
+            routes,
             prefer,
             home,
             failback,
-            promise,
             conflict_probe: probe.map_or_else(|| base.conflict_probe(), Spanned::into_inner),
             failure_window: window.map_or(FAILURE_WINDOW, Spanned::into_inner),
             moves,
-            ready: ready.into_iter().chain(reservation::checks(&services, cluster)).collect(),
+            ready: ready.into_iter().chain(reservation::checks(&services)).collect(),
+            require_ready,
+            actions,
             services,
             callers,
-            with: None,
-            apart: GroupSet::EMPTY,
+            ..Group::vacant(promise)
         });
-        places.push(place);
+        self.places.push(place);
     }
-    placement::resolve(&mut groups, &places, mistakes);
-    mac::settle(cluster, &mut groups, &macs, mistakes);
-    groups
 }
 
 /// Returns the promise of a group, checked. The cluster's own one has been checked where it stands.
@@ -277,28 +316,3 @@ fn read_moves(table: &mut Table<'_>, place: &Place, nodes: usize, mistakes: &mut
 const FAILURE_WINDOW: Duration = Duration::from_millis(600_000);
 /// How often a group may move because of failures.
 const MOVES: u32 = 4;
-
-/// Reads a command: an absolute path and arguments.
-pub(super) fn read_command(
-    table: &mut Table<'_>,
-    key: &'static str,
-    mistakes: &mut Mistakes,
-) -> Option<Vec<String>> {
-    let words = table.texts(key, mistakes)?;
-    let Some(program) = words.get_ref().first() else {
-        mistakes
-            .add(words.span(), format!("`{key}` is empty"))
-            .hint("write [\"/path/of/program\", \"argument\", ..]");
-        return None;
-    };
-    if !program.get_ref().starts_with('/') {
-        mistakes
-            .add(program.span(), format!("`{key}` must begin with an absolute path"))
-            .label("not absolute")
-            .hint("commands run without a shell or a search path: write \"/usr/bin/..\"");
-    }
-    if let Some(word) = words.get_ref().iter().find(|word| word.get_ref().contains('\0')) {
-        mistakes.add(word.span(), format!("`{key}` has a NUL"));
-    }
-    Some(words.get_ref().iter().map(|word| (*word.get_ref()).to_owned()).collect())
-}

@@ -11,9 +11,8 @@ use lifesign_core::group::Guard;
 use lifesign_core::time::Duration;
 use serde::{Deserialize, Serialize};
 
-use super::invocation::Invocation;
 use super::model::agent::{Agent, Kind};
-use super::{Group, Service, Settings, document};
+use super::{Config, Group, Service};
 
 /// Agents, scripts, units and programs for disks and what lies on them, in lower case. The second
 /// part has databases and the third guests, which have disks of their own.
@@ -93,17 +92,12 @@ impl fmt::Display for Hazard {
     }
 }
 
-/// Returns the hazards of `settings`, whose text is `source`.
-pub fn hazards(settings: &Settings, source: &str) -> Vec<Hazard> {
-    let unguarded = document::parse_with("", source, |mut top, mistakes| {
-        let groups = top.tables("group", usize::MAX, mistakes).into_iter();
-        let groups = groups.filter(|group| !group.has("guard"));
-        Some(groups.filter_map(|group| group.peek("name").map(str::to_owned)).collect::<Vec<_>>())
-    });
-    let (unguarded, mut all) = (unguarded.unwrap_or_default(), Vec::new());
+/// Returns the hazards of `settings`.
+pub fn hazards(settings: &Config) -> Vec<Hazard> {
+    let mut all = Vec::new();
     for group in &settings.groups {
         // The built-in agents have a stronger default.
-        let mut lacks_guard = group.guard == Guard::Address && unguarded.contains(&group.name);
+        let mut lacks_guard = group.guard == Guard::Address && !group.is_guard_written;
         for service in &group.services {
             let mut add = |kind, write| {
                 all.push(Hazard {
@@ -135,7 +129,7 @@ pub fn hazards(settings: &Settings, source: &str) -> Vec<Hazard> {
 /// Returns the names of what a service starts, without their directories.
 fn names(service: &Service) -> Vec<&str> {
     let Some(agent) = &service.agent else {
-        let words = Invocation::split(&service.start).1.iter().map(|word| file_name(word));
+        let words = service.start.words.iter().map(|word| file_name(word));
         let is_launcher = |program| ["systemctl", "service", "runuser", "sudo"].contains(&program);
         let count = if words.clone().next().is_some_and(is_launcher) { usize::MAX } else { 1 };
         return words.take(count).collect();
@@ -143,7 +137,7 @@ fn names(service: &Service) -> Vec<&str> {
     match &agent.kind {
         Kind::Ocf { name, .. } | Kind::Systemd { unit: name } => vec![name],
         Kind::Lsb { script } | Kind::Heartbeat { script } => vec![file_name(script)],
-        Kind::Lifesign(_) => Vec::new(),
+        Kind::BuiltIn(_) => Vec::new(),
     }
 }
 
@@ -184,7 +178,7 @@ fn source_address(agent: &Agent) -> Option<IpAddr> {
 
 /// Returns a warning for each reserved disk that is a multipath device, by its name or on this
 /// machine.
-pub fn multipath_warnings(settings: &Settings) -> Vec<String> {
+pub fn multipath_warnings(settings: &Config) -> Vec<String> {
     let is_multipath = |disk: &&str| {
         let device = Path::new(disk).canonicalize().unwrap_or_default();
         [disk, &*device.to_string_lossy()].iter().any(|it| file_name(it).starts_with("dm-"))
@@ -217,7 +211,7 @@ mod tests {
 
     fn found(group: &str, service: &str) -> Vec<Hazard> {
         let text = text(group, service);
-        hazards(&Settings::parse("test.toml", &text).unwrap(), &text)
+        hazards(&Config::parse("test.toml", &text).unwrap())
     }
 
     fn kinds(group: &str, service: &str) -> Vec<HazardKind> {
@@ -287,7 +281,7 @@ mod tests {
             let keys = format!(
                 "agent = 'lifesign:reservation'\nparameters.disk = '/dev/disk/by-id/{disk}'"
             );
-            let settings = Settings::parse("test.toml", &text("", &keys)).unwrap();
+            let settings = Config::parse("test.toml", &text("", &keys)).unwrap();
             assert_eq!(multipath_warnings(&settings).len(), count, "{disk}");
         }
     }

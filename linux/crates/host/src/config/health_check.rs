@@ -1,6 +1,5 @@
 //! `[[group.ready]]`: what has to work on a server so that clients are served there.
 
-use core::fmt;
 use core::net::{Ipv4Addr, SocketAddr};
 use core::ops::RangeInclusive;
 use std::path::PathBuf;
@@ -10,13 +9,12 @@ use lifesign_core::time::Duration;
 use serde::{Deserialize, Serialize};
 use toml::Spanned;
 
-use super::invocation::Invocation;
+use super::command::{self, Command};
 use super::members::Members;
 use super::mistake::Mistakes;
-use super::model::reservation;
 use super::table::{Misfit, Table, usual_name};
 use super::webhook::Address;
-use super::{Group, http, invocation, link, value};
+use super::{Group, http, link, value};
 
 /// A check that is tried on every server which may have the group, all the time.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -32,30 +30,14 @@ pub struct Check {
     /// After how many bad tries in a row it has failed.
     pub fall: u32,
     /// How much its failure counts against a server. Without one, the server is not ready then.
-    /// With 0 it is not ready either, and the group has `require_ready`.
     pub weight: Option<u16>,
 }
 
-/// The weight that stands for `require_ready`, for which the released [`Group`] has no field.
-const REQUIRED: Option<u16> = Some(0);
-
-impl Check {
-    /// Returns its `weight` in the file.
-    pub fn written_weight(&self) -> Option<u16> {
-        self.weight.filter(|_| self.weight != REQUIRED)
-    }
-}
-
 impl Group {
-    /// Returns whether only a node that is ready may hold it.
-    pub fn requires_ready(&self) -> bool {
-        self.ready.iter().any(|check| check.weight == REQUIRED)
-    }
-
     /// Returns the health checks that `node` runs.
     pub fn checks_on(&self, node: &str) -> Vec<&Check> {
         let is_run = |check: &&Check| match &check.probe {
-            Probe::Command(words) => Invocation::split(words).0.runs_on(node),
+            Probe::Command(command) => command.runs_on(node),
             _ => true,
         };
         self.ready.iter().filter(is_run).collect()
@@ -66,7 +48,9 @@ impl Group {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Probe {
     /// A command ends with status 0.
-    Command(Vec<String>),
+    Command(Command),
+    /// This node could reserve the disk with this path.
+    Disk(String),
     /// A program of this name runs.
     Process(String),
     /// A unit of systemd is active.
@@ -87,10 +71,8 @@ impl Probe {
     #[must_use]
     pub fn name(&self, me: NodeId) -> String {
         match self {
-            Self::Command(words) => match reservation::disk(words) {
-                Some(disk) => format!("disk {disk}"),
-                None => format!("command {}", invocation::program(words)),
-            },
+            Self::Command(command) => format!("command {}", command.program()),
+            Self::Disk(disk) => format!("disk {disk}"),
             Self::Process(name) => format!("process {name}"),
             Self::Unit(unit) => format!("unit {unit}"),
             Self::Tcp(address) => format!("tcp {address}"),
@@ -107,7 +89,7 @@ impl Probe {
     /// program may fail once because the machine is busy.
     const fn fall(&self) -> u32 {
         match self {
-            Self::Command(_) | Self::Tcp(_) | Self::Http(_) => 2,
+            Self::Command(_) | Self::Disk(_) | Self::Tcp(_) | Self::Http(_) => 2,
             Self::Process(_) | Self::Unit(_) | Self::File(_) | Self::Adapter(_) => 1,
         }
     }
@@ -141,13 +123,13 @@ const LIMITS: RangeInclusive<Duration> = Duration::from_millis(10)..=Duration::f
 /// After how many good tries a check is well again.
 const RISE: u32 = 2;
 
-/// Reads the checks of a group, which `follows` another one or does not.
+/// Reads the checks and `require_ready` of a group, which `follows` another one or does not.
 pub(super) fn read(
     group: &mut Table<'_>,
     follows: bool,
     members: &Members,
     mistakes: &mut Mistakes,
-) -> Vec<Check> {
+) -> (Vec<Check>, bool) {
     let mut checks = Vec::new();
     let is_required = group.boolean("require_ready", false, mistakes);
     let mut can_be_unready = false;
@@ -176,7 +158,7 @@ pub(super) fn read(
             limit: limit.unwrap_or(LIMIT),
             rise: rise.unwrap_or(RISE),
             fall: fall.unwrap_or_else(|| probe.fall()),
-            weight: weight.or_else(|| REQUIRED.filter(|_| is_required)),
+            weight,
             probe,
         }));
     }
@@ -184,7 +166,7 @@ pub(super) fn read(
         let hint = "add a `[[group.ready]]` without a `weight`, or remove this key";
         group.refuse("require_ready", "a group whose nodes are always ready", hint, mistakes);
     }
-    checks
+    (checks, is_required)
 }
 
 fn read_span(
@@ -213,7 +195,7 @@ fn read_probe(table: &mut Table<'_>, members: &Members, mistakes: &mut Mistakes)
         let keys = SUBJECTS.map(usual_name).join("`, `");
         mistakes.add(table.span(), title).hint(format!("write one of `{keys}`"));
     }
-    let command = invocation::read_with_nodes(table, members, mistakes).map(Probe::Command);
+    let command = command::read_with_nodes(table, members, mistakes).map(Probe::Command);
     let mut parsed = |key, parse: fn(&str) -> Result<Probe, Misfit>| {
         table.parsed(key, mistakes, parse).map(Spanned::into_inner)
     };
@@ -268,23 +250,16 @@ fn tcp_of(text: &str) -> Result<SocketAddr, Misfit> {
     })
 }
 
-impl fmt::Display for Check {
-    /// Writes what a server runs or asks, whatever the times are.
-    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(formatter, "{:?}", self.probe)
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::config::Settings;
+    use crate::config::Config;
     use crate::config::sample::{EXAMPLE, example};
 
     /// Returns the check that `keys` make, or what is wrong with them.
     fn checked(keys: &str) -> Result<Check, String> {
         let text = format!("{EXAMPLE}[[group.ready]]\n{keys}\n");
-        let settings = Settings::parse("test.toml", &text).map_err(|all| all.summary())?;
+        let settings = Config::parse("test.toml", &text).map_err(|all| all.summary())?;
         Ok(settings.groups[0].ready[0].clone())
     }
 
@@ -349,14 +324,14 @@ mod tests {
         let (head, rest) = EXAMPLE.split_once("guard = ").unwrap();
         let parsed = |checks: &str| {
             let text = format!("{head}require_ready = true\nguard = {rest}{checks}");
-            Settings::parse("test.toml", &text).map(|it| it.redacted().groups[0].clone())
+            Config::parse("test.toml", &text).map(|it| it.redacted().groups[0].clone())
         };
         let weighted = "[[group.ready]]\ntcp = 80\nweight = 5\n";
         let own = "[[group.ready]]\ncommand = ['/a']\nnodes = ['beta']\n";
         let group = parsed(&format!("{weighted}{own}")).unwrap();
         assert_eq!(["alpha", "beta"].map(|node| group.checks_on(node).len()), [1, 2]);
-        assert!(group.requires_ready() && !example().groups[0].requires_ready());
-        let weights: Vec<_> = group.ready.iter().map(Check::written_weight).collect();
+        assert!(group.require_ready && !example().groups[0].require_ready);
+        let weights: Vec<_> = group.ready.iter().map(|check| check.weight).collect();
         assert_eq!(weights, [Some(5), None]);
         assert!(parsed(weighted).unwrap_err().summary().contains("`require_ready`"));
     }
@@ -364,7 +339,7 @@ mod tests {
     #[test]
     fn servers_need_not_agree_on_checks() {
         let text = format!("{EXAMPLE}[[group.ready]]\nprocess = \"haproxy\"\n");
-        let with = Settings::parse("test.toml", &text).unwrap();
+        let with = Config::parse("test.toml", &text).unwrap();
         assert_eq!(with.digest(), example().digest());
         let own = example();
         let unknown = with.unknown_program([&own].into_iter());

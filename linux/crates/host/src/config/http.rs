@@ -7,8 +7,8 @@ use serde::{Deserialize, Serialize};
 use toml::Spanned;
 use toml::de::DeValue;
 
+use super::command::{Secret, read_secrets};
 use super::document::unknown_word;
-use super::invocation::Invocation;
 use super::mistake::Mistakes;
 use super::table::{Misfit, Table, printable};
 use super::value;
@@ -35,7 +35,7 @@ pub struct Options {
     pub headers: Vec<(String, String)>,
     pub routing_key: Option<String>,
     /// The names that `${NAME}` stands for, each with the file that has its value.
-    pub secrets: Vec<(String, String)>,
+    pub secrets: Vec<Secret>,
 }
 
 /// Which body a webhook gets.
@@ -105,9 +105,9 @@ pub(super) fn read_webhook(table: &mut Table<'_>, mistakes: &mut Mistakes) -> Op
         refuse(table, &["format", "headers", "routing_key"], "a table without `webhook`", mistakes);
         return None;
     }
-    let secrets = Invocation::read_secrets(table, mistakes).secrets.into_iter();
+    let secrets = read_secrets(table, mistakes);
     let options = &mut address.as_mut()?.options;
-    options.secrets = secrets.map(|(name, file)| (name.to_owned(), file.to_owned())).collect();
+    options.secrets = secrets;
     options.format = format.map(Spanned::into_inner).unwrap_or_default();
     if options.format != Format::PagerDuty {
         refuse(table, &["routing_key"], "another format than \"pagerduty\"", mistakes);
@@ -214,13 +214,13 @@ fn check_texts(table: &Table<'_>, address: &Address, mistakes: &mut Mistakes) {
     let is_plain = *address.options == Options::default();
     let used = texts.iter().flat_map(|text| text.split("${").skip(1)).filter(|_| !is_plain);
     let used: Vec<&str> = used.filter_map(|rest| Some(rest.split_once('}')?.0)).collect();
-    if let Some(name) = used.iter().find(|name| secrets.iter().all(|it| it.0 != **name)) {
+    if let Some(name) = used.iter().find(|name| secrets.iter().all(|it| it.name != **name)) {
         let name = printable(name);
         mistakes
             .add(table.span(), format!("this webhook has no secret `{name}`"))
             .hint(format!("add `secrets = {{ {name} = \"/path/of/file\" }}`"));
     }
-    if let Some((name, _)) = secrets.iter().find(|it| !used.contains(&it.0.as_str())) {
+    if let Some(Secret { name, .. }) = secrets.iter().find(|it| !used.contains(&&*it.name)) {
         let name = printable(name);
         mistakes
             .add(table.span(), format!("this webhook does not use its secret `{name}`"))
@@ -230,7 +230,7 @@ fn check_texts(table: &Table<'_>, address: &Address, mistakes: &mut Mistakes) {
 
 #[cfg(test)]
 mod tests {
-    use crate::config::Settings;
+    use crate::config::Config;
     use crate::config::sample::EXAMPLE;
 
     #[test]
@@ -255,7 +255,7 @@ mod tests {
             (hook, "secrets = { WORD = '/word' }", "does not use its secret"),
             (hook, &format!("headers = {{ A = '{}' }}", "a".repeat(5000)), "4096 bytes"),
         ] {
-            let said = Settings::parse("", &format!("{EXAMPLE}{head}{keys}\n")).unwrap_err();
+            let said = Config::parse("", &format!("{EXAMPLE}{head}{keys}\n")).unwrap_err();
             assert!(said.summary().contains(part), "{keys}: {}", said.summary());
         }
     }
@@ -264,10 +264,10 @@ mod tests {
     fn headers_are_in_no_recording_and_no_error() {
         let hook = "[[notify]]\nwebhook = 'https://chat.example/hush'\nformat = 'pagerduty'\n\
                     routing_key = 'hush'\nheaders = { Authorization = 'Bearer hush' }\n";
-        let settings = Settings::parse("", &format!("{EXAMPLE}{hook}")).unwrap();
+        let settings = Config::parse("", &format!("{EXAMPLE}{hook}")).unwrap();
         assert!(!format!("{:?}", settings.redacted()).contains("hush"));
         let wrong = hook.replace("hush' }", "hush', 'A:' = '' }").replace("pagerduty", "json");
-        let said = Settings::parse("", &format!("{EXAMPLE}{wrong}")).unwrap_err().to_string();
+        let said = Config::parse("", &format!("{EXAMPLE}{wrong}")).unwrap_err().to_string();
         assert!(said.contains("routing_key") && !said.contains("hush"), "{said}");
     }
 }

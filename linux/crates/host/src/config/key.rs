@@ -31,7 +31,7 @@ pub use self::derived::hmac;
 pub use self::derived::of_witness;
 use lifesign_os::private::{self, PrivateError};
 
-use crate::config::Settings;
+use crate::config::Config;
 use crate::config::authkeys::Authkeys;
 use crate::config::witness::place_of_witness;
 
@@ -293,7 +293,7 @@ pub use self::load as load_for_dongle;
 ///
 /// # Errors
 /// The same as those of [`load`].
-pub fn load_for(settings: &Settings) -> Result<Keyring, KeyError> {
+pub fn load_for(settings: &Config) -> Result<Keyring, KeyError> {
     ServerKeys::load(settings).map(|keys| keys.cluster)
 }
 

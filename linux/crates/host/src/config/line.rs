@@ -17,7 +17,7 @@ use lifesign_core::time::Duration;
 use lifesign_net::link::serial::line_time;
 
 use super::safety::ROUND_TRIP;
-use super::{Link, SerialLinkSettings, Settings};
+use super::{Config, Link, SerialLinkSettings};
 
 /// Beats may be brought forward to half an interval, so they may fill at most half of the line.
 pub const MOST_PERCENT: u64 = 50;
@@ -104,7 +104,7 @@ impl fmt::Display for Overload {
 
 impl core::error::Error for Overload {}
 
-impl Settings {
+impl Config {
     /// Returns what the lines of `link` carry, or `None` if it is not serial.
     #[must_use]
     pub fn line_load(&self, link: &Link) -> Option<LineLoad> {
@@ -224,8 +224,8 @@ mod tests {
     use super::*;
     use crate::config::sample::{SERIAL, example};
 
-    fn serial() -> Settings {
-        Settings::parse("test.toml", SERIAL).unwrap()
+    fn serial() -> Config {
+        Config::parse("test.toml", SERIAL).unwrap()
     }
 
     /// Counted by hand from the table of the wire format, with numbers of full length.
@@ -259,8 +259,7 @@ mod tests {
 
     #[test]
     fn what_is_named_would_do_and_less_would_not() {
-        let at =
-            |speed: &str| Settings::parse("test.toml", &SERIAL.replace("38400", speed)).unwrap();
+        let at = |speed: &str| Config::parse("test.toml", &SERIAL.replace("38400", speed)).unwrap();
         let settings = at("9600");
         let load = settings.line_load(&settings.links[0]).unwrap();
         assert!(!load.fits(), "9600 bits/s at a heartbeat of 100 ms");
@@ -289,7 +288,7 @@ mod tests {
                 format!("[[group]]\nname = \"g{at}\"\naddresses = [\"10.78.0.{}/24\"]\n", at + 1)
             })
             .collect();
-        let settings = Settings::parse("test.toml", &format!("{source}{groups}")).unwrap();
+        let settings = Config::parse("test.toml", &format!("{source}{groups}")).unwrap();
         let load = settings.line_load(&settings.links[1]).unwrap();
         assert_eq!(load.slowest_speed(), None);
         assert!(!settings.check_lines().unwrap_err().to_string().contains("speed"));

@@ -7,7 +7,7 @@ use core::net::IpAddr;
 
 use lifesign_net::virtual_ip::{ServiceAddress, is_link_local};
 
-use super::{Group, Settings};
+use super::{Config, Group};
 
 /// Returns whether two service addresses may be the same one on the same link.
 pub(super) fn is_same(one: &ServiceAddress, other: &ServiceAddress) -> bool {
@@ -15,7 +15,7 @@ pub(super) fn is_same(one: &ServiceAddress, other: &ServiceAddress) -> bool {
     one.ip == other.ip && !(is_link_local(one.ip) && are_named && one.adapter != other.adapter)
 }
 
-impl Settings {
+impl Config {
     /// Returns whether several groups have `ip`.
     pub(super) fn is_in_several_groups(&self, ip: IpAddr) -> bool {
         let has = |group: &&Group| group.addresses.iter().any(|address| address.ip == ip);

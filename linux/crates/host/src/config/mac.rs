@@ -105,11 +105,11 @@ fn address_of(text: &str) -> Result<Option<[u8; 6]>, Misfit> {
 mod tests {
     use super::super::sample::{EXAMPLE, example};
     use super::*;
-    use crate::config::Settings;
+    use crate::config::Config;
 
-    fn with(line: &str) -> Settings {
+    fn with(line: &str) -> Config {
         let text = EXAMPLE.replacen("failback = \"off\"", line, 1);
-        Settings::parse("test.toml", &text).unwrap()
+        Config::parse("test.toml", &text).unwrap()
     }
 
     #[test]
@@ -134,7 +134,7 @@ mod tests {
         let group = "[[group]]\nname = \"db\"\naddresses = [\"10.77.0.101/24\"]\n";
         let text = EXAMPLE.replacen("failback = \"off\"", "mac = \"auto\"", 1);
         let text = format!("{text}{group}mac = \"{same}\"\n");
-        let mistakes = Settings::parse("test.toml", &text).unwrap_err().to_string();
+        let mistakes = Config::parse("test.toml", &text).unwrap_err().to_string();
         assert!(mistakes.contains(&format!("two groups have {same}")), "{mistakes}");
     }
 }

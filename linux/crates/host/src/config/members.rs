@@ -7,6 +7,7 @@ use lifesign_core::node::{MAX_NODES, MAX_WITNESSES, NodeId};
 use toml::Spanned;
 
 use super::mistake::{Mistakes, did_you_mean};
+use super::model::{DnsName, Witness, WitnessKind};
 use super::table::Table;
 use super::{Link, Node, fence, link, quorum_disk, value};
 
@@ -17,6 +18,8 @@ pub(super) struct Members {
     pub(super) witnesses: Vec<String>,
     /// The first witness that is a disk, with its path.
     pub(super) disk: Option<(NodeId, Spanned<PathBuf>)>,
+    /// The DNS names of witnesses.
+    pub(super) dns_names: Vec<(NodeId, DnsName)>,
     pub(super) links: Vec<Link>,
     /// Every address of a member, with its place.
     pub(super) addresses: Vec<Spanned<IpAddr>>,
@@ -74,6 +77,25 @@ impl Members {
     /// Returns every witness with its name.
     pub(super) fn witness_ids(&self) -> impl Iterator<Item = (NodeId, &str)> {
         (0..).map_while(NodeId::witness).zip(self.witnesses.iter().map(String::as_str))
+    }
+
+    /// Returns the witnesses with all that the file says of them.
+    pub(super) fn whole_witnesses(&self) -> Vec<Witness> {
+        let whole = |(id, name): (NodeId, &str)| {
+            let mut witness = Witness::on_links(name.to_owned(), id, &self.links);
+            match &mut witness.kind {
+                WitnessKind::Server { dns_names } => {
+                    let own = self.dns_names.iter().filter(|(owner, _)| *owner == id);
+                    dns_names.extend(own.map(|(_, name)| name.clone()));
+                }
+                WitnessKind::Disk { path } => {
+                    path.extend(self.disk.iter().map(|(_, path)| path.get_ref()));
+                }
+                WitnessKind::Dongle => {}
+            }
+            witness
+        };
+        self.witness_ids().map(whole).collect()
     }
 
     /// Returns every node with its name.
@@ -140,6 +162,7 @@ pub(super) fn read(top: &mut Table<'_>, mistakes: &mut Mistakes) -> Members {
         nodes: Vec::new(),
         witnesses: Vec::new(),
         disk: None,
+        dns_names: Vec::new(),
         links: Vec::new(),
         addresses: Vec::new(),
         devices: Vec::new(),

@@ -1,51 +1,45 @@
-//! The settings as data: what the daemon and the commands work with once a file has been read.
+//! The configuration as data: what the daemon and the commands work with once a file has been read.
+//! [`fields`](super::fields) says what each field means to a reload, the digest and a recording.
 //!
 //! | module | what it is |
 //! |---|---|
+//! | [`group`], [`service`] | a group, and a service with its replica |
 //! | [`agent`] | the agent of a service, and the command lines that make it start, stop and answer |
 //! | [`ocf`] | what agents of the Open Cluster Framework find in their environment |
 //! | [`built_in`] | the agents that are part of lifesign, and what they are told |
-//! | `database` | those for replicated data |
-//! | `replication` | how a promotable service tells which replicas have all data |
 //! | [`fence`] | the agents that make certain that a server is silent |
 
 pub mod agent;
 pub mod built_in;
-pub mod database;
-mod entries;
 pub mod fence;
+pub mod group;
 pub mod ocf;
-pub mod replication;
-pub mod reservation;
+pub mod service;
 
 use core::net::IpAddr;
 use std::path::PathBuf;
 
 use lifesign_core::config::Timing;
-use lifesign_core::group::{Failback, GroupId, GroupSet, Guard};
+use lifesign_core::group::GroupId;
 use lifesign_core::node::{LinkId, NodeId};
 use lifesign_core::quorum::Quorum;
-use lifesign_core::time::Duration;
 use lifesign_net::link::LinkSpec;
-use lifesign_net::virtual_ip::ServiceAddress;
 use lifesign_net::virtual_ip::lease::EnforcerChoice;
-use lifesign_net::virtual_ip::mac::{GroupMac, MacPlan};
+use lifesign_net::virtual_ip::mac::MacPlan;
 use lifesign_os::text::unknown;
 use serde::{Deserialize, Serialize};
 
-use self::agent::{Agent, Convention};
 use self::fence::Fence;
-use super::health_check::{Check, Probe};
-use super::invocation::Invocation;
+use self::group::Group;
 use super::profile::Profile;
-use super::{Callers, Client, Link, Network, Target, Watchdog, Way, safety};
+use super::{Client, Link, Network, Target, Watchdog, safety};
 
 /// The settings of a cluster, without a contradiction.
 ///
 /// In settings that have changed while the cluster ran, a node, link or group without a name is
 /// vacant: only its number is there ([`numbers`](super::numbers)).
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Settings {
+pub struct Config {
     /// The cluster's name.
     pub cluster: String,
     /// The file with the keys.
@@ -68,8 +62,8 @@ pub struct Settings {
     pub clock_error: u32,
     /// The servers, by id: 1 to 16.
     pub nodes: Vec<Node>,
-    /// The witnesses' names, by id: 0, 1 or 3.
-    pub witnesses: Vec<String>,
+    /// The witnesses, by id: 0, 1 or 3.
+    pub witnesses: Vec<Witness>,
     /// The links, by id: 1 to 8.
     pub links: Vec<Link>,
     /// The watchdogs of the servers, if there are any.
@@ -80,7 +74,7 @@ pub struct Settings {
     pub networks: Vec<Network>,
     /// The groups, by id: 0 to 32.
     pub groups: Vec<Group>,
-    /// Who is told of what happens. Targets without events stand for the actions of groups.
+    /// Who is told of what happens.
     pub notify: Vec<Target>,
     /// The programs that run beside the daemon: 0 to 16.
     pub clients: Vec<Client>,
@@ -97,126 +91,48 @@ pub struct Node {
     pub fence: Vec<Fence>,
 }
 
-/// Resources that move together: the addresses first, then the services, in order.
+/// A member that only breaks ties.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Group {
-    /// Its name.
+pub struct Witness {
     pub name: String,
-    /// What must be certain before it may start elsewhere.
-    pub guard: Guard,
-    /// Whether a watchdog resets a server that does not stop it in time, where there is one.
-    pub watchdog: bool,
-    /// Its addresses.
-    pub addresses: Vec<ServiceAddress>,
-    /// The hardware address that moves with them, if it has one.
-    pub mac: Option<GroupMac>,
-    /// Which nodes may hold it, the preferred first.
-    pub prefer: Vec<NodeId>,
-    /// The node at which it is at home: the first that `prefer` names, if the key is there.
-    pub home: Option<NodeId>,
-    /// Whether it returns to a preferred node.
-    pub failback: Failback,
-    /// L: how long a promise for it lasts. Whole milliseconds.
-    pub promise: Duration,
-    /// How long a node asks whether somebody else has the addresses before it takes them.
-    pub conflict_probe: Duration,
-    /// How long it counts that something of it has failed.
-    pub failure_window: Duration,
-    /// How often it may move within that span because of failures: at least once for each node.
-    pub moves: u32,
-    /// Its services, in the order of their start.
-    pub services: Vec<Service>,
-    /// What has to work on a server so that it has the group rather than another one.
-    pub ready: Vec<Check>,
-    /// What is done for those who reach its addresses.
-    pub callers: Callers,
-    /// The group that it follows: it runs only where that one does, which decides `prefer`.
-    pub with: Option<GroupId>,
-    /// The groups that come before it: it never runs on the node that runs one of them.
-    pub apart: GroupSet,
+    pub kind: WitnessKind,
 }
 
-/// A program that is started, watched and stopped by commands.
+/// What a witness is. The links say where a server or a dongle is reached.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Service {
-    /// Its name.
+pub enum WitnessKind {
+    /// A witness server, with its DNS name on each link that gives one in place of an address.
+    Server {
+        dns_names: Vec<DnsName>,
+    },
+    Dongle,
+    /// A quorum disk. Its path is each node's own matter: they find out on the disk whether they
+    /// have the same one.
+    Disk {
+        path: PathBuf,
+    },
+}
+
+/// The name of a witness server on one link.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct DnsName {
+    pub link: String,
     pub name: String,
-    /// The agent whose commands these are, if they do not stand in the settings themselves.
-    pub agent: Option<Agent>,
-    /// How exit codes and output of its commands are read.
-    pub convention: Convention,
-    /// What its commands find in their environment, besides what every command does.
-    pub environment: Vec<(String, String)>,
-    /// The command that starts it: a program and arguments.
-    pub start: Vec<String>,
-    /// The command that stops it.
-    pub stop: Vec<String>,
-    /// The command that says whether it is well, if there is one.
-    pub monitor: Option<Vec<String>>,
-    /// How long starting may take, with the question whether it runs already.
-    pub start_limit: Duration,
-    /// How long stopping may take, with the question whether it has stopped.
-    pub stop_limit: Duration,
-    /// How long an answer of the monitor may take.
-    pub monitor_limit: Duration,
-    /// Which of these limits the settings leave out.
-    pub left_out: LeftOut,
-    /// How often the monitor is asked.
-    pub monitor_interval: Duration,
-    /// How deeply an OCF agent looks then (`OCF_CHECK_LEVEL`).
-    pub check_level: u32,
-    /// How often it is restarted in place within the group's window when its monitor finds it dead.
-    pub restarts: u32,
-    /// What of it runs on every server, if it is promotable. Then `start` promotes that, and `stop`
-    /// demotes it.
-    pub replica: Option<Replica>,
 }
 
-/// The commands for a promotable service on a server that does not have its group.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Replica {
-    /// Starts it, not promoted.
-    pub start: Vec<String>,
-    /// Stops it.
-    pub stop: Vec<String>,
-    /// Tells it which server has the promoted one.
-    pub follow: Option<Vec<String>>,
-    /// Prints how advanced it is.
-    pub score: Option<Vec<String>>,
-}
-
-impl Service {
-    /// Returns all of its commands.
-    pub(crate) fn commands_mut(&mut self) -> Vec<&mut Vec<String>> {
-        let mut all = vec![&mut self.start, &mut self.stop];
-        all.extend(&mut self.monitor);
-        if let Some(Replica { start, stop, follow, score }) = &mut self.replica {
-            all.extend([start, stop].into_iter().chain(follow).chain(score));
-        }
-        all
+impl Witness {
+    /// Returns the witness with this number as far as the `links` tell: without names and path.
+    pub fn on_links(name: String, id: NodeId, links: &[Link]) -> Self {
+        let kind = match links.iter().find(|link| link.reaches(id)).map(Link::serial) {
+            Some(Some(_)) => WitnessKind::Dongle,
+            Some(None) => WitnessKind::Server { dns_names: Vec::new() },
+            None => WitnessKind::Disk { path: PathBuf::new() },
+        };
+        Self { name, kind }
     }
 }
 
-impl Group {
-    /// Returns its promotable service, which is the first, if it has one.
-    #[must_use]
-    pub fn promotable(&self) -> Option<&Service> {
-        self.services.first().filter(|service| service.replica.is_some())
-    }
-}
-
-/// The limits of a service that the settings leave out: an agent that advises others has them.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct LeftOut {
-    /// `start_limit`.
-    pub start: bool,
-    /// `stop_limit`.
-    pub stop: bool,
-    /// `monitor_limit`.
-    pub monitor: bool,
-}
-
-impl Settings {
+impl Config {
     /// Returns the id of the node called `name`, or `None` if none is.
     #[must_use]
     pub fn node(&self, name: &str) -> Option<NodeId> {
@@ -292,8 +208,7 @@ impl Settings {
     pub fn members(&self) -> impl Iterator<Item = (NodeId, &str)> {
         let servers = NodeId::all().zip(self.nodes.iter().map(|node| node.name.as_str()));
         let servers = servers.filter(|(_, name)| !name.is_empty());
-        let witnesses = NodeId::all().filter(|member| member.is_witness());
-        servers.chain(witnesses.zip(self.witnesses.iter().map(String::as_str)))
+        servers.chain(self.witnesses().map(|(id, witness)| (id, witness.name.as_str())))
     }
 
     /// Returns every link with its id.
@@ -306,26 +221,8 @@ impl Settings {
         GroupId::all().zip(&self.groups).filter(|(_, group)| !group.name.is_empty())
     }
 
-    /// Returns the commands of services, checks, hooks and clients: all, or those of one `node`.
-    pub(crate) fn commands_mut(&mut self, node: Option<NodeId>) -> Vec<&mut Vec<String>> {
-        let (mut all, name) = (Vec::new(), node.map(|node| self.name_of(node)));
-        let groups = self.groups.iter_mut();
-        for group in groups.filter(|it| node.is_none_or(|node| it.prefer.contains(&node))) {
-            all.extend(group.services.iter_mut().flat_map(Service::commands_mut));
-            for check in &mut group.ready {
-                if let Probe::Command(words) = &mut check.probe {
-                    all.push(words);
-                }
-            }
-        }
-        for target in &mut self.notify {
-            if let Way::Command(words) = &mut target.way {
-                all.push(words);
-            }
-        }
-        let clients = self.clients.iter_mut().filter(|it| node.is_none_or(|node| it.runs_on(node)));
-        all.extend(clients.map(|client| &mut client.command));
-        all.retain(|words| name.as_ref().is_none_or(|it| Invocation::split(words).0.runs_on(it)));
-        all
+    /// Returns every witness with its id.
+    pub fn witnesses(&self) -> impl Iterator<Item = (NodeId, &Witness)> {
+        (0..).map_while(NodeId::witness).zip(&self.witnesses)
     }
 }

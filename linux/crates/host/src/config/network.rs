@@ -13,7 +13,7 @@ use super::document::unknown_word;
 use super::members::{Members, Names, note_stranger};
 use super::mistake::Mistakes;
 use super::table::{Misfit, Table, parsed_of};
-use super::{Link, Settings, value};
+use super::{Config, Link, value};
 
 /// A network on which every node has an adapter, or several.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -31,7 +31,7 @@ pub struct Network {
     pub parts_taken: bool,
 }
 
-impl Settings {
+impl Config {
     /// Returns the adapters of `node` on `network`, the service adapter first.
     #[must_use]
     pub fn adapters_on(&self, network: &Network, node: NodeId) -> Vec<String> {
@@ -305,7 +305,7 @@ mod tests {
 
     #[test]
     fn an_address_sits_on_the_network_of_its_subnet_or_the_one_that_is_named() {
-        let parse = |text: &str| Settings::parse("test.toml", text).unwrap();
+        let parse = |text: &str| Config::parse("test.toml", text).unwrap();
         let found = parse(&twofold(FRONT));
         let ip: IpAddr = [10, 77, 0, 100].into();
         assert_eq!(found.network_of(ip).unwrap().name, "front");
@@ -327,7 +327,7 @@ mod tests {
     #[test]
     fn a_group_is_taken_over_wherever_it_is_not_at_home() {
         let origins = |text: &str| {
-            let settings = Settings::parse("test.toml", text).unwrap();
+            let settings = Config::parse("test.toml", text).unwrap();
             [0, 1].map(|node| settings.seats(NodeId::new(node).unwrap())[0].services[0].1)
         };
         let text = twofold(FRONT);
@@ -343,7 +343,7 @@ mod tests {
     #[test]
     fn an_adapter_named_in_the_address_stays_where_it_is() {
         let text = twofold(FRONT).replace("10.77.0.100/24", "10.77.0.100/24@eth0");
-        let settings = Settings::parse("test.toml", &text).unwrap();
+        let settings = Config::parse("test.toml", &text).unwrap();
         assert!(settings.networks[0].services.is_empty());
     }
 }

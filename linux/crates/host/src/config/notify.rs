@@ -4,10 +4,11 @@ use lifesign_core::time::Duration;
 use serde::{Deserialize, Serialize};
 use toml::Spanned;
 
+use super::command::{self, Command};
 use super::mistake::Mistakes;
 use super::table::{Misfit, Table};
 use super::webhook::Address;
-use super::{http, invocation, value};
+use super::{http, value};
 
 /// What a notice is about.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -53,8 +54,8 @@ pub struct Target {
 /// How somebody is told.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Way {
-    /// A program is run: an absolute path and arguments.
-    Command(Vec<String>),
+    /// A program is run.
+    Command(Command),
     /// A mail is given to the local mailer.
     Mail(String),
     /// The event is posted to a web server.
@@ -65,7 +66,7 @@ pub enum Way {
 pub(super) fn read(top: &mut Table<'_>, mistakes: &mut Mistakes) -> Vec<Target> {
     let mut targets = Vec::new();
     for mut table in top.tables("notify", MOST_TARGETS, mistakes) {
-        let command = invocation::read(&mut table, mistakes).map(Way::Command);
+        let command = command::read(&mut table, mistakes).map(Way::Command);
         let mail = table.parsed("mail", mistakes, mail_address);
         let webhook = http::read_webhook(&mut table, mistakes).map(Way::Webhook);
         let events = read_events(&mut table, mistakes);
@@ -127,11 +128,11 @@ const LONGEST_ADDRESS: usize = 254;
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::config::Settings;
+    use crate::config::Config;
     use crate::config::sample::EXAMPLE;
 
     fn parsed(text: &str) -> Result<Vec<Target>, String> {
-        Settings::parse("test.toml", &format!("{EXAMPLE}{text}"))
+        Config::parse("test.toml", &format!("{EXAMPLE}{text}"))
             .map(|settings| settings.notify)
             .map_err(|mistakes| mistakes.to_string())
     }
@@ -144,7 +145,7 @@ mod tests {
              [[notify]]\nwebhook = \"http://10.77.0.9:8080/hook\"\n",
         );
         let [command, mail, webhook] = targets.unwrap().try_into().unwrap();
-        assert_eq!(command.way, Way::Command(vec!["/bin/hook".to_owned(), "x".to_owned()]));
+        assert_eq!(command.way, Way::Command(Command::new(["/bin/hook", "x"])));
         assert_eq!(command.events, [EventKind::Group, EventKind::Alert]);
         assert_eq!(mail.way, Way::Mail("root@localhost".to_owned()));
         assert_eq!((mail.events.len(), mail.limit), (4, Duration::from_millis(3000)));

@@ -7,8 +7,8 @@
 
 use std::fmt::Write;
 
-use lifesign_core::config::Config;
-use lifesign_core::group::{Failback, GroupId, GroupSet, Guard};
+use lifesign_core::config::Config as EngineConfig;
+use lifesign_core::group::{GroupId, GroupSet};
 use lifesign_core::node::{LinkId, MAX_LINKS, MAX_NODES, MemberName, NodeId, NodeSet};
 use lifesign_core::quorum::Quorum;
 use lifesign_core::time::Duration;
@@ -17,25 +17,56 @@ use serde::{Deserialize, Serialize};
 
 use super::digest_extension::Mark;
 use super::safety::{UnsafeError, first_word};
-use super::{Callers, Group, Link, LinkKind, Node, Settings, UdpLinkSettings};
+use super::{Config, Group, Link, LinkKind, Node, UdpLinkSettings};
 
 /// The most groups of a cluster whose settings change while it runs: the core needs one number.
 pub const MOST_GROUPS: usize = lifesign_core::change::LOCK.index();
 
 /// Which name has which number; an empty name where none has it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(from = "Stored", into = "Stored")]
 pub struct Numbers {
     nodes: Vec<String>,
-    /// Behind the last number that a link can have stands the mark, if there is one.
     links: Vec<String>,
     groups: Vec<String>,
+    pub mark: Option<Mark>,
+}
+
+/// The format of [`Numbers`] in `NODE.settings`, in transfers and in the digest. The mark stands
+/// behind the last number that a link can have, where late 0.1 counts it in without reading it.
+#[derive(Serialize, Deserialize)]
+struct Stored {
+    nodes: Vec<String>,
+    links: Vec<String>,
+    groups: Vec<String>,
+}
+
+impl From<Numbers> for Stored {
+    fn from(Numbers { nodes, mut links, groups, mark }: Numbers) -> Self {
+        if let Some(mark) = mark {
+            links.resize(MAX_LINKS, String::new());
+            links.push(mark.text());
+        }
+        Self { nodes, links, groups }
+    }
+}
+
+impl From<Stored> for Numbers {
+    fn from(Stored { nodes, mut links, groups }: Stored) -> Self {
+        let mark = links.get(MAX_LINKS).and_then(|text| serde_json::from_str(text).ok());
+        if mark.is_some() {
+            links.truncate(MAX_LINKS);
+            while links.pop_if(|name| name.is_empty()).is_some() {}
+        }
+        Self { nodes, links, groups, mark }
+    }
 }
 
 /// Settings with their numbers, as one server runs with them.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Numbered {
     /// The settings. What stands at a number without a name is vacant.
-    pub settings: Settings,
+    pub settings: Config,
     /// The numbers of the names.
     pub numbers: Numbers,
     /// The digest of everything on which servers must agree, the numbers included.
@@ -47,11 +78,12 @@ pub struct Numbered {
 impl Numbers {
     /// Returns the numbers of a file by the places in it.
     #[must_use]
-    pub fn of(file: &Settings) -> Self {
+    pub fn of(file: &Config) -> Self {
         Self {
             nodes: file.nodes.iter().map(|node| node.name.clone()).collect(),
             links: file.links.iter().map(|link| link.name.clone()).collect(),
             groups: file.groups.iter().map(|group| group.name.clone()).collect(),
+            mark: None,
         }
     }
 
@@ -64,6 +96,7 @@ impl Numbers {
             nodes: carried("nodes", &self.nodes, &file.nodes, MAX_NODES)?,
             links: carried("links", &self.links, &file.links, MAX_LINKS)?,
             groups: carried("groups", &self.groups, &file.groups, MOST_GROUPS)?,
+            mark: None,
         })
     }
 
@@ -79,7 +112,7 @@ impl Numbers {
             })
         };
         fit(&self.nodes, &others.nodes)
-            && fit(self.links.get(..MAX_LINKS).unwrap_or(&self.links), &others.links)
+            && fit(&self.links, &others.links)
             && fit(&self.groups, &others.groups)
     }
 
@@ -89,19 +122,14 @@ impl Numbers {
         self.nodes.iter().position(|known| known == name).and_then(NodeId::at)
     }
 
-    pub fn mark(&self) -> Option<Mark> {
-        serde_json::from_str(self.links.get(MAX_LINKS)?).ok()
-    }
-
-    pub fn with_mark(mut self, mark: &Mark) -> Self {
-        self.links.resize(MAX_LINKS, String::new());
-        self.links.push(mark.text());
-        self
+    pub fn with_mark(self, mark: &Mark) -> Self {
+        Self { mark: Some(mark.clone()), ..self }
     }
 
     fn text(&self) -> String {
         let mut text = String::from("numbers\n");
-        for names in [&self.nodes, &self.links, &self.groups] {
+        let Stored { nodes, links, groups } = self.clone().into();
+        for names in [nodes, links, groups] {
             // Names have no comma.
             let _ = writeln!(text, "{}", names.join(","));
         }
@@ -141,7 +169,7 @@ fn carried(
 impl Numbered {
     /// Returns the settings of a file whose numbers are its places.
     #[must_use]
-    pub fn first(file: Settings) -> Self {
+    pub fn first(file: Config) -> Self {
         let digest = file.digest();
         Self { numbers: Numbers::of(&file), digest, plain: digest, settings: file }
     }
@@ -149,24 +177,24 @@ impl Numbered {
     /// Returns the settings of a file with these numbers, for the server `me`, which has its place
     /// in them even if the file does not name it: then it has no vote, and may hold nothing.
     #[must_use]
-    pub fn new(file: &Settings, numbers: Numbers, me: (NodeId, &str)) -> Self {
+    pub fn new(file: &Config, numbers: Numbers, me: (NodeId, &str)) -> Self {
         let (places, plain) = (Numbers::of(file), file.digest());
         let digest = if places == numbers {
             plain
         } else {
-            first_word(&(file.agreement() + &numbers.text()))
+            file.with_routes(first_word(&(file.agreement() + &numbers.text())))
         };
         let order = Order::new(&places, &numbers, me.0);
         Self { settings: order.apply(file, me), numbers, digest, plain }
     }
 
-    /// Returns the configuration of the engine on server `me`; see [`Settings::engine_config`].
+    /// Returns the configuration of the engine on server `me`; see [`Config::engine_config`].
     ///
     /// # Errors
     /// As that.
-    pub fn config(&self, me: NodeId, overshoot: Duration) -> Result<Config, UnsafeError> {
+    pub fn config(&self, me: NodeId, overshoot: Duration) -> Result<EngineConfig, UnsafeError> {
         let config = self.settings.engine_config(me, overshoot)?;
-        Ok(Config { digest: self.digest, ..config })
+        Ok(EngineConfig { digest: self.digest, ..config })
     }
 
     /// Returns the groups that have a number but no name.
@@ -177,13 +205,13 @@ impl Numbered {
     }
 }
 
-impl Settings {
+impl Config {
     /// Returns these settings with a vacant entry for every group and link that there can be, so
     /// that those who count by them have room for what comes.
     #[must_use]
     pub fn with_room(mut self) -> Self {
         let promise = self.groups().map(|(_, group)| group.promise).min();
-        let vacant = vacant_group(promise.unwrap_or(self.timing.longest_promise));
+        let vacant = Group::vacant(promise.unwrap_or(self.timing.longest_promise));
         self.groups.resize(self.groups.len().max(MOST_GROUPS), vacant);
         self.links.resize(MAX_LINKS, vacant_link());
         self
@@ -196,7 +224,7 @@ impl Settings {
 }
 
 /// Where the numbers of a file go.
-struct Order {
+pub(super) struct Order {
     nodes: Vec<usize>,
     links: Vec<usize>,
     groups: Vec<usize>,
@@ -219,7 +247,7 @@ impl Order {
         }
     }
 
-    fn node(&self, node: NodeId) -> NodeId {
+    pub(super) fn node(&self, node: NodeId) -> NodeId {
         let to = self.nodes.get(node.index()).copied().and_then(NodeId::at);
         to.filter(|_| !node.is_witness()).unwrap_or(node)
     }
@@ -228,16 +256,16 @@ impl Order {
         self.links.get(link.index()).copied().and_then(LinkId::at).unwrap_or(link)
     }
 
-    fn group(&self, group: GroupId) -> GroupId {
+    pub(super) fn group(&self, group: GroupId) -> GroupId {
         self.groups.get(group.index()).copied().and_then(GroupId::at).unwrap_or(group)
     }
 
     /// Returns a table by servers in the new order.
-    fn by_node<T: Clone + Default>(&self, table: &[T]) -> Vec<T> {
+    pub(super) fn by_node<T: Clone + Default>(&self, table: &[T]) -> Vec<T> {
         placed(table.iter().cloned(), &self.nodes, self.count, T::default)
     }
 
-    fn apply(&self, file: &Settings, (me, name): (NodeId, &str)) -> Settings {
+    fn apply(&self, file: &Config, (me, name): (NodeId, &str)) -> Config {
         let mut settings = file.clone();
         let vacant = || Node { name: String::new(), votes: 0, fence: Vec::new() };
         settings.nodes = placed(file.nodes.iter().cloned(), &self.nodes, self.count, vacant);
@@ -255,11 +283,8 @@ impl Order {
         }
         let promise = file.groups.iter().map(|group| group.promise).min();
         let promise = promise.unwrap_or(file.timing.longest_promise);
-        let groups = file.groups.iter().map(|group| self.renumbered_group(group));
-        settings.groups = placed(groups, &self.groups, 0, || vacant_group(promise));
-        for client in &mut settings.clients {
-            client.nodes.iter_mut().for_each(|node| *node = self.node(*node));
-        }
+        let groups = file.groups.iter().map(|group| group.renumbered(self));
+        settings.groups = placed(groups, &self.groups, 0, || Group::vacant(promise));
         settings
     }
 
@@ -277,16 +302,6 @@ impl Order {
             }
         }
         link
-    }
-
-    fn renumbered_group(&self, group: &Group) -> Group {
-        Group {
-            prefer: group.prefer.iter().map(|node| self.node(*node)).collect(),
-            home: group.home.map(|node| self.node(node)),
-            with: group.with.map(|leader| self.group(leader)),
-            apart: group.apart.iter().map(|first| self.group(first)).collect(),
-            ..group.clone()
-        }
     }
 }
 
@@ -306,7 +321,7 @@ fn placed<T>(
 }
 
 /// Returns the quorum of a file with the votes at the numbers of `settings`.
-fn quorum(settings: &Settings, file: &Quorum) -> Quorum {
+fn quorum(settings: &Config, file: &Quorum) -> Quorum {
     let votes: Vec<u8> = settings.nodes.iter().map(|node| node.votes).collect();
     let witnesses = u8::try_from(file.witness_ids().len()).unwrap_or(0);
     let numbered = NodeId::all().zip(&settings.nodes);
@@ -328,29 +343,6 @@ fn vacant_link() -> Link {
     Link { name: String::new(), kind: LinkKind::Udp(nobody) }
 }
 
-/// Returns what stands at the number of a group that there is not: nobody may hold it.
-fn vacant_group(promise: Duration) -> Group {
-    Group {
-        name: String::new(),
-        guard: Guard::Address,
-        watchdog: false,
-        addresses: Vec::new(),
-        mac: None,
-        prefer: Vec::new(),
-        home: None,
-        failback: Failback::Off,
-        promise,
-        conflict_probe: Duration::ZERO,
-        failure_window: Duration::ZERO,
-        moves: 0,
-        services: Vec::new(),
-        ready: Vec::new(),
-        callers: Callers::default(),
-        with: None,
-        apart: GroupSet::EMPTY,
-    }
-}
-
 /// Returns the name of a server in frames: the first 4 bytes of SHA-256("lifesign member " + name).
 /// That of a witness is made of its number, as its own file does not name it.
 #[must_use]
@@ -367,8 +359,8 @@ mod tests {
         list.split(' ').filter(|name| !name.is_empty()).map(str::to_owned).collect()
     }
 
-    fn file(text: &str) -> Settings {
-        Settings::parse("test.toml", text).unwrap()
+    fn file(text: &str) -> Config {
+        Config::parse("test.toml", text).unwrap()
     }
 
     #[test]
@@ -414,6 +406,7 @@ mod tests {
             nodes: ["old", "alpha", "beta"].map(str::to_owned).into(),
             links: ["", "lan"].map(str::to_owned).into(),
             groups: ["mail", "", "www"].map(str::to_owned).into(),
+            mark: None,
         };
         let numbers = numbers.after(&plain.numbers).unwrap();
         assert_eq!(numbers.nodes, ["", "alpha", "beta"]);
@@ -424,7 +417,7 @@ mod tests {
         for name in ["alpha", "beta"] {
             let [old, new] = [one, two].map(|it| it.node(name).unwrap());
             assert_ne!(old, new);
-            let spec = |settings: &Settings, me| {
+            let spec = |settings: &Config, me| {
                 let link = settings.links.iter().find(|link| link.name == "lan").unwrap();
                 settings.spec_of(link, me)
             };
@@ -457,5 +450,15 @@ mod tests {
         let config = after.config(beta, Duration::from_micros(100)).unwrap();
         assert_eq!(config.quorum.count(NodeSet::EMPTY.with(beta)), 0);
         assert_eq!(config.groups[0].rank(beta), None);
+    }
+
+    #[test]
+    fn each_node_keeps_the_interface_of_its_health_check() {
+        let check = "[[group.ready]]\ninterface = { alpha = 'a0', beta = 'b0' }\n";
+        let file = Config::parse("", &format!("{EXAMPLE}{check}")).unwrap();
+        let numbers = Numbers { nodes: vec!["beta".into(), "alpha".into()], ..Numbers::of(&file) };
+        let me = numbers.node("alpha").unwrap();
+        let numbered = Numbered::new(&file, numbers, (me, "alpha")).settings;
+        assert_eq!(numbered.groups[0].ready[0].probe.name(me), "interface a0");
     }
 }

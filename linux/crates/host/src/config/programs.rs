@@ -4,13 +4,99 @@
 //! has no derived key. Therefore a server runs only what its own files name.
 
 use core::fmt;
-use std::collections::BTreeMap;
+use std::collections::BTreeSet;
 use std::path::Path;
 
+use lifesign_core::node::NodeId;
+
 use super::action::Action;
+use super::command::Command;
+use super::health_check::{Check, Probe};
 use super::model::agent::Parameter;
 use super::model::fence::{Fence, Kind};
-use super::{Link, Node, Service, Settings};
+use super::webhook::Address;
+use super::{Client, Group, Target, Way};
+use super::{Config, Link, Node, Service};
+
+/// A part of the configuration that has something run.
+#[derive(Clone, Copy, Debug)]
+pub enum Program<'c> {
+    Service(&'c Group, &'c Service),
+    Check(&'c Group, &'c Check),
+    Action(&'c Group, &'c Action),
+    Target(&'c Target),
+    Client(&'c Client),
+}
+
+impl<'c> Program<'c> {
+    /// Returns whether `node` may hold its group, if it has one.
+    pub fn concerns(self, node: NodeId) -> bool {
+        match self {
+            Self::Service(group, _) | Self::Check(group, _) | Self::Action(group, _) => {
+                group.prefer.contains(&node)
+            }
+            Self::Target(_) | Self::Client(_) => true,
+        }
+    }
+
+    pub fn commands(self) -> Vec<Command> {
+        match self {
+            Self::Service(_, service) => service.commands(),
+            Self::Check(_, Check { probe: Probe::Command(command), .. })
+            | Self::Action(_, Action { command, .. })
+            | Self::Target(Target { way: Way::Command(command), .. })
+            | Self::Client(Client { command, .. }) => vec![command.clone()],
+            Self::Target(Target { way: Way::Mail(_), .. }) => vec![Command::new(SENDMAIL)],
+            Self::Check(..) | Self::Target(_) => Vec::new(),
+        }
+    }
+
+    /// Returns the URL to which it sends requests, if it does.
+    pub const fn url(self) -> Option<&'c Address> {
+        match self {
+            Self::Check(_, Check { probe: Probe::Http(address), .. })
+            | Self::Target(Target { way: Way::Webhook(address), .. }) => Some(address),
+            _ => None,
+        }
+    }
+
+    /// Returns a text that is equal where the same is run.
+    fn identity(self) -> String {
+        match self {
+            Self::Service(_, service) => {
+                let mut service = service.clone();
+                // Only running an agent tells whether it has this action, and it is compared first.
+                if let Some(replica) = service.replica.as_mut().filter(|_| service.agent.is_some())
+                {
+                    replica.follow = None;
+                }
+                format!("{:?} {:?}", service.program(), service.commands())
+            }
+            Self::Check(_, check) => format!("{:?}", check.probe),
+            Self::Action(group, action) => format!("{} {action:?}", group.name),
+            Self::Target(target) => format!("{target:?}"),
+            Self::Client(client) => {
+                format!("client {:?}", Command { nodes: Vec::new(), ..client.command.clone() })
+            }
+        }
+    }
+}
+
+/// Its name for people.
+impl fmt::Display for Program<'_> {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Service(group, it) => write!(out, "service {} of group {}", it.name, group.name),
+            Self::Check(group, _) => write!(out, "a health check of group {}", group.name),
+            Self::Action(group, _) => write!(out, "an action of group {}", group.name),
+            Self::Target(_) => out.write_str("a `[[notify]]`"),
+            Self::Client(client) => write!(out, "client {}", client.name),
+        }
+    }
+}
+
+/// The command that takes a mail on its standard input.
+pub const SENDMAIL: [&str; 3] = ["/usr/sbin/sendmail", "-t", "-i"];
 
 /// What a server opens as root, and writes to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -32,15 +118,18 @@ impl fmt::Display for OwnPath {
     }
 }
 
-impl Settings {
+impl Config {
     /// Returns a program that these settings run and `known` ones do not, in words, if there is
     /// one.
     #[must_use]
     pub fn unknown_program<'a>(&self, known: impl Iterator<Item = &'a Self>) -> Option<String> {
         let known: Vec<&Self> = known.collect();
-        let programs: Vec<String> = known.iter().flat_map(|it| it.programs().into_keys()).collect();
-        let unknown = self.programs().into_iter().find(|(program, _)| !programs.contains(program));
-        unknown.map(|(_, name)| name).or_else(|| {
+        let programs: BTreeSet<String> =
+            known.iter().flat_map(|it| it.programs()).map(Program::identity).collect();
+        let unknown = self.programs().into_iter().find(|it| !programs.contains(&it.identity()));
+        let has_other_keys = known.iter().all(|it| it.key_file != self.key_file);
+        let keys = has_other_keys.then(|| "the key file".to_owned());
+        keys.or_else(|| unknown.map(|program| program.to_string())).or_else(|| {
             let is_unknown = |node: &&Node| {
                 node.fence.iter().any(|fence| !known.iter().any(|it| it.allows(node, fence)))
             };
@@ -81,39 +170,6 @@ impl Settings {
         let is_own = owners.iter().any(|own| own.name == node.name);
         is_own || is_general && self.node(&node.name).is_none()
     }
-
-    /// Returns everything that is run but fence agents, each with its name for people.
-    fn programs(&self) -> BTreeMap<String, String> {
-        let mut all = BTreeMap::new();
-        for (_, group) in self.groups() {
-            for service in &group.services {
-                let Service { convention, start, stop, monitor, .. } = service;
-                let environment = service.program_environment();
-                let mut replica = service.replica.clone();
-                // Only running an agent tells whether it has this action, and it is compared first.
-                if let Some(replica) = replica.as_mut().filter(|_| service.agent.is_some()) {
-                    replica.follow = None;
-                }
-                let commands = (start, stop, monitor, replica);
-                let program = format!("{:?}", (convention, environment, commands));
-                all.insert(program, format!("service {} of group {}", service.name, group.name));
-            }
-            let checks = group.ready.iter().map(ToString::to_string);
-            all.extend(
-                checks.map(|check| (check, format!("a health check of group {}", group.name))),
-            );
-        }
-        for target in &self.notify {
-            let name = Action::of(target).map(|it| format!("an action of group {}", it.group));
-            all.insert(format!("{target:?}"), name.unwrap_or_else(|| "a `[[notify]]`".to_owned()));
-        }
-        for client in &self.clients {
-            let program = format!("{:?} {:?}", client.command, client.user);
-            all.insert(program, format!("client {}", client.name));
-        }
-        all.insert(format!("{:?}", self.key_file), "the key file".to_owned());
-        all
-    }
 }
 
 fn is_same(one: &Fence, other: &Fence) -> bool {
@@ -140,10 +196,10 @@ mod tests {
                  parameters = {{ state = \"{state}\" }}\n\
                  [[node.fence]]\nagent = \"fence_dummy\"\nparameters = {{ plug = \"{plug}\" }}\n"
             );
-            Settings::parse("test.toml", &text).unwrap()
+            Config::parse("test.toml", &text).unwrap()
         };
         let own = read("", "/a", "1");
-        let unknown = |other: Settings| other.unknown_program([&own].into_iter());
+        let unknown = |other: Config| other.unknown_program([&own].into_iter());
         assert_eq!(unknown(read("# one more line\n", "/a", "1")), None);
         assert_eq!(unknown(read("", "/b", "1")).unwrap(), "service a of group www");
         assert_eq!(unknown(read("", "/a", "2")).unwrap(), "a fence agent of node beta");
@@ -155,7 +211,7 @@ mod tests {
             let text = EXAMPLE.replace(from, to);
             assert_ne!(text, EXAMPLE, "{from}");
             let own = example();
-            Settings::parse("test.toml", &text).unwrap().unknown_program([&own].into_iter())
+            Config::parse("test.toml", &text).unwrap().unknown_program([&own].into_iter())
         };
         assert_eq!(unknown("0.100/24", "0.101/24"), None);
         assert_eq!(unknown("\"www\"", "\"web\""), None, "the same service under another name");
@@ -166,8 +222,8 @@ mod tests {
         assert_eq!(unknown("[[group]]\nname", hook), Some("a `[[notify]]`".to_owned()));
     }
 
-    fn parsed(text: &str) -> Settings {
-        Settings::parse("test.toml", text).unwrap()
+    fn parsed(text: &str) -> Config {
+        Config::parse("test.toml", text).unwrap()
     }
 
     #[test]

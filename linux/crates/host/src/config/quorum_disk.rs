@@ -1,7 +1,4 @@
 //! A `[[witness]]` with a `disk`: a [quorum disk](lifesign_core::quorum_disk).
-//!
-//! In [`Settings`] it is the witness that no link reaches. Its path is each server's own matter,
-//! like that of a serial device: the servers find out on the disk whether they have the same one.
 
 use std::path::{Path, PathBuf};
 
@@ -12,19 +9,33 @@ use toml::Spanned;
 
 use super::members::Members;
 use super::mistake::Mistakes;
+use super::model::WitnessKind;
 use super::numbers::member_name;
 use super::safety::cluster_id;
 use super::table::{Misfit, Table};
-use super::{Group, Settings, document, value};
+use super::{Config, Group, value};
 
 /// A disk that is busy takes a good part of this for one request.
 const SHORTEST_DEAD_TIME: Duration = Duration::from_millis(300);
 
-impl Settings {
+impl Config {
     /// Returns the witness that is a disk, if there is one.
     pub fn quorum_disk(&self) -> Option<NodeId> {
-        let mut witnesses = self.quorum.witness_ids().iter();
-        witnesses.find(|witness| !self.links.iter().any(|link| link.reaches(*witness)))
+        self.disk_witness().map(|(witness, _)| witness)
+    }
+
+    /// Returns the path of that disk.
+    pub fn quorum_disk_path(&self) -> Option<&Path> {
+        self.disk_witness().map(|(_, path)| path)
+    }
+
+    fn disk_witness(&self) -> Option<(NodeId, &Path)> {
+        // A witness that is only heard of before a change has no vote.
+        let mut voters = self.quorum.witness_ids().iter().zip(&self.witnesses);
+        voters.find_map(|(id, witness)| match &witness.kind {
+            WitnessKind::Disk { path } => Some((id, &**path)),
+            WitnessKind::Server { .. } | WitnessKind::Dongle => None,
+        })
     }
 
     /// Returns the label that a disk with this `id` has for these servers, if they are two.
@@ -33,15 +44,6 @@ impl Settings {
         let names: Vec<_> = servers.map(|(server, name)| member_name(server, name)).collect();
         Some(Label::new(cluster_id(&self.cluster), names.try_into().ok()?, id))
     }
-}
-
-/// Returns the path of the quorum disk in settings that have no mistake.
-pub fn path_in(source: &str) -> Option<PathBuf> {
-    let path = document::parse_with("", source, |mut top, mistakes| {
-        let mut witnesses = top.tables("witness", usize::MAX, mistakes).into_iter();
-        Some(witnesses.find_map(|mut table| read(&mut table, mistakes)))
-    });
-    path.ok().flatten().map(Spanned::into_inner)
 }
 
 /// Reads `disk` of a witness. A wrong path is noted, and still makes the witness a disk.
@@ -116,8 +118,8 @@ mod tests {
     #[test]
     fn a_witness_that_becomes_a_disk_is_replaced_and_so_is_one_that_was() {
         let texts = [WITH_DISK.to_owned(), with_server()];
-        assert_eq!(texts.each_ref().map(|it| path_in(it)), [Some("/dev/q".into()), None]);
-        let [disk, server] = texts.map(|text| Settings::parse("", &text).unwrap());
+        let [disk, server] = texts.map(|text| Config::parse("", &text).unwrap());
+        assert_eq!([&disk, &server].map(Config::quorum_disk_path), [Some("/dev/q".as_ref()), None]);
         assert_eq!([disk.quorum_disk(), server.quorum_disk()], [NodeId::witness(0), None]);
         let changes = [(&disk, &disk), (&disk, &server), (&server, &disk)];
         assert_eq!(changes.map(|(old, new)| replaced_witnesses(old, new).len()), [0, 1, 1]);
@@ -138,7 +140,7 @@ mod tests {
             (format!("profile = 'fast'\n{WITH_DISK}"), "within a dead time of 22 ms"),
             (WITH_DISK.replace("/dev/q", "sdb"), "not the absolute path of a device"),
         ] {
-            let said = Settings::parse("", &text).unwrap_err().to_string();
+            let said = Config::parse("", &text).unwrap_err().to_string();
             assert!(said.contains(why) && !said.contains("no link reaches"), "{why}: {said}");
         }
     }

@@ -5,58 +5,13 @@ pub(super) mod source;
 
 use core::ops::Range;
 
-use super::health_check::Probe;
-use super::invocation::{self, Invocation};
-use super::model::agent::Kind;
-use super::model::reservation;
-use super::{Settings, Way};
-
-impl Settings {
-    /// Returns settings that explain decisions as these do, and may be given to others.
-    pub(crate) fn redacted(&self) -> Self {
-        let mut settings = self.clone();
-        for words in settings.commands_mut(None) {
-            // A reservation decides how its group is guarded, and names only cluster and disk.
-            if reservation::disk(words).is_none() {
-                let program = [invocation::program(words).to_owned()];
-                *words = Invocation::split(words).0.placement().join(&program);
-            }
-        }
-        for group in &mut settings.groups {
-            for service in &mut group.services {
-                service.environment.clear();
-                // Those of lifesign take only names, addresses and paths.
-                let agents = service.agent.iter_mut();
-                for agent in agents.filter(|it| !matches!(it.kind, Kind::Lifesign(_))) {
-                    agent.arguments.clear();
-                    agent.parameters.clear();
-                }
-            }
-            for check in &mut group.ready {
-                if let Probe::Http(address) = &mut check.probe {
-                    address.redact();
-                }
-            }
-        }
-        for target in &mut settings.notify {
-            if let Way::Webhook(address) = &mut target.way {
-                address.redact();
-            }
-        }
-        for fence in settings.nodes.iter_mut().flat_map(|node| &mut node.fence) {
-            fence.parameters.clear();
-        }
-        settings
-    }
-}
-
 /// Returns what a program is told that looks like a password or a token, for it may repeat that in
 /// its output. To hide all arguments there would leave little of an error message.
 pub(crate) fn likely_secrets<'w>(
     words: &'w [String],
     parameters: impl Iterator<Item = (&'w str, &'w str)>,
 ) -> Vec<&'w str> {
-    let arguments = Invocation::split(words).1.iter().skip(1).map(String::as_str);
+    let arguments = words.iter().skip(1).map(String::as_str);
     let mut found = Vec::new();
     let mut texts: Vec<&str> = arguments.collect();
     for (name, value) in parameters {

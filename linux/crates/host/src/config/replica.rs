@@ -7,14 +7,13 @@ use std::mem::replace;
 use lifesign_core::node::NodeId;
 use toml::Spanned;
 
-use super::group::read_command;
+use super::command::{Command, read_command};
 use super::members::Members;
 use super::mistake::Mistakes;
-use super::model::Replica;
 use super::model::agent::{Agent, Convention};
-use super::model::replication::{Commands, Limits, Replication};
 use super::table::Table;
-use super::{Service, database, min_score, value};
+use super::{Service, database, value};
+use crate::config::model::service::Replica;
 
 /// What an agent does by itself.
 const COMMANDS: [&str; 3] = ["promote", "demote", "follow"];
@@ -39,9 +38,9 @@ pub(super) fn read(
     }
     let hint = "leave it out: when this replica fails, another one is promoted";
     table.refuse("restarts", "a promotable service", hint, mistakes);
-    let mut replica =
-        Replica { score: read_command(table, "score", mistakes), ..Replica::default() };
-    min_score::read(table, mistakes);
+    let mut replica = read_limits(table, mistakes);
+    replica.score = read_command(table, "score", mistakes);
+    replica.min_score = read_min_score(table, replica.score.as_ref(), mistakes);
     if table.has("agent") {
         for key in COMMANDS {
             let hint = "the agent replaces this command: remove one of the two";
@@ -61,26 +60,35 @@ pub(super) fn read(
     }
     service.convention = Convention::Ocf;
     service.restarts = 0;
-    service.replica = Some(replica);
-    let commands = read_commands(table, mistakes);
-    service.set_replication(&Replication { commands, limits: read_limits(table, mistakes) });
-}
-
-fn read_commands(table: &mut Table<'_>, mistakes: &mut Mistakes) -> Commands {
     if table.has("wait_for") {
         for key in ["caught_up", "copy"].into_iter().filter(|key| !table.has(key)) {
             table.missing(key, "[\"/usr/local/sbin/db\", \"..\"]", mistakes);
         }
     }
-    let [copy, wait_for, caught_up] =
+    [replica.copy, replica.wait_for, replica.caught_up] =
         ["copy", "wait_for", "caught_up"].map(|key| read_command(table, key, mistakes));
-    Commands { copy, wait_for, caught_up }
+    service.replica = Some(replica);
 }
 
-pub(super) fn read_limits(table: &mut Table<'_>, mistakes: &mut Mistakes) -> Limits {
+fn read_min_score(table: &mut Table<'_>, score: Option<&Command>, mistakes: &mut Mistakes) -> u64 {
+    let Some(least) = table.integer("min_score", 0..=i64::MAX.cast_unsigned(), mistakes) else {
+        // Up to 0.2.0, this word of Redis stood for the key.
+        return score.iter().flat_map(|it| &it.words).any(|it| it.contains("repl_offset")).into();
+    };
+    if *least.get_ref() > 0 && !table.has("score") {
+        mistakes
+            .add(least.span(), "without `score`, no replica reaches `min_score`")
+            .hint("add `score`, or leave this key out");
+    }
+    least.into_inner()
+}
+
+/// Returns a replica with the limits of `table`, and no commands yet.
+pub(super) fn read_limits(table: &mut Table<'_>, mistakes: &mut Mistakes) -> Replica {
     let [follow, lag] = ["follow_limit", "lag_limit"]
         .map(|key| table.parsed(key, mistakes, value::span).map(Spanned::into_inner));
-    Limits { follow, lag: lag.unwrap_or_else(|| Limits::default().lag) }
+    let default = Replica::default();
+    Replica { follow_limit: follow, lag_limit: lag.unwrap_or(default.lag_limit), ..default }
 }
 
 /// Notes if a group cannot have the promotable ones among its `services`.
@@ -94,7 +102,7 @@ pub(super) fn check_group(
     let mut all = services.iter().enumerate();
     let Some((at, service)) = all.rfind(|(_, service)| service.replica.is_some()) else { return };
     let is_built_in = service.database().is_some();
-    let keeps_data = is_built_in || service.replication().commands.wait_for.is_some();
+    let keeps_data = is_built_in || service.replica.iter().any(|it| it.wait_for.is_some());
     let (what, hint) = if at > 0 {
         ("is not the first of its group", "put it first, or into a group of its own")
     } else if follows {
@@ -119,7 +127,7 @@ pub(super) fn check_group(
 #[cfg(test)]
 mod tests {
     use crate::config::sample::EXAMPLE;
-    use crate::config::{Group, Settings};
+    use crate::config::{Config, Group};
 
     const GUARD: &str = "guard = \"stop\"";
     const OWN: &str = "promotable = true\nstart = [\"/up\"]\nstop = [\"/down\"]\n\
@@ -131,7 +139,7 @@ mod tests {
             "{EXAMPLE}[[group]]\nname = \"db\"\naddresses = [\"10.77.0.222/24\"]\n{group}\n\
              [[group.service]]\nname = \"db\"\n{keys}"
         );
-        let mut settings = Settings::parse("test.toml", &text).map_err(|all| all.summary())?;
+        let mut settings = Config::parse("test.toml", &text).map_err(|all| all.summary())?;
         Ok(settings.groups.pop().unwrap())
     }
 
@@ -144,7 +152,7 @@ mod tests {
             let service = read(GUARD, keys).unwrap().services.remove(0);
             let replica = service.replica.unwrap();
             let commands = [service.start, service.stop, replica.start, replica.stop];
-            assert_eq!(commands.map(|mut words| words.pop().unwrap()), expected);
+            assert_eq!(commands.map(|mut it| it.words.pop().unwrap()), expected);
         }
     }
 
@@ -173,5 +181,22 @@ mod tests {
             let said = read(group, keys).unwrap_err();
             assert!(said.contains(part) && !said.contains('\n'), "{keys}: {said}");
         }
+    }
+
+    #[test]
+    fn min_score_counts_and_else_the_word_of_redis() {
+        let script = "score = ['/position']\n";
+        let inline = "score = ['/bin/sh', '-c', 'redis-cli info | grep master_repl_offset']\n";
+        for (score, key, least) in [
+            (script, "", 0),
+            (script, "min_score = 1", 1),
+            (inline, "", 1),
+            (inline, "min_score = 0", 0),
+        ] {
+            let service = read(GUARD, &format!("{REDIS}{score}{key}")).unwrap().services.remove(0);
+            assert_eq!(service.replica.unwrap().min_score, least, "{score}{key}");
+        }
+        let said = read(GUARD, &format!("{REDIS}min_score = 1")).unwrap_err();
+        assert!(said.contains("`score`") && !said.contains('\n'), "{said}");
     }
 }

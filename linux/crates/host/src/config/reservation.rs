@@ -2,55 +2,51 @@
 
 use lifesign_core::group::Guard;
 use lifesign_core::time::Duration;
-use toml::Spanned;
 
+use super::command::Command;
 use super::health_check::{Check, Probe};
 use super::members::Members;
 use super::mistake::Mistakes;
-use super::model::reservation::{AGENT, Operation};
-use super::table::{Misfit, Table, parsed_of};
+use super::model::agent::{Agent, Parameter};
+use super::model::built_in::{BuiltIn, CLUSTER, parameter};
+use super::model::built_in::{DISK, Operation};
+use super::table::{Misfit, Table};
 use super::{Group, Service, built_in, database};
 
-/// The defaults of `start_limit`, `stop_limit`, `monitor_limit` and `monitor_interval`. A disk that
-/// is slow for a while is no reason to unmount it.
-pub(super) const LIMITS_MS: [u64; 4] = [60_000, 1000, 60_000, 2000];
 /// How often each server asks for the keys of a disk, and how long the answer may take.
 const CHECK_INTERVAL: Duration = Duration::from_millis(3000);
 const CHECK_LIMIT: Duration = Duration::from_millis(5000);
 /// The names that udev makes of a disk's worldwide identifier.
 const NAMES: [&str; 2] = ["/dev/disk/by-id/wwn-0x", "/dev/disk/by-id/dm-uuid-mpath-"];
 
-/// Gives `service`, which has been read from `table`, its commands.
+const AGENT: BuiltIn = BuiltIn::Reservation;
+
+/// Reads the keys of a service with an agent that fences, and returns that.
 pub(super) fn read(
     table: &mut Table<'_>,
-    service: &mut Service,
+    fence: BuiltIn,
     (cluster, members): (&str, &Members),
     mistakes: &mut Mistakes,
-) {
-    let span = table.value("agent").map(Spanned::span).unwrap_or_default();
+) -> Agent {
     let others = ["arguments", "check_level", "promotable", "restarts"];
     for key in database::COMMANDS.into_iter().chain(others) {
-        table.refuse(key, &format!("a service with {AGENT}"), "leave it out", mistakes);
+        table.refuse(key, &format!("a service with {fence}"), "leave it out", mistakes);
     }
-    let known = ("reservation", &[("disk", false)][..]);
-    let parameters = built_in::read_parameters(table, known, members, mistakes);
-    let disk = parameters.first().map(|it| Spanned::new(it.span.clone(), it.value.as_str()));
-    match &disk {
-        Some(disk) => drop(parsed_of(disk, "disk", mistakes, check_name)),
-        None => {
+    let mut agent = built_in::read(table, fence, members, mistakes);
+    for rule in fence.description().parameters {
+        let (key, is_given) = (rule.name, parameter(&agent.parameters, rule.name, "").is_some());
+        if let Some(example) = rule.required.filter(|_| !is_given) {
             mistakes
-                .add(span, format!("{AGENT} needs the parameter `disk`"))
-                .hint(format!("add `parameters = {{ disk = \"{}..\" }}`", NAMES[0]));
+                .add(agent.span.clone(), format!("{fence} needs the parameter `{key}`"))
+                .hint(format!("add `parameters = {{ {key} = {example:?} }}`"));
         }
     }
-    let disk = disk.map(Spanned::into_inner).unwrap_or_default();
-    service.start = Operation::Start.command(cluster, disk);
-    service.stop = Operation::Stop.command(cluster, disk);
-    service.monitor = Some(Operation::Monitor.command(cluster, disk));
+    agent.parameters.push(Parameter { name: CLUSTER.into(), value: cluster.into(), span: 0..0 });
+    agent
 }
 
 /// Servers that agree on such a name mean the same disk.
-fn check_name(text: &str) -> Result<(), Misfit> {
+pub(super) fn check_name(text: &str) -> Result<(), Misfit> {
     let id = NAMES.iter().find_map(|start| text.strip_prefix(start)).filter(|id| !id.is_empty());
     let Some(id) = id.filter(|id| id.chars().all(|it| it.is_ascii_graphic() && it != '/')) else {
         return Err(Misfit::new(
@@ -102,9 +98,9 @@ pub(super) fn check_group(
 }
 
 /// Returns the health checks by which each server finds out early whether it could use the disks.
-pub(super) fn checks(services: &[Service], cluster: &str) -> impl Iterator<Item = Check> {
+pub(super) fn checks(services: &[Service]) -> impl Iterator<Item = Check> {
     services.iter().filter_map(Service::disk).map(|disk| Check {
-        probe: Probe::Command(Operation::Check.command(cluster, disk)),
+        probe: Probe::Disk(disk.to_owned()),
         interval: CHECK_INTERVAL,
         limit: CHECK_LIMIT,
         rise: 1,
@@ -113,12 +109,20 @@ pub(super) fn checks(services: &[Service], cluster: &str) -> impl Iterator<Item 
     })
 }
 
+/// Returns the command of such a health check.
+pub fn check(cluster: &str, disk: &str) -> Command {
+    let told = [(DISK, disk), (CLUSTER, cluster)];
+    let told =
+        told.map(|(name, value)| Parameter { name: name.into(), value: value.into(), span: 0..0 });
+    AGENT.command(Operation::Check, &told)
+}
+
 #[cfg(test)]
 mod tests {
     use lifesign_core::node::NodeId;
 
     use super::*;
-    use crate::config::Settings;
+    use crate::config::Config;
     use crate::config::change::moves::restarted_groups;
     use crate::config::sample::EXAMPLE;
 
@@ -131,9 +135,9 @@ mod tests {
         )
     }
 
-    fn read(rest: &str) -> Result<Settings, String> {
+    fn read(rest: &str) -> Result<Config, String> {
         let text = format!("{EXAMPLE}[[group]]\nname = 'files'\n{rest}");
-        Settings::parse("test.toml", &text).map_err(|all| all.summary())
+        Config::parse("test.toml", &text).map_err(|all| all.summary())
     }
 
     #[test]

@@ -1,149 +1,129 @@
 //! `routes` and `rules` of groups.
-//!
-//! They stand beside [`Settings`], whose released types cannot have further fields, and are read
-//! from the same text. [`Settings::parse`] judges them too.
 
 mod syntax;
 mod table_names;
 
-use std::fmt::Write;
+use core::ops::Range;
 
 use lifesign_core::node::NodeId;
+use lifesign_net::gateway::entry::{Action, Table as RoutingTable};
 use lifesign_net::gateway::{self, Entry, Fault};
 use serde::{Deserialize, Serialize};
 use toml::Spanned;
 
 use self::table_names::TableNames;
 use super::mistake::Mistakes;
-use super::numbers::Numbered;
 use super::safety::first_word;
 use super::table::{Table, parsed_of};
-use super::{Settings, document};
+use super::{Config, document};
+use crate::config::Group;
 
 /// The most routes, and the most rules, of one group.
 const MOST_ENTRIES: usize = 64;
 
-/// The routes and policy rules of all groups of a file.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
-pub struct Routing {
-    /// The groups that have any, by name, each with its routes and then its rules.
-    groups: Vec<(String, Vec<Entry>)>,
+/// A route or a policy rule of a group.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct GroupRoute {
+    pub entry: Entry,
+    /// Where the file has it, in bytes.
+    pub span: Range<usize>,
 }
 
-impl Routing {
-    /// Reads them from the settings `source`, which came from `path`, for any machine.
-    ///
-    /// # Errors
-    /// Every mistake in them.
-    pub fn parse(path: &str, source: &str) -> Result<Self, Mistakes> {
-        Self::parse_by(path, source, Reader::for_any_machine())
+impl Group {
+    /// Returns its routes, and then its rules.
+    pub fn entries(&self) -> impl Iterator<Item = &Entry> {
+        self.routes.iter().map(|route| &route.entry)
+    }
+}
+
+impl Config {
+    /// Gives the routing tables that have names their numbers on this machine. The configuration is
+    /// that of the text `source`, which came from `path`.
+    pub fn look_up_tables(&mut self, path: &str, source: &str) -> Result<(), Mistakes> {
+        self.look_up_tables_in(&TableNames::here(), Mistakes::new(path, source))
     }
 
-    /// Reads them for this machine, which has to know the tables that they name.
-    pub fn parse_here(path: &str, source: &str) -> Result<Self, Mistakes> {
-        Self::parse_by(path, source, Reader { names: TableNames::here(), seen: Vec::new() })
-    }
-
-    fn parse_by(path: &str, source: &str, mut reader: Reader) -> Result<Self, Mistakes> {
-        document::parse_with(path, source, |mut top, mistakes| {
-            let mut groups = Vec::new();
-            for mut table in top.tables("group", usize::MAX, mistakes) {
-                let name = table.peek("name").unwrap_or_default().to_owned();
-                let entries = reader.read(&mut table, mistakes);
-                groups.extend((!entries.is_empty()).then_some((name, entries)));
+    fn look_up_tables_in(
+        &mut self,
+        names: &TableNames,
+        mut mistakes: Mistakes,
+    ) -> Result<(), Mistakes> {
+        let mut reader = Reader::default();
+        for route in self.groups.iter_mut().flat_map(|group| &mut group.routes) {
+            let (key, text, table) = match &mut route.entry {
+                Entry::Route(it) => ("routes", it.to_string(), Some(&mut it.table)),
+                Entry::Rule(it) => match (it.to_string(), &mut it.action) {
+                    (text, Action::Lookup(table)) => ("rules", text, Some(table)),
+                    (text, Action::Reject(_)) => ("rules", text, None),
+                },
+            };
+            if let Some(RoutingTable { number, name: Some(name) }) = table {
+                let text = Spanned::new(route.span.clone(), text.as_str());
+                let Some(found) = parsed_of(&text, key, &mut mistakes, |_| names.number(name))
+                else {
+                    continue;
+                };
+                *number = found.into_inner();
             }
-            Some(Self { groups })
-        })
-    }
-
-    /// Returns the digest of a file with these routes and rules whose [`Settings::digest`] is
-    /// `rest`. Without any, that is the same.
-    #[must_use]
-    pub fn digest(&self, rest: u32) -> u32 {
-        if self.groups.is_empty() {
-            return rest;
+            reader.add(route.clone(), &mut mistakes);
         }
-        let mut text = format!("routing {rest:08x}\n");
-        for (name, entries) in &self.groups {
-            let _ = write!(text, "group {name}\n{}", agreement(entries));
-        }
-        first_word(&text)
+        mistakes.or(Some(()))
     }
 
-    /// Returns numbered settings whose digests count these routes and rules too.
-    pub fn count_in(&self, numbered: Numbered) -> Numbered {
-        let (digest, plain) = (self.digest(numbered.digest), self.digest(numbered.plain));
-        Numbered { digest, plain, ..numbered }
-    }
-
-    /// Returns the groups that have any, by name.
-    pub fn groups(&self) -> impl Iterator<Item = (&str, &[Entry])> {
-        self.groups.iter().map(|(name, entries)| (name.as_str(), entries.as_slice()))
-    }
-
-    /// Returns those of the group called `name`.
-    pub fn of(&self, name: &str) -> &[Entry] {
-        self.groups().find(|(own, _)| *own == name).map_or(&[], |(_, entries)| entries)
-    }
-
-    /// Takes from a server's own `file` what may differ between servers: interfaces, and the
-    /// numbers of named tables. Returns the groups in which more differs.
-    pub fn take_own_part(&mut self, file: &Self) -> Vec<String> {
-        let mut differing = Vec::new();
-        for (name, entries) in &mut self.groups {
-            if agreement(entries) == agreement(file.of(name)) {
-                *entries = file.of(name).to_vec();
-            } else {
-                differing.push(name.clone());
-            }
-        }
-        let new = file.groups().filter(|(name, _)| self.of(name).is_empty());
-        differing.extend(new.map(|(name, _)| name.to_owned()));
-        differing
-    }
-
-    /// Returns what `next` changes, in sentences.
-    pub fn effects(&self, next: &Self) -> Vec<String> {
-        let mut effects = Vec::new();
-        for (these, those, what) in [(next, self, "is new"), (self, next, "ends")] {
-            for (name, entries) in these.groups() {
-                let other = entries.iter().filter(|entry| !those.of(name).contains(entry));
-                effects.extend(other.map(|entry| format!("{name}: {entry} {what}")));
-            }
-        }
-        effects
-    }
-
-    /// Returns what this machine, as node `me`, would refuse now; nothing if it cannot be asked.
-    pub fn forecast(&self, settings: &Settings, me: NodeId) -> Vec<Fault> {
-        let own = || settings.groups().map(|(_, it)| it).filter(|it| it.prefer.contains(&me));
-        let entries: Vec<_> = own().flat_map(|group| self.of(&group.name)).collect();
+    /// Returns the routes that this machine, as node `me`, would refuse now; none if it cannot be
+    /// asked.
+    pub fn refused_routes(&self, me: NodeId) -> Vec<Fault> {
+        let own = || self.groups().map(|(_, it)| it).filter(|it| it.prefer.contains(&me));
+        let entries: Vec<_> = own().flat_map(Group::entries).collect();
         let addresses: Vec<_> = own().flat_map(|group| &group.addresses).collect();
         gateway::forecast(&entries, &addresses).unwrap_or_default()
     }
+
+    /// Returns the digest of this file with its routes and rules, if it is `rest` without them.
+    pub(super) fn with_routes(&self, rest: u32) -> u32 {
+        digest(self.groups.iter().map(|group| (&*group.name, &*group.routes)), rest)
+    }
 }
 
-/// Returns on what of the entries of a group servers must agree.
-fn agreement(entries: &[Entry]) -> String {
-    entries.iter().map(|entry| format!("{}\n", entry.without_interfaces())).collect()
+/// Returns a digest of the routes of these groups and of `rest`. Without routes that is `rest`.
+pub fn digest<'g>(groups: impl Iterator<Item = (&'g str, &'g [GroupRoute])>, rest: u32) -> u32 {
+    let groups = groups.filter(|(_, routes)| !routes.is_empty());
+    let text: String =
+        groups.map(|(name, it)| format!("group {name}\n{}", agreement(it))).collect();
+    if text.is_empty() { rest } else { first_word(&format!("routing {rest:08x}\n{text}")) }
+}
+
+/// Reads the routes of each group in a text whose other keys do not matter.
+pub fn parse_alone(path: &str, source: &str) -> Result<Vec<(String, Vec<GroupRoute>)>, Mistakes> {
+    document::parse_with(path, source, |mut top, mistakes| {
+        let (mut reader, groups) = (Reader::default(), top.tables("group", usize::MAX, mistakes));
+        let read = |mut it: Table<'_>| {
+            (it.peek("name").unwrap_or_default().to_owned(), reader.read(&mut it, mistakes))
+        };
+        Some(groups.into_iter().map(read).collect())
+    })
+}
+
+/// Returns on what of the routes of a group servers must agree. Interfaces and the numbers of named
+/// tables may differ.
+pub(super) fn agreement(routes: &[GroupRoute]) -> String {
+    routes.iter().map(|route| format!("{}\n", route.entry.without_interfaces())).collect()
 }
 
 /// Reads the entries of one group after the other.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct Reader {
-    names: TableNames,
     /// Those of all groups so far: one server may hold them all.
-    seen: Vec<Spanned<Entry>>,
+    seen: Vec<GroupRoute>,
 }
 
 impl Reader {
-    pub(super) const fn for_any_machine() -> Self {
-        Self { names: TableNames::Any, seen: Vec::new() }
-    }
-
     /// Returns the routes and rules of a group.
-    pub(super) fn read(&mut self, table: &mut Table<'_>, mistakes: &mut Mistakes) -> Vec<Entry> {
+    pub(super) fn read(
+        &mut self,
+        table: &mut Table<'_>,
+        mistakes: &mut Mistakes,
+    ) -> Vec<GroupRoute> {
         let first = self.seen.len();
         for key in ["routes", "rules"] {
             let texts = table.texts(key, mistakes).map(Spanned::into_inner).unwrap_or_default();
@@ -154,24 +134,28 @@ impl Reader {
             }
             for (position, text) in texts.iter().take(MOST_ENTRIES).enumerate() {
                 let entry = parsed_of(text, key, mistakes, |text| match key {
-                    "routes" => syntax::route(text, &self.names).map(Entry::Route),
-                    _ => syntax::rule(text, position, &self.names).map(Entry::Rule),
+                    "routes" => syntax::route(text).map(Entry::Route),
+                    _ => syntax::rule(text, position).map(Entry::Rule),
                 });
                 if let Some(entry) = entry {
-                    self.note_collision(&entry, mistakes);
-                    self.seen.push(entry);
+                    self.add(
+                        GroupRoute { span: entry.span(), entry: entry.into_inner() },
+                        mistakes,
+                    );
                 }
             }
         }
-        self.seen.iter().skip(first).map(|entry| entry.get_ref().clone()).collect()
+        self.seen[first..].to_vec()
     }
 
-    fn note_collision(&self, entry: &Spanned<Entry>, mistakes: &mut Mistakes) {
-        let mut seen = self.seen.iter();
-        let Some(first) = seen.find(|it| it.get_ref().collides_with(entry.get_ref())) else {
-            return;
-        };
-        let (title, hint) = match entry.get_ref() {
+    fn add(&mut self, route: GroupRoute, mistakes: &mut Mistakes) {
+        self.note_collision(&route, mistakes);
+        self.seen.push(route);
+    }
+
+    fn note_collision(&self, GroupRoute { entry, span }: &GroupRoute, mistakes: &mut Mistakes) {
+        let Some(first) = self.seen.iter().find(|it| it.entry.collides_with(entry)) else { return };
+        let (title, hint) = match entry {
             Entry::Route(_) => (
                 "two routes have the same destination, table and metric",
                 "give one of them another `metric`",
@@ -182,9 +166,9 @@ impl Reader {
             ),
         };
         mistakes
-            .add(entry.span(), title)
+            .add(span.clone(), title)
             .label("the second")
-            .other(first.span(), "the first")
+            .other(first.span.clone(), "the first")
             .hint(hint);
     }
 }
@@ -198,13 +182,12 @@ pub struct Candidates {
 impl Candidates {
     /// Returns whether a group can have these routes and rules, beside those accepted before.
     pub fn accept(&mut self, routes: &[&str], rules: &[&str]) -> bool {
-        let names = TableNames::Any;
         if routes.len().max(rules.len()) > MOST_ENTRIES {
             return false;
         }
-        let routes = routes.iter().map(|text| syntax::route(text, &names).map(Entry::Route));
+        let routes = routes.iter().map(|text| syntax::route(text).map(Entry::Route));
         let rules = rules.iter().enumerate();
-        let rules = rules.map(|(at, text)| syntax::rule(text, at, &names).map(Entry::Rule));
+        let rules = rules.map(|(at, text)| syntax::rule(text, at).map(Entry::Rule));
         let mut all = self.accepted.clone();
         for entry in routes.chain(rules) {
             match entry {

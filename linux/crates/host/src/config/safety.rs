@@ -1,18 +1,18 @@
 //! The safety inequality for these settings, the engine's configuration, and the digest of
 //! everything on which all nodes must agree.
 
-use core::fmt::{self, Write};
+use core::fmt;
 
 use heapless::Vec as Fixed;
-use lifesign_core::config::{Config, ConfigError, Lease};
-use lifesign_core::group::{Failback, GroupConfig, GroupSet, Guard};
+use lifesign_core::config::{Config as EngineConfig, ConfigError, Lease};
+use lifesign_core::group::{GroupConfig, GroupSet, Guard};
 use lifesign_core::node::{ClusterId, NodeId};
 use lifesign_core::time::Duration;
 use sha2::{Digest, Sha256};
 
 use super::document::RawTiming;
 use super::line::Overload;
-use super::{Group, Link, LinkKind, Service, Settings, Watchdog};
+use super::{Config, Group, Link, Service, Watchdog};
 
 /// K of `valid_lft`; from this on, no absolute deadline in the kernel is assumed.
 const VALID_LFT_OVERSHOOT: Duration = Duration::from_millis(1000);
@@ -79,7 +79,7 @@ pub fn promise_for(span: Duration, clock_error: u32) -> Duration {
     Duration::from_millis(micros.div_ceil(1000))
 }
 
-impl Settings {
+impl Config {
     /// Returns the terms of the inequality for `group`, where the kernel lease may overshoot by
     /// `overshoot`.
     ///
@@ -148,7 +148,11 @@ impl Settings {
     /// # Errors
     /// Says which group's promise is too short for this machine, which serial line cannot carry the
     /// heartbeats, or which rule the engine finds broken.
-    pub fn engine_config(&self, me: NodeId, overshoot: Duration) -> Result<Config, UnsafeError> {
+    pub fn engine_config(
+        &self,
+        me: NodeId,
+        overshoot: Duration,
+    ) -> Result<EngineConfig, UnsafeError> {
         self.check_lines().map_err(UnsafeError::Line)?;
         let mut groups = Fixed::new();
         let count = self.groups().map(|(id, _)| id.index() + 1).max().unwrap_or(0);
@@ -170,7 +174,7 @@ impl Settings {
             groups.push(config).map_err(|_| UnsafeError::TooManyGroups)?;
         }
         let links = self.links().map(|(id, _)| id.index() + 1).max().unwrap_or(0);
-        let config = Config {
+        let config = EngineConfig {
             cluster: cluster_id(&self.cluster),
             me,
             quorum: self.quorum.clone(),
@@ -179,7 +183,7 @@ impl Settings {
             groups,
             digest: self.digest(),
         };
-        Config::new(config).map_err(UnsafeError::Config)
+        EngineConfig::new(config).map_err(UnsafeError::Config)
     }
 
     /// Returns what the engine gets for a number that no group has.
@@ -196,99 +200,10 @@ impl Settings {
     }
 
     /// Returns the digest of everything on which safety depends, the same on nodes that agree: the
-    /// first 4 bytes of the SHA-256 of [`agreement`](Self::agreement), big-endian.
+    /// first 4 bytes of the SHA-256 of [`agreement`](Self::agreement), big-endian, and then the routes.
     #[must_use]
     pub fn digest(&self) -> u32 {
-        first_word(&self.agreement())
-    }
-
-    /// Returns everything on which safety depends, as text: cluster, votes, witnesses, quorum,
-    /// timing, by what each node is fenced, the order and kinds of the links, which witness is a
-    /// dongle and whom it can reset, the networks with their links and addresses, the spans of the
-    /// watchdog, and of each group the addresses, MAC address, guard, reserved disks, order,
-    /// promise, failback, leader, those it is kept apart from and whether a watchdog guards it.
-    /// Adapters, devices and their speed, paths, commands and parameters may differ.
-    #[must_use]
-    pub fn agreement(&self) -> String {
-        let mut text = format!("lifesign 1\ncluster {}\n", self.cluster);
-        for node in self.nodes.iter().filter(|node| !node.name.is_empty()) {
-            let _ = writeln!(text, "node {} {}", node.name, node.votes);
-            for fence in &node.fence {
-                let (kind, manner, level) = (&fence.kind, fence.manner, fence.level);
-                let _ = writeln!(text, "fence {kind} {manner:?} {level}");
-            }
-        }
-        for witness in &self.witnesses {
-            let _ = writeln!(text, "witness {witness}");
-        }
-        let timing = &self.timing;
-        let spans = [
-            timing.heartbeat,
-            timing.dead,
-            timing.longest_promise,
-            timing.settle,
-            timing.dispute,
-            timing.offer,
-        ]
-        .map(Duration::as_micros);
-        let _ = writeln!(text, "quorum {:?}", self.quorum.modules());
-        let _ = writeln!(text, "timing {spans:?} {}", self.clock_error);
-        for (_, link) in self.links() {
-            let _ = match &link.kind {
-                LinkKind::Udp(_) => writeln!(text, "link {} udp", link.name),
-                LinkKind::Ether(ether) => {
-                    let (ethertype, vlan) = (ether.ethertype, ether.vlan);
-                    writeln!(text, "link {} ether {ethertype:#x} {vlan:?}", link.name)
-                }
-                LinkKind::Serial(serial) => {
-                    let witness = serial.witness.map(NodeId::number);
-                    let resets: Vec<u8> = serial.resets.iter().map(NodeId::number).collect();
-                    writeln!(text, "link {} serial {witness:?} {resets:?}", link.name)
-                }
-            };
-        }
-        self.networks.iter().for_each(|network| network.write(&mut text));
-        if let Some(watchdog) = &self.watchdog {
-            let spans = [watchdog.timeout, watchdog.reset_limit].map(Duration::as_micros);
-            let _ = writeln!(text, "watchdog {spans:?} {}", watchdog.required);
-        }
-        for (_, group) in self.groups() {
-            write_group(&mut text, group, self);
-        }
-        text
-    }
-}
-
-/// Writes on what of `group` nodes must agree.
-fn write_group(text: &mut String, group: &Group, settings: &Settings) {
-    let failback = match group.failback {
-        Failback::Off => 0,
-        Failback::After(hold_off) => hold_off.as_micros(),
-    };
-    let (guard, promise) = (group.guard, group.promise.as_micros());
-    let _ = writeln!(text, "group {} {guard:?} {promise} {failback}", group.name);
-    let order: Vec<u8> = group.prefer.iter().map(|node| node.number()).collect();
-    let _ = writeln!(text, "order {order:?}");
-    if let Some(leader) = group.with {
-        let _ = writeln!(text, "with {}", leader.number());
-    }
-    for first in group.apart.iter() {
-        let _ = writeln!(text, "apart {}", first.number());
-    }
-    if group.watchdog {
-        text.push_str("watched\n");
-    }
-    for disk in group.disks() {
-        let _ = writeln!(text, "disk {disk}");
-    }
-    if let Some(mac) = &group.mac {
-        let _ = writeln!(text, "mac {mac} {}", mac.on.name());
-    }
-    for address in &group.addresses {
-        let _ = writeln!(text, "address {}/{}", address.ip, address.prefix);
-        if settings.is_in_several_groups(address.ip) {
-            let _ = writeln!(text, "on {}", address.adapter);
-        }
+        self.with_routes(first_word(&self.agreement()))
     }
 }
 
@@ -393,7 +308,7 @@ mod tests {
             ("slow", &[100, 4000, 8000, 20_000, 1_000_000]),
         ] {
             let source = EXAMPLE.replace("\"fast\"", &format!("{profile:?}"));
-            let settings = Settings::parse("test.toml", &source).unwrap();
+            let settings = Config::parse("test.toml", &source).unwrap();
             for overshoot in enforcers.iter().copied().map(Duration::from_micros) {
                 let me = settings.node("beta").unwrap();
                 let config = settings.engine_config(me, overshoot).unwrap();
@@ -475,7 +390,7 @@ mod tests {
     #[test]
     fn stopping_lengthens_the_promise_and_not_the_authority() {
         let source = EXAMPLE.replace("guard = \"address\"", "guard = \"stop\"");
-        let settings = Settings::parse("test.toml", &source).unwrap();
+        let settings = Config::parse("test.toml", &source).unwrap();
         let group = &settings.groups[0];
         assert_eq!(group.stop_budget(), Duration::from_millis(5100));
         assert_eq!(settings.timing.longest_promise, group.promise);
@@ -485,17 +400,17 @@ mod tests {
         assert!(settings.authority(group, overshoot).unwrap() >= plain);
     }
 
-    fn watched(lines: &str) -> Settings {
+    fn watched(lines: &str) -> Config {
         let source = EXAMPLE
             .replace("guard = \"address\"", &format!("guard = \"stop\"\n{lines}"))
             .replace("[[group]]", "[watchdog]\ndevice = \"/dev/watchdog\"\n[[group]]");
-        Settings::parse("test.toml", &source).unwrap()
+        Config::parse("test.toml", &source).unwrap()
     }
 
     #[test]
     fn a_watchdog_lengthens_the_promise_and_not_the_authority() {
         let source = EXAMPLE.replace("guard = \"address\"", "guard = \"stop\"");
-        let alone = Settings::parse("test.toml", &source).unwrap();
+        let alone = Config::parse("test.toml", &source).unwrap();
         let settings = watched("");
         let group = &settings.groups[0];
         let tick = Duration::from_micros(100);
@@ -533,7 +448,7 @@ mod tests {
         let promise = |guard: &str, limit: &str| {
             let source = EXAMPLE.replace("\"address\"", &format!("\"{guard}\""));
             let source = format!("{source}stop_limit = \"{limit}\"\n");
-            Settings::parse("test.toml", &source).unwrap().groups[0].promise
+            Config::parse("test.toml", &source).unwrap().groups[0].promise
         };
         assert!(promise("stop", "120s") > promise("stop", "5s"));
         assert_eq!(promise("fence", "120s"), promise("fence", "5s"));
@@ -547,7 +462,7 @@ mod tests {
         let digest = example().digest();
         let with = |from: &str, to: &str| {
             assert!(EXAMPLE.contains(from), "{from} is in the example");
-            Settings::parse("test.toml", &EXAMPLE.replace(from, to)).unwrap().digest()
+            Config::parse("test.toml", &EXAMPLE.replace(from, to)).unwrap().digest()
         };
         for (from, to) in [
             ("\"eth0\"", "\"ens3\""),
@@ -572,7 +487,7 @@ mod tests {
             } else {
                 EXAMPLE.to_owned()
             };
-            let changed = Settings::parse("test.toml", &with_members.replace(from, to)).unwrap();
+            let changed = Config::parse("test.toml", &with_members.replace(from, to)).unwrap();
             assert_ne!(changed.digest(), digest, "{from} must be the same");
         }
     }

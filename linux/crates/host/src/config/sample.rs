@@ -1,6 +1,6 @@
 //! Configurations for tests.
 
-use super::Settings;
+use super::Config;
 
 /// Two servers, a witness, one address and one service.
 pub const EXAMPLE: &str = r#"version = 1
@@ -78,6 +78,6 @@ pub const WITH_DISK: &str = "version = 1\ncluster = 'web'\nkey_file = '/k'\n\
     [[group]]\nname = 'www'\naddresses = ['10.77.0.100/24']\n";
 
 /// Returns the settings of [`EXAMPLE`].
-pub fn example() -> Settings {
-    Settings::parse("test.toml", EXAMPLE).expect("a valid configuration")
+pub fn example() -> Config {
+    Config::parse("test.toml", EXAMPLE).expect("a valid configuration")
 }

@@ -3,24 +3,17 @@
 use lifesign_core::time::Duration;
 use toml::Spanned;
 
-use super::group::read_command;
-use super::invocation::Invocation;
+use super::command::{self, Command, read_command};
 use super::members::{Members, Names};
 use super::mistake::Mistakes;
-use super::model::LeftOut;
-use super::model::agent::{Agent, Convention, Places, instance};
-use super::model::database::Database;
-use super::model::reservation::AGENT as RESERVATION;
+use super::model::agent::{Agent, Places, instance};
+use super::model::built_in::{BuiltIn, LIMITS_MS, Role};
 use super::table::Table;
 use super::{Service, agent, built_in, database, replica, reservation, value};
+use crate::config::model::service::LeftOut;
 
 /// The most services of one group.
 pub(super) const MOST_SERVICES: usize = 64;
-/// How often a service is restarted in place.
-const RESTARTS: u32 = 2;
-/// The defaults of `start_limit`, `stop_limit`, `monitor_limit` and `monitor_interval`.
-const LIMITS_MS: [u64; 4] = [10_000, 5000, 5000, 10_000];
-
 /// Reads the services of a group.
 pub(super) fn read(
     table: &mut Table<'_>,
@@ -30,24 +23,26 @@ pub(super) fn read(
     mistakes: &mut Mistakes,
 ) -> Vec<Service> {
     let mut names = Names::new("service of this group");
-    let (mut services, are_early) = (Vec::new(), table.boolean("addresses_last", false, mistakes));
+    let mut services = Vec::new();
     for mut table in table.tables("service", MOST_SERVICES, mistakes) {
         let name = names.read(&mut table, mistakes);
-        let database = table.peek("agent").and_then(Database::named);
-        let is_reservation = table.peek("agent") == Some(RESERVATION);
-        let usual = if is_reservation { reservation::LIMITS_MS } else { LIMITS_MS };
-        let limits = database.map_or(usual, |it| it.description().limits_ms);
+        let word = table.peek("agent").and_then(|agent| agent.strip_prefix("lifesign:"));
+        let built_in = word.and_then(|word| word.parse::<BuiltIn>().ok());
+        let limits = built_in.map_or(LIMITS_MS, |it| it.description().limits_ms);
         let mut service = with_limits(name, &mut table, limits, mistakes);
-        let agent = if let Some(database) = database {
-            database::read(&mut table, database, &mut service, members, mistakes);
-            None
-        } else if is_reservation {
-            reservation::read(&mut table, &mut service, (cluster, members), mistakes);
-            None
-        } else {
-            read_programs(&mut table, &mut service, members, mistakes)
+        let agent = match built_in.map(|it| (it, it.description().role)) {
+            Some((it, Role::Replica { .. })) => {
+                service.replica = Some(database::read(&mut table, it, mistakes));
+                service.restarts = 0;
+                Some(built_in::read(&mut table, it, members, mistakes))
+            }
+            Some((it, Role::Fence)) => {
+                Some(reservation::read(&mut table, it, (cluster, members), mistakes))
+            }
+            Some((_, Role::Pointer)) | None => {
+                read_programs(&mut table, &mut service, members, mistakes)
+            }
         };
-        read_secrets(&mut table, &mut service, mistakes);
         if let Some(agent) = agent {
             let instance = instance(group, &service.name);
             agent::check_instance(&agent, instance, instances, mistakes);
@@ -57,8 +52,7 @@ pub(super) fn read(
             }
             service.agent = Some(agent);
         }
-        // What leads clients to the addresses comes after these in any case.
-        service.set_early(are_early && !built_in::is_own(&service));
+        read_secrets(&mut table, &mut service, mistakes);
         services.push(service);
         table.finish(mistakes);
     }
@@ -81,23 +75,13 @@ fn with_limits(
         let span = table.parsed(key, mistakes, value::span);
         span.map_or_else(|| Duration::from_millis(default), Spanned::into_inner)
     };
-    Service {
-        name,
-        agent: None,
-        convention: Convention::Command,
-        environment: Vec::new(),
-        start: Vec::new(),
-        stop: Vec::new(),
-        monitor: None,
-        start_limit: limit("start_limit", start),
-        stop_limit: limit("stop_limit", stop),
-        monitor_limit: limit("monitor_limit", monitor),
-        left_out,
-        monitor_interval: limit("monitor_interval", interval),
-        check_level: 0,
-        restarts: RESTARTS,
-        replica: None,
-    }
+    let limits = [
+        limit("start_limit", start),
+        limit("stop_limit", stop),
+        limit("monitor_limit", monitor),
+        limit("monitor_interval", interval),
+    ];
+    Service { left_out, ..Service::new(name, limits) }
 }
 
 /// Reads what `service` runs, and returns its agent.
@@ -113,7 +97,7 @@ fn read_programs(
     service.stop = stop.unwrap_or_default();
     service.monitor = monitor;
     if let Some(number) = table.integer("restarts", 0..=1000, mistakes) {
-        service.restarts = u32::try_from(number.into_inner()).unwrap_or(RESTARTS);
+        service.restarts = u32::try_from(number.into_inner()).unwrap_or(service.restarts);
     }
     service.check_level = agent::read_check_level(table, agent.as_ref(), mistakes);
     replica::read(table, agent.as_ref(), service, mistakes);
@@ -122,7 +106,7 @@ fn read_programs(
 
 /// Reads the commands of a service: to start, to stop and to ask it. One without an agent must have
 /// the first two.
-fn read_commands(table: &mut Table<'_>, mistakes: &mut Mistakes) -> [Option<Vec<String>>; 3] {
+fn read_commands(table: &mut Table<'_>, mistakes: &mut Mistakes) -> [Option<Command>; 3] {
     if table.has("agent") {
         return [None, None, None];
     }
@@ -145,8 +129,5 @@ fn read_secrets(table: &mut Table<'_>, service: &mut Service, mistakes: &mut Mis
         let hint = "use `parameters`, which an `ocf` agent gets in its environment";
         return table.refuse("secrets", "a service with an `agent`", hint, mistakes);
     }
-    let invocation = Invocation::read_secrets(table, mistakes);
-    for words in service.commands_mut() {
-        *words = invocation.join(words);
-    }
+    service.set_secrets(&command::read_secrets(table, mistakes));
 }

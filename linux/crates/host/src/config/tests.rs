@@ -26,7 +26,7 @@ fn each_wrong_file_is_answered_to_the_letter() {
         let [from, to] = [from, to].map(|text| text.replace("\\n", "\n"));
         let source = if from == "*" { to } else { EXAMPLE.replacen(&from, &to, 1) };
         assert!(from == "*" || EXAMPLE.contains(&from), "the example has no {from}");
-        let mistakes = Settings::parse("test.toml", &source).map(drop).expect_err(head);
+        let mistakes = Config::parse("test.toml", &source).map(drop).expect_err(head);
         said.push_str(&format!("=== {head}\n{mistakes}\n\n"));
     }
     if std::env::var_os("LIFESIGN_BLESS").is_some() {
@@ -55,7 +55,7 @@ fn too_many_of_anything_is_refused() {
     ] {
         let is_refused = |count| {
             let source = format!("{EXAMPLE}{}", repeated(table, count));
-            let mistakes = Settings::parse("test.toml", &source).err();
+            let mistakes = Config::parse("test.toml", &source).err();
             let mistakes = mistakes.map(|mistakes| mistakes.to_string()).unwrap_or_default();
             mistakes.contains("are too many")
         };
@@ -66,7 +66,7 @@ fn too_many_of_anything_is_refused() {
 #[test]
 fn a_file_of_another_kind_is_answered_in_short() {
     let source: String = (0..60_000).map(|line| format!("key{line} = {line}\n")).collect();
-    let said = Settings::parse("test.toml", &source).unwrap_err().to_string();
+    let said = Config::parse("test.toml", &source).unwrap_err().to_string();
     assert!(said.ends_with("\n\nerror: and 59985 more errors"), "{}", said.len());
     assert!(said.lines().count() < 200);
 }
@@ -98,7 +98,7 @@ fn defaults_are_the_documented_ones() {
         .replace("profile = \"fast\"\n", "")
         .replace("prefer = [\"alpha\", \"beta\"]\n", "")
         .replace("\"off\"", "\"on\"");
-    let settings = Settings::parse("test.toml", &plain).unwrap();
+    let settings = Config::parse("test.toml", &plain).unwrap();
     assert_eq!(settings.profile, Profile::Standard);
     assert_eq!(settings.groups[0].prefer.len(), 2);
     assert_eq!(settings.groups[0].failback, Failback::After(Duration::from_millis(300_000)));
@@ -111,7 +111,7 @@ fn defaults_are_the_documented_ones() {
 fn the_gateway_of_every_network_may_be_the_same() {
     let with = |addresses: &str| {
         let text = EXAMPLE.replace("[\"10.77.0.100/24\"]", addresses);
-        Settings::parse("test.toml", &text).map_err(|mistakes| mistakes.to_string())
+        Config::parse("test.toml", &text).map_err(|mistakes| mistakes.to_string())
     };
     let both = with("[\"fe80::1/64@eth1\", \"fe80::1/64@eth2\"]").unwrap();
     assert_eq!(both.groups[0].addresses.len(), 2);
@@ -125,7 +125,7 @@ fn groups_may_have_one_link_local_address_on_different_interfaces() {
     let with = |first: &str, second: &str| {
         let text = EXAMPLE.replace("10.77.0.100/24", first)
             + &format!("[[group]]\nname = \"second\"\naddresses = [\"{second}\"]\n");
-        Settings::parse("test.toml", &text).map_err(|mistakes| mistakes.to_string())
+        Config::parse("test.toml", &text).map_err(|mistakes| mistakes.to_string())
     };
     let own = with("fe80::1/64@a", "fe80::1/64@b").unwrap();
     for second in ["fe80::1/64@a", "fe80::1/64"] {
@@ -153,7 +153,7 @@ fn failures_count_as_the_settings_say() {
         "failback = \"off\"\n[[group.service]]\n",
         "failback = \"off\"\nfailure_window = \"1h\"\nmoves = 7\n[[group.service]]\nrestarts = 0\n",
     );
-    let group = Settings::parse("test.toml", &source).unwrap().groups.remove(0);
+    let group = Config::parse("test.toml", &source).unwrap().groups.remove(0);
     assert_eq!((group.failure_window.as_millis(), group.moves), (3_600_000, 7));
     assert_eq!(group.services[0].restarts, 0);
     let nodes: String = (0..6).map(|at| format!("[[node]]\nname = \"n{at}\"\n")).collect();
@@ -161,13 +161,13 @@ fn failures_count_as_the_settings_say() {
     let many = EXAMPLE
         .replace("prefer = [\"alpha\", \"beta\"]\n", "")
         .replace(" }\n", &format!("{members} }}\n"));
-    let settings = Settings::parse("test.toml", &format!("{many}{nodes}")).unwrap();
+    let settings = Config::parse("test.toml", &format!("{many}{nodes}")).unwrap();
     assert_eq!(settings.groups[0].moves, 8, "each node may try once");
 }
 
 #[test]
 fn serial_links_alone_make_a_cluster() {
-    let settings = Settings::parse("test.toml", SERIAL).unwrap();
+    let settings = Config::parse("test.toml", SERIAL).unwrap();
     let [alpha, beta] = ["alpha", "beta"].map(|name| settings.node(name).unwrap());
     let dongle = NodeId::witness(0).unwrap();
     let [cable, wire] = [0, 1].map(|at| settings.links[at].serial().unwrap());
@@ -180,7 +180,7 @@ fn serial_links_alone_make_a_cluster() {
     assert_eq!(settings.links[1].place(beta), "/dev/ttyUSB0, /dev/ttyUSB1");
     assert_eq!(settings.links[1].adapter(beta), None);
     assert_eq!(settings.ping.len(), 2);
-    let slow = Settings::parse("test.toml", &SERIAL.replace("38400", "9600")).unwrap();
+    let slow = Config::parse("test.toml", &SERIAL.replace("38400", "9600")).unwrap();
     assert!(slow.engine_config(beta, Duration::from_millis(8)).is_err());
     let config = settings.engine_config(beta, Duration::from_millis(8)).unwrap();
     assert_eq!(config.links, [LinkClass::Serial, LinkClass::Serial]);
@@ -190,7 +190,7 @@ fn serial_links_alone_make_a_cluster() {
 fn raw_ethernet_needs_an_adapter_alone() {
     let with = |lines: &str| {
         let link = format!("[[link]]\nname = \"wire\"\nkind = \"ether\"\n{lines}\n[[group]]");
-        Settings::parse("test.toml", &EXAMPLE.replace("[[group]]\nname", &format!("{link}\nname")))
+        Config::parse("test.toml", &EXAMPLE.replace("[[group]]\nname", &format!("{link}\nname")))
     };
     let settings = with("adapter = { alpha = \"eth1\", beta = \"eth2\" }").unwrap();
     let [alpha, beta] = ["alpha", "beta"].map(|name| settings.node(name).unwrap());
@@ -210,7 +210,7 @@ fn raw_ethernet_needs_an_adapter_alone() {
 
 #[test]
 fn nodes_agree_on_the_dongle_and_not_on_its_devices() {
-    let digest = Settings::parse("test.toml", SERIAL).unwrap().digest();
+    let digest = Config::parse("test.toml", SERIAL).unwrap().digest();
     for (from, to, is_same) in [
         ("/dev/ttyS0", "/dev/ttyS1", true),
         ("38400", "57600", true),
@@ -219,7 +219,7 @@ fn nodes_agree_on_the_dongle_and_not_on_its_devices() {
         ("resets = [\"alpha\", \"beta\"]\n", "", false),
     ] {
         assert!(SERIAL.contains(from), "{from} is in the example");
-        let settings = Settings::parse("test.toml", &SERIAL.replace(from, to)).unwrap();
+        let settings = Config::parse("test.toml", &SERIAL.replace(from, to)).unwrap();
         assert_eq!(settings.digest() == digest, is_same, "{from} to {to}");
     }
 }
@@ -228,7 +228,7 @@ fn nodes_agree_on_the_dongle_and_not_on_its_devices() {
 fn a_file_that_cannot_be_read_is_named() {
     let folder = Folder::new("load");
     let path = folder.path.join("settings.toml");
-    let said = |path: &Path| Settings::load(path).unwrap_err().to_string();
+    let said = |path: &Path| Config::load(path).unwrap_err().to_string();
     assert_eq!(said(&path), format!("read {}: no such file or directory", path.display()));
     assert_eq!(said(&folder.path), format!("read {}: is a directory", folder.path.display()));
     std::fs::write(&path, b"version = 1\n\xff\n").unwrap();
@@ -236,7 +236,7 @@ fn a_file_that_cannot_be_read_is_named() {
     std::fs::write(&path, vec![b'#'; 1_048_577]).unwrap();
     assert_eq!(said(&path), format!("read {}: longer than 1048576 bytes", path.display()));
     std::fs::write(&path, EXAMPLE).unwrap();
-    assert!(Settings::load(&path).is_ok());
+    assert!(Config::load(&path).is_ok());
 }
 
 /// Pieces that settings are made of, to be put where they do not belong.
@@ -287,7 +287,7 @@ proptest! {
             let end = source.floor_char_boundary(start + cut).max(start);
             source.replace_range(start..end, PIECES[piece]);
         }
-        match Settings::parse("test.toml", &source) {
+        match Config::parse("test.toml", &source) {
             Err(mistakes) => {
                 prop_assert!(!mistakes.list().is_empty());
                 let said = mistakes.render(is_coloured);
@@ -312,7 +312,7 @@ proptest! {
         let words: Vec<&str> = EXAMPLE.split_inclusive([' ', '\n']).collect();
         let mut changed = words.clone();
         changed[from % words.len()] = words[to % words.len()];
-        if let Err(mistakes) = Settings::parse("test.toml", &changed.concat()) {
+        if let Err(mistakes) = Config::parse("test.toml", &changed.concat()) {
             prop_assert!(mistakes.to_string().contains("error"));
         }
     }

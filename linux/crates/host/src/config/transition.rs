@@ -1,9 +1,9 @@
 //! What a server runs with while others settings than those in force are known to it: it hears and
 //! addresses the members of both, and groups have what both give them.
 
-use super::{LinkKind, Node, Settings};
+use super::{Config, LinkKind, Node};
 
-impl Settings {
+impl Config {
     /// Returns these settings with the members that `next` has besides: they have no vote, and may
     /// hold nothing. Both have the same numbers.
     #[must_use]
@@ -75,11 +75,11 @@ mod tests {
 
     #[test]
     fn a_server_that_comes_is_heard_and_has_no_say() {
-        let own = Settings::parse("test.toml", EXAMPLE).unwrap();
+        let own = Config::parse("test.toml", EXAMPLE).unwrap();
         let more = EXAMPLE
             .replace("[[witness]]", "[[node]]\nname = \"gamma\"\n[[witness]]")
             .replace("quorum = \"10.77.0.9\"", "gamma = \"10.77.0.3\", quorum = \"10.77.0.9\"");
-        let joint = own.with_members_of(&Settings::parse("test.toml", &more).unwrap());
+        let joint = own.with_members_of(&Config::parse("test.toml", &more).unwrap());
         let gamma = joint.node("gamma").unwrap();
         assert_eq!(joint.nodes[gamma.index()].votes, 0);
         let address = |member| joint.links[0].udp().unwrap().address(member);
@@ -93,7 +93,7 @@ mod tests {
         let two =
             EXAMPLE.replace("[\"10.77.0.100/24\"]", "[\"10.77.0.100/24\", \"10.77.0.101/24\"]");
         let other = EXAMPLE.replace("10.77.0.100", "10.77.0.101");
-        let [two, other] = [&two, &other].map(|text| Settings::parse("test.toml", text).unwrap());
+        let [two, other] = [&two, &other].map(|text| Config::parse("test.toml", text).unwrap());
         let joint = two.without_addresses_lost_to(&other);
         assert_eq!(joint.groups[0].addresses, other.groups[0].addresses);
     }

@@ -172,14 +172,14 @@ pub(super) fn check(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::config::Settings;
+    use crate::config::Config;
     use crate::config::sample::EXAMPLE as FILE;
 
-    fn parse(table: &str, guard: &str) -> Result<Settings, String> {
+    fn parse(table: &str, guard: &str) -> Result<Config, String> {
         let source = FILE
             .replace("[[group]]", &format!("[watchdog]\n{table}\n[[group]]"))
             .replace("guard = \"address\"", guard);
-        Settings::parse("test.toml", &source).map_err(|mistakes| mistakes.to_string())
+        Config::parse("test.toml", &source).map_err(|mistakes| mistakes.to_string())
     }
 
     const STOP: &str = "guard = \"stop\"";
@@ -235,7 +235,7 @@ mod tests {
             assert!(said.contains(expected), "{table}: {said}");
         }
         let source = FILE.replace("guard = \"address\"", "watchdog = true");
-        let said = Settings::parse("test.toml", &source).unwrap_err().to_string();
+        let said = Config::parse("test.toml", &source).unwrap_err().to_string();
         assert!(said.contains("this group requires a watchdog, and none is configured"), "{said}");
     }
 }

@@ -9,7 +9,6 @@ use super::http::Options;
 
 /// Where a request goes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(from = "Stored", into = "Stored")]
 pub struct Address {
     /// The server's name or address, and its port if one is written.
     pub authority: String,
@@ -17,32 +16,6 @@ pub struct Address {
     pub port: u16,
     pub path: String,
     pub options: Box<Options>,
-}
-
-/// The form that recordings have. Options follow the path after a space, which no path has.
-#[derive(Serialize, Deserialize)]
-struct Stored {
-    authority: String,
-    host: String,
-    port: u16,
-    path: String,
-}
-
-impl From<Address> for Stored {
-    fn from(Address { authority, host, port, mut path, options }: Address) -> Self {
-        if *options != Options::default() {
-            path = format!("{path} {}", serde_json::to_string(&options).unwrap_or_default());
-        }
-        Self { authority, host, port, path }
-    }
-}
-
-impl From<Stored> for Address {
-    fn from(Stored { authority, host, port, path }: Stored) -> Self {
-        let (path, options) = path.split_once(' ').unwrap_or((&path, ""));
-        let options = serde_json::from_str(options).unwrap_or_default();
-        Self { authority, host, port, path: path.to_owned(), options }
-    }
 }
 
 impl Address {
@@ -55,10 +28,10 @@ impl Address {
         format!("{}://{}", self.scheme(), self.authority)
     }
 
-    /// Removes all but that part.
-    pub(super) fn redact(&mut self) {
-        self.path.truncate(1);
-        *self.options = Options { is_tls: self.options.is_tls, ..Options::default() };
+    /// Returns that part as an address.
+    pub(super) fn redacted(&self) -> Self {
+        let options = Box::new(Options { is_tls: self.options.is_tls, ..Options::default() });
+        Self { path: "/".to_owned(), options, ..self.clone() }
     }
 }
 

@@ -1,6 +1,6 @@
 //! Witnesses that a link gives by a DNS name.
 //!
-//! [`Settings`] has the unspecified address for them. The servers agree on the address behind the
+//! A link has the unspecified address for them until it is looked up. The servers agree on the address behind the
 //! name as on one in the file, so no answer of a name server gives them different witnesses.
 
 use core::net::IpAddr;
@@ -9,7 +9,9 @@ use std::net::ToSocketAddrs;
 use lifesign_core::node::NodeId;
 use serde::{Deserialize, Serialize};
 
-use super::{Settings, document};
+use super::Config;
+use super::Link;
+use super::model::{DnsName, Witness, WitnessKind};
 
 /// A witness on one link.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -23,32 +25,18 @@ pub struct WitnessName {
 }
 
 impl WitnessName {
-    /// Returns those of the `settings` that were read from `source`. Nothing is looked up.
-    pub fn all(settings: &Settings, source: &str) -> Vec<Self> {
-        let names = document::parse_with("", source, |mut top, mistakes| {
-            let mut names = Vec::new();
-            for (mut table, link) in
-                top.tables("link", usize::MAX, mistakes).into_iter().zip(&settings.links)
-            {
-                let Some((udp, members)) = link.udp().zip(table.table("members", mistakes)) else {
-                    continue;
-                };
-                for (witness, ip) in udp.witnesses().filter(|(_, ip)| ip.is_unspecified()) {
-                    let (link, name) =
-                        (link.name.clone(), members.peek(&settings.name_of(witness))?);
-                    let name = name.to_ascii_lowercase();
-                    names.push(Self {
-                        link,
-                        witness,
-                        name,
-                        is_ipv6: ip.is_ipv6(),
-                        addresses: Vec::new(),
-                    });
-                }
+    /// Returns those of a configuration. Nothing is looked up.
+    pub fn all(settings: &Config) -> Vec<Self> {
+        let mut all = Vec::new();
+        for (witness, Witness { kind, .. }) in settings.witnesses() {
+            let WitnessKind::Server { dns_names } = kind else { continue };
+            for DnsName { link, name } in dns_names.iter().cloned() {
+                let udp = settings.links.iter().find(|it| it.name == link).and_then(Link::udp);
+                let is_ipv6 = udp.and_then(|it| it.address(witness)).is_some_and(|ip| ip.is_ipv6());
+                all.push(Self { link, witness, name, is_ipv6, addresses: Vec::new() });
             }
-            Some(names)
-        });
-        names.unwrap_or_default()
+        }
+        all
     }
 
     /// Asks the resolver, which may take long. If that fails, there is no address.
@@ -98,14 +86,14 @@ mod tests {
     #[test]
     fn only_a_witness_has_a_name_and_a_mistyped_address_is_none() {
         let source = EXAMPLE.replace("10.77.0.9", "LocalHost");
-        let mut names = WitnessName::all(&Settings::parse("", &source).unwrap(), &source);
+        let mut names = WitnessName::all(&Config::parse("", &source).unwrap());
         assert_eq!((names.len(), names[0].address(|_| true)), (1, None));
         names[0].look_up();
         assert_eq!(names[0].address(|_| false), Some([127, 0, 0, 1].into()));
         for (address, wrong) in
             [("10.77.0.2", "beta.example"), ("10.77.0.9", "10.77.0.999"), ("10.77.0.9", "a..b")]
         {
-            assert!(Settings::parse("", &EXAMPLE.replace(address, wrong)).is_err(), "{wrong}");
+            assert!(Config::parse("", &EXAMPLE.replace(address, wrong)).is_err(), "{wrong}");
         }
     }
 }

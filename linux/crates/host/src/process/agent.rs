@@ -6,7 +6,7 @@
 //! | `systemd:UNIT` | `systemctl`; to stop, this one | `start` `stop` `is-active` | exit code and word |
 //! | `lsb:SCRIPT` | `/etc/init.d/SCRIPT` | `start` `stop` `status` | exit code |
 //! | `heartbeat:SCRIPT` | `/etc/ha.d/resource.d/SCRIPT`, `/etc/init.d/SCRIPT` | arguments, then the same | text |
-//! | `lifesign:dns`, `lifesign:route` | this one, `agent dns` | `start` `stop` `monitor`, parameters | exit code |
+//! | `lifesign:NAME` | this one, `agent NAME` | the operation, parameters | exit code |
 //!
 //! The settings name an [`Agent`] and turn it into the commands and the environment of a
 //! [`Service`]; [`Places::settle`] lets them lead to where the program is on this machine.
@@ -49,9 +49,9 @@ use lifesign_core::time::Duration;
 use lifesign_os::error_text;
 
 use self::convention::{Convention, Judgement};
-use crate::config::invocation::Invocation;
 use crate::config::model::agent::OCF_ROOTS;
-use crate::config::{Group, Service, Settings};
+use crate::config::{Config, Group, Service};
+use crate::process::executor::message::invocation;
 use crate::process::executor::message::{Command, Outcome};
 use crate::process::executor::{GRACE, OUTPUT_LEN_MAX};
 
@@ -77,7 +77,7 @@ impl Places {
 
     /// Lets every service with an agent run the program that is on this machine. What is nowhere
     /// keeps its best place.
-    pub fn settle(&self, settings: &mut Settings) {
+    pub fn settle(&self, settings: &mut Config) {
         for group in &mut settings.groups {
             for service in &mut group.services {
                 let Some(agent) = service.agent.take() else { continue };
@@ -99,12 +99,12 @@ impl Places {
     ///
     /// # Errors
     /// Why it cannot be made, in one line.
-    pub fn prepare(&self, settings: &Settings, me: NodeId) -> Result<(), String> {
+    pub fn prepare(&self, settings: &Config, me: NodeId) -> Result<(), String> {
         let wants_folder = |service: &Service| {
             matches!(service.convention, Convention::Ocf | Convention::Heartbeat)
         };
         let mut own = settings.groups.iter().filter(|group| group.prefer.contains(&me));
-        if own.clone().filter_map(Group::promotable).any(|service| service.agent.is_some()) {
+        if own.clone().filter_map(Group::promotable).any(promotable::has_ocf_agent) {
             pacemaker::install(&settings.state_dir, &settings.name_of(me))?;
         }
         if self.temporary.is_dir() || !own.any(|group| group.services.iter().any(wants_folder)) {
@@ -119,13 +119,6 @@ impl Places {
                 error_text(&error)
             )
         })
-    }
-}
-
-impl Service {
-    /// Returns how it is started. Where that differs, another program may be meant.
-    pub fn program(&self) -> (&[String], Vec<&(String, String)>, Convention) {
-        (Invocation::split(&self.start).1, self.program_environment(), self.convention)
     }
 }
 
@@ -145,12 +138,12 @@ pub struct Call<'a> {
 /// Returns what to run for `action` of `service`, if it has a command for it.
 #[must_use]
 pub fn command(service: &Service, action: Action, call: &Call<'_>) -> Option<Command> {
-    let arguments = match action {
+    let command = match action {
         Action::Start => &service.start,
         Action::Stop => &service.stop,
         Action::Look | Action::Verify | Action::Monitor => service.monitor.as_ref()?,
     };
-    let mut environment = service.variables();
+    let mut environment = service.environment.clone();
     if service.convention == Convention::Ocf {
         environment.extend(ocf::call(action, call.limit, service.monitor_interval));
         if action == Action::Monitor {
@@ -171,13 +164,11 @@ pub fn command(service: &Service, action: Action, call: &Call<'_>) -> Option<Com
         environment.extend(promotable::in_turn(service, call).filter(|_| action.is_change()));
     }
     Some(Command {
-        arguments: arguments.clone(),
         environment,
         limit_us: call.limit.as_micros(),
         grace_us: GRACE.as_micros(),
         output_len_max: OUTPUT_LEN,
-        input: Vec::new(),
-        ..Command::default()
+        ..invocation(command)
     })
 }
 
@@ -185,7 +176,7 @@ pub fn command(service: &Service, action: Action, call: &Call<'_>) -> Option<Com
 pub fn judge(service: &Service, action: Action, how: (&Outcome, &str)) -> Judgement {
     let mut judgement = convention::judge(service.convention, action, how.0, how.1);
     // What is not installed cannot run. What has only lost the file of a secret can.
-    judgement.is_missing &= Invocation::split(&service.stop).0.secrets.is_empty();
+    judgement.is_missing &= service.stop.secrets.is_empty();
     if service.replica.is_some() { promotable::judge(judgement, action, how.0) } else { judgement }
 }
 
@@ -217,7 +208,7 @@ mod tests {
     fn service(lines: &str) -> Service {
         let begin = EXAMPLE.find("start = ").unwrap();
         let source = format!("{}{lines}\n", &EXAMPLE[..begin]);
-        let settings = Settings::parse("test.toml", &source);
+        let settings = Config::parse("test.toml", &source);
         settings.unwrap_or_else(|mistakes| panic!("{mistakes}")).groups[0].services[0].clone()
     }
 
@@ -248,15 +239,19 @@ mod tests {
             ),
         ] {
             let service = service(lines);
-            assert_eq!(service.start, words(&format!("{program} {arguments}start")), "{lines}");
-            assert_eq!(service.stop, words(&format!("{program} {arguments}stop")), "{lines}");
+            assert_eq!(
+                service.start.words,
+                words(&format!("{program} {arguments}start")),
+                "{lines}"
+            );
+            assert_eq!(service.stop.words, words(&format!("{program} {arguments}stop")), "{lines}");
             let monitor = words(&format!("{program} {arguments}{asked}"));
-            assert_eq!(service.monitor.unwrap(), monitor, "{lines}");
+            assert_eq!(service.monitor.unwrap().words, monitor, "{lines}");
         }
         let unit = service("agent = \"systemd:nginx.service\"");
-        assert_eq!(unit.start, ["systemctl", "start", "--", "nginx.service"]);
-        assert_eq!(unit.stop, ["/proc/self/exe", "stop-unit", "--", "nginx.service"]);
-        assert_eq!(unit.monitor.unwrap(), ["systemctl", "is-active", "--", "nginx.service"]);
+        assert_eq!(unit.start.words, ["systemctl", "start", "--", "nginx.service"]);
+        assert_eq!(unit.stop.words, ["/proc/self/exe", "stop-unit", "--", "nginx.service"]);
+        assert_eq!(unit.monitor.unwrap().words, ["systemctl", "is-active", "--", "nginx.service"]);
     }
 
     #[test]

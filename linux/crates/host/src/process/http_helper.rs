@@ -10,6 +10,7 @@ use std::{env, io, process};
 use lifesign_core::time::Duration;
 use serde::{Deserialize, Serialize};
 
+use crate::config::http::Options;
 use crate::config::model::agent::OURSELVES;
 use crate::config::webhook::Address;
 use crate::process::executor::message::{Command, Place, Secret};
@@ -42,10 +43,57 @@ impl Method {
 }
 
 /// One request.
-#[derive(Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(from = "Wire", into = "Wire")]
 pub struct Call {
     pub address: Address,
     pub timeout: Duration,
+}
+
+/// The format of a [`Call`]. After an upgrade of the package, the daemon of one release runs the
+/// program of the next.
+#[derive(Serialize, Deserialize)]
+struct Wire {
+    address: WireAddress,
+    timeout: Duration,
+}
+
+/// The format of an [`Address`]: its options follow the path after a space, which no path has.
+#[derive(Serialize, Deserialize)]
+pub struct WireAddress {
+    authority: String,
+    host: String,
+    port: u16,
+    path: String,
+}
+
+impl From<Call> for Wire {
+    fn from(Call { address, timeout }: Call) -> Self {
+        Self { address: address.into(), timeout }
+    }
+}
+
+impl From<Wire> for Call {
+    fn from(Wire { address, timeout }: Wire) -> Self {
+        Self { address: address.into(), timeout }
+    }
+}
+
+impl From<Address> for WireAddress {
+    fn from(Address { authority, host, port, mut path, options }: Address) -> Self {
+        if *options != Options::default() {
+            path = format!("{path} {}", serde_json::to_string(&options).unwrap_or_default());
+        }
+        Self { authority, host, port, path }
+    }
+}
+
+impl From<WireAddress> for Address {
+    fn from(WireAddress { authority, host, port, path }: WireAddress) -> Self {
+        let (path, options) = path.split_once(' ').unwrap_or((&path, ""));
+        let options = serde_json::from_str(options).unwrap_or_default();
+        Self { authority, host, port, path: path.to_owned(), options }
+    }
 }
 
 impl Call {
@@ -59,9 +107,9 @@ impl Call {
         command.arguments = vec![OURSELVES.into(), method.word().into(), self.address.server()];
         command.environment.push((CALL.into(), serde_json::to_string(self).unwrap_or_default()));
         command.limit_us = (self.timeout + MARGIN).as_micros();
-        let secrets = self.address.options.secrets.iter().map(|(name, path)| Secret {
-            name: secret_variable(name),
-            path: path.clone(),
+        let secrets = self.address.options.secrets.iter().map(|it| Secret {
+            name: secret_variable(&it.name),
+            path: it.path.clone(),
             place: Place::Environment,
         });
         command.secrets = secrets.collect();

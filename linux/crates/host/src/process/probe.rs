@@ -41,7 +41,7 @@ impl Try {
             Probe::Adapter(names) => {
                 look_at_adapter(names.get(self.me.index()).map_or("", String::as_str))
             }
-            Probe::Command(_) | Probe::Unit(_) | Probe::Http(_) => {
+            Probe::Command(_) | Probe::Disk(_) | Probe::Unit(_) | Probe::Http(_) => {
                 Err("this health check needs a program".to_owned())
             }
         }

@@ -21,7 +21,7 @@ use nix::sys::socket::{MsgFlags, recv, send};
 use serde::{Deserialize, Serialize};
 
 use self::device::{Device, DiskError};
-use crate::config::Settings;
+use crate::config::Config;
 use crate::config::model::agent::OURSELVES;
 
 /// Room for any order and any answer.
@@ -143,7 +143,7 @@ pub enum Unusable {
 
 /// Reads the label of the disk at `path`, and returns whether it is that of these servers. This
 /// waits for a few seconds at most.
-pub fn probe(path: &Path, settings: &Settings) -> Result<(), Unusable> {
+pub fn probe(path: &Path, settings: &Config) -> Result<(), Unusable> {
     let mut process = DiskProcess::start().map_err(|_| Unusable::Device(DiskError::Ended))?;
     process.send(path, Request::Read(0, 1), &[0; CONTENT_LEN]).map_err(Unusable::Device)?;
     while poll(&mut [PollFd::new(process.as_fd(), PollFlags::POLLIN)], PATIENCE)
@@ -159,7 +159,7 @@ pub fn probe(path: &Path, settings: &Settings) -> Result<(), Unusable> {
 }
 
 /// Returns whether the first block of a disk is the label of these servers.
-pub fn judge_label(block: &Block, settings: &Settings) -> Result<(), Fault> {
+pub fn judge_label(block: &Block, settings: &Config) -> Result<(), Fault> {
     let label = Label::read(block).map_err(Fault::Unlabelled)?;
     match settings.disk_label(label.id) {
         Some(own) if own == label => Ok(()),
@@ -170,7 +170,7 @@ pub fn judge_label(block: &Block, settings: &Settings) -> Result<(), Fault> {
 
 impl Unusable {
     /// Returns one line on the disk at `path`, with what to do. `settings` name the servers.
-    pub fn sentence(self, path: &Path, settings: &Settings) -> String {
+    pub fn sentence(self, path: &Path, settings: &Config) -> String {
         let rest = match self {
             Self::Device(error) => error.to_string(),
             Self::Fault(fault) => fault_text(fault, settings),
@@ -179,7 +179,7 @@ impl Unusable {
     }
 }
 
-fn fault_text(fault: Fault, settings: &Settings) -> String {
+fn fault_text(fault: Fault, settings: &Config) -> String {
     const ANEW: &str = "erase it and run `lifesign quorum-disk prepare`";
     let name = |server| settings.name_of(server);
     match fault {

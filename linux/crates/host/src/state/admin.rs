@@ -8,7 +8,7 @@ use lifesign_core::admin::{AdminState, Maintenance, Stamp};
 use lifesign_core::group::{GroupId, GroupSet};
 use lifesign_core::time::Instant;
 
-use crate::config::Settings;
+use crate::config::Config;
 use crate::state::tokens::{StateError, checked, read};
 
 /// Where the operator's word is kept for one node of a cluster.
@@ -40,7 +40,7 @@ impl Keep {
     ///
     /// # Errors
     /// The file cannot be read, or is damaged. Nothing is changed.
-    pub fn load(&self, settings: &Settings) -> Result<Kept, StateError> {
+    pub fn load(&self, settings: &Config) -> Result<Kept, StateError> {
         let Some(text) = read(&self.path)? else { return Ok(Kept::default()) };
         self.parse(&text, settings)
             .ok_or_else(|| StateError::Damaged { path: self.path.clone(), advice: ADVICE })
@@ -48,7 +48,7 @@ impl Keep {
 
     /// Returns the file's path and contents for `decree`.
     #[must_use]
-    pub fn file(&self, decree: &AdminState, settings: &Settings) -> (String, Vec<u8>) {
+    pub fn file(&self, decree: &AdminState, settings: &Config) -> (String, Vec<u8>) {
         let names = |groups: GroupSet| {
             let names = groups.iter().filter_map(|group| settings.groups.get(group.index()));
             names.map(|group| group.name.clone()).collect::<Vec<_>>().join(" ")
@@ -66,7 +66,7 @@ impl Keep {
         (self.path.to_string_lossy().into_owned(), checked(&text).into_bytes())
     }
 
-    fn parse(&self, text: &str, settings: &Settings) -> Option<Kept> {
+    fn parse(&self, text: &str, settings: &Config) -> Option<Kept> {
         let (body, _) = text.split_at_checked(text.rfind("check ")?)?;
         if checked(body) != text {
             return None;

@@ -20,12 +20,14 @@
 //! | file | what it is |
 //! |---|---|
 //! | [`entry`] | what is recorded |
+//! | [`config_layout`] | the configuration in a recording |
 //! | [`pack`] | frames in few bytes |
 //! | `ring` | the memory between the two processes |
 //! | [`block`] | the format on disk, and what damage looks like |
 //! | [`writer`] | segments, of which the oldest make room |
 
 pub mod block;
+pub mod config_layout;
 pub mod entry;
 pub mod pack;
 pub mod recorded;
@@ -41,11 +43,11 @@ use lifesign_core::time::{Duration, Instant};
 use lifesign_os::clock;
 use nix::errno::Errno;
 
+use self::config_layout::Layout;
 use self::entry::{Addition, Entry, Keys, Note, Start};
 use self::pack::{LONGEST_PACKED, Packer};
 use self::ring::{Kind, Sender};
 use self::writer::Writer;
-use crate::config::Settings;
 
 pub use self::recorded::Recorded;
 pub use self::ring::{RING_LEN, Waker};
@@ -124,7 +126,7 @@ pub struct Recorder {
     keys: Option<Keys>,
     notes: Vec<Note>,
     /// The settings that the node runs with, if they are not those of the origin.
-    settings: Option<Box<Settings>>,
+    settings: Option<Box<Layout>>,
     packer: Packer,
 }
 

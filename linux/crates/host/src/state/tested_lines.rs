@@ -10,7 +10,7 @@ use lifesign_core::node::NodeSet;
 use lifesign_os::persist::persist;
 
 use super::tokens::{StateError, checked, read};
-use crate::config::Settings;
+use crate::config::Config;
 
 const HEAD: &str = "lifesign tested reset lines, version 1\n";
 const ADVICE: &str = "remove it, and test the reset lines again";
@@ -32,7 +32,7 @@ impl TestedLines {
     ///
     /// # Errors
     /// The file cannot be read, or is damaged.
-    pub fn load(&self, settings: &Settings) -> Result<NodeSet, StateError> {
+    pub fn load(&self, settings: &Config) -> Result<NodeSet, StateError> {
         Ok(self.names()?.iter().filter_map(|name| settings.node(name)).collect())
     }
 

@@ -109,7 +109,7 @@ impl Entry {
     }
 
     /// Returns the route, if it is one.
-    pub(crate) const fn route(&self) -> Option<&Route> {
+    pub const fn route(&self) -> Option<&Route> {
         match self {
             Self::Route(route) => Some(route),
             Self::Rule(_) => None,

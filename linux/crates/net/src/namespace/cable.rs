@@ -64,7 +64,7 @@ pub fn settle(adapter: &str, own: &[(IpAddr, u8)]) -> Result<u32, Error> {
 }
 
 /// Lays a cable with both ends here that never speaks by itself, and settles its near end.
-#[cfg(test)]
+#[cfg(any(test, feature = "__tests"))]
 pub fn lay_silent(near: &str, far: &str, own: &[(IpAddr, u8)]) -> Result<u32, Error> {
     lay(near, far)?;
     for name in [near, far] {
@@ -77,7 +77,7 @@ pub fn lay_silent(near: &str, far: &str, own: &[(IpAddr, u8)]) -> Result<u32, Er
 
 /// Lays a cable to another network namespace and settles both ends. Returns the number of the near
 /// one.
-#[cfg(test)]
+#[cfg(any(test, feature = "__tests"))]
 pub fn lay_to(
     other: &super::elsewhere::Elsewhere,
     (near, own): (&str, &[(IpAddr, u8)]),
@@ -94,17 +94,17 @@ pub fn lay_to(
 /// Waits until an interface sends. The end of a cable that was switched on first drops frames until
 /// a work queue of the kernel has seen its carrier, and has set the operational state.
 /// `IFF_RUNNING` does not tell: it is also set while that state is unknown.
-#[cfg(test)]
+#[cfg(any(test, feature = "__tests"))]
 pub fn await_up(name: &str) {
-    let mut netlink = Netlink::open().unwrap();
-    let up = (libc::IFLA_OPERSTATE, &[u8::try_from(libc::IF_OPER_UP).unwrap()][..]);
-    crate::virtual_ip::under_test::await_that("the cable carries frames", || {
+    let mut netlink = Netlink::open().expect("netlink");
+    let up = (libc::IFLA_OPERSTATE, &[u8::try_from(libc::IF_OPER_UP).expect("a state")][..]);
+    await_that("the cable carries frames", || {
         netlink.begin(libc::RTM_GETLINK, libc::NLM_F_DUMP).put(&[0; 16]);
         let found = netlink.dump("list interfaces", libc::RTM_NEWLINK, |link| {
             let adapter = crate::virtual_ip::netlink::read_adapter(link)?;
             link.attributes(16).find(|it| adapter.name == name && *it == up).map(drop)
         });
-        !found.unwrap().is_empty()
+        !found.expect("interfaces").is_empty()
     });
 }
 
@@ -200,3 +200,14 @@ const FAMILY_IPV6: u16 = 10;
 const ADDRESSES_FROM: u16 = 8;
 /// It makes none.
 const NOTHING: u8 = 1;
+
+/// Waits until something is so.
+#[cfg(any(test, feature = "__tests"))]
+#[track_caller]
+pub(crate) fn await_that(what: &str, mut is_so: impl FnMut() -> bool) {
+    let end = std::time::Instant::now() + std::time::Duration::from_secs(30);
+    while !is_so() {
+        assert!(std::time::Instant::now() < end, "waited in vain until {what}");
+        std::thread::sleep(std::time::Duration::from_millis(10));
+    }
+}

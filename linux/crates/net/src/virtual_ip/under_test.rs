@@ -4,8 +4,6 @@ use std::cell::Cell;
 use std::io::ErrorKind;
 use std::net::{IpAddr, TcpStream};
 
-use lifesign_core::time::Duration;
-use lifesign_os::clock;
 use lifesign_os::sys::bpf;
 use lifesign_test_runner::needs;
 
@@ -38,15 +36,7 @@ pub(super) fn is_without_tcx() -> bool {
     IS_WITHOUT_TCX.get()
 }
 
-/// Waits until something is so.
-#[track_caller]
-pub(crate) fn await_that(what: &str, mut is_so: impl FnMut() -> bool) {
-    let end = clock::now() + Duration::from_millis(30_000);
-    while !is_so() {
-        assert!(clock::now() < end, "waited in vain until {what}");
-        std::thread::sleep(std::time::Duration::from_millis(10));
-    }
-}
+pub(crate) use crate::namespace::cable::await_that;
 
 /// Returns whether the machine with an address says within `millis` that nobody listens there.
 pub(super) fn is_answered(ip: IpAddr, millis: u64) -> bool {

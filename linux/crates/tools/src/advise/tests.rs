@@ -1,7 +1,7 @@
 //! Advice from made-up histograms.
 
 use lifesign_control::report::sample::good;
-use lifesign_host::config::Settings;
+use lifesign_host::config::Config;
 use lifesign_host::config::sample::EXAMPLE;
 
 use super::*;
@@ -108,7 +108,7 @@ fn what_is_recommended_is_accepted_by_the_slowest_enforcer_that_auto_can_lead_to
         );
         let text = EXAMPLE.replace("\"fast\"", &format!("\"{profile}\""));
         let text = text.replacen("[[node]]", &format!("{spans}[[node]]"), 1);
-        let settings = Settings::parse("test.toml", &text).unwrap();
+        let settings = Config::parse("test.toml", &text).unwrap();
         assert_eq!(settings.timing.dead.as_millis(), dead_ms);
         let check = Check::new(&settings, expected(settings.enforcer));
         assert!(check.accepted, "{timing}: {:?}", check.errors);

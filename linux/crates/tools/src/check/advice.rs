@@ -7,8 +7,7 @@ use lifesign_core::node::NodeId;
 use lifesign_core::quorum::Module;
 use lifesign_host::config::hazard::multipath_warnings;
 use lifesign_host::config::health_check::Probe;
-use lifesign_host::config::invocation::{self, Invocation};
-use lifesign_host::config::{Group, Link, Settings};
+use lifesign_host::config::{Config, Group, Link};
 use lifesign_host::process::agent::fence::means_against;
 use lifesign_net::link::udp::Delivery;
 use lifesign_net::virtual_ip::lease::{Enforcer, EnforcerChoice};
@@ -25,7 +24,7 @@ use crate::keepalived::is_stand_in;
 const HONEST_CLOCK_ERROR: u32 = 600;
 
 /// Returns the warnings for `settings`.
-pub(super) fn warnings(settings: &Settings) -> Vec<String> {
+pub(super) fn warnings(settings: &Config) -> Vec<String> {
     let mut warnings = Vec::new();
     let mut warn = |text: &str| warnings.push(text.to_owned());
     let (modules, votes) = (settings.quorum.modules(), settings.quorum.total());
@@ -82,7 +81,7 @@ pub(super) fn warnings(settings: &Settings) -> Vec<String> {
 }
 
 /// Returns a warning for each address of a node that `lifesign import` has left to be filled in.
-fn stand_ins(settings: &Settings) -> Vec<String> {
+fn stand_ins(settings: &Config) -> Vec<String> {
     let links = settings.links.iter().filter_map(Link::udp);
     let addresses = links.flat_map(|link| {
         settings.members().filter_map(move |(node, name)| Some((name, link.address(node)?)))
@@ -99,7 +98,7 @@ fn stand_ins(settings: &Settings) -> Vec<String> {
 fn uncompared(group: &Group) -> Option<String> {
     let service = group.promotable().filter(|_| group.prefer.len() > 1)?;
     let can_tell = service.replica.as_ref()?.score.is_some()
-        || service.replication().commands.caught_up.is_some();
+        || service.replica.iter().any(|replica| replica.caught_up.is_some());
     (!can_tell && group.has_data()).then(|| {
         format!(
             "{}/{}: a replica that lacks data can be promoted: nothing reports its replication \
@@ -110,7 +109,7 @@ fn uncompared(group: &Group) -> Option<String> {
 }
 
 /// Returns what a host's firewall notices of the enforcer nftables, if that is chosen.
-fn shared_firewall(settings: &Settings) -> Vec<String> {
+fn shared_firewall(settings: &Config) -> Vec<String> {
     if settings.enforcer != EnforcerChoice::Only(Enforcer::Nftables) {
         return Vec::new();
     }
@@ -126,7 +125,7 @@ fn shared_firewall(settings: &Settings) -> Vec<String> {
 
 /// Returns a warning for each group with an address in the subnet of some of its nodes and not of
 /// others, as far as the addresses of links tell.
-fn subnets(settings: &Settings) -> Vec<String> {
+fn subnets(settings: &Config) -> Vec<String> {
     let is_in = |service: &ServiceAddress, node: &NodeId| {
         let links = settings.links.iter().filter_map(Link::udp);
         let mut own = links.filter_map(|link| link.address(*node));
@@ -158,7 +157,7 @@ fn subnets(settings: &Settings) -> Vec<String> {
 }
 
 /// Returns a warning for each health check that asks an address of its own group.
-fn checks_of_service_addresses(settings: &Settings) -> Vec<String> {
+fn checks_of_service_addresses(settings: &Config) -> Vec<String> {
     let mut said = Vec::new();
     for group in &settings.groups {
         let is_own = |ip: &IpAddr| group.addresses.iter().any(|address| address.ip == *ip);
@@ -188,14 +187,18 @@ fn named_addresses(probe: &Probe) -> Vec<IpAddr> {
     match probe {
         Probe::Tcp(address) => vec![address.ip()],
         Probe::Http(address) => in_text(&address.host),
-        Probe::Command(words) => words.iter().flat_map(|word| in_text(word)).collect(),
-        Probe::Process(_) | Probe::Unit(_) | Probe::File(_) | Probe::Adapter(_) => Vec::new(),
+        Probe::Command(it) => it.words.iter().flat_map(|word| in_text(word)).collect(),
+        Probe::Disk(_)
+        | Probe::Process(_)
+        | Probe::Unit(_)
+        | Probe::File(_)
+        | Probe::Adapter(_) => Vec::new(),
     }
 }
 
 /// Returns warnings about networks: failures that cannot be told apart, and missing standby
 /// adapters.
-fn networks(settings: &Settings) -> Vec<String> {
+fn networks(settings: &Config) -> Vec<String> {
     let mut said = Vec::new();
     for network in &settings.networks {
         let name = &network.name;
@@ -233,7 +236,7 @@ fn networks(settings: &Settings) -> Vec<String> {
 }
 
 /// Returns a warning for links that share an adapter, and so fail together.
-fn shared_adapters(settings: &Settings) -> Vec<String> {
+fn shared_adapters(settings: &Config) -> Vec<String> {
     let mut said = Vec::new();
     for (node, name) in settings.members().filter(|(node, _)| !node.is_witness()) {
         for (at, link) in settings.links.iter().enumerate() {
@@ -252,7 +255,7 @@ fn shared_adapters(settings: &Settings) -> Vec<String> {
 
 /// Returns warnings about nodes that nothing can fence although a group needs that, and about fence
 /// devices that no group needs.
-fn unfenced(settings: &Settings) -> Vec<String> {
+fn unfenced(settings: &Config) -> Vec<String> {
     let nodes = settings.members().filter(|(node, _)| !node.is_witness());
     let missing: Vec<&str> = nodes
         .filter(|(node, _)| means_against(settings, *node).is_empty())
@@ -289,17 +292,17 @@ fn unfenced(settings: &Settings) -> Vec<String> {
 }
 
 /// Returns a warning for each companion program that this machine does not have.
-fn absent_clients(settings: &Settings) -> impl Iterator<Item = String> {
+fn absent_clients(settings: &Config) -> impl Iterator<Item = String> {
     settings.clients.iter().filter_map(|client| {
-        let program = Invocation::split(&client.command).1.first()?;
+        let program = client.command.words.first()?;
         let is_there = Path::new(program).exists();
-        let program = invocation::program(&client.command);
+        let program = client.command.program();
         (!is_there).then(|| format!("client {}: {program} is not on this host", client.name))
     })
 }
 
 /// Returns a warning if `ping` has no effect.
-fn idle_pings(settings: &Settings) -> Option<String> {
+fn idle_pings(settings: &Config) -> Option<String> {
     let mut addresses = settings.groups.iter().flat_map(|group| &group.addresses);
     let is_near = addresses.any(|address| settings.ping.iter().any(|ip| address.covers(*ip)));
     let has_other_way = settings.links.len() > 1 || settings.quorum_disk().is_some();
@@ -309,7 +312,7 @@ fn idle_pings(settings: &Settings) -> Option<String> {
 }
 
 /// Returns a warning if a server that clients cannot reach would keep its groups by the disk.
-fn missing_pings(settings: &Settings) -> Option<String> {
+fn missing_pings(settings: &Config) -> Option<String> {
     let has_addresses = settings.groups.iter().any(|group| !group.addresses.is_empty());
     let is_blind = settings.quorum_disk().is_some() && settings.ping.is_empty() && has_addresses;
     let why = "with a quorum disk and no ping, a node whose switch port has failed keeps its \
@@ -318,7 +321,7 @@ fn missing_pings(settings: &Settings) -> Option<String> {
 }
 
 /// Returns what the network must do for heartbeats by multicast.
-fn multicast(settings: &Settings) -> impl Iterator<Item = String> {
+fn multicast(settings: &Config) -> impl Iterator<Item = String> {
     let by_multicast =
         |link: &&Link| link.udp().is_some_and(|udp| matches!(udp.delivery, Delivery::Multicast(_)));
     settings.links.iter().filter(by_multicast).map(|link| {
@@ -332,7 +335,7 @@ fn multicast(settings: &Settings) -> impl Iterator<Item = String> {
 
 /// Returns assumptions about switches, watchdogs and dongles, which cannot be checked before they
 /// are connected.
-pub(super) fn assumptions(settings: &Settings) -> Vec<String> {
+pub(super) fn assumptions(settings: &Config) -> Vec<String> {
     let serial = settings.links.iter().filter_map(Link::serial);
     let dongles = serial.filter_map(|serial| serial.witness).map(|id| settings.name_of(id));
     let said = dongles.flat_map(|dongle| {

@@ -8,13 +8,13 @@
 
 use std::fs;
 
-use lifesign_host::config::Settings;
+use lifesign_host::config::Config;
 use lifesign_net::virtual_ip::netlink::{Installed, Netlink};
 use lifesign_net::virtual_ip::{Place, ServiceAddress, same_subnet};
 
 /// Returns a warning for each adapter with a service address for which nobody would be answered.
 /// What cannot be found out is no warning.
-pub(super) fn unanswered(settings: &Settings) -> Vec<String> {
+pub(super) fn unanswered(settings: &Config) -> Vec<String> {
     let listed = Netlink::open().and_then(|mut it| Ok((it.adapters()?, it.addresses()?)));
     let Ok((adapters, installed)) = listed else { return Vec::new() };
     let services = || settings.groups.iter().flat_map(|group| &group.addresses);
@@ -41,7 +41,7 @@ pub(super) fn unanswered(settings: &Settings) -> Vec<String> {
 
 /// Returns a warning for each service address on loopback, as for direct routing, for which this
 /// machine answers ARP although another server holds it.
-pub(super) fn answered_for_loopback(settings: &Settings) -> Vec<String> {
+pub(super) fn answered_for_loopback(settings: &Config) -> Vec<String> {
     let listed = Netlink::open().and_then(|mut it| Ok((it.adapters()?, it.addresses()?)));
     let Ok((adapters, installed)) = listed else { return Vec::new() };
     let is_loopback = |index| adapters.iter().any(|it| it.index == index && it.loopback);
@@ -97,7 +97,7 @@ mod tests {
         let with = |text: &str| {
             let source = EXAMPLE.replace("10.77.0.100/24", text);
             assert!(source.contains(text));
-            Settings::parse("test.toml", &source).unwrap()
+            Config::parse("test.toml", &source).unwrap()
         };
         let near = with("10.77.0.100/24");
         let far = with("10.78.0.100/32@near");

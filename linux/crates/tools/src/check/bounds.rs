@@ -3,7 +3,7 @@
 use lifesign_core::config::Lease;
 use lifesign_core::node::NodeId;
 use lifesign_core::time::Duration;
-use lifesign_host::config::{Group, Settings};
+use lifesign_host::config::{Config, Group};
 use lifesign_host::process::agent::fence::means_against;
 use serde::Serialize;
 
@@ -56,7 +56,7 @@ pub fn longest_switchover(heartbeat: Duration) -> Duration {
 }
 
 impl Bounds {
-    pub(super) fn new(settings: &Settings, group: &Group, lease: &Lease) -> Self {
+    pub(super) fn new(settings: &Config, group: &Group, lease: &Lease) -> Self {
         let heartbeat = settings.timing.heartbeat;
         let claim = heartbeat.times(2);
         let others = group.prefer.len().saturating_sub(2);
@@ -104,7 +104,7 @@ impl Bounds {
 
 impl Swap {
     /// Returns the times if a node has several adapters for an address of `group`.
-    fn new(settings: &Settings, group: &Group) -> Option<Self> {
+    fn new(settings: &Config, group: &Group) -> Option<Self> {
         let mut networks = group.addresses.iter().filter_map(|it| settings.network_of(it.ip));
         let is_several = |node: &NodeId, network| settings.adapters_on(network, *node).len() > 1;
         networks.find(|network| group.prefer.iter().any(|node| is_several(node, network)))?;
@@ -116,7 +116,7 @@ impl Swap {
 
 /// Returns the longest time until a node that could be holding `group` is fenced by the last of its
 /// devices. Returns `None` if no node needs to be fenced, or if there is no limit.
-fn longest_fence(settings: &Settings, group: &Group) -> Option<Duration> {
+fn longest_fence(settings: &Config, group: &Group) -> Option<Duration> {
     if !group.fences_servers() {
         return None;
     }

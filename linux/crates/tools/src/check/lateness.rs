@@ -7,14 +7,14 @@ use lifesign_control::report::Report;
 use lifesign_control::summary::Calm;
 use lifesign_core::node::NodeId;
 use lifesign_core::time::Duration;
-use lifesign_host::config::Settings;
+use lifesign_host::config::Config;
 use lifesign_os::text::span;
 
 use crate::advise::Observation;
 
 /// Returns a warning if the daemon of node `me`, which is this machine, has seen so many delays
 /// that groups would move needlessly.
-pub(super) fn warning(settings: &Settings, me: NodeId) -> Option<String> {
+pub(super) fn warning(settings: &Config, me: NodeId) -> Option<String> {
     // Without a daemon, or without the right to ask it, there is nothing to judge by.
     let request = Request::new(Command::Status, None);
     let Ok(Response::Report { report }) = ask(&settings.control, &request, LIMIT) else {
@@ -24,7 +24,7 @@ pub(super) fn warning(settings: &Settings, me: NodeId) -> Option<String> {
     is_ours.then(|| judge(settings, &report))?
 }
 
-fn judge(settings: &Settings, report: &Report) -> Option<String> {
+fn judge(settings: &Config, report: &Report) -> Option<String> {
     too_late(&Observation::of_report(report), settings.timing.heartbeat, settings.timing.dead)
 }
 
@@ -67,7 +67,7 @@ mod tests {
     fn many_late_heartbeats_are_a_warning_for_a_fast_profile_alone() {
         let fast = example();
         let standard = EXAMPLE.replace("\"fast\"", "\"standard\"");
-        let standard = Settings::parse("test.toml", &standard).unwrap();
+        let standard = Config::parse("test.toml", &standard).unwrap();
         let mut report = good();
         report.timing.heartbeat_ms = 5;
         let lateness = &mut report.peers[0].links[0].lateness;

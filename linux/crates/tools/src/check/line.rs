@@ -4,7 +4,7 @@ use core::fmt;
 
 use lifesign_control::report::millis;
 use lifesign_host::config::line::{LineLoad, MOST_PERCENT, Overload, SPEEDS};
-use lifesign_host::config::{Link, Settings};
+use lifesign_host::config::{Config, Link};
 use serde::Serialize;
 
 /// The largest load of the lines of a serial link.
@@ -33,7 +33,7 @@ pub struct LineCheck {
 
 impl LineCheck {
     /// Checks every serial link of `settings`, and adds an error for each one that is too slow.
-    pub(super) fn all(settings: &Settings, errors: &mut Vec<String>) -> Vec<Self> {
+    pub(super) fn all(settings: &Config, errors: &mut Vec<String>) -> Vec<Self> {
         let mut lines = Vec::new();
         for link in &settings.links {
             let Some(load) = settings.line_load(link) else { continue };
@@ -45,7 +45,7 @@ impl LineCheck {
         lines
     }
 
-    fn new(settings: &Settings, link: &Link, load: &LineLoad) -> Self {
+    fn new(settings: &Config, link: &Link, load: &LineLoad) -> Self {
         let dongle = link.serial().and_then(|serial| serial.witness);
         Self {
             link: link.name.clone(),
@@ -61,7 +61,7 @@ impl LineCheck {
     }
 
     /// Returns the warnings about the lines of `settings`.
-    pub(super) fn warnings(settings: &Settings) -> Vec<String> {
+    pub(super) fn warnings(settings: &Config) -> Vec<String> {
         let mut warnings = Vec::new();
         for link in &settings.links {
             let Some(serial) = link.serial() else { continue };

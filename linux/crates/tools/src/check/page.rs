@@ -46,16 +46,7 @@ impl Check {
     /// Returns the result in one line, the last of the page.
     #[must_use]
     pub const fn verdict(&self) -> &'static str {
-        match (self.accepted, self.safe) {
-            (true, _) if self.has_hazards() => {
-                "NOT SAFE: a service can damage data or its node; a warning names the line to write"
-            }
-            (true, true) => "SAFE: no two nodes can answer for one virtual IP",
-            (true, false) => {
-                "NOT SAFE, as this configuration accepts: two nodes can answer for one virtual IP"
-            }
-            (false, _) => "REFUSED: lifesign does not run with this configuration",
-        }
+        verdict(self.accepted, self.safe, self.has_hazards())
     }
 }
 
@@ -159,4 +150,18 @@ impl GroupCheck {
 
 fn heartbeats(count: u64) -> String {
     if count == 1 { "1 heartbeat".to_owned() } else { format!("{count} heartbeats") }
+}
+
+/// Returns the last line of the page.
+pub const fn verdict(is_accepted: bool, is_safe: bool, has_hazards: bool) -> &'static str {
+    match (is_accepted, is_safe) {
+        (true, _) if has_hazards => {
+            "NOT SAFE: a service can damage data or its node; a warning names the line to write"
+        }
+        (true, true) => "SAFE: no two nodes can answer for one virtual IP",
+        (true, false) => {
+            "NOT SAFE, as this configuration accepts: two nodes can answer for one virtual IP"
+        }
+        (false, _) => "REFUSED: lifesign does not run with this configuration",
+    }
 }

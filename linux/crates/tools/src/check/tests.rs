@@ -5,7 +5,7 @@ use lifesign_host::config::sample::{EXAMPLE, SERIAL, example};
 use super::*;
 
 fn checked(source: &str, enforcement: Enforcer) -> Check {
-    Check::new(&Settings::parse("test.toml", source).unwrap(), enforcement)
+    Check::new(&Config::parse("test.toml", source).unwrap(), enforcement)
 }
 
 #[test]
@@ -133,7 +133,7 @@ fn a_missing_adapter_and_key_are_warnings() {
     let source = EXAMPLE
         .replace("\"eth0\"", "\"lifesign-none0\"")
         .replace("/etc/lifesign/key", "/nonexistent/key");
-    let settings = Settings::parse("test.toml", &source).unwrap();
+    let settings = Config::parse("test.toml", &source).unwrap();
     let me = settings.node("alpha").unwrap();
     let check = Check::new(&settings, Enforcer::Bpf).on_this_machine(&settings, me);
     assert!(check.accepted && check.safe);
@@ -246,7 +246,7 @@ fn a_fence_group_that_nothing_can_fence_is_named() {
 
 #[test]
 fn a_missing_device_is_a_warning() {
-    let settings = Settings::parse("test.toml", &SERIAL.replace("ttyS0", "nonexistent")).unwrap();
+    let settings = Config::parse("test.toml", &SERIAL.replace("ttyS0", "nonexistent")).unwrap();
     let me = settings.node("beta").unwrap();
     let check = Check::new(&settings, Enforcer::Bpf).on_this_machine(&settings, me);
     let expected = "this host, as beta, has no device /dev/nonexistent";
@@ -274,14 +274,14 @@ fn the_worst_time_counts_what_a_fence_may_take() {
     let one = source.replacen("name = \"alpha\"\n", &fence("alpha", "fence_one", "20s"), 1);
     let both = one.replacen("name = \"beta\"\n", &fence("beta", "fence_one", "30s"), 1);
     let bounds = |source: &str| {
-        let settings = Settings::parse("test.toml", source).unwrap();
+        let settings = Config::parse("test.toml", source).unwrap();
         Check::new(&settings, Enforcer::Nftables).groups[0].bounds.clone().unwrap()
     };
     let (unlimited, limited) = (bounds(&one), bounds(&both));
     assert!(limited.crash_terms.contains(&("fence", 30_000.0)), "{limited:?}");
     assert!((limited.crash_ms - unlimited.crash_ms - 30_000.0).abs() < 1e-6);
     let idle = both.replace("\"fence\"", "\"address\"");
-    let settings = Settings::parse("test.toml", &idle).unwrap();
+    let settings = Config::parse("test.toml", &idle).unwrap();
     let warnings = Check::new(&settings, Enforcer::Nftables).warnings;
     assert!(warnings.iter().any(|text| text.contains("is never used")), "{warnings:?}");
 }
@@ -323,7 +323,7 @@ fn a_second_adapter_bounds_what_the_failure_of_one_costs() {
         let wire = "[[link]]\nname = \"wire\"\nkind = \"ether\"\nadapter = \"eth1\"\n";
         let network = format!("{wire}[[network]]\nname = \"front\"\nlinks = [\"lan\"{more}]\n");
         let text = EXAMPLE.replacen("[[group]]", &format!("{network}[[group]]"), 1);
-        Settings::parse("test.toml", &text).unwrap()
+        Config::parse("test.toml", &text).unwrap()
     };
     let check = Check::new(&settings(", \"wire\""), Enforcer::Bpf);
     let swap = check.groups[0].bounds.as_ref().unwrap().swap.unwrap();
@@ -365,7 +365,7 @@ fn a_health_check_that_asks_the_service_address_gets_a_warning() {
         let addresses = "addresses = [\"10.77.0.100/24\", \"fd00::100/64\"]";
         let head = &EXAMPLE[..EXAMPLE.find("[[group]]").unwrap()];
         let text = format!("{head}[[group]]\nname = 'www'\n{addresses}\n[[group.ready]]\n{check}");
-        let warnings = advice::warnings(&Settings::parse("test.toml", &text).unwrap());
+        let warnings = advice::warnings(&Config::parse("test.toml", &text).unwrap());
         warnings.iter().any(|it| it.contains("connects to the virtual IP"))
     };
     for check in [
@@ -387,7 +387,7 @@ fn replicas_that_cannot_be_compared_get_a_warning() {
     let is_warned = |keys: &str| {
         let head = &EXAMPLE[..EXAMPLE.find("start = ").unwrap()];
         let text = format!("{head}promotable = true\n{keys}");
-        let warnings = advice::warnings(&Settings::parse("test.toml", &text).unwrap());
+        let warnings = advice::warnings(&Config::parse("test.toml", &text).unwrap());
         warnings.iter().any(|it| it.contains("a replica that lacks data can be promoted"))
     };
     assert!(is_warned("agent = 'ocf:heartbeat:redis'"));

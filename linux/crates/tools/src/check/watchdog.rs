@@ -7,7 +7,7 @@ use lifesign_core::time::Duration;
 use lifesign_core::watchdog::overshoot;
 use lifesign_host::config::safety::promise_for;
 use lifesign_host::config::watchdog::{RESET_LIMIT, TIMEOUT};
-use lifesign_host::config::{Group, Settings, written_span};
+use lifesign_host::config::{Config, Group, written_span};
 use lifesign_host::process::watchdog::device::{TWOFOLD, identity};
 use lifesign_os::text::list;
 use serde::Serialize;
@@ -33,7 +33,7 @@ impl WatchdogCheck {
     /// Returns the check of `group`, with the terms `lease` and the authority `authority`, if it
     /// has `guard = "stop"`.
     pub(super) fn new(
-        settings: &Settings,
+        settings: &Config,
         group: &Group,
         kernel: Duration,
         lease: &Lease,
@@ -85,7 +85,7 @@ impl WatchdogCheck {
 
 /// Returns warnings about groups that nothing stops if the daemon hangs, and about an unused
 /// watchdog.
-pub(super) fn warnings(settings: &Settings) -> Vec<String> {
+pub(super) fn warnings(settings: &Config) -> Vec<String> {
     let unwatched = settings
         .groups
         .iter()
@@ -120,7 +120,7 @@ pub(super) fn warnings(settings: &Settings) -> Vec<String> {
 
 /// Returns a warning if the driver of the watchdog of node `me`, which is this machine, needs a
 /// longer timeout.
-pub(super) fn too_short_here(settings: &Settings, me: NodeId) -> Option<String> {
+pub(super) fn too_short_here(settings: &Config, me: NodeId) -> Option<String> {
     let watchdog = settings.watchdog.as_ref()?;
     let device = watchdog.device(me)?;
     let seconds = i32::try_from(watchdog.timeout.as_micros() / 1_000_000).ok()?;
@@ -129,7 +129,7 @@ pub(super) fn too_short_here(settings: &Settings, me: NodeId) -> Option<String> 
 }
 
 /// Returns the assumption about a watchdog.
-pub(super) fn assumption(settings: &Settings) -> Option<String> {
+pub(super) fn assumption(settings: &Config) -> Option<String> {
     let watchdog = settings.watchdog.as_ref()?;
     let enforces = settings.groups.iter().any(|it| settings.enforcing_watchdog(it).is_some());
     let span = written_span(watchdog.reset_limit);

@@ -5,7 +5,7 @@ use std::fmt::Write;
 use lifesign_core::dongle::{Event, Info, What};
 use lifesign_core::node::{NodeId, NodeSet};
 use lifesign_core::time::Duration;
-use lifesign_host::config::Settings;
+use lifesign_host::config::Config;
 use lifesign_host::config::safety::cluster_id;
 use lifesign_os::log::WallTime;
 use lifesign_os::text;
@@ -58,7 +58,7 @@ impl History {
         events: &[(u32, Event)],
         info: &Info,
         wall_us: u64,
-        settings: Option<&Settings>,
+        settings: Option<&Config>,
     ) -> Self {
         let is_start = |what: &What| matches!(what, What::Started(..));
         let last_start = events.iter().rposition(|(_, event)| is_start(&event.what)).unwrap_or(0);

@@ -12,7 +12,7 @@ use lifesign_core::dongle::{
 };
 use lifesign_core::node::MemberName;
 use lifesign_core::time::Duration;
-use lifesign_host::config::Settings;
+use lifesign_host::config::Config;
 use lifesign_host::config::key::ServerKeys;
 use lifesign_host::config::safety::cluster_id;
 use lifesign_os::text;
@@ -72,7 +72,7 @@ impl Provisioning {
     ///
     /// # Errors
     /// Says which option does not fit the settings, or why the key file cannot be used.
-    pub fn new(settings: &Settings, options: &ProvisionOptions) -> Result<Self, DongleError> {
+    pub fn new(settings: &Config, options: &ProvisionOptions) -> Result<Self, DongleError> {
         let unfit = |why: String| Err(DongleError::Unfit(why));
         let all =
             ServerKeys::load(settings).map_err(|error| DongleError::Unfit(error.to_string()))?;
@@ -337,7 +337,7 @@ impl Provisioning {
 
     /// Returns in which way the cluster is too large for the dongle.
     #[must_use]
-    pub fn faults(info: &Info, settings: &Settings) -> Vec<String> {
+    pub fn faults(info: &Info, settings: &Config) -> Vec<String> {
         room_faults(info, settings)
     }
 }

@@ -9,7 +9,7 @@ use lifesign_core::frame;
 use lifesign_core::node::{ClusterId, NodeId, NodeSet};
 use lifesign_host::config::safety::cluster_id;
 use lifesign_host::config::witness::place_of_witness;
-use lifesign_host::config::{Link, Settings};
+use lifesign_host::config::{Config, Link};
 use lifesign_os::text::{self, Page, Paint, span};
 use serde::Serialize;
 
@@ -104,7 +104,7 @@ impl DongleState {
     /// Returns the state `info` of the dongle on `device`, compared with `settings` if they are
     /// given.
     #[must_use]
-    pub fn of(info: &Info, device: &Path, settings: Option<&Settings>) -> Self {
+    pub fn of(info: &Info, device: &Path, settings: Option<&Config>) -> Self {
         let is_own =
             |id: ClusterId| settings.filter(|settings| cluster_id(&settings.cluster) == id);
         let own = info.member.and_then(|(id, _)| is_own(id));
@@ -262,7 +262,7 @@ pub(super) fn short(name: &str) -> heapless::String<MAX_NAME_LEN> {
 
 /// Returns the name of the server that the dongle has under the number `node`. The order in
 /// `settings` may have changed since the dongle was provisioned.
-pub(super) fn server_name(node: NodeId, info: &Info, settings: &Settings) -> String {
+pub(super) fn server_name(node: NodeId, info: &Info, settings: &Config) -> String {
     let by_place = settings.name_of(node);
     let port = info.ports.iter().find(|port| port.resets == Some(node));
     let moved = port.filter(|port| !port.name.is_empty() && port.name != short(&by_place));
@@ -296,7 +296,7 @@ fn ports(info: &Info, name_of: impl Fn(NodeId) -> String) -> Vec<Port> {
 }
 
 /// Returns why the dongle with the state `info` does not fit the cluster of `settings`.
-fn faults(info: &Info, settings: &Settings) -> Vec<String> {
+fn faults(info: &Info, settings: &Config) -> Vec<String> {
     let mut faults = room_faults(info, settings);
     let cluster = &settings.cluster;
     let Some((id, me)) = info.member else {
@@ -337,7 +337,7 @@ pub(super) fn is_current(info: &Info) -> bool {
 
 /// Returns a fault for each node that the dongle, as witness `me`, should be able to reset
 /// according to the settings, but for which it has no reset line.
-fn missing_lines(info: &Info, me: NodeId, settings: &Settings) -> Vec<String> {
+fn missing_lines(info: &Info, me: NodeId, settings: &Config) -> Vec<String> {
     let serial = settings.links.iter().filter_map(Link::serial);
     let wanted = serial.filter(|serial| serial.witness == Some(me)).map(|serial| serial.resets);
     let wanted = wanted.fold(NodeSet::EMPTY, NodeSet::union);
@@ -358,7 +358,7 @@ fn missing_lines(info: &Info, me: NodeId, settings: &Settings) -> Vec<String> {
 }
 
 /// Returns in which way the cluster of `settings` is too large for the dongle.
-pub(super) fn room_faults(info: &Info, settings: &Settings) -> Vec<String> {
+pub(super) fn room_faults(info: &Info, settings: &Config) -> Vec<String> {
     let (nodes, groups, frame_len) = info.limits;
     let mut faults = Vec::new();
     let mut weigh = |what: &str, room: usize, needed: usize| {

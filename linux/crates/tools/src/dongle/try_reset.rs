@@ -14,7 +14,7 @@ use lifesign_core::node::{BootId, ClusterId, MemberName, NodeId};
 use lifesign_core::reset::{Arm, Asker, Outcome, Refusal, RequestId, ResetAnswer, Step, TEST};
 use lifesign_core::stream::{Deframer, MAX_LINE_LEN, enframe, line_len};
 use lifesign_core::time::{Duration, Instant};
-use lifesign_host::config::Settings;
+use lifesign_host::config::Config;
 use lifesign_host::config::key::ServerKeys;
 use lifesign_host::config::safety::cluster_id;
 use lifesign_host::state::tested_lines::TestedLines;
@@ -119,7 +119,7 @@ impl ResetTest {
     /// The names or the key file do not fit the settings.
     pub fn new(
         line: Line,
-        settings: &Settings,
+        settings: &Config,
         (me, target): (&str, &str),
         state_dir: Option<PathBuf>,
     ) -> Result<Self, DongleError> {

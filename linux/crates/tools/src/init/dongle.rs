@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use lifesign_core::dongle::Lock;
 use lifesign_core::group::GroupId;
 use lifesign_core::time::Duration;
-use lifesign_host::config::Settings;
+use lifesign_host::config::Config;
 use lifesign_net::link::serial::SPEED;
 
 use super::facts::Facts;
@@ -71,7 +71,7 @@ fn on_usb(device: &Path) -> Witness {
 /// A dongle between this server and another one, whose settings are written.
 pub(super) struct Setup<'a> {
     pub(super) file: &'a Path,
-    pub(super) settings: Settings,
+    pub(super) settings: Config,
     pub(super) names: &'a [String; 2],
     pub(super) devices: &'a [String; 2],
 }

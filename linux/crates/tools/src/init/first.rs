@@ -8,8 +8,7 @@ use lifesign_core::auth::KEY_LEN;
 use lifesign_core::node::NodeId;
 use lifesign_core::time::Duration;
 use lifesign_host::config::key::KeyFile;
-use lifesign_host::config::quorum_disk::path_in;
-use lifesign_host::config::{LoadError, Settings};
+use lifesign_host::config::{Config, LoadError};
 use lifesign_os::text::{self, list};
 
 use super::answers::{self, ADDRESS, PEER, PEER_NAME, WITNESS};
@@ -45,7 +44,7 @@ pub fn run(
     expect_room(&[&file, &places.key_file], places.may_replace)?;
     let (plan, disk) = plan(given, places, (own, around), administrator)?;
     let text = plan.text_with(disk.as_deref());
-    Settings::parse(&file.to_string_lossy(), &text)
+    Config::parse(&file.to_string_lossy(), &text)
         .map_err(|mistakes| InitError::Settings(LoadError::Wrong(mistakes)))?;
     let key = new_key()?;
     let may_replace = places.may_replace;
@@ -182,10 +181,10 @@ fn said(span: Duration) -> String {
 /// Prepares the quorum disk of the settings, if they have one. Its label has the names of the
 /// servers, which the other one may correct when it joins.
 fn prepare_disk(file: &Path, administrator: &mut dyn Administrator) -> Result<(), InitError> {
-    let (settings, source) = Settings::load_with_source(file).map_err(InitError::Settings)?;
-    let Some(disk) = path_in(&source) else { return Ok(()) };
-    quorum_disk::prepare(&disk, &settings).map_err(|refusal| {
-        let why = refusal.sentence(&disk, &settings);
+    let settings = Config::load(file).map_err(InitError::Settings)?;
+    let Some(disk) = settings.quorum_disk_path() else { return Ok(()) };
+    quorum_disk::prepare(disk, &settings).map_err(|refusal| {
+        let why = refusal.sentence(disk, &settings);
         format!("{why}; then run `lifesign quorum-disk prepare {}`", file.display())
     })?;
     administrator.say(&format!("\nThe quorum disk {} is prepared.", disk.display()));
@@ -205,7 +204,7 @@ fn conclude(
     let start = format!("\nNext, on {servers}:\n{}", steps::start(file, Role::Server));
     match &plan.witness {
         Witness::Dongle(devices) => {
-            let settings = Settings::load(file).map_err(InitError::Settings)?;
+            let settings = Config::load(file).map_err(InitError::Settings)?;
             let setup = dongle::Setup { file, settings, names: &plan.names, devices };
             let is_ready = setup.provision(around.root().is_some(), administrator);
             administrator.say(&start);
@@ -226,7 +225,7 @@ fn offer_again(
     (own, around): (&Facts, &dyn Surroundings),
     administrator: &mut dyn Administrator,
 ) -> Result<(), InitError> {
-    let settings = Settings::load(file).map_err(InitError::Settings)?;
+    let settings = Config::load(file).map_err(InitError::Settings)?;
     let plan = Plan::of(&settings, &own.host)?;
     let key = KeyFile::load(&settings.key_file).map_err(|error| error.to_string())?;
     offer(plan, file, key, span, (own, around), administrator)
@@ -288,8 +287,9 @@ impl Handover<'_> {
         let path = self.file.display();
         let text =
             fs::read_to_string(self.file).map_err(|error| format!("read {path}: {error}"))?;
-        let disk = path_in(&text);
-        if text != self.plan.text_with(disk.as_deref()) || expect_no_daemon(self.file).is_err() {
+        let settings = Config::parse("", &text).ok();
+        let disk = settings.as_ref().and_then(Config::quorum_disk_path);
+        if text != self.plan.text_with(disk) || expect_no_daemon(self.file).is_err() {
             return Ok(text);
         }
         let mut plan = self.plan.clone();
@@ -297,11 +297,11 @@ impl Handover<'_> {
             self.around.holder_of(ip, adapter).is_ok_and(|holder| holder.is_some())
         };
         let news = plan.learn(self.own, peer, &answers)?;
-        let new_text = plan.text_with(disk.as_deref());
+        let new_text = plan.text_with(disk);
         if news.is_empty() {
             return Ok(text);
         }
-        Settings::parse(&path.to_string(), &new_text).map_err(|wrong| wrong.to_string())?;
+        Config::parse(&path.to_string(), &new_text).map_err(|wrong| wrong.to_string())?;
         rewrite(self.file, &new_text, 0o600)?;
         for waiting in self.waiting.iter_mut().filter(|name| **name == self.plan.names[1]) {
             waiting.clone_from(&plan.names[1]);

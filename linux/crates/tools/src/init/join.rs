@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration as Wait;
 
 use lifesign_core::time::Duration;
-use lifesign_host::config::Settings;
+use lifesign_host::config::Config;
 use lifesign_host::config::key::KeyFile;
 use lifesign_host::config::value::host_said;
 use lifesign_host::config::witness::WitnessSettings;
@@ -85,11 +85,11 @@ pub fn run(
         false => steps::start(&taken.file, role),
     };
     administrator.say(&format!("\n{}\n\nNext:\n{next}", steps::firewall(false)));
-    let has_dongle = |it: Settings| {
+    let has_dongle = |it: Config| {
         it.links.iter().any(|link| link.serial().is_some_and(|it| it.witness.is_some()))
     };
     // The first server waits for this one, to test its reset line.
-    if !parcel.is_witness && Settings::load(&taken.file).is_ok_and(has_dongle) {
+    if !parcel.is_witness && Config::load(&taken.file).is_ok_and(has_dongle) {
         steps::offer_start(&taken.file, administrator);
     }
     Ok(())
@@ -185,7 +185,7 @@ impl Taken {
         if parcel.is_witness {
             WitnessSettings::parse(&name, &self.text).map_err(|wrong| refused(&wrong))?;
         } else {
-            let settings = Settings::parse(&name, &self.text).map_err(|wrong| refused(&wrong))?;
+            let settings = Config::parse(&name, &self.text).map_err(|wrong| refused(&wrong))?;
             if settings.node_of_host(&own.host).is_none() {
                 let name = node_name(&own.host)?;
                 return Err(refused(&format!(

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 
 use lifesign_core::node::NodeId;
 use lifesign_host::config::value::{adapter_said, device_said, name_said};
-use lifesign_host::config::{Link, Settings};
+use lifesign_host::config::{Config, Link};
 
 use super::facts::{Facts, Network};
 
@@ -73,7 +73,7 @@ impl Plan {
     ///
     /// # Errors
     /// They are of other servers, or these have no UDP link.
-    pub(super) fn of(settings: &Settings, host: &str) -> Result<Self, String> {
+    pub(super) fn of(settings: &Config, host: &str) -> Result<Self, String> {
         let me = settings.node_of_host(host);
         let me = me.ok_or_else(|| format!("no node in this configuration is called {host}"))?;
         let peer = NodeId::at(1 - me.index().min(1)).filter(|_| settings.nodes.len() == 2);

@@ -187,7 +187,7 @@ pub(super) fn with_cluster(settings: &str, other: &str) -> String {
 
 #[cfg(test)]
 mod tests {
-    use lifesign_host::config::Settings;
+    use lifesign_host::config::Config;
     use lifesign_host::config::witness::WitnessSettings;
 
     use super::super::plan::tests::plan;
@@ -197,7 +197,7 @@ mod tests {
     /// Reads the text of a plan, and returns what the check warns of.
     fn warnings(plan: &Plan) -> Vec<String> {
         let text = plan.text();
-        let settings = Settings::parse("init.toml", &text).unwrap_or_else(|why| panic!("{why}"));
+        let settings = Config::parse("init.toml", &text).unwrap_or_else(|why| panic!("{why}"));
         let check = Check::new(&settings, expected(settings.enforcer));
         assert!(check.accepted && check.safe, "{text}{check}");
         assert!(text.lines().all(|line| line.chars().count() <= 100), "{text}");
@@ -246,7 +246,7 @@ mod tests {
         let read = WitnessSettings::parse("init.toml", &plan.witness_text()).unwrap();
         assert_eq!(read.listen, ["0.0.0.0:6940".parse().unwrap()]);
         let [cluster] = &read.clusters[..] else { panic!("{read:?}") };
-        let settings = Settings::parse("init.toml", &plan.text()).unwrap();
+        let settings = Config::parse("init.toml", &plan.text()).unwrap();
         assert_eq!(cluster.name, settings.cluster);
         assert_eq!(cluster.key_file, Path::new("/etc/lifesign/key"));
         assert_eq!(

@@ -169,7 +169,10 @@ fn a_witness_is_a_machine_or_a_dongle() {
         ..Choices::default()
     };
     let machine = tried(HA_CF, "one 10.0.0.100/24\n", &witness(Some("10.0.0.9"))).unwrap();
-    assert_eq!(machine.settings.witnesses, ["quorum"]);
+    assert_eq!(
+        machine.settings.witnesses.iter().map(|it| &it.name).collect::<Vec<_>>(),
+        ["quorum"]
+    );
     assert_eq!(machine.warnings, Vec::<String>::new());
     let said = tried(HA_CF, "one 10.0.0.100/24\n", &witness(None)).unwrap_err();
     assert!(said.contains("no link reaches the witness quorum"), "{said}");
@@ -177,7 +180,7 @@ fn a_witness_is_a_machine_or_a_dongle() {
     let dongle = tried(&ha_cf, "one 10.0.0.100/24\n", &witness(None)).unwrap();
     assert!(dongle.settings.links[1].serial().unwrap().witness.is_some());
     let server = good(&format!("{HA_CF}quorum_server 10.0.0.9\n"), "one 10.0.0.100/24\n");
-    assert_eq!(server.settings.witnesses, ["quorum"]);
+    assert_eq!(server.settings.witnesses.iter().map(|it| &it.name).collect::<Vec<_>>(), ["quorum"]);
     let both = Choices { accept_split_brain: true, ..Choices::default() };
     let both = tried(&format!("{HA_CF}initdead 30\n"), "one 10.0.0.100/24\n", &both).unwrap();
     assert_eq!(both.settings.timing.settle, Duration::from_millis(30_000));
@@ -387,7 +390,7 @@ proptest::proptest! {
         let folder = directory(&ha_cf, &keys, &resources);
         match import(&folder.path, &Choices::default(), &one()) {
             Ok(imported) => assert_eq!(
-                Settings::parse("again", &imported.text).unwrap(),
+                Config::parse("again", &imported.text).unwrap(),
                 imported.settings
             ),
             Err(error) => assert!(error.render(&folder.path, false).starts_with("error: ")),

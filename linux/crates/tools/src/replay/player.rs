@@ -10,7 +10,7 @@ use lifesign_core::frame::MAX_FRAME_LEN;
 use lifesign_core::group::GroupId;
 use lifesign_core::node::LinkId;
 use lifesign_core::time::Instant;
-use lifesign_host::config::Settings;
+use lifesign_host::config::Config;
 use lifesign_host::state::recording::entry::{
     Entry, FLOOR_INPUT, Keys, WRONG_TAG, Wrote, judgement, judgement_text,
 };
@@ -25,7 +25,7 @@ use super::segment::{Entries, ReadError, Segment, restored};
 #[derive(Debug)]
 pub struct Player {
     engine: Engine,
-    settings: Settings,
+    settings: Config,
     node: String,
     program: String,
     notes: Notes,

@@ -4,7 +4,7 @@ use core::fmt;
 
 use lifesign_core::auth::Keyring;
 use lifesign_core::engine::{Agreement, Engine, FloorSnapshot, Supplement};
-use lifesign_host::config::Settings;
+use lifesign_host::config::Config;
 use lifesign_host::state::recording::block::{Blocks, FormatError, Kind, Next, Origin};
 use lifesign_host::state::recording::entry::{Addition, Entry, Start};
 
@@ -14,7 +14,7 @@ pub struct Segment<'f> {
     /// Where it comes from.
     pub origin: Origin,
     /// The settings that the node ran with.
-    pub settings: Settings,
+    pub settings: Config,
     /// The state that it begins with.
     pub start: Start,
     /// What that state leaves out. Version 1 has none.
@@ -41,8 +41,8 @@ impl<'f> Segment<'f> {
             None => (None, None),
         };
         let settings = match settings {
-            Some(settings) => *settings,
-            None => Settings::parse(&origin.path, &origin.settings)
+            Some(layout) => layout.config(),
+            None => Config::parse(&origin.path, &origin.settings)
                 .map_err(|_| ReadError::Settings(origin.program.clone()))?,
         };
         let entries = Entries { blocks, rest: &[], ending: Ending::Open };

@@ -3,7 +3,6 @@
 mod promtool;
 
 use lifesign_control::protocol::Picture;
-use lifesign_control::report::overview::Overview;
 use lifesign_control::report::sample::{good, held, peer};
 use lifesign_control::report::witness::{ClusterReport, LivePromise, WitnessReport, WitnessedNode};
 use lifesign_control::report::{

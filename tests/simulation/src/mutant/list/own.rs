@@ -89,7 +89,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "What leads clients to a group starts last and is withdrawn before anything stops.",
         &[Change {
             file: "linux/crates/host/src/config/built_in.rs",
-            find: "behind.iter().find(|other| !is_own(other))",
+            find: "behind.iter().find(|other| !other.leads_clients())",
             replace: "behind.iter().find(|_| false)",
         }],
     ),

@@ -96,8 +96,8 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "`follow` has a limit of its own, and none by default.",
         &[Change {
             file: "linux/crates/host/src/process/agent/promotable.rs",
-            find: "limits.follow.map_or(u64::MAX,",
-            replace: "limits.follow.map_or(command.limit_us,",
+            find: "replica.follow_limit.map_or(u64::MAX,",
+            replace: "replica.follow_limit.map_or(command.limit_us,",
         }],
     ),
     caught(
@@ -224,17 +224,17 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "The node gets `min_score`.",
         &[Change {
             file: "linux/crates/daemon/src/node_config.rs",
-            find: "MinScores::of(min_scores, group);",
-            replace: "MinScores::of(min_scores, group).min(0);",
+            find: "= replica.min_score;",
+            replace: "= replica.min_score.min(0);",
         }],
     ),
     caught(
         "redis-offset-forgotten",
         "A `score` that names the offset of Redis has a `min_score` of 1.",
         &[Change {
-            file: "linux/crates/host/src/config/min_score.rs",
-            find: "word.contains(\"repl_offset\")",
-            replace: "word.is_empty()",
+            file: "linux/crates/host/src/config/replica.rs",
+            find: "it.contains(\"repl_offset\")",
+            replace: "it.is_empty()",
         }],
     ),
 ];

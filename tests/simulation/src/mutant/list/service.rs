@@ -197,8 +197,8 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "A service with data is not safe without a written guard.",
         &[Change {
             file: "linux/crates/host/src/config/hazard.rs",
-            find: "unguarded.contains(&group.name)",
-            replace: "!unguarded.contains(&group.name)",
+            find: "!group.is_guard_written",
+            replace: "group.is_guard_written",
         }],
     ),
     caught(

@@ -61,9 +61,9 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "user-parted-from-command",
         "The user is part of the command, which others cannot change.",
         &[Change {
-            file: "linux/crates/host/src/config/invocation.rs",
-            find: "Invocation::as_user(user.as_deref())",
-            replace: "Invocation::as_user(user.as_deref().and(None))",
+            file: "linux/crates/host/src/config/command.rs",
+            find: "Command { user, secrets, ..command? }",
+            replace: "Command { user: user.and(None), secrets, ..command? }",
         }],
     ),
     caught(
@@ -89,7 +89,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "A service whose secret cannot be read does not count as stopped.",
         &[Change {
             file: "linux/crates/host/src/process/agent.rs",
-            find: "judgement.is_missing &= Invocation::split(&service.stop).0.secrets.is_empty();",
+            find: "judgement.is_missing &= service.stop.secrets.is_empty();",
             replace: "judgement.is_missing &= true;",
         }],
     ),
@@ -124,8 +124,8 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "secret-recorded",
         "A recording has no parameters of agents.",
         &[Change {
-            file: "linux/crates/host/src/config/redact.rs",
-            find: "service.environment.clear();",
+            file: "linux/crates/host/src/config/fields/service.rs",
+            find: "environment.clear();",
             replace: "",
         }],
     ),

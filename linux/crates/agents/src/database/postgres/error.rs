@@ -14,7 +14,7 @@ pub(super) type Result<T> = core::result::Result<T, Error>;
 
 /// A field `said` has the words of one of PostgreSQL's programs.
 #[derive(Debug)]
-pub(in super::super) enum Error {
+pub(crate) enum Error {
     Request(RequestError),
     File(PathBuf, io::Error),
     NoCluster(String),
@@ -146,7 +146,7 @@ impl core::error::Error for Error {}
 
 /// Why the data is not known to be in its place.
 #[derive(Debug)]
-pub(in super::super) enum VolumeError {
+pub(crate) enum VolumeError {
     Missing(PathBuf),
     Unmounted { point: PathBuf, record: PathBuf },
     Damaged { record: PathBuf },

@@ -5,7 +5,7 @@ use std::num::NonZeroU32;
 
 use lifesign_core::group::GroupSet;
 use lifesign_core::node::{LinkId, LinkSet, NodeId};
-use lifesign_host::config::{self, LinkKind, Network, Settings};
+use lifesign_host::config::{self, Config, LinkKind, Network};
 use lifesign_net::link::Link;
 use lifesign_net::virtual_ip::netlink::Adapter;
 use lifesign_net::virtual_ip::{Addresses, ServiceAddress};
@@ -36,7 +36,7 @@ pub(super) struct Scope {
 /// What scopes are made from.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Survey<'a> {
-    pub(super) settings: &'a Settings,
+    pub(super) settings: &'a Config,
     pub(super) me: NodeId,
     pub(super) links: &'a [Link],
     pub(super) addresses: &'a Addresses,

@@ -6,7 +6,7 @@ use lifesign_core::group::{GroupId, GroupSet};
 use lifesign_core::network::{Origin, Verdict};
 use lifesign_core::node::LinkId;
 use lifesign_core::time::Instant;
-use lifesign_host::config::Settings;
+use lifesign_host::config::Config;
 use lifesign_net::virtual_ip::{AdapterStatus, Addresses};
 use lifesign_os::text::list;
 
@@ -57,7 +57,7 @@ impl Networks {
         &self,
         group: GroupId,
         addresses: &Addresses,
-        settings: &Settings,
+        settings: &Config,
     ) -> Option<String> {
         let mut networks = self.0.iter().enumerate();
         let (at, network) = networks.find(|(at, it)| !it.is_able && is_on(group, *at, settings))?;
@@ -75,7 +75,7 @@ impl Networks {
     pub(crate) fn reports(
         &self,
         addresses: &Addresses,
-        settings: &Settings,
+        settings: &Config,
         now: Instant,
     ) -> Vec<NetworkReport> {
         let networks = self.0.iter().zip(&settings.networks).enumerate();

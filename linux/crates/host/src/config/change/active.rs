@@ -3,16 +3,16 @@
 use lifesign_core::group::GroupId;
 
 use super::{Change, Circumstances, Needs, Waiting};
-use crate::config::{Group, Network, Settings};
+use crate::config::{Config, Group, Network};
 
 impl Change {
     /// Goes from the settings in force on a server to those on which all have agreed since. Both
     /// have the same numbers.
     #[must_use]
-    pub fn agreed(in_force: &Settings, next: &Settings, here: &Circumstances<'_>) -> Self {
+    pub fn agreed(in_force: &Config, next: &Config, here: &Circumstances<'_>) -> Self {
         let Self { settings: own, mut waiting } = Self::new(in_force, next, here);
         waiting.retain(|it| it.needs < Needs::Agreement);
-        let mut settings = Settings {
+        let mut settings = Config {
             state_dir: own.state_dir,
             control: own.control,
             enforcer: own.enforcer,
@@ -32,9 +32,10 @@ impl Change {
             let is_up = here.up.contains(id);
             if is_up && group.name != own.name {
                 // What still stops here answers for nothing any more.
-                *group = Group { addresses: Vec::new(), ..own.clone() };
+                *group = Group { addresses: Vec::new(), routes: Vec::new(), ..own.clone() };
             } else if is_up {
                 group.services.clone_from(&own.services);
+                group.addresses_last = own.addresses_last;
             }
         }
         Self { settings, waiting }
@@ -43,7 +44,7 @@ impl Change {
 
 /// Returns what of a change a running daemon cannot take up, if there is anything.
 #[must_use]
-pub fn needs_stop(in_force: &Settings, next: &Settings) -> Option<String> {
+pub fn needs_stop(in_force: &Config, next: &Config) -> Option<String> {
     let agreement = |networks: &[Network]| {
         let mut text = String::new();
         networks.iter().for_each(|network| network.write(&mut text));

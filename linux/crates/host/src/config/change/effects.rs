@@ -1,13 +1,14 @@
 //! What a change means to clients.
 
 use super::moves::{only_in, replaced_witnesses, restarted_groups};
-use crate::config::Settings;
+use crate::config::Config;
+use crate::config::Group;
 
 /// Returns what the next settings change for clients, in sentences.
 #[must_use]
-pub fn effects(in_force: &Settings, next: &Settings) -> Vec<String> {
+pub fn effects(in_force: &Config, next: &Config) -> Vec<String> {
     let mut effects = Vec::new();
-    let names = |settings: &Settings| -> Vec<String> {
+    let names = |settings: &Config| -> Vec<String> {
         settings.members().map(|(_, name)| name.to_owned()).collect()
     };
     let (old, new) = (names(in_force), names(next));
@@ -50,10 +51,24 @@ pub fn effects(in_force: &Settings, next: &Settings) -> Vec<String> {
     let moved = replaced_witnesses(in_force, next).iter().map(|it| next.name_of(it));
     effects.extend(moved.map(|name| format!("{name} moves to {place}")));
     effects.extend(service_effects(in_force, next));
+    effects.extend(route_effects(in_force, next));
     effects
 }
 
-fn service_effects(in_force: &Settings, next: &Settings) -> Vec<String> {
+fn route_effects(in_force: &Config, next: &Config) -> Vec<String> {
+    let mut effects = Vec::new();
+    for (these, those, what) in [(next, in_force, "is new"), (in_force, next, "ends")] {
+        for (_, group) in these.groups() {
+            let same = those.groups.iter().filter(|other| other.name == group.name);
+            let known: Vec<_> = same.flat_map(Group::entries).collect();
+            let other = group.entries().filter(|entry| !known.contains(entry));
+            effects.extend(other.map(|entry| format!("{}: {entry} {what}", group.name)));
+        }
+    }
+    effects
+}
+
+fn service_effects(in_force: &Config, next: &Config) -> Vec<String> {
     let restarted = restarted_groups(in_force, next);
     let restarts = in_force.groups().filter(|(id, _)| restarted.contains(*id));
     let mut effects: Vec<String> = restarts

@@ -4,11 +4,11 @@
 use lifesign_core::group::{GroupSet, Guard};
 use lifesign_core::node::{NodeId, NodeSet};
 
-use crate::config::{Group, Link, LinkKind, Service, Settings};
+use crate::config::{Config, Group, Link, LinkKind, Service};
 
 /// Returns the witnesses that `next` looks for where they were not `in_force`. Nothing tells
 /// whether the same machine is there.
-pub fn replaced_witnesses(in_force: &Settings, next: &Settings) -> NodeSet {
+pub fn replaced_witnesses(in_force: &Config, next: &Config) -> NodeSet {
     let is_same = |witness: NodeId, old: &Link, new: &Link| match (old.udp(), new.udp()) {
         (Some(old), Some(new)) => old.address(witness) == new.address(witness),
         (None, None) => old.name == new.name && old.reaches(witness),
@@ -24,7 +24,7 @@ pub fn replaced_witnesses(in_force: &Settings, next: &Settings) -> NodeSet {
 
 /// Returns the groups that have to be down on the way to `next`: a guarded one that loses a
 /// service, both ends of a service's move, and one that reserves other disks.
-pub fn restarted_groups(in_force: &Settings, next: &Settings) -> GroupSet {
+pub fn restarted_groups(in_force: &Config, next: &Config) -> GroupSet {
     let (lost, gained) = (only_in(in_force, next), only_in(next, in_force));
     let is_among = |service: &Service, others: &[(&Group, &Service)]| {
         others.iter().any(|(_, it)| it.name == service.name || it.program() == service.program())
@@ -43,15 +43,15 @@ pub fn restarted_groups(in_force: &Settings, next: &Settings) -> GroupSet {
 }
 
 /// Returns the services that their groups have in `these` settings and not in `those`.
-pub(super) fn only_in<'s>(these: &'s Settings, those: &Settings) -> Vec<(&'s Group, &'s Service)> {
+pub(super) fn only_in<'s>(these: &'s Config, those: &Config) -> Vec<(&'s Group, &'s Service)> {
     all_services(these).filter(|(group, it)| find(those, group, it).is_none()).collect()
 }
 
 /// Returns a service of `next` that keeps its name and takes the program of a guarded service of
 /// another group. The servers agree on names, and would not notice.
 pub fn swapped_service<'s>(
-    in_force: &Settings,
-    next: &'s Settings,
+    in_force: &Config,
+    next: &'s Config,
 ) -> Option<(&'s Group, &'s Service)> {
     let changed = |these, those| {
         let has_changed = move |(group, service): &(&Group, &Service)| {
@@ -77,7 +77,7 @@ pub fn swapped_service<'s>(
 
 /// Returns a `file` with the witnesses and services on which the servers have `agreed`, and in
 /// which of these it differs.
-pub fn without_moves(file: &Settings, agreed: &Settings) -> (Settings, Vec<String>) {
+pub fn without_moves(file: &Config, agreed: &Config) -> (Config, Vec<String>) {
     let (mut settings, mut differing) = (file.clone(), Vec::new());
     for (link, old) in settings.links.iter_mut().zip(&agreed.links) {
         let (LinkKind::Udp(udp), Some(old)) = (&mut link.kind, old.udp()) else { continue };
@@ -107,12 +107,12 @@ pub fn without_moves(file: &Settings, agreed: &Settings) -> (Settings, Vec<Strin
     (settings, differing)
 }
 
-fn all_services(settings: &Settings) -> impl Iterator<Item = (&Group, &Service)> {
+fn all_services(settings: &Config) -> impl Iterator<Item = (&Group, &Service)> {
     settings.groups().flat_map(|(_, group)| group.services.iter().map(move |it| (group, it)))
 }
 
 /// Returns the service of `settings` that has these names.
-fn find<'s>(settings: &'s Settings, group: &Group, service: &Service) -> Option<&'s Service> {
+fn find<'s>(settings: &'s Config, group: &Group, service: &Service) -> Option<&'s Service> {
     let group = settings.groups.iter().find(|it| it.name == group.name)?;
     group.services.iter().find(|it| it.name == service.name)
 }
@@ -122,7 +122,7 @@ mod tests {
     use super::*;
 
     /// Returns settings whose two groups have services of these names and programs.
-    fn with(guard: &str, groups: [&[(&str, &str)]; 2]) -> Settings {
+    fn with(guard: &str, groups: [&[(&str, &str)]; 2]) -> Config {
         let mut text = "version = 1\ncluster = 'a'\nkey_file = '/k'\n[[node]]\nname = 'a'\n\
                         [[link]]\nname = 'a'\nkind = 'ether'\nadapter = 'eth0'\n"
             .to_owned();
@@ -134,7 +134,7 @@ mod tests {
                 text += &format!("start = ['/{program}']\nstop = ['/stop']\n");
             }
         }
-        Settings::parse("", &text).unwrap()
+        Config::parse("", &text).unwrap()
     }
 
     #[test]

@@ -5,8 +5,8 @@ use crate::config::sample::EXAMPLE;
 
 const OVERSHOOT: Duration = Duration::from_micros(100);
 
-fn parse(source: &str) -> Settings {
-    Settings::parse("test.toml", source).unwrap_or_else(|mistakes| panic!("{mistakes}\n{source}"))
+fn parse(source: &str) -> Config {
+    Config::parse("test.toml", source).unwrap_or_else(|mistakes| panic!("{mistakes}\n{source}"))
 }
 
 /// Returns what comes of the change from `before` to `after` on alpha, where these groups are up.

@@ -1,14 +1,14 @@
 //! Fences as they are written, and what is said of wrong ones.
 
 use super::*;
-use crate::config::Settings;
+use crate::config::Config;
 use crate::config::model::fence::means_against;
 use crate::config::sample::{EXAMPLE, SERIAL};
 
 /// Returns the example with `lines` in the table of alpha.
-fn with(source: &str, lines: &str) -> Result<Settings, String> {
+fn with(source: &str, lines: &str) -> Result<Config, String> {
     let text = source.replacen("name = \"alpha\"\n", &format!("name = \"alpha\"\n{lines}\n"), 1);
-    Settings::parse("test.toml", &text).map_err(|mistakes| mistakes.to_string())
+    Config::parse("test.toml", &text).map_err(|mistakes| mistakes.to_string())
 }
 
 fn fences(lines: &str) -> Vec<Fence> {
@@ -67,7 +67,7 @@ fn who_is_fenced_by_what_must_be_the_same_everywhere() {
     let source = EXAMPLE.replace("votes = 1\n", "");
     let digest = |lines: &str| with(&source, lines).unwrap().digest();
     let one = digest("[[node.fence]]\nagent = \"fence_one\"");
-    assert_ne!(one, Settings::parse("test.toml", &source).unwrap().digest());
+    assert_ne!(one, Config::parse("test.toml", &source).unwrap().digest());
     assert_ne!(one, digest("[[node.fence]]\nagent = \"fence_two\""));
     assert_ne!(one, digest("[[node.fence]]\nagent = \"fence_one\"\naction = \"off\""));
     let told = "[[node.fence]]\nagent = \"fence_one\"\nparameters = { ip = \"10.0.0.1\" }";

@@ -12,7 +12,7 @@ use lifesign_node::witness_keys::derived_id;
 use sha2::Sha256;
 
 use super::{KeyError, KeyErrorKind, KeyFile, hex, read_text};
-use crate::config::Settings;
+use crate::config::Config;
 use crate::config::witness::{WitnessedCluster, place_of_witness};
 
 const SECRET_LEN: usize = 24;
@@ -27,12 +27,12 @@ pub struct ServerKeys {
 
 impl ServerKeys {
     /// Reads the key file of a server with `settings`.
-    pub fn load(settings: &Settings) -> Result<Self, KeyError> {
+    pub fn load(settings: &Config) -> Result<Self, KeyError> {
         Self::parse(settings, &read_text(&settings.key_file)?)
     }
 
     /// Does the same with a `text` that has been read.
-    pub fn parse(settings: &Settings, text: &str) -> Result<Self, KeyError> {
+    pub fn parse(settings: &Config, text: &str) -> Result<Self, KeyError> {
         let path = &settings.key_file;
         let file = KeyFile::parse(path, text)?.usable_by(None, path)?;
         let wrong = |error| KeyError { path: path.clone(), kind: KeyErrorKind::Keys(error) };

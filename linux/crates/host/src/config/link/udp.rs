@@ -12,6 +12,7 @@ use super::{Link, family, interface};
 use crate::config::document::unknown_word;
 use crate::config::members::Members;
 use crate::config::mistake::Mistakes;
+use crate::config::model::DnsName;
 use crate::config::table::{Table, parsed_of};
 use crate::config::value;
 use crate::config::witness_names::is_host_name;
@@ -139,7 +140,7 @@ pub(super) fn note_same_socket(
 
 fn read_addresses(
     table: &mut Table<'_>,
-    members: &Members,
+    members: &mut Members,
     mistakes: &mut Mistakes,
 ) -> Vec<(NodeId, Spanned<IpAddr>)> {
     let Some(named) = table.table("members", mistakes) else {
@@ -155,6 +156,9 @@ fn read_addresses(
         let member = members.member(&name, mistakes);
         if let Some(witness) = member.filter(|it| it.is_witness() && is_host_name(text.get_ref())) {
             by_name.push((witness, text.span()));
+            let link = table.peek("name").unwrap_or_default().to_owned();
+            let name = text.get_ref().to_ascii_lowercase();
+            members.dns_names.push((witness, DnsName { link, name }));
             continue;
         }
         let address = parsed_of(&text, "members", mistakes, value::host);

@@ -10,8 +10,10 @@ use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 
-use super::built_in::Own;
-use super::{Service, ocf};
+use super::built_in::{BuiltIn, Operation, Role};
+use super::ocf;
+use super::service::Service;
+use crate::config::command::Command;
 
 /// An agent as the settings name it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -52,7 +54,7 @@ pub enum Kind {
         script: String,
     },
     /// An agent that is part of lifesign.
-    Lifesign(Own),
+    BuiltIn(BuiltIn),
 }
 
 /// One thing that an agent is told of a service.
@@ -73,7 +75,7 @@ impl fmt::Display for Kind {
             Self::Systemd { unit } => write!(formatter, "systemd:{unit}"),
             Self::Lsb { script } => write!(formatter, "lsb:{script}"),
             Self::Heartbeat { script } => write!(formatter, "heartbeat:{script}"),
-            Self::Lifesign(own) => write!(formatter, "lifesign:{own}"),
+            Self::BuiltIn(built_in) => built_in.fmt(formatter),
         }
     }
 }
@@ -87,8 +89,11 @@ impl Kind {
             Self::Systemd { .. } => Convention::Systemd,
             Self::Lsb { .. } => Convention::Lsb,
             Self::Heartbeat { .. } => Convention::Heartbeat,
-            // It looks itself whether it has done what it was asked.
-            Self::Lifesign(_) => Convention::Command,
+            Self::BuiltIn(built_in) => match built_in.description().role {
+                Role::Replica { .. } => Convention::Ocf,
+                // It looks itself whether it has done what it was asked.
+                Role::Pointer | Role::Fence => Convention::Command,
+            },
         }
     }
 
@@ -106,7 +111,7 @@ impl Kind {
             Self::Heartbeat { script } => [HEARTBEAT_SCRIPTS, INIT_SCRIPTS]
                 .map(|folder| Path::new(folder).join(script))
                 .into(),
-            Self::Lifesign(_) => vec![PathBuf::from(OURSELVES)],
+            Self::BuiltIn(_) => vec![PathBuf::from(OURSELVES)],
         }
     }
 }
@@ -124,51 +129,56 @@ impl Agent {
     /// Writes into `service` of the group called `group` what it takes to run this agent, whose
     /// program is `program`.
     pub fn equip(&self, service: &mut Service, group: &str, program: &Path, places: &Places) {
-        let program = program.to_string_lossy().into_owned();
-        let command = |words: &[&str]| {
-            let words = words.iter().map(|word| (*word).to_owned());
-            core::iter::once(program.clone()).chain(words).collect::<Vec<String>>()
-        };
+        let secrets = std::mem::take(&mut service.stop.secrets);
+        let program = program.to_string_lossy();
+        let command = |words: &[&str]| Command::new([&*program].iter().chain(words).copied());
         let with_action = |action: &str| {
-            let mut words: Vec<&str> = self.arguments.iter().map(String::as_str).collect();
-            words.push(action);
-            command(&words)
+            command(&self.arguments.iter().map(String::as_str).chain([action]).collect::<Vec<_>>())
+        };
+        let operation = |operation: Operation| match self.kind {
+            Kind::BuiltIn(built_in) => built_in.command(operation, &self.parameters),
+            _ if operation == Operation::Follow => command(&["notify"]),
+            _ => command(&[operation.word()]),
         };
         let [start, stop, monitor] = match &self.kind {
-            Kind::Ocf { .. } => ["start", "stop", "monitor"].map(|action| command(&[action])),
-            Kind::Systemd { unit } => {
-                let own = [OURSELVES, "stop-unit", "--", unit].map(str::to_owned);
-                [command(&["start", "--", unit]), own.into(), command(&["is-active", "--", unit])]
+            Kind::Ocf { .. } | Kind::BuiltIn(_) => {
+                [Operation::Start, Operation::Stop, Operation::Monitor].map(operation)
             }
-            Kind::Lsb { .. } => ["start", "stop", "status"].map(|action| command(&[action])),
-            Kind::Heartbeat { .. } => ["start", "stop", "status"].map(with_action),
-            Kind::Lifesign(own) => ["start", "stop", "monitor"].map(|action| {
-                let mut words = command(&["agent", own.word(), action]);
-                let told = self.parameters.iter();
-                words.extend(told.map(|told| format!("{}={}", told.name, told.value)));
-                words
-            }),
+            Kind::Systemd { unit } => {
+                let own = Command::new([OURSELVES, "stop-unit", "--", unit]);
+                [command(&["start", "--", unit]), own, command(&["is-active", "--", unit])]
+            }
+            Kind::Lsb { .. } | Kind::Heartbeat { .. } => {
+                ["start", "stop", "status"].map(with_action)
+            }
         };
         if let Some(replica) = &mut service.replica {
             (replica.start, replica.stop) = (start, stop);
-            replica.follow = Some(command(&["notify"]));
-            (service.start, service.stop) = (command(&["promote"]), command(&["demote"]));
+            replica.follow = Some(operation(Operation::Follow));
+            (service.start, service.stop) =
+                (operation(Operation::Promote), operation(Operation::Demote));
+            if let Kind::BuiltIn(built_in) = self.kind {
+                let waits = built_in.description().role == Role::Replica { is_synchronous: true };
+                [replica.score, replica.copy, replica.caught_up] =
+                    [Operation::Score, Operation::Copy, Operation::CaughtUp]
+                        .map(operation)
+                        .map(Some);
+                replica.wait_for = waits.then(|| operation(Operation::WaitFor));
+            }
         } else {
             (service.start, service.stop) = (start, stop);
         }
         service.monitor = Some(monitor);
+        service.set_secrets(&secrets);
         service.convention = self.kind.convention();
-        let (replication, is_early) = (service.replication(), service.is_early());
         service.environment = match &self.kind {
             Kind::Ocf { provider, name } => {
                 let instance = instance(group, &service.name);
                 ocf::environment(provider, name, &instance, &self.parameters, places)
             }
             Kind::Heartbeat { .. } => ocf::surroundings(places),
-            Kind::Systemd { .. } | Kind::Lsb { .. } | Kind::Lifesign(_) => Vec::new(),
+            Kind::Systemd { .. } | Kind::Lsb { .. } | Kind::BuiltIn(_) => Vec::new(),
         };
-        service.set_replication(&replication);
-        service.set_early(is_early);
     }
 }
 

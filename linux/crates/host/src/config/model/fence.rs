@@ -10,7 +10,7 @@ use lifesign_core::node::NodeId;
 use lifesign_core::time::Duration;
 use serde::{Deserialize, Serialize};
 
-use super::Settings;
+use super::Config;
 use super::agent::Parameter;
 use crate::config::Link;
 
@@ -114,7 +114,7 @@ impl Fence {
 /// Returns every means of `settings` against `node`. A dongle with a reset line to it comes first
 /// if the settings do not place it.
 #[must_use]
-pub fn means_against(settings: &Settings, node: NodeId) -> Vec<FenceDevice> {
+pub fn means_against(settings: &Config, node: NodeId) -> Vec<FenceDevice> {
     let named = fences_of(settings, node);
     let is_placed = named.iter().any(|fence| fence.kind == Kind::Dongle);
     let line = (!is_placed && has_line(settings, node)).then_some(FenceDevice {
@@ -129,13 +129,13 @@ pub fn means_against(settings: &Settings, node: NodeId) -> Vec<FenceDevice> {
 
 /// Returns the fences of `node` that its settings name.
 #[must_use]
-pub fn fences_of(settings: &Settings, node: NodeId) -> &[Fence] {
+pub fn fences_of(settings: &Config, node: NodeId) -> &[Fence] {
     settings.nodes.get(node.index()).map(|node| node.fence.as_slice()).unwrap_or_default()
 }
 
 /// Returns whether a dongle has a reset line to `node`.
 #[must_use]
-pub fn has_line(settings: &Settings, node: NodeId) -> bool {
+pub fn has_line(settings: &Config, node: NodeId) -> bool {
     settings.links.iter().filter_map(Link::serial).any(|serial| serial.resets.contains(node))
 }
 

@@ -1,6 +1,7 @@
 //! Whatever is secret here is called `hush`.
 
 use super::*;
+use crate::config::Config;
 use crate::config::sample::EXAMPLE;
 
 const TABLES: &str = r#"
@@ -46,7 +47,7 @@ command = ["/mon", "hush"]
 
 #[test]
 fn settings_for_others_have_no_secret() {
-    let settings = Settings::parse("test.toml", &format!("{EXAMPLE}{TABLES}")).unwrap();
+    let settings = Config::parse("test.toml", &format!("{EXAMPLE}{TABLES}")).unwrap();
     let shown = format!("{:?}", settings.redacted());
     assert!(!shown.contains("hush") && shown.contains("/bin/ask"), "{shown}");
 }
@@ -57,7 +58,7 @@ fn no_missing_letter_brings_a_secret_into_a_message() {
     for (at, _) in TABLES.char_indices() {
         let mut tables = TABLES.to_owned();
         tables.remove(at);
-        if let Err(mistakes) = Settings::parse("test.toml", &format!("{EXAMPLE}{tables}")) {
+        if let Err(mistakes) = Config::parse("test.toml", &format!("{EXAMPLE}{tables}")) {
             assert!(!mistakes.to_string().contains("hush"), "{mistakes}");
             count += 1;
         }
@@ -79,7 +80,7 @@ fn a_wrong_value_is_quoted_without_its_secret() {
         ("password = \"hush\"", "password = \"****\""),
     ] {
         let text = format!("{EXAMPLE}[[notify]]\n{line}\n");
-        let said = Settings::parse("test.toml", &text).unwrap_err().to_string();
+        let said = Config::parse("test.toml", &text).unwrap_err().to_string();
         assert!(!said.contains("hush") && said.contains(shown), "{said}");
     }
 }

@@ -51,14 +51,14 @@ fn check_parameters(agent: &Agent, mistakes: &mut Mistakes) {
 
 #[cfg(test)]
 mod tests {
-    use crate::config::Settings;
+    use crate::config::Config;
     use crate::config::sample::EXAMPLE;
 
     fn refusal(agent: &str, parameters: &str) -> Option<String> {
         let head = &EXAMPLE[..EXAMPLE.find("start = ").unwrap()];
         let text =
             format!("{head}promotable = true\nagent = '{agent}'\nparameters = {{{parameters}}}\n");
-        Settings::parse("test.toml", &text).err().map(|mistakes| mistakes.to_string())
+        Config::parse("test.toml", &text).err().map(|mistakes| mistakes.to_string())
     }
 
     #[test]

@@ -7,7 +7,6 @@ use lifesign_net::gateway::entry::{Action, Fwmark, Prefix, Reject, Route, Rule, 
 use lifesign_net::virtual_ip::is_link_local;
 use lifesign_net::virtual_ip::routing::bits;
 
-use super::table_names::TableNames;
 use crate::config::table::{Misfit, printable};
 use crate::config::value;
 
@@ -51,7 +50,7 @@ impl<'t> Words<'t> {
 }
 
 /// Reads a route.
-pub(super) fn route(text: &str, names: &TableNames) -> Result<Route, Misfit> {
+pub(super) fn route(text: &str) -> Result<Route, Misfit> {
     let mut words = Words::new(text);
     let (mut to, mut reject, mut via, mut dev, mut src) = (None, None, None, None, None);
     let (mut metric, mut table, mut onlink, mut scope, mut mtu) = (None, None, None, None, None);
@@ -63,7 +62,7 @@ pub(super) fn route(text: &str, names: &TableNames) -> Result<Route, Misfit> {
             "dev" | "oif" => words.value(&mut dev, value::adapter)?,
             "src" => words.value(&mut src, address)?,
             "metric" | "priority" | "preference" => words.value(&mut metric, number)?,
-            "table" => words.value(&mut table, |word| table_of(word, names))?,
+            "table" => words.value(&mut table, table_of)?,
             "scope" => words.value(&mut scope, scope_of)?,
             "mtu" => words.value(&mut mtu, mtu_of)?,
             "onlink" => words.set(&mut onlink, ())?,
@@ -115,7 +114,7 @@ fn contradiction(route: &Route) -> Option<Misfit> {
 }
 
 /// Reads the rule at `position` among those of its group.
-pub(super) fn rule(text: &str, position: usize, names: &TableNames) -> Result<Rule, Misfit> {
+pub(super) fn rule(text: &str, position: usize) -> Result<Rule, Misfit> {
     let mut words = Words::new(text);
     let (mut from, mut to, mut iif, mut oif) = (None, None, None, None);
     let (mut fwmark, mut priority, mut action) = (None, None, None);
@@ -128,7 +127,7 @@ pub(super) fn rule(text: &str, position: usize, names: &TableNames) -> Result<Ru
             "fwmark" => words.value(&mut fwmark, fwmark_of)?,
             "priority" | "preference" | "pref" => words.value(&mut priority, priority_of)?,
             "table" | "lookup" => {
-                words.value(&mut action, |word| table_of(word, names).map(Action::Lookup))?;
+                words.value(&mut action, |word| table_of(word).map(Action::Lookup))?;
             }
             _ => {
                 let reject = reject_of(keyword).ok_or_else(|| unknown(keyword, RULE_WORDS))?;
@@ -227,7 +226,7 @@ fn fwmark_of(word: &str) -> Result<Fwmark, Misfit> {
     }
 }
 
-fn table_of(word: &str, names: &TableNames) -> Result<Table, Misfit> {
+fn table_of(word: &str) -> Result<Table, Misfit> {
     let number = match word {
         "default" => 253,
         "main" => Table::MAIN.number,
@@ -236,7 +235,8 @@ fn table_of(word: &str, names: &TableNames) -> Result<Table, Misfit> {
             Ok(0) => return Err(Misfit::new("there is no table 0", "write 1 or more, or `main`")),
             Ok(number) => number,
             Err(misfit) if word.bytes().all(|it| it.is_ascii_digit()) => return Err(misfit),
-            Err(_) => return names.table(word),
+            // Its number is looked up on the node itself.
+            Err(_) => return Ok(Table { number: 0, name: Some(word.to_owned()) }),
         },
     };
     Ok(Table { number, name: None })

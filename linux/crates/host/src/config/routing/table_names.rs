@@ -3,43 +3,29 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use lifesign_net::gateway::entry::Table;
-
 use super::syntax::number;
 use crate::config::table::{Misfit, printable};
 
 /// Where iproute2 has its files, the administrator's first.
 const FOLDERS: [&str; 3] = ["/etc/iproute2", "/usr/share/iproute2", "/usr/lib/iproute2"];
 
-/// How names of tables are read.
+/// The folders with the names.
 #[derive(Debug)]
-pub(super) enum TableNames {
-    /// Every name is accepted, and none has a number: the settings may be those of other machines.
-    Any,
-    /// By the files in these folders.
-    In(Vec<PathBuf>),
-}
+pub(super) struct TableNames(pub(super) Vec<PathBuf>);
 
 impl TableNames {
     /// Returns those of this machine.
     pub(super) fn here() -> Self {
-        Self::In(FOLDERS.map(PathBuf::from).into())
+        Self(FOLDERS.map(PathBuf::from).into())
     }
 
-    /// Returns the table called `name`.
-    pub(super) fn table(&self, name: &str) -> Result<Table, Misfit> {
-        let number = match self {
-            Self::Any => Some(0),
-            Self::In(folders) => {
-                let mut files = folders.iter().flat_map(|folder| files(folder));
-                files.find_map(|file| find(&fs::read_to_string(file).ok()?, name))
-            }
-        };
-        let unknown = || {
+    /// Returns the number of the table called `name`.
+    pub(super) fn number(&self, name: &str) -> Result<u32, Misfit> {
+        let mut files = self.0.iter().flat_map(|folder| files(folder));
+        files.find_map(|file| find(&fs::read_to_string(file).ok()?, name)).ok_or_else(|| {
             let why = format!("this host has no table {}", printable(name));
             Misfit::new(why, "add it to /etc/iproute2/rt_tables, or write its number")
-        };
-        Ok(Table { number: number.ok_or_else(unknown)?, name: Some(name.to_owned()) })
+        })
     }
 }
 

@@ -2,18 +2,20 @@
 
 use std::fs;
 
+use lifesign_core::group::GroupSet;
+use lifesign_core::time::Duration;
 use lifesign_test_runner::files::Folder;
 
 use super::*;
+use crate::config::change::{Change, Circumstances};
 use crate::config::sample::{EXAMPLE, example};
 
 fn file(lines: &str) -> String {
     EXAMPLE.replace("[[group.service]]", &format!("{lines}\n[[group.service]]"))
 }
 
-fn routing(lines: &str) -> Routing {
-    Settings::parse("test.toml", &file(lines)).unwrap();
-    Routing::parse("test.toml", &file(lines)).unwrap()
+fn routing(lines: &str) -> Config {
+    Config::parse("test.toml", &file(lines)).unwrap()
 }
 
 #[test]
@@ -39,7 +41,7 @@ fn the_words_are_those_of_ip() {
     ] {
         for text in [text, meant] {
             let read = routing(&format!("{noun}s = [\"{text}\"]"));
-            assert_eq!(read.of("www")[0].to_string(), format!("{noun} {meant}"));
+            assert_eq!(read.groups[0].routes[0].entry.to_string(), format!("{noun} {meant}"));
         }
     }
 }
@@ -62,7 +64,7 @@ fn a_mistake_is_shown_with_its_remedy() {
         (r#"rules = ["table 0"]"#, "no table 0", "`main`"),
         (r#"rules = ["table 7 pref 5", "iif a table 7 pref 5"]"#, "includes", "`priority`"),
     ] {
-        let said = Settings::parse("test.toml", &file(lines)).unwrap_err().to_string();
+        let said = Config::parse("test.toml", &file(lines)).unwrap_err().to_string();
         assert!(said.contains(why) && said.contains(remedy), "{lines}: {said}");
     }
 }
@@ -70,15 +72,20 @@ fn a_mistake_is_shown_with_its_remedy() {
 #[test]
 fn servers_agree_on_everything_but_interfaces() {
     let rest = example().digest();
-    assert_eq!(routing("routes = []").digest(rest), rest, "as in releases without the keys");
+    assert_eq!(routing("routes = []").digest(), rest, "as in releases without the keys");
     let mut own = routing(r#"routes = ["default via 10.0.0.1 dev a"]"#);
     let renamed = routing(r#"routes = ["default via 10.0.0.1 dev b"]"#);
     let other = routing(r#"routes = ["default via 10.0.0.2 dev a"]"#);
-    assert_ne!(own.digest(rest), rest);
-    assert_eq!(own.digest(rest), renamed.digest(rest));
-    assert_ne!(own.digest(rest), other.digest(rest));
-    assert!(own.take_own_part(&renamed).is_empty());
-    assert_eq!(own.take_own_part(&other), ["www"]);
+    assert_ne!(own.digest(), rest);
+    assert_eq!(own.digest(), renamed.digest());
+    assert_ne!(own.digest(), other.digest());
+    let (me, up) = (own.node("alpha").unwrap(), GroupSet::EMPTY);
+    let here = Circumstances { me, up, overshoot: Duration::ZERO, authorities: &[] };
+    for (file, waiting) in [(&renamed, None), (&other, Some("group www: routes or rules"))] {
+        let change = Change::new(&own, file, &here);
+        assert_eq!(change.waiting.first().map(|it| &*it.what), waiting);
+        own = change.settings;
+    }
     assert_eq!(own, renamed);
 }
 
@@ -88,7 +95,15 @@ fn a_table_is_found_by_its_name() {
     fs::create_dir(folder.path.join("rt_tables.d")).unwrap();
     fs::write(folder.path.join("rt_tables"), "#1 old\n255\tlocal\n7 isp # first\n").unwrap();
     fs::write(folder.path.join("rt_tables.d/vpn.conf"), "0x100 vpn\n").unwrap();
-    let names = TableNames::In(vec![folder.path.clone()]);
-    let number = |name| names.table(name).map(|table| table.number).ok();
-    assert_eq!(["isp", "vpn", "old"].map(number), [Some(7), Some(256), None]);
+    let names = TableNames(vec![folder.path.clone()]);
+    assert_eq!(["isp", "vpn", "old"].map(|it| names.number(it).ok()), [Some(7), Some(256), None]);
+    let found = |lines: &str| {
+        let (mut config, mistakes) = (routing(lines), Mistakes::new("test.toml", &file(lines)));
+        config.look_up_tables_in(&names, mistakes).map(|()| config).map_err(|it| it.to_string())
+    };
+    let config = found("routes = ['default dev a table vpn']").unwrap();
+    assert_eq!(config.groups[0].routes[0].entry.route().unwrap().table.number, 256);
+    assert!(found("rules = ['iif a table old']").unwrap_err().contains("no table old"));
+    let twice = "routes = ['default dev a table isp', 'default dev b table 7']";
+    assert!(found(twice).unwrap_err().contains("the same destination"));
 }

@@ -2,7 +2,7 @@
 
 use lifesign_core::node::NodeId;
 
-use super::super::{LONGEST_FILE, Settings, health_check, key, service, value};
+use super::super::{Config, LONGEST_FILE, health_check, key, service, value};
 use super::EXAMPLE;
 
 /// Returns a file with `groups` groups of `addresses` addresses.
@@ -20,10 +20,10 @@ fn hoster(groups: usize, addresses: usize) -> String {
 #[test]
 fn all_groups_together_have_as_many_addresses_as_one_server_can_hold() {
     for (groups, addresses) in [(5, 50), (1, 512), (32, 16)] {
-        Settings::parse("test.toml", &hoster(groups, addresses)).unwrap();
+        Config::parse("test.toml", &hoster(groups, addresses)).unwrap();
     }
     for (groups, addresses, total) in [(1, 513, 513), (3, 200, 600), (32, 100, 3200)] {
-        let mistakes = Settings::parse("test.toml", &hoster(groups, addresses)).unwrap_err();
+        let mistakes = Config::parse("test.toml", &hoster(groups, addresses)).unwrap_err();
         let said = mistakes.to_string();
         assert_eq!(mistakes.list().len(), 1, "{said}");
         for part in [format!("{total} virtual IPs are too many"), "can have 512".to_owned()] {
@@ -37,7 +37,7 @@ fn a_machine_finds_its_node_by_its_short_or_full_name_in_any_case() {
     let settings = |alpha: &str| {
         let text = EXAMPLE.replace("\"alpha\"", &format!("{alpha:?}"));
         let text = text.replace("alpha =", &format!("{alpha:?} ="));
-        Settings::parse("test.toml", &text).unwrap()
+        Config::parse("test.toml", &text).unwrap()
     };
     for (node, host, is_found) in [
         ("alpha", "alpha", true),

@@ -6,7 +6,8 @@
 use std::path;
 
 use crate::config::database::address;
-use crate::config::{Group, Service, Settings};
+use crate::config::model::agent::Agent;
+use crate::config::{Config, Group, Service};
 
 pub const SERVERS: &str = "LIFESIGN_SERVERS";
 pub const ADDRESSES: &str = "LIFESIGN_ADDRESSES";
@@ -19,8 +20,8 @@ pub const PROGRESS: &str = "LIFESIGN_PROGRESS";
 pub const NEEDS_COMPARISON: &str = " needs-comparison";
 
 /// Returns the variables that describe the cluster to the built-in agent of `group`.
-pub fn environment(settings: &Settings, group: &Group) -> Vec<(String, String)> {
-    let Some((_, parameters)) = group.promotable().and_then(Service::database) else {
+pub fn environment(settings: &Config, group: &Group) -> Vec<(String, String)> {
+    let Some((_, Agent { parameters, .. })) = group.promotable().and_then(Service::database) else {
         return Vec::new();
     };
     let servers = settings.members().filter(|(id, _)| group.prefer.contains(id)).map(|node| {

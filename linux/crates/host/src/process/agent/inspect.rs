@@ -19,12 +19,14 @@ use lifesign_core::time::Duration;
 use nix::unistd::{AccessFlags, access};
 
 use self::units::PATIENCE;
+use super::built_in;
 use super::metadata::Metadata;
 use super::{Agent, Kind, Parameter, pacemaker};
 use crate::config::fence::is_secret;
 use crate::config::health_check::Probe;
 use crate::config::mistake::{Mistakes, did_you_mean};
-use crate::config::{Service, Settings};
+use crate::config::model::built_in::BuiltIn;
+use crate::config::{Config, Service};
 
 /// What it means that this machine lacks something.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -43,7 +45,7 @@ pub enum Lack {
 /// # Errors
 /// Every mistake, where the settings have it.
 pub fn inspect(
-    settings: &mut Settings,
+    settings: &mut Config,
     me: NodeId,
     (path, source): (&str, &str),
     lack: Lack,
@@ -72,9 +74,9 @@ pub fn inspect(
 }
 
 /// Returns how long [`inspect`] may take where no agent answers.
-pub fn longest_inspection(settings: &Settings) -> Duration {
+pub fn longest_inspection(settings: &Config) -> Duration {
     let services = settings.groups.iter().flat_map(|group| &group.services);
-    let agents = services.filter(|it| it.agent.is_some() || it.database().is_some()).count();
+    let agents = services.filter(|it| it.agent.is_some()).count();
     let checks = settings.groups.iter().flat_map(|group| &group.ready);
     let units = checks.filter(|check| matches!(check.probe, Probe::Unit(_))).count();
     let fences: usize = settings.nodes.iter().map(|node| node.fence.len()).sum();
@@ -119,7 +121,7 @@ struct Inspector {
 
 impl Inspector {
     fn look_at(&mut self, agent: &Agent, service: &mut Service, name: &str) {
-        let Some(program) = &service.start.first().cloned() else { return };
+        let Some(program) = &service.start.words.first().cloned() else { return };
         match &agent.kind {
             Kind::Systemd { unit } => self.ask_systemd(agent, unit, name),
             Kind::Ocf { .. } => {
@@ -134,11 +136,12 @@ impl Inspector {
                     }
                 }
             }
-            Kind::Lifesign(own) => {
-                if let Err(why) = own.inspect(&agent.parameters) {
+            Kind::BuiltIn(BuiltIn::Dns) => {
+                if let Err(why) = built_in::inspect_dns(&agent.parameters) {
                     self.lacks(&agent.subject(), &why, None);
                 }
             }
+            Kind::BuiltIn(_) => {}
             Kind::Lsb { .. } | Kind::Heartbeat { .. } => {
                 self.is_there(&agent.subject(), program);
             }
@@ -175,7 +178,7 @@ impl Inspector {
     }
 
     fn ask_agent(&mut self, agent: &Agent, service: &mut Service, program: &str, name: &str) {
-        let ask = || Metadata::ask(program, &service.variables());
+        let ask = || Metadata::ask(program, &service.environment);
         let known = self.known.entry(program.to_owned()).or_insert_with(ask);
         let metadata = match known {
             Ok(metadata) => metadata,
@@ -237,7 +240,7 @@ fn source_of(kind: &Kind) -> Option<String> {
                 return Some(hint.to_owned());
             }
         },
-        Kind::Systemd { .. } | Kind::Lsb { .. } | Kind::Lifesign(_) => return None,
+        Kind::Systemd { .. } | Kind::Lsb { .. } | Kind::BuiltIn(_) => return None,
     };
     Some(format!("install the package {package}"))
 }
@@ -337,7 +340,7 @@ mod tests {
     /// Returns what is said of the example with `lines` in place of the service's commands.
     fn said(places: &Places, lines: &str, lack: Lack) -> Result<Vec<String>, String> {
         let source = example(lines);
-        let parsed = Settings::parse("test.toml", &source);
+        let parsed = Config::parse("test.toml", &source);
         let mut settings = parsed.unwrap_or_else(|mistakes| panic!("{mistakes}"));
         places.settle(&mut settings);
         let me = settings.node("alpha").unwrap();
@@ -384,7 +387,7 @@ mod tests {
         for (guard, expected_s) in [("address", 90), ("stop", 5)] {
             let source =
                 example(lines).replace("guard = \"address\"", &format!("guard = \"{guard}\""));
-            let mut settings = Settings::parse("test.toml", &source).unwrap();
+            let mut settings = Config::parse("test.toml", &source).unwrap();
             places.settle(&mut settings);
             let me = settings.node("alpha").unwrap();
             let digest = settings.digest();
@@ -438,7 +441,7 @@ mod tests {
         let (_folder, places) = machine(METADATA, 0o755);
         let source = example("agent = \"lsb:/no/such\"");
         let source = source.replace("prefer = [\"alpha\", \"beta\"]", "prefer = [\"beta\"]");
-        let mut settings = Settings::parse("test.toml", &source).unwrap();
+        let mut settings = Config::parse("test.toml", &source).unwrap();
         places.settle(&mut settings);
         let mut look = |name: &str| {
             let me = settings.node(name).unwrap();

@@ -8,6 +8,7 @@ use std::{fs, io};
 use lifesign_os::error_text;
 use lifesign_os::persist::{with_ending, write_new};
 
+use crate::config::command::Command;
 use crate::process::executor::PATH;
 
 const SCRIPT: &str = include_str!("pacemaker.sh");
@@ -38,9 +39,9 @@ pub(super) fn environment(state_dir: &Path) -> Vec<(String, String)> {
 }
 
 /// Makes the command `copy` fail while the agent vetoes a promotion.
-pub(super) fn obey_veto(copy: &mut Option<Vec<String>>, state_dir: &Path) {
+pub(super) fn obey_veto(copy: &mut Option<Command>, state_dir: &Path) {
     let tool = state_dir.join(FOLDER).join(UNLESS_VETOED).display().to_string();
-    let words = copy.get_or_insert_with(|| ["echo", "unnamed"].map(str::to_owned).into());
+    let words = &mut copy.get_or_insert_with(|| Command::new(["echo", "unnamed"])).words;
     if words.first() != Some(&tool) {
         words.insert(0, tool);
     }

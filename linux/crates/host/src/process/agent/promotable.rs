@@ -12,30 +12,29 @@ pub use lifesign_node::replica::Task;
 use super::convention::Judgement;
 use super::{Action, Call, Kind, ocf, pacemaker};
 use crate::config::Service;
-use crate::config::invocation::Invocation;
-use crate::config::model::replication::Replication;
+use crate::process::executor::message::invocation;
 use crate::process::executor::message::{Command, Outcome};
 use crate::process::process_tracking;
-
-/// The entry of a service's environment that has the state directory. No program sees it.
-const STATE_DIR: &str = "=state_dir";
 
 /// Tells a promotable service where this machine keeps its state.
 pub(super) fn settle(service: &mut Service, state_dir: &Path) {
     let state_dir = path::absolute(state_dir).unwrap_or_else(|_| state_dir.to_owned());
-    let mut replication = service.replication();
-    if service.agent.as_ref().is_some_and(|agent| matches!(agent.kind, Kind::Ocf { .. })) {
+    let is_ocf = has_ocf_agent(service);
+    let Some(replica) = &mut service.replica else { return };
+    if is_ocf {
         service.environment.extend(pacemaker::environment(&state_dir));
-        pacemaker::obey_veto(&mut replication.commands.copy, &state_dir);
+        pacemaker::obey_veto(&mut replica.copy, &state_dir);
     }
-    service.environment.retain(|(name, _)| name != STATE_DIR);
-    service.environment.push((STATE_DIR.to_owned(), state_dir.display().to_string()));
-    service.set_replication(&replication);
+    replica.state_dir = Some(state_dir);
+}
+
+pub(super) fn has_ocf_agent(service: &Service) -> bool {
+    service.agent.as_ref().is_some_and(|agent| matches!(agent.kind, Kind::Ocf { .. }))
 }
 
 /// Returns the entry of its environment that makes a command wait for its turn.
 pub(super) fn in_turn(service: &Service, call: &Call<'_>) -> Option<(String, String)> {
-    let (_, state_dir) = service.environment.iter().find(|(name, _)| name == STATE_DIR)?;
+    let state_dir = service.replica.as_ref()?.state_dir.as_ref()?.display();
     Some((
         process_tracking::IN_TURN.to_owned(),
         format!("{state_dir}/{}.{}", call.node, call.group),
@@ -66,12 +65,10 @@ pub fn score(output: &str) -> Option<u64> {
 /// Returns what to run for `task` of `service`, if it has a command for it.
 pub fn command(service: &Service, task: Task, call: &Call<'_>) -> Option<Command> {
     let replica = service.replica.as_ref()?;
-    let Replication { commands, limits } = service.replication();
-    let with_secrets = |words: Vec<String>| Invocation::split(&service.stop).0.join(&words);
-    let arguments = match task {
-        Task::Copy => &with_secrets(commands.copy?),
-        Task::WaitFor => &with_secrets(commands.wait_for?),
-        Task::CaughtUp => &with_secrets(commands.caught_up?),
+    let own = match task {
+        Task::Copy => replica.copy.as_ref()?,
+        Task::WaitFor => replica.wait_for.as_ref()?,
+        Task::CaughtUp => replica.caught_up.as_ref()?,
         Task::Monitor => service.monitor.as_ref()?,
         Task::Start => &replica.start,
         Task::Stop | Task::Kill => &replica.stop,
@@ -80,10 +77,11 @@ pub fn command(service: &Service, task: Task, call: &Call<'_>) -> Option<Command
         Task::Score => replica.score.as_ref()?,
         _ => return None,
     };
-    let mut command = super::command(service, task.action(), call)?;
-    command.arguments.clone_from(arguments);
+    let Command { arguments, secrets, .. } = invocation(own);
+    let mut command =
+        Command { arguments, secrets, ..super::command(service, task.action(), call)? };
     if task == Task::Follow {
-        command.limit_us = limits.follow.map_or(u64::MAX, |limit| limit.as_micros());
+        command.limit_us = replica.follow_limit.map_or(u64::MAX, |limit| limit.as_micros());
     }
     if task == Task::Kill {
         command.environment.push((process_tracking::KILL.to_owned(), String::new()));
@@ -149,7 +147,7 @@ pub(super) fn judge(plain: Judgement, action: Action, outcome: &Outcome) -> Judg
 mod tests {
     use super::super::convention::{self, Convention};
     use super::*;
-    use crate::config::Settings;
+    use crate::config::Config;
     use crate::config::sample::EXAMPLE;
 
     #[test]
@@ -157,7 +155,7 @@ mod tests {
         let limit_us = |keys: &str| {
             let head = &EXAMPLE[..EXAMPLE.find("start = ").unwrap()];
             let text = format!("{head}promotable = true\nagent = 'ocf:heartbeat:redis'\n{keys}");
-            let service = &Settings::parse("test.toml", &text).unwrap().groups[0].services[0];
+            let service = &Config::parse("test.toml", &text).unwrap().groups[0].services[0];
             let (token, limit) = (Default::default(), service.start_limit);
             let call = Call { group: "www", node: "alpha", token, limit };
             command(service, Task::Follow, &call).unwrap().limit_us

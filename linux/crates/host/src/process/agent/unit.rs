@@ -22,7 +22,7 @@ use lifesign_core::time::Duration;
 use lifesign_os::error_text;
 
 use super::{Kind, child};
-use crate::config::Settings;
+use crate::config::Config;
 use crate::config::model::agent::SYSTEMCTL;
 use crate::process::executor::message::Outcome;
 
@@ -40,7 +40,7 @@ const LONGEST: usize = 4096;
 ///
 /// # Errors
 /// Why it does not, in one line.
-pub fn claim(settings: &Settings, me: NodeId, longest: Duration) -> Result<(), String> {
+pub fn claim(settings: &Config, me: NodeId, longest: Duration) -> Result<(), String> {
     let groups = settings.groups.iter().filter(|group| group.prefer.contains(&me));
     let agents = groups.flat_map(|group| &group.services).filter_map(|it| it.agent.as_ref());
     let units = agents.filter_map(|agent| match &agent.kind {

@@ -8,6 +8,8 @@ use lifesign_net::connections::destroy::Destroyed;
 use serde::{Deserialize, Serialize};
 
 use super::identity::Identity;
+use crate::config;
+use crate::config::model::agent::OURSELVES;
 
 /// What a client asks of the executor.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -217,5 +219,22 @@ pub fn last_words(output: &str) -> String {
     match output.lines().last().unwrap_or("").trim() {
         "" => String::new(),
         said => format!(" (\"{said}\")"),
+    }
+}
+
+/// Returns the arguments and secrets with which a command of the configuration is run. `lifesign
+/// run-as` looks its user up, which may take long.
+pub fn invocation(command: &config::command::Command) -> Command {
+    let config::command::Command { words, user, secrets, nodes: _ } = command;
+    let prefix = user.iter().flat_map(|user| [OURSELVES, "run-as", "--user", user, "--"]);
+    let secret = |it: &config::command::Secret| Secret {
+        name: it.name.clone(),
+        path: it.path.clone(),
+        place: Place::Environment,
+    };
+    Command {
+        arguments: prefix.map(str::to_owned).chain(words.iter().cloned()).collect(),
+        secrets: secrets.iter().map(secret).collect(),
+        ..Command::default()
     }
 }

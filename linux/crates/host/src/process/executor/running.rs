@@ -74,10 +74,10 @@ impl Running {
     /// Why it was not started.
     pub(super) fn start(command: &Command, now: Instant) -> io::Result<Self> {
         let told = secret::read(command)?;
-        let wrapped = process_tracking::wrap(&told.words, &command.environment);
+        let wrapped = process_tracking::wrap(&command.arguments, &command.environment);
         // The wrapper kills its command after one grace.
         let grace = Duration::from_micros(command.grace_us).times(1 + u64::from(wrapped.is_some()));
-        let words = wrapped.unwrap_or(told.words);
+        let words = wrapped.as_ref().unwrap_or(&command.arguments);
         let (program, arguments) = words
             .split_first()
             .ok_or_else(|| io::Error::new(io::ErrorKind::InvalidInput, "no program named"))?;

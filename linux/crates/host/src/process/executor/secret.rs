@@ -6,14 +6,11 @@ use std::path::Path;
 
 use lifesign_os::private;
 
-use super::message::{Command, Place, Secret};
-use crate::config::invocation::Invocation;
+use super::message::{Command, Place};
 use crate::config::redact::likely_secrets;
 
 /// A command's input and environment with its secrets in them.
 pub(super) struct Told {
-    /// The program and its arguments.
-    pub(super) words: Vec<String>,
     /// What it finds on its standard input.
     pub(super) input: Vec<u8>,
     /// What it finds in its environment besides.
@@ -27,25 +24,18 @@ pub(super) struct Told {
 /// # Errors
 /// Says which file is not there, or open to others, and shows nothing of it.
 pub(super) fn read(command: &Command) -> io::Result<Told> {
-    let (Invocation { user, secrets, .. }, own) = Invocation::split(&command.arguments);
     let mut told = Told {
-        words: Invocation::as_user(user).join(own),
         input: command.input.clone(),
         environment: Vec::new(),
         veil: Veil { values: guessed(command) },
     };
-    let variables = secrets.into_iter().map(|(name, path)| Secret {
-        name: name.to_owned(),
-        path: path.to_owned(),
-        place: Place::Environment,
-    });
-    for secret in command.secrets.iter().cloned().chain(variables) {
+    for secret in &command.secrets {
         let value = first_line(Path::new(&secret.path)).map_err(io::Error::other)?;
         match secret.place {
             Place::Input => {
                 told.input.extend_from_slice(format!("{}={value}\n", secret.name).as_bytes());
             }
-            Place::Environment => told.environment.push((secret.name, value.clone())),
+            Place::Environment => told.environment.push((secret.name.clone(), value.clone())),
         }
         told.veil.values.push(value);
     }
@@ -118,6 +108,8 @@ const VEILED: &str = "***";
 
 #[cfg(test)]
 mod tests {
+    use crate::config::command;
+    use crate::process::executor::message::{Secret, invocation};
     use std::fs;
     use std::os::unix::fs::PermissionsExt;
 
@@ -171,11 +163,11 @@ mod tests {
     #[test]
     fn a_secret_of_the_settings_is_in_the_environment_alone() {
         let (_folder, Command { secrets, .. }) = written("hush", 0o600);
-        let (own, user) = (["/ask".to_owned()], Some("nobody"));
-        let secrets = vec![("WORD", secrets[0].path.as_str())];
-        let arguments = Invocation { user, secrets, ..Invocation::default() }.join(&own);
-        let told = read(&Command { arguments, ..Command::default() }).unwrap();
-        assert_eq!(told.words.join(" "), "/proc/self/exe run-as --user nobody -- /ask");
+        let secrets = vec![("WORD".to_owned(), secrets[0].path.clone()).into()];
+        let own = command::Command::new(["/ask"]);
+        let command = invocation(&command::Command { user: Some("nobody".into()), secrets, ..own });
+        let told = read(&command).unwrap();
+        assert_eq!(command.arguments.join(" "), "/proc/self/exe run-as --user nobody -- /ask");
         assert_eq!(told.environment, [("WORD".to_owned(), "hush".to_owned())]);
         assert_eq!(told.veil.over("no hush".to_owned(), 100), "no ***");
     }

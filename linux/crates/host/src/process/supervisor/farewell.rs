@@ -9,7 +9,7 @@ use lifesign_net::link::{Link, LinkSpec, State};
 use lifesign_os::clock;
 use serde::{Deserialize, Serialize};
 
-use crate::config::{LinkKind, Settings, UdpLinkSettings};
+use crate::config::{Config, LinkKind, UdpLinkSettings};
 
 /// How a farewell goes over a link.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -83,13 +83,13 @@ const LINE_PATIENCE: Duration = Duration::from_millis(200);
 
 /// Returns for each link how a farewell of `me` goes over it.
 #[must_use]
-pub fn ways(settings: &Settings, me: NodeId) -> Vec<Way> {
+pub fn ways(settings: &Config, me: NodeId) -> Vec<Way> {
     settings.links.iter().map(|link| way(link, settings, me)).collect()
 }
 
 /// Returns how a farewell of `me` goes over one of the links of `settings`.
 #[must_use]
-pub fn way(link: &crate::config::Link, settings: &Settings, me: NodeId) -> Way {
+pub fn way(link: &crate::config::Link, settings: &Config, me: NodeId) -> Way {
     match (&link.kind, settings.spec_of(link, me)) {
         (LinkKind::Udp(udp), _) => Way::Udp(addresses(udp, me)),
         (LinkKind::Ether(_), Some(spec)) => Way::Ether(spec),

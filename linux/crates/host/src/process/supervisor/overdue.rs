@@ -148,7 +148,7 @@ mod tests {
 
     use super::super::{Post, Supervisor, Untold, listen};
     use super::*;
-    use crate::config::Settings;
+    use crate::config::Config;
     use crate::config::sample::EXAMPLE;
     use crate::process::executor;
 
@@ -160,7 +160,7 @@ mod tests {
              agent = \"lifesign:route\"\nparameters = {{ prefix = \"{ip}/32\" }}\n",
             &EXAMPLE[..begin]
         );
-        Settings::parse("test.toml", &source).unwrap().groups.remove(0)
+        Config::parse("test.toml", &source).unwrap().groups.remove(0)
     }
 
     #[test]

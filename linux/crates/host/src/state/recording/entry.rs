@@ -11,7 +11,7 @@ use lifesign_core::peer::Accepted;
 use lifesign_core::time::Instant;
 use serde::{Deserialize, Serialize};
 
-use crate::config::Settings;
+use super::config_layout::Layout;
 
 /// A node leaves a group alone for a while, because it has failed there.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -198,7 +198,7 @@ pub struct Addition<S = Box<Supplement>> {
     /// What the state of the engine leaves out.
     pub supplement: S,
     /// The settings that the node runs with, if they are not those of the origin.
-    pub settings: Option<Box<Settings>>,
+    pub settings: Option<Box<Layout>>,
 }
 
 /// Returns one number for what became of a frame. The sender of a frame that is taken in stands in

@@ -16,9 +16,10 @@ use lifesign_core::time::Instant;
 use lifesign_node::engine::{Call, Driven, Unrecorded};
 use nix::errno::Errno;
 
+use super::config_layout::Layout;
 use super::entry::{Entry, FLOOR_INPUT, Keys, Note, Wrote, judgement};
 use super::{Health, Recorder, state_notes};
-use crate::config::Settings;
+use crate::config::Config;
 
 /// An engine, and the recorder of everything that changes it, if there is one. For reading it is
 /// the engine itself.
@@ -205,9 +206,9 @@ impl Recorded {
     }
 
     /// Records from now on that the node runs with these settings.
-    pub fn set_settings(&mut self, settings: &Settings) {
+    pub fn set_settings(&mut self, settings: &Config) {
         for recorder in [&mut self.recorder, &mut self.resting].into_iter().flatten() {
-            recorder.settings = Some(Box::new(settings.redacted()));
+            recorder.settings = Some(Box::new(Layout::of(settings)));
             recorder.break_off();
         }
     }
@@ -241,16 +242,6 @@ impl Recorded {
     ) -> Result<Stamp, CommandRefusal> {
         self.input(now, |after| Entry::Saying(after, *saying));
         self.engine.get_mut().handle_command(saying, now)
-    }
-
-    /// The released name of [`handle_command`](Self::handle_command).
-    #[doc(hidden)]
-    pub fn handle_saying(
-        &mut self,
-        command: &AdminCommand,
-        now: Instant,
-    ) -> Result<Stamp, CommandRefusal> {
-        self.handle_command(command, now)
     }
 
     /// See [`Engine::handle_leave`].

@@ -5,14 +5,14 @@ use lifesign_core::auth::{KEY_LEN, KeyId, Keyring};
 use lifesign_core::dongle::settings::MAX_DONGLE_KEYS;
 use lifesign_core::dongle::{Extension, MAX_PORTS, PortSettings};
 use lifesign_core::node::{NodeId, NodeSet};
-use lifesign_host::config::Settings;
+use lifesign_host::config::Config;
 use lifesign_os::text::unknown;
 
 use crate::dongle::state::short;
 
 /// Returns which witness the dongle is: the witness `name`, else that of a serial link, else the
 /// only one.
-pub(super) fn witness(settings: &Settings, name: Option<&str>) -> Result<NodeId, String> {
+pub(super) fn witness(settings: &Config, name: Option<&str>) -> Result<NodeId, String> {
     let witnesses: Vec<(NodeId, &str)> =
         settings.members().filter(|(member, _)| member.is_witness()).collect();
     let names: Vec<&str> = witnesses.iter().map(|(_, name)| *name).collect();
@@ -37,7 +37,7 @@ pub(super) fn witness(settings: &Settings, name: Option<&str>) -> Result<NodeId,
 
 /// Returns the nodes that the dongle can reset: those in `names`, else those that the settings name
 /// for its links.
-pub(super) fn resets(settings: &Settings, me: NodeId, names: &[String]) -> Result<NodeSet, String> {
+pub(super) fn resets(settings: &Config, me: NodeId, names: &[String]) -> Result<NodeSet, String> {
     if names.is_empty() {
         let links = settings.links.iter().filter_map(|link| link.serial());
         let own = links.filter(|link| link.witness == Some(me));
@@ -52,7 +52,7 @@ pub(super) type Named = Vec<Option<(String, bool)>>;
 
 /// Returns the ports in order: the settings to store, and the names for the user.
 pub(super) fn ports(
-    settings: &Settings,
+    settings: &Config,
     wanted: &[(u8, String)],
     mut resets: NodeSet,
 ) -> Result<(Fixed<PortSettings, MAX_PORTS>, Named), String> {

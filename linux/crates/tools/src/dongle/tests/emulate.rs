@@ -3,7 +3,7 @@
 use std::os::fd::AsFd;
 use std::path::Path;
 
-use lifesign_host::config::Settings;
+use lifesign_host::config::Config;
 use lifesign_lab::dongle_emulator::{self, Happening, Options};
 
 use super::provision::{provision_options, settings};
@@ -61,7 +61,7 @@ impl Emulated {
         self.client(number).info().unwrap()
     }
 
-    fn provision(&self, settings: &Settings) -> Result<String, DongleError> {
+    fn provision(&self, settings: &Config) -> Result<String, DongleError> {
         let mut client = self.client(1);
         let info = client.info()?;
         Provisioning::new(settings, &provision_options())?.carry_out(&mut client, info)
@@ -142,7 +142,7 @@ fn a_stranger_needs_a_hand_on_the_dongle() {
     let dongle = Emulated::start(&folder, true);
     assert_eq!(dongle.info(1).lock, Lock::Unlocked);
     dongle.provision(&settings).unwrap();
-    let elsewhere = Settings { cluster: "mail".to_owned(), ..settings };
+    let elsewhere = Config { cluster: "mail".to_owned(), ..settings };
     dongle.provision(&elsewhere).unwrap();
 }
 

@@ -2,7 +2,7 @@
 
 use lifesign_core::dongle::settings::Settings as Stored;
 use lifesign_core::dongle::{NotProvisioned, Signed};
-use lifesign_host::config::Settings;
+use lifesign_host::config::Config;
 use lifesign_lab::example::WITH_DONGLE;
 
 use super::super::provision::{ProvisionOptions, Provisioning};
@@ -10,14 +10,14 @@ use super::*;
 use crate::keygen::{self, Task};
 
 /// Writes settings with a dongle, and a key file with `keys` keys, into `folder`.
-pub(super) fn settings(folder: &Folder, keys: u8) -> Settings {
+pub(super) fn settings(folder: &Folder, keys: u8) -> Config {
     let key = folder.path.join("key");
     keygen::run(&key, Task::Create { may_replace: true }).unwrap();
     for _ in 1..keys {
         keygen::run(&key, Task::Add).unwrap();
     }
     let text = WITH_DONGLE.replace("DIRECTORY", &folder.path.to_string_lossy());
-    Settings::parse("web.toml", &text).unwrap_or_else(|mistakes| panic!("{mistakes}"))
+    Config::parse("web.toml", &text).unwrap_or_else(|mistakes| panic!("{mistakes}"))
 }
 
 pub(super) fn provision_options() -> ProvisionOptions {
@@ -70,7 +70,7 @@ fn taker(mut info: Info, mut stored: Option<Stored>) -> Other {
 
 fn provision(
     other: &Other,
-    settings: &Settings,
+    settings: &Config,
     options: &ProvisionOptions,
 ) -> Result<String, DongleError> {
     let plan = Provisioning::new(settings, options)?;
@@ -120,7 +120,7 @@ fn a_dongle_with_another_key_or_of_another_cluster_is_left_alone() {
     let settings = settings(&folder, 1);
     let other = taker(fresh(), None);
     provision(&other, &settings, &provision_options()).unwrap();
-    let elsewhere = Settings { cluster: "mail".to_owned(), ..settings.clone() };
+    let elsewhere = Config { cluster: "mail".to_owned(), ..settings.clone() };
     let error = provision(&other, &elsewhere, &provision_options()).unwrap_err();
     assert_eq!(error.status(), 5);
     assert!(

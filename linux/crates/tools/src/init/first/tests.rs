@@ -82,7 +82,7 @@ fn three_answers_make_settings_and_a_key() {
     let mut by = Scripted::with(&["gamma", "beta", "10.78.0.1", "10.77.0.100", "10.77.0.9"]);
     begin(&Given::default(), &places, &alpha(), &mut by).unwrap();
     let file = places.file.as_ref().unwrap();
-    let settings = Settings::load(file).unwrap();
+    let settings = Config::load(file).unwrap();
     assert!(KeyFile::load(&places.key_file).is_ok());
     let plan = Plan::of(&settings, "beta").unwrap();
     assert_eq!(plan.names, ["beta", "alpha"]);
@@ -171,7 +171,7 @@ fn a_quorum_disk_is_an_answer_and_is_prepared() {
         said.contains("/dev/disk/by-id/") && said.contains("/dev/null is not a disk"),
         "{said}"
     );
-    let (settings, source) = Settings::load_with_source(places.file.as_ref().unwrap()).unwrap();
-    assert_eq!(path_in(&source).as_ref(), Some(&image.0));
+    let settings = Config::load(places.file.as_ref().unwrap()).unwrap();
+    assert_eq!(settings.quorum_disk_path(), Some(&*image.0));
     assert_eq!(quorum_disk::prepare(&image.0, &settings), Ok(quorum_disk::Prepared::Before));
 }

@@ -39,7 +39,7 @@ fn only_a_server_that_the_settings_name_keeps_them() {
     assert!(take(&broken, "beta", &places).unwrap_err().contains("not TOML"));
     assert_eq!(fs::read_dir(&folder.path).unwrap().count(), 0);
     take(&parcel, "beta.example.com", &places).unwrap();
-    let settings = Settings::load(places.file.as_ref().unwrap()).unwrap();
+    let settings = Config::load(places.file.as_ref().unwrap()).unwrap();
     assert_eq!(settings.key_file, places.key_file);
     assert!(KeyFile::load(&settings.key_file).is_ok());
     assert!(take(&parcel, "beta", &places).unwrap_err().contains("file exists"));

@@ -1,13 +1,13 @@
 //! Programs and fence devices of ha.cf.
 
 use lifesign_core::group::Guard;
-use lifesign_host::config::Settings;
+use lifesign_host::config::Config;
 
 use super::{HA_CF, good, refused};
 
 const GROUPS: &str = "one 10.0.0.100/24\n";
 
-fn settings(lines: &str) -> (Settings, String) {
+fn settings(lines: &str) -> (Config, String) {
     let imported = good(&format!("{HA_CF}{lines}"), GROUPS);
     (imported.settings, imported.text)
 }
@@ -19,10 +19,10 @@ fn programs_are_kept_running_and_those_of_linux_ha_are_not() {
          respawn root /usr/bin/mon\n",
     );
     let [first, second] = settings.clients.as_slice() else { panic!("{text}") };
-    assert_eq!((first.name.as_str(), first.user.as_deref()), ("mon", Some("nobody")));
-    assert_eq!(first.command, ["/opt/mon", "-a", "x,y"]);
-    assert_eq!((second.name.as_str(), second.user.as_deref()), ("mon-2", Some("root")));
-    assert!(second.nodes.is_empty(), "it ran on every node");
+    assert_eq!((first.name.as_str(), first.command.user.as_deref()), ("mon", Some("nobody")));
+    assert_eq!(first.command.words, ["/opt/mon", "-a", "x,y"]);
+    assert_eq!((second.name.as_str(), second.command.user.as_deref()), ("mon-2", Some("root")));
+    assert!(second.command.nodes.is_empty(), "it ran on every node");
     assert!(text.contains("ha.cf:6: respawn hacluster"), "{text}");
     let said = refused(&format!("{HA_CF}respawn hacluster /usr/lib/heartbeat/dopd\n"), GROUPS);
     assert!(said.contains("dopd needs Linux-HA, which does not run; it marks"), "{said}");
@@ -82,6 +82,6 @@ fn what_is_refused_is_written_as_it_should_be_and_without_its_password() {
         let (fence, _) = fence.split_once(" }]").unwrap();
         let example = lifesign_host::config::sample::EXAMPLE;
         let whole = example.replacen("votes = 1", &format!("fence = [{fence} }}]"), 1);
-        Settings::parse("test.toml", &whole).unwrap_or_else(|error| panic!("{fence}: {error}"));
+        Config::parse("test.toml", &whole).unwrap_or_else(|error| panic!("{fence}: {error}"));
     }
 }

@@ -7,7 +7,6 @@ use std::process::Stdio;
 use std::{env, fs, process};
 
 use lifesign_control::protocol::Picture;
-use lifesign_control::report::overview::Overview;
 use lifesign_test_runner::needs;
 use serde_json::Value;
 

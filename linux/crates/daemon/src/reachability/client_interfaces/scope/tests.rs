@@ -20,7 +20,7 @@ const ETHER: &str = "[[link]]\nname = 'ether'\nkind = 'ether'\nadapter = 'eth0'\
 fn judged(parts: &[&str], address: &str) -> Option<(Subject, Vec<u8>, Vec<String>)> {
     let text =
         format!("{PAIR}{}[[group]]\nname = 'www'\naddresses = ['{address}']", parts.concat());
-    let settings = Settings::parse("test.toml", &text).unwrap();
+    let settings = Config::parse("test.toml", &text).unwrap();
     let me = NodeId::new(0).unwrap();
     let open = |link| Link::open(&settings.spec_of(link, me).unwrap()).unwrap();
     let links: Vec<Link> = settings.links.iter().map(open).collect();

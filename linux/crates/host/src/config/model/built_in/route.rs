@@ -4,8 +4,9 @@ use std::net::IpAddr;
 
 use lifesign_core::time::Duration;
 
-use super::{Fault, Own};
-use crate::config::model::agent::{Kind, Parameter};
+use super::Fault;
+use crate::config::model::agent::Parameter;
+use crate::config::model::built_in::BuiltIn;
 use crate::config::{Service, value};
 
 /// What the settings say of a route.
@@ -25,16 +26,6 @@ pub struct RoutePlan {
 }
 
 impl RoutePlan {
-    /// The names of its parameters, and whether nodes may have different ones.
-    pub const PARAMETERS: &'static [(&'static str, bool)] = &[
-        ("prefix", false),
-        ("adapter", false),
-        ("interface", false),
-        ("metric", false),
-        ("hold", false),
-        ("convergence", false),
-    ];
-
     /// Reads the parameters.
     ///
     /// # Errors
@@ -73,9 +64,8 @@ impl RoutePlan {
     /// Returns what the settings say of the route that `service` is, if it is one.
     #[must_use]
     pub fn of(service: &Service) -> Option<Self> {
-        let agent = service.agent.as_ref()?;
-        let is_route = matches!(agent.kind, Kind::Lifesign(Own::Route));
-        is_route.then(|| Self::read(&agent.parameters).ok())?
+        let (_, agent) = service.built_in().filter(|(it, _)| *it == BuiltIn::Route)?;
+        Self::read(&agent.parameters).ok()
     }
 }
 

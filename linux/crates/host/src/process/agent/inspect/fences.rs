@@ -10,7 +10,7 @@ use lifesign_core::fence::{FenceAction, FenceMethod};
 use lifesign_core::node::NodeId;
 
 use super::{Inspector, Subject, check_parameters, deprecated};
-use crate::config::Settings;
+use crate::config::Config;
 use crate::process::agent::Parameter;
 use crate::process::agent::fence::{Fence, Kind};
 use crate::process::agent::metadata::Metadata;
@@ -18,7 +18,7 @@ use crate::process::executor::secret::first_line;
 
 impl Inspector {
     /// Looks at what node `me` would run against others, if it may hold a group that waits for it.
-    pub(super) fn look_at_fences(&mut self, settings: &mut Settings, me: NodeId) {
+    pub(super) fn look_at_fences(&mut self, settings: &mut Config, me: NodeId) {
         let waits =
             |group: &crate::config::Group| group.fences_servers() && group.prefer.contains(&me);
         if !settings.groups.iter().any(waits) {

@@ -45,7 +45,7 @@ fn said(machine: &Folder, lines: &str, lack: Lack) -> Result<(Vec<String>, bool)
     let lines = lines.replace("DIRECTORY", &machine.path.display().to_string());
     let source = EXAMPLE.replace("guard = \"address\"", "guard = \"fence\"");
     let source = source.replace("votes = 1\n", &format!("{lines}\n"));
-    let parsed = Settings::parse("test.toml", &source);
+    let parsed = Config::parse("test.toml", &source);
     let mut settings = parsed.unwrap_or_else(|mistakes| panic!("{mistakes}"));
     let beta = settings.node("beta").unwrap();
     let advice = inspect(&mut settings, beta, ("test.toml", &source), lack);
@@ -126,7 +126,7 @@ fn a_machine_looks_at_what_it_would_run_and_at_nothing_else() {
     let source = EXAMPLE.replace("votes = 1\n", "[[node.fence]]\nagent = \"fence_no\"\n");
     let of = |name: &str, guard: &str| {
         let source = source.replace("\"address\"", &format!("{guard:?}"));
-        let mut settings = Settings::parse("test.toml", &source).unwrap();
+        let mut settings = Config::parse("test.toml", &source).unwrap();
         let me = settings.node(name).unwrap();
         inspect(&mut settings, me, ("test.toml", &source), Lack::Refused)
     };

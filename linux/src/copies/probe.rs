@@ -2,6 +2,7 @@
 
 use lifesign_core::node::NodeId;
 use lifesign_core::time::Duration;
+use lifesign_host::config::health_check;
 use lifesign_host::process::probe;
 use serde::{Deserialize, Serialize};
 
@@ -26,8 +27,8 @@ impl Try {
     /// # Errors
     /// What does not work, in one line.
     pub fn run(&self) -> Result<String, String> {
-        let Self { probe, me, limit, watch } = self.clone();
-        let Probe::Http(address) = &probe else {
+        let (probe, &Self { me, limit, watch, .. }) = (self.probe.inner(), self);
+        let health_check::Probe::Http(address) = &probe else {
             return probe::Try { probe, me, limit, watch }.run();
         };
         let status = lifesign_web::http::check(address, limit).map_err(|it| it.to_string())?;

@@ -8,9 +8,11 @@ use std::os::unix::fs::{FileExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
+use lifesign_core::group::Token;
 use lifesign_host::config::key::{KeyError, KeyFile};
-use lifesign_host::config::model::database::parameter;
-use lifesign_host::config::model::replication::floor_name;
+use lifesign_host::config::model::agent::Parameter;
+use lifesign_host::config::model::built_in::{parameter, parameter_of};
+use lifesign_host::config::model::service::floor_name;
 use lifesign_host::process::agent::database_protocol::{
     ADDRESSES, KEY_FILE, PROGRESS, SERVERS, STATE_DIR,
 };
@@ -20,45 +22,62 @@ use lifesign_node::stamp::Stamp;
 /// The circumstances of one command.
 #[derive(Debug)]
 pub struct Request {
-    parameters: Vec<String>,
+    pub(crate) parameters: Vec<Parameter>,
     /// The name of this server.
-    pub(super) node: String,
+    pub(crate) node: String,
     began: Instant,
     /// Opened before an agent gives up root.
     progress: Option<File>,
 }
 
 impl Request {
-    pub fn new(parameters: Vec<String>) -> Result<Self, RequestError> {
+    pub fn new(words: &[String]) -> Result<Self, RequestError> {
+        let read = |word: &String| {
+            parameter_of(word).ok_or_else(|| RequestError::NoParameter(word.clone()))
+        };
+        let parameters = words.iter().map(read).collect::<Result<_, _>>()?;
+        const NODE: &str = "LIFESIGN_NODE";
+        let node =
+            variable(NODE).ok().filter(|it| !it.is_empty()).ok_or(RequestError::Unset(NODE))?;
         let mut options = File::options();
         options.write(true).create(true).truncate(true).custom_flags(libc::O_NOFOLLOW);
         let progress = env::var_os(PROGRESS).and_then(|path| options.open(path).ok());
-        Ok(Self { parameters, node: variable("LIFESIGN_NODE")?, began: Instant::now(), progress })
+        Ok(Self { parameters, node, began: Instant::now(), progress })
     }
 
     /// Returns the value of a parameter on this server.
-    pub(super) fn parameter(&self, name: &str) -> Option<&str> {
+    pub(crate) fn parameter(&self, name: &str) -> Option<&str> {
         parameter(&self.parameters, name, &self.node)
     }
 
+    /// Returns the token under which the group is held.
+    pub(crate) fn token(&self) -> Result<Token, RequestError> {
+        const NAME: &str = "LIFESIGN_TOKEN";
+        variable(NAME)?.parse().map(Token).map_err(|_| RequestError::Unset(NAME))
+    }
+
+    pub(crate) fn group(&self) -> Result<String, RequestError> {
+        variable("LIFESIGN_GROUP")
+    }
+
     /// Returns when `percent` of the command's limit have passed. Not for `follow`.
-    pub(super) fn deadline(&self, percent: u32) -> Instant {
+    pub(crate) fn deadline(&self, percent: u32) -> Instant {
         let limit = env::var("OCF_RESKEY_CRM_meta_timeout").ok().and_then(|it| it.parse().ok());
         self.began + Duration::from_millis(limit.unwrap_or(10_000)) * percent / 100
     }
 
     /// Returns the server to `follow`.
-    pub(super) fn promoted(&self) -> Result<String, RequestError> {
+    pub(crate) fn promoted(&self) -> Result<String, RequestError> {
         variable("LIFESIGN_PROMOTED")
     }
 
     /// Returns the servers that `wait_for` or `caught_up` is about.
-    pub(super) fn replicas(&self) -> Result<Vec<String>, RequestError> {
+    pub(crate) fn replicas(&self) -> Result<Vec<String>, RequestError> {
         Ok(variable("LIFESIGN_REPLICAS")?.split_whitespace().map(str::to_owned).collect())
     }
 
     /// Returns the servers of the group that have an address, this one included.
-    pub(super) fn servers(&self) -> Result<Vec<(String, IpAddr)>, RequestError> {
+    pub(crate) fn servers(&self) -> Result<Vec<(String, IpAddr)>, RequestError> {
         let read = |word: &str| {
             let (name, address) = word.split_once('=')?;
             Some((name.to_owned(), address.parse().ok()?))
@@ -66,31 +85,31 @@ impl Request {
         Ok(variable(SERVERS)?.split_whitespace().filter_map(read).collect())
     }
 
-    pub(super) fn address_of(&self, node: &str) -> Result<IpAddr, RequestError> {
+    pub(crate) fn address_of(&self, node: &str) -> Result<IpAddr, RequestError> {
         let found = self.servers()?.into_iter().find(|(name, _)| name == node);
         found.map(|(_, address)| address).ok_or_else(|| RequestError::NoAddress(node.to_owned()))
     }
 
     /// Returns the service addresses of the group.
-    pub(super) fn service_addresses(&self) -> Result<Vec<IpAddr>, RequestError> {
+    pub(crate) fn service_addresses(&self) -> Result<Vec<IpAddr>, RequestError> {
         Ok(variable(ADDRESSES)?.split_whitespace().filter_map(|it| it.parse().ok()).collect())
     }
 
     /// Returns a password for each key of the cluster, first that of the key in use. During a
     /// rotation, another server's first one may be any of them.
-    pub(super) fn passwords(&self, purpose: &str) -> Result<Vec<String>, RequestError> {
+    pub(crate) fn passwords(&self, purpose: &str) -> Result<Vec<String>, RequestError> {
         let file = KeyFile::load(Path::new(&variable(KEY_FILE)?)).map_err(RequestError::Key)?;
         Ok(file.passwords(purpose))
     }
 
     /// Returns the path of a file for this replica in the daemon's state directory.
-    pub(super) fn state_file(&self, ending: &str) -> Option<PathBuf> {
-        let (state_dir, group) = (env::var_os(STATE_DIR)?, variable("LIFESIGN_GROUP").ok()?);
+    pub(crate) fn state_file(&self, ending: &str) -> Option<PathBuf> {
+        let (state_dir, group) = (env::var_os(STATE_DIR)?, self.group().ok()?);
         Some(Path::new(&state_dir).join(format!("{}.{group}.{ending}", self.node)))
     }
 
     /// Returns false only if the daemon is known to have no stamp for this replica.
-    pub(super) fn may_be_stamped(&self) -> bool {
+    pub(crate) fn may_be_stamped(&self) -> bool {
         let is_stamped = || {
             let files = FloorFiles::new(Path::new(&env::var_os(STATE_DIR)?), &self.node);
             let [group, service] = ["LIFESIGN_GROUP", "LIFESIGN_SERVICE"].map(variable);
@@ -101,7 +120,7 @@ impl Request {
     }
 
     /// Shows in `lifesign status` how far `follow` has come.
-    pub(super) fn progress(&self, line: &str) {
+    pub(crate) fn progress(&self, line: &str) {
         if let Some(file) = &self.progress {
             let _only_for_people = file.write_all_at(format!("{line}\n").as_bytes(), 0);
         }
@@ -116,6 +135,7 @@ fn variable(name: &'static str) -> Result<String, RequestError> {
 #[derive(Debug)]
 pub enum RequestError {
     Unset(&'static str),
+    NoParameter(String),
     NoAddress(String),
     Key(KeyError),
 }
@@ -124,6 +144,7 @@ impl fmt::Display for RequestError {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Unset(name) => write!(formatter, "the environment variable {name} is not set"),
+            Self::NoParameter(word) => write!(formatter, "{word:?}: write NAME=VALUE"),
             Self::NoAddress(node) => write!(formatter, "{node} has no `address` in `parameters`"),
             Self::Key(error) => error.fmt(formatter),
         }

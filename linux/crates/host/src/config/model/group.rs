@@ -1,0 +1,137 @@
+//! A group of the configuration.
+
+use lifesign_core::group::{Failback, GroupId, GroupSet, Guard};
+use lifesign_core::node::NodeId;
+use lifesign_core::time::Duration;
+use lifesign_net::virtual_ip::ServiceAddress;
+use lifesign_net::virtual_ip::mac::GroupMac;
+use serde::{Deserialize, Serialize};
+
+use super::agent::Kind;
+use super::service::Service;
+use crate::config::Callers;
+use crate::config::action::Action;
+use crate::config::health_check::Check;
+use crate::config::routing::GroupRoute;
+
+/// Resources that move together: the addresses first, then the services, in order.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Group {
+    /// Its name.
+    pub name: String,
+    /// What must be certain before it may start elsewhere.
+    pub guard: Guard,
+    /// Whether the file has the key `guard`.
+    pub is_guard_written: bool,
+    /// Whether a watchdog resets a server that does not stop it in time, where there is one.
+    pub watchdog: bool,
+    /// Its addresses.
+    pub addresses: Vec<ServiceAddress>,
+    /// Whether they come after the services, and go before them.
+    pub addresses_last: bool,
+    /// Its routes, and then its policy rules.
+    pub routes: Vec<GroupRoute>,
+    /// The hardware address that moves with them, if it has one.
+    pub mac: Option<GroupMac>,
+    /// Which nodes may hold it, the preferred first.
+    pub prefer: Vec<NodeId>,
+    /// The node at which it is at home: the first that `prefer` names, if the key is there.
+    pub home: Option<NodeId>,
+    /// Whether it returns to a preferred node.
+    pub failback: Failback,
+    /// L: how long a promise for it lasts. Whole milliseconds.
+    pub promise: Duration,
+    /// How long a node asks whether somebody else has the addresses before it takes them.
+    pub conflict_probe: Duration,
+    /// How long it counts that something of it has failed.
+    pub failure_window: Duration,
+    /// How often it may move within that span because of failures: at least once for each node.
+    pub moves: u32,
+    /// Its services, in the order of their start.
+    pub services: Vec<Service>,
+    /// What has to work on a server so that it has the group rather than another one.
+    pub ready: Vec<Check>,
+    /// Whether only a node that is ready may hold it.
+    pub require_ready: bool,
+    /// What runs when its state changes on a node, in the order of the file.
+    pub actions: Vec<Action>,
+    /// What is done for those who reach its addresses.
+    pub callers: Callers,
+    /// The group that it follows: it runs only where that one does, which decides `prefer`.
+    pub with: Option<GroupId>,
+    /// The groups that come before it: it never runs on the node that runs one of them.
+    pub apart: GroupSet,
+}
+
+impl Group {
+    /// Returns what stands at the number of a group that there is not: nobody may hold it.
+    pub fn vacant(promise: Duration) -> Self {
+        Self {
+            name: String::new(),
+            guard: Guard::Address,
+            is_guard_written: false,
+            watchdog: false,
+            addresses: Vec::new(),
+            addresses_last: false,
+            routes: Vec::new(),
+            mac: None,
+            prefer: Vec::new(),
+            home: None,
+            failback: Failback::Off,
+            promise,
+            conflict_probe: Duration::ZERO,
+            failure_window: Duration::ZERO,
+            moves: 0,
+            services: Vec::new(),
+            ready: Vec::new(),
+            require_ready: false,
+            actions: Vec::new(),
+            callers: Callers::default(),
+            with: None,
+            apart: GroupSet::EMPTY,
+        }
+    }
+
+    /// Returns its promotable service, which is the first, if it has one.
+    pub fn promotable(&self) -> Option<&Service> {
+        self.services.first().filter(|service| service.replica.is_some())
+    }
+
+    /// Returns how many of its services start before its addresses. Those that lead clients to the
+    /// addresses never do.
+    pub fn early_services(&self) -> usize {
+        self.services.iter().take_while(|it| self.addresses_last && !it.leads_clients()).count()
+    }
+
+    /// Returns whether a stale replica must not be promoted. A firewall whose table of connections
+    /// is stale is still better than none.
+    pub fn has_data(&self) -> bool {
+        let Some(service @ Service { replica: Some(replica), .. }) = self.promotable() else {
+            return false;
+        };
+        let may_overwrite = match service.agent.as_ref().map(|agent| &agent.kind) {
+            Some(Kind::Ocf { name, .. }) => name != "conntrackd",
+            _ => replica.follow.is_some(),
+        };
+        self.guard != Guard::Address
+            || may_overwrite
+            || replica.score.is_some()
+            || replica.caught_up.is_some()
+    }
+
+    /// Returns the disks that it reserves.
+    pub fn disks(&self) -> impl Iterator<Item = &str> {
+        self.services.iter().filter_map(Service::disk)
+    }
+
+    /// Returns whether it starts only when a server that could hold it is fenced as a whole.
+    pub fn fences_servers(&self) -> bool {
+        self.guard == Guard::Fence && self.disks().next().is_none()
+    }
+
+    /// Returns the guard by which engine and node go. A reservation fences in the group's own
+    /// start, so they wait for the old holder's promises alone: as for a stop that takes no time.
+    pub fn effective_guard(&self) -> Guard {
+        if self.disks().next().is_some() { Guard::Stop } else { self.guard }
+    }
+}
