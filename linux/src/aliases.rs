@@ -78,7 +78,7 @@ pub mod heartbeat {
 }
 
 pub mod operate {
-    pub use lifesign_tools::operate::admin::{
+    pub use crate::commands::operate::{
         AdminCommand, AdminCommand as Lasting, run_admin_command, run_admin_command as say,
     };
 
@@ -93,39 +93,16 @@ pub mod replay {
 }
 
 pub mod report {
-    pub use lifesign_control::report::active_config::{AgreementReport, ChangeReport};
-    pub use lifesign_control::report::admin_state::{
-        AdminStateReport, AdminStateReport as WordReport,
-    };
-    pub use lifesign_control::report::apply::{ApplyReport, ApplyStage, RefusalReport};
-    pub use lifesign_control::report::client::ClientReport;
-    pub use lifesign_control::report::connections::ConnectionsReport;
-    pub use lifesign_control::report::enforcer::EnforcerReport;
-    pub use lifesign_control::report::failover::FailoverReport;
-    pub use lifesign_control::report::failures::{FailuresReport, RestartsReport};
-    pub use lifesign_control::report::fence::{FenceReport, FencedReport};
-    pub use lifesign_control::report::history::{HistoryReport, OutagesReport};
-    pub use lifesign_control::report::lateness::Lateness;
-    pub use lifesign_control::report::line::{
-        DongleReport, IpSideReport, LineErrorsReport, PingReport, PortReport,
-    };
-    pub use lifesign_control::report::network::{
-        AdapterReport, AdapterReport as SeatReport, NetworkReport,
-    };
-    pub use lifesign_control::report::news::{Alert, Decision};
-    pub use lifesign_control::report::peer::{PeerKind, PeerLinkReport, PeerReport, PeerState};
-    pub use lifesign_control::report::pending::{PendingReport, PendingSettingReport};
-    pub use lifesign_control::report::quorum::{ModuleReport, QuorumReport};
-    pub use lifesign_control::report::readiness::{CheckReport, ReadinessReport, StandingReport};
-    pub use lifesign_control::report::recording::RecordingReport;
-    pub use lifesign_control::report::role::GroupRole;
-    pub use lifesign_control::report::timing::TimingReport;
-    pub use lifesign_control::report::watchdog::{
-        WatchdogReport, WatchdogResetReport, WatchdogResetReport as BiteReport,
-    };
-
     pub use crate::control::report::{
-        GroupReport, LinkReport, NodeState, Report, ServiceReport, VERSION, VoterReport, millis,
-        witness,
+        AdapterReport, AdapterReport as SeatReport, AdminStateReport,
+        AdminStateReport as WordReport, AgreementReport, Alert, ApplyReport, ApplyStage,
+        ChangeReport, CheckReport, ClientReport, ConnectionsReport, Decision, DongleReport,
+        EnforcerReport, FailoverReport, FailuresReport, FenceReport, FencedReport, GroupReport,
+        GroupRole, HistoryReport, IpSideReport, Lateness, LineErrorsReport, LinkReport,
+        ModuleReport, NetworkReport, NodeState, OutagesReport, PeerKind, PeerLinkReport,
+        PeerReport, PeerState, PendingReport, PendingSettingReport, PingReport, PortReport,
+        QuorumReport, ReadinessReport, RecordingReport, RefusalReport, Report, RestartsReport,
+        ServiceReport, StandingReport, TimingReport, VERSION, VoterReport, WatchdogReport,
+        WatchdogResetReport, WatchdogResetReport as BiteReport, millis, witness,
     };
 }

@@ -1,8 +1,9 @@
 //! The released names below `lifesign::commands`.
 
 pub mod advise {
+    pub use crate::copies::displays::Observation;
     pub use lifesign_tools::advise::delays::Delays;
-    pub use lifesign_tools::advise::{Advice, Observation, Row, Source, Timing};
+    pub use lifesign_tools::advise::{Advice, Row, Source, Timing};
 }
 
 pub mod agreed {
@@ -166,13 +167,15 @@ pub mod linux_ha {
     }
 
     pub mod tool {
-        pub use lifesign_tools::linux_ha::tool::{ToolOutput, cl_status, meant};
+        pub use crate::copies::displays::{cl_status, meant};
+        pub use lifesign_tools::linux_ha::tool::ToolOutput;
     }
 }
 
 pub mod operate {
+    pub use crate::copies::control::{report, status};
     pub use lifesign_tools::operate::admin::{AdminCommand, run_admin_command};
-    pub use lifesign_tools::operate::{Move, Outcome, confirm, relocate, report, status};
+    pub use lifesign_tools::operate::{Move, Outcome, confirm, relocate};
 }
 
 pub mod replay {
@@ -194,7 +197,7 @@ pub mod replay {
 }
 
 pub mod status {
-    pub use lifesign_tools::status::{glance, render};
+    pub use crate::copies::displays::{glance, render_status as render};
 
     pub use crate::control::verdict::{Health, judge};
 
@@ -204,10 +207,11 @@ pub mod status {
 }
 
 pub mod top {
+    pub use crate::copies::displays::Top;
     pub use lifesign_tools::top::action::Action;
-    pub use lifesign_tools::top::{Effect, Key, Top};
+    pub use lifesign_tools::top::{Effect, Key};
 }
 
 pub mod why {
-    pub use lifesign_tools::why::render;
+    pub use crate::copies::displays::render_why as render;
 }

@@ -5,9 +5,8 @@ pub use crate::control::protocol::{
 };
 
 pub mod client {
-    pub use lifesign_control::client::{
-        AskError, Conversation, ReceivedLine, ReceivedLine as Heard, ask,
-    };
+    pub use crate::copies::control::{Conversation, ReceivedLine, ReceivedLine as Heard, ask};
+    pub use lifesign_control::client::AskError;
 }
 
 pub mod explain {
@@ -20,7 +19,7 @@ pub mod explain {
 }
 
 pub mod follow {
-    pub use lifesign_control::follow::{Follower, Sight};
+    pub use crate::copies::control::{Follower, Sight};
 }
 
 pub mod notice {
@@ -29,12 +28,17 @@ pub mod notice {
 }
 
 pub mod protocol {
+    pub use crate::copies::report::{Picture, Response};
     pub use lifesign_control::protocol::{
-        Command, Gap, LONGEST_REQUEST, LONGEST_RESPONSE, Picture, Request, Response, VERSION,
+        Command, Gap, LONGEST_REQUEST, LONGEST_RESPONSE, Request, VERSION,
     };
 }
 
 pub mod report {
+    pub use crate::copies::report::Alert;
+    pub use crate::copies::report::PeerReport;
+    pub use crate::copies::report::QuorumReport;
+    pub use crate::copies::report::{GroupReport, Report};
     pub use lifesign_control::report::active_config::{AgreementReport, ChangeReport};
     pub use lifesign_control::report::admin_state::AdminStateReport;
     pub use lifesign_control::report::apply::{ApplyReport, ApplyStage, RefusalReport};
@@ -50,17 +54,17 @@ pub mod report {
         DongleReport, IpSideReport, LineErrorsReport, PingReport, PortReport,
     };
     pub use lifesign_control::report::network::{AdapterReport, NetworkReport};
-    pub use lifesign_control::report::news::{Alert, Decision};
-    pub use lifesign_control::report::peer::{PeerKind, PeerLinkReport, PeerReport, PeerState};
+    pub use lifesign_control::report::news::Decision;
+    pub use lifesign_control::report::peer::{PeerKind, PeerLinkReport, PeerState};
     pub use lifesign_control::report::pending::{PendingReport, PendingSettingReport};
-    pub use lifesign_control::report::quorum::{ModuleReport, QuorumReport};
+    pub use lifesign_control::report::quorum::ModuleReport;
     pub use lifesign_control::report::readiness::{CheckReport, ReadinessReport, StandingReport};
     pub use lifesign_control::report::recording::RecordingReport;
     pub use lifesign_control::report::role::GroupRole;
     pub use lifesign_control::report::timing::TimingReport;
     pub use lifesign_control::report::watchdog::{WatchdogReport, WatchdogResetReport};
     pub use lifesign_control::report::{
-        GroupReport, LinkReport, NodeState, Report, ServiceReport, VERSION, VoterReport, millis,
+        LinkReport, NodeState, ServiceReport, VERSION, VoterReport, millis,
     };
 
     pub mod witness {
@@ -71,21 +75,21 @@ pub mod report {
 }
 
 pub mod server {
+    pub use crate::copies::control::Control;
     pub use lifesign_control::server::watchers::{MOST_WATCHERS, WATCHER_PATIENCE};
-    pub use lifesign_control::server::{
-        ConnectionId, Control, ControlError, MOST_CONNECTIONS, PATIENCE,
-    };
+    pub use lifesign_control::server::{ConnectionId, ControlError, MOST_CONNECTIONS, PATIENCE};
 }
 
 pub mod summary {
-    pub use lifesign_control::summary::holding::Holding;
+    pub use crate::copies::displays::Holding;
+    pub use crate::copies::displays::{Summarised, Summary};
     pub use lifesign_control::summary::lateness::Calm;
     pub use lifesign_control::summary::next_failure::NextFailure;
-    pub use lifesign_control::summary::{Summarised, Summary};
 }
 
 pub mod verdict {
-    pub use lifesign_control::verdict::{Health, judge};
+    pub use crate::copies::displays::judge;
+    pub use lifesign_control::verdict::Health;
 }
 
 pub mod view {

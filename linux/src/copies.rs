@@ -11,10 +11,13 @@
 
 pub(crate) mod agent;
 pub(crate) mod commands;
+pub(crate) mod control;
 pub(crate) mod conversion;
+pub(crate) mod displays;
 pub(crate) mod dongle;
 pub(crate) mod numbers;
 pub(crate) mod probe;
+pub(crate) mod report;
 pub(crate) mod settings;
 pub(crate) mod settings_methods;
 pub(crate) mod state;

@@ -9,5 +9,6 @@ pub mod command_line {
 }
 
 pub mod metrics {
-    pub use lifesign_web::metrics::{CONTENT_TYPE, render};
+    pub use crate::copies::displays::render_metrics as render;
+    pub use lifesign_web::metrics::CONTENT_TYPE;
 }

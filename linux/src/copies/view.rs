@@ -3,7 +3,7 @@
 use core::fmt;
 
 use lifesign_control::explain::Explanation;
-use lifesign_control::report::{AgreementReport, GroupReport, PeerReport, QuorumReport, Report};
+use lifesign_control::report::AgreementReport;
 use lifesign_control::view::{self, Surroundings};
 use lifesign_core::admin::AdminCommand;
 use lifesign_core::engine::Engine;
@@ -21,6 +21,7 @@ use lifesign_tools::replay::moment::Moment;
 use lifesign_tools::replay::player::{self, Counts, Difference, Step};
 use lifesign_tools::replay::segment::{self, Entries, ReadError};
 
+use super::report::{GroupReport, PeerReport, QuorumReport, Report, convert};
 use super::settings::{Group, Settings};
 
 /// An engine with everything that is needed to describe it.
@@ -48,15 +49,15 @@ impl View<'_> {
     }
 
     pub fn peer_report(&self, node: NodeId, now: Instant) -> PeerReport {
-        self.with(|view| view.peer_report(node, now))
+        self.with(|view| convert(&view.peer_report(node, now)))
     }
 
     pub fn report(&self, now: Instant) -> Report {
-        self.with(|view| view.report(now))
+        self.with(|view| convert(&view.report(now)))
     }
 
     pub fn quorum_report(&self) -> QuorumReport {
-        self.with(|view| view.quorum_report())
+        self.with(|view| convert(&view.quorum_report()))
     }
 
     pub const fn me(&self) -> NodeId {
@@ -98,7 +99,7 @@ impl View<'_> {
         services: &[String],
         now: Instant,
     ) -> Option<GroupReport> {
-        self.with(|view| view.group_report(id, &group.inner(), services, now))
+        self.with(|view| convert(&view.group_report(id, &group.inner(), services, now)))
     }
 
     pub fn holder(&self, group: GroupId) -> Option<NodeId> {

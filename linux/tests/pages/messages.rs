@@ -3,6 +3,8 @@
 use std::fs;
 use std::path::Path;
 
+use lifesign_control::report::AlertKind;
+
 use crate::demand_none;
 use crate::markdown::{Part, all, quoted, top};
 
@@ -49,4 +51,19 @@ fn messages_are_those_of_the_program() {
     }
     demand_none(&wrong);
     assert!(count > 30, "only {count} messages were found");
+}
+
+#[test]
+fn each_kind_of_alert_is_listed_once() {
+    let source = include_str!("../../crates/control/src/report/alert.rs");
+    let (_, variants) = source.split_once("pub enum AlertKind {").unwrap();
+    let variants = variants.lines().filter_map(|line| line.trim().strip_suffix(','));
+    let kinds: Vec<String> =
+        variants.filter(|it| *it != "Unknown").map(str::to_lowercase).collect();
+    let rows = include_str!("../../docs/alerts.md").lines().filter_map(|it| it.strip_prefix("| `"));
+    let listed: Vec<&str> = rows.map(|row| row.split('`').next().unwrap()).collect();
+    assert_eq!(listed.iter().map(|word| word.replace('-', "")).collect::<Vec<_>>(), kinds);
+    for word in listed {
+        assert_ne!(serde_json::from_value::<AlertKind>(word.into()).unwrap(), AlertKind::Unknown);
+    }
 }

@@ -335,7 +335,7 @@ fn status(args: &StatusArgs) -> ExitCode {
     }
     let page = Page::of(&io::stdout());
     loop {
-        let (report, overview) = match operate::status_with_overview(&args.at.control) {
+        let report = match operate::status(&args.at.control) {
             Ok(report) => report,
             Err(error) if !args.watch => return fail(&error),
             Err(error) => {
@@ -348,13 +348,13 @@ fn status(args: &StatusArgs) -> ExitCode {
         };
         if args.json {
             match &report {
-                Picture::Report(report) => print_json(&Summarised::new(report).with(&overview)),
+                Picture::Report(report) => print_json(&Summarised::new(report)),
                 Picture::Witness(report) => print_json(report),
             }
             return ExitCode::SUCCESS;
         }
         let text = match &report {
-            Picture::Report(report) => status::render_with(report, &overview, page),
+            Picture::Report(report) => status::render(report, page),
             Picture::Witness(report) => status::witness::render(report, page),
         };
         if !args.watch {
@@ -380,9 +380,9 @@ fn redraw(text: &str) -> bool {
 
 fn why(args: &WhyArgs) -> ExitCode {
     let page = Page::of(&io::stdout());
-    let report = operate::report_with_overview(&args.at.control);
+    let report = operate::report(&args.at.control);
     let group = args.group.as_deref();
-    match report.and_then(|(report, overview)| why::render_with(&report, &overview, group, page)) {
+    match report.and_then(|report| why::render(&report, group, page)) {
         Ok(text) => {
             print_text(text.trim_end());
             ExitCode::SUCCESS

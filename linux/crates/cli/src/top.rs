@@ -120,8 +120,8 @@ fn run(control: &Path) -> io::Result<()> {
                 _ => return Ok(()),
             }
         }
-        if let Some((sight, overview)) = follower.news_with_overview() {
-            top.see_with(sight, overview);
+        if let Some(sight) = follower.news() {
+            top.see(sight);
         }
         if let Some(result) = actions.finished() {
             top.finish(result);

@@ -11,10 +11,8 @@ use lifesign_os::{clock, error_text};
 use socket2::{Domain, SockAddr, Socket, Type};
 
 use super::protocol::{
-    Command, LONGEST_RESPONSE, Order, OrderRequest, Request, Response, TunnelRequest, VERSION,
-    Versioned,
+    LONGEST_RESPONSE, Order, OrderRequest, Request, Response, TunnelRequest, VERSION, Versioned,
 };
-use crate::report::overview::Overview;
 
 /// Sends `request` to the daemon at `path`, and waits at most about `limit` for the answer.
 ///
@@ -22,23 +20,6 @@ use crate::report::overview::Overview;
 /// Says why there is no answer.
 pub fn ask(path: &Path, request: &Request, limit: Duration) -> Result<Response, AskError> {
     exchange(path, request, limit).map(|received| received.response)
-}
-
-/// Asks for a report, and returns the answer with its overview, which is empty if it has none.
-/// That has the history if `since` is another revision of it.
-pub fn ask_status(
-    path: &Path,
-    since: Option<u64>,
-    limit: Duration,
-) -> Result<(Response, Overview), AskError> {
-    #[derive(Default, serde::Deserialize)]
-    struct Beside {
-        overview: Overview,
-    }
-    let received =
-        exchange(path, &Request { since, ..Request::new(Command::Status, None) }, limit)?;
-    let Beside { overview } = serde_json::from_str(&received.line).unwrap_or_default();
-    Ok((received.response, overview))
 }
 
 /// Asks for a line to the dongle on `link`, and returns the answer with the connection.
@@ -83,9 +64,6 @@ pub struct ReceivedLine {
     pub response: Response,
 }
 
-#[doc(hidden)]
-pub use self::ReceivedLine as Heard;
-
 impl Conversation {
     /// Sends `request` to the daemon at `path`. Waits at most about `limit` if the daemon's queue
     /// is full.
@@ -116,11 +94,6 @@ impl Conversation {
     /// Says why there is no answer.
     pub fn receive(&mut self, until: Option<Instant>) -> Result<ReceivedLine, AskError> {
         self.line(until).map_err(|kind| AskError { path: self.path.clone(), kind })
-    }
-
-    #[doc(hidden)]
-    pub fn hear(&mut self, until: Option<Instant>) -> Result<ReceivedLine, AskError> {
-        self.receive(until)
     }
 
     fn line(&mut self, until: Option<Instant>) -> Result<ReceivedLine, Kind> {

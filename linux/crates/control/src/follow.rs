@@ -16,9 +16,9 @@ use lifesign_core::time::{Duration, Instant};
 use lifesign_host::state::history::History;
 use lifesign_os::clock;
 
-use super::client::{Conversation, ask_status};
+use super::client::{Conversation, ask};
+use super::protocol::Command;
 use super::protocol::{Picture, Request, Response};
-use crate::report::overview::Overview;
 
 /// How long the daemon has to answer.
 const LIMIT: Duration = Duration::from_millis(5000);
@@ -53,7 +53,7 @@ enum Wake {
 #[derive(Debug)]
 pub struct Follower {
     wake: SyncSender<Wake>,
-    sights: Receiver<(Sight, Overview)>,
+    sights: Receiver<Sight>,
     bell: UnixStream,
 }
 
@@ -82,13 +82,8 @@ impl Follower {
         let _ = self.wake.try_send(Wake::Look);
     }
 
-    /// Returns what is new, if anything is.
-    #[must_use]
+    /// Returns the latest state, if there is a new one.
     pub fn news(&self) -> Option<Sight> {
-        self.news_with_overview().map(|(sight, _)| sight)
-    }
-
-    pub fn news_with_overview(&self) -> Option<(Sight, Overview)> {
         let mut rings = [0; 64];
         while (&self.bell).read(&mut rings).is_ok_and(|len| len == rings.len()) {}
         self.sights.try_iter().last()
@@ -121,7 +116,7 @@ fn watch(control: &Path, wake: &SyncSender<Wake>) {
 struct Asker {
     path: PathBuf,
     woken: Receiver<Wake>,
-    tell: SyncSender<(Sight, Overview)>,
+    tell: SyncSender<Sight>,
     rope: UnixStream,
     asked: Instant,
     looked: Option<Instant>,
@@ -132,22 +127,21 @@ impl Asker {
         let mut history = History::default();
         loop {
             self.asked = clock::now();
-            let mut overview = Overview::default();
-            let answer = ask_status(&self.path, Some(history.revision), LIMIT);
-            let answer = answer.map(|(response, beside)| {
-                overview = beside;
-                history = overview.history.get_or_insert_with(|| history.clone()).clone();
-                response
-            });
-            let sight = match answer {
-                Ok(Response::Report { report }) => Sight::Picture(Picture::Report(report)),
+            let since = Some(history.revision);
+            let request = Request { since, ..Request::new(Command::Status, None) };
+            let sight = match ask(&self.path, &request, LIMIT) {
+                Ok(Response::Report { mut report }) => {
+                    // It comes only when it has changed.
+                    history = report.overview.history.get_or_insert(history).clone();
+                    Sight::Picture(Picture::Report(report))
+                }
                 Ok(Response::Witness { report }) => Sight::Picture(Picture::Witness(report)),
                 Ok(Response::Refused { reason }) => Sight::Gone(reason),
                 Ok(_) => Sight::Gone("the daemon is another version of lifesign".to_owned()),
                 Err(error) => Sight::Gone(error.to_string()),
             };
             // Waits while the last one has not been fetched: nobody needs more of them.
-            if self.tell.send((sight, overview)).is_err() {
+            if self.tell.send(sight).is_err() {
                 return;
             }
             let _ = (&self.rope).write(&[0]);
@@ -213,7 +207,7 @@ mod tests {
                 questions += 1;
                 asked = now;
                 let report =
-                    Box::new(crate::report::Report { node: questions.to_string(), ..good() });
+                    Box::new(crate::report::Status { node: questions.to_string(), ..good() });
                 control.answer(id, &Response::Report { report }, now);
             }
             while questions > 0 && left > 0 {

@@ -30,8 +30,7 @@ use lifesign_core::time::Duration;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
-use crate::report::Report;
-use crate::report::overview::Overview;
+use crate::report::Status;
 use crate::report::witness::WitnessReport;
 
 /// The version of requests and responses.
@@ -199,7 +198,8 @@ pub enum Response {
     /// To `status` and `why`.
     Report {
         /// The report.
-        report: Box<Report>,
+        #[serde(flatten, with = "with_overview")]
+        report: Box<Status>,
     },
     /// To `status`, from a quorum server.
     Witness {
@@ -271,18 +271,9 @@ impl Response {
 #[serde(rename_all = "lowercase")]
 pub enum Picture {
     /// The daemon of a node.
-    Report(Box<Report>),
+    Report(Box<Status>),
     /// A quorum server.
     Witness(Box<WitnessReport>),
-}
-
-/// An answer with what goes with it in the same line.
-#[derive(Debug, Serialize)]
-pub struct Extended {
-    #[serde(flatten)]
-    pub response: Response,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub overview: Option<Overview>,
 }
 
 /// Events that a client that watches has not got.
@@ -308,6 +299,30 @@ pub(super) fn line(response: &impl Serialize) -> Option<String> {
     let message = Versioned { version: VERSION, message: response };
     let line = serde_json::to_string(&message).ok().filter(|line| line.len() < LONGEST_RESPONSE);
     line.map(|line| line + "\n")
+}
+
+/// The format of a status in a response: its overview stands beside it.
+mod with_overview {
+    use serde::{Deserialize, Deserializer, Serialize, Serializer};
+
+    use crate::report::Status;
+    use crate::report::overview::Overview;
+
+    #[derive(Serialize, Deserialize)]
+    struct Parts<R, O> {
+        report: R,
+        /// A daemon of 0.1 has none.
+        overview: Option<O>,
+    }
+
+    pub(super) fn serialize<S: Serializer>(report: &Status, out: S) -> Result<S::Ok, S::Error> {
+        Parts { report, overview: Some(&report.overview) }.serialize(out)
+    }
+
+    pub(super) fn deserialize<'de, D: Deserializer<'de>>(text: D) -> Result<Box<Status>, D::Error> {
+        let Parts { report, overview } = Parts::<Status, Overview>::deserialize(text)?;
+        Ok(Box::new(Status { overview: overview.unwrap_or_default(), ..report }))
+    }
 }
 
 #[cfg(test)]

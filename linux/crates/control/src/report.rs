@@ -1,11 +1,12 @@
 //! The report of a daemon: its own state, what it knows of other members, and the reasons for both.
 //!
-//! The commands `status` and `why` show a [`Report`] as text or print it as JSON. Within version 1
+//! The commands `status` and `why` show a [`Status`] as text or print it as JSON. Within version 1
 //! fields may be added, but none changes its meaning. Members, links and groups are identified by
 //! name. Times are in milliseconds, short ones with decimals.
 
 pub mod active_config;
 pub mod admin_state;
+pub mod alert;
 pub mod apply;
 pub mod client;
 pub mod connections;
@@ -36,8 +37,11 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
+use self::overview::Overview;
+
 pub use self::active_config::{AgreementReport, ChangeReport};
 pub use self::admin_state::AdminStateReport;
+pub use self::alert::{Alert, AlertKind};
 pub use self::apply::{ApplyReport, ApplyStage, RefusalReport};
 pub use self::client::ClientReport;
 pub use self::connections::ConnectionsReport;
@@ -50,7 +54,7 @@ pub use self::lateness::Lateness;
 pub use self::line::FLASH_FAILS;
 pub use self::line::{DongleReport, IpSideReport, LineErrorsReport, PingReport, PortReport};
 pub use self::network::{AdapterReport, NetworkReport};
-pub use self::news::{Alert, Decision};
+pub use self::news::Decision;
 pub use self::peer::{PeerKind, PeerLinkReport, PeerReport, PeerState};
 pub use self::pending::{PendingReport, PendingSettingReport};
 pub use self::quorum::{ModuleReport, QuorumReport};
@@ -67,7 +71,7 @@ pub const RELEASE: &str = env!("CARGO_PKG_VERSION");
 
 /// The state of the cluster at one moment, as one node sees it.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct Report {
+pub struct Status {
     /// [`VERSION`].
     pub version: u32,
     /// The node that reports.
@@ -141,6 +145,9 @@ pub struct Report {
     pub enforcer: EnforcerReport,
     /// The latest decisions, the latest first; at most 32.
     pub decisions: Vec<Decision>,
+    /// What the node knows of the rest of the cluster. JSON has it beside the other fields.
+    #[serde(skip)]
+    pub overview: Overview,
 }
 
 /// The state of a node.
@@ -318,7 +325,7 @@ mod tests {
     fn a_report_survives_json() {
         let report = good();
         let text = serde_json::to_string(&report).unwrap();
-        assert_eq!(serde_json::from_str::<Report>(&text).unwrap(), report);
+        assert_eq!(serde_json::from_str::<Status>(&text).unwrap(), report);
         assert!(text.contains(r#""role":"holding""#), "{text}");
         assert!(text.contains(r#""state":"online""#), "{text}");
     }
@@ -327,9 +334,9 @@ mod tests {
     fn later_fields_are_ignored_and_missing_ones_are_not() {
         let mut value = serde_json::to_value(good()).unwrap();
         value["invented_later"] = 7.into();
-        assert_eq!(serde_json::from_value::<Report>(value.clone()).unwrap(), good());
+        assert_eq!(serde_json::from_value::<Status>(value.clone()).unwrap(), good());
         value.as_object_mut().unwrap().remove("groups");
-        assert!(serde_json::from_value::<Report>(value).is_err());
+        assert!(serde_json::from_value::<Status>(value).is_err());
     }
 
     #[test]

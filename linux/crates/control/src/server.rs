@@ -32,7 +32,6 @@ use nix::fcntl::{FcntlArg, fcntl};
 use nix::sys::epoll::{Epoll, EpollCreateFlags, EpollEvent, EpollFlags, EpollTimeout};
 use nix::sys::socket::{getsockopt, sockopt::PeerCredentials};
 use nix::unistd::geteuid;
-use serde::Serialize;
 use socket2::{Domain, SockAddr, Socket, Type};
 
 use super::connection::Connection;
@@ -186,15 +185,6 @@ impl Control {
 
     /// Answers `connection`. If the client has gone meanwhile, nothing happens.
     pub fn answer(&mut self, connection: ConnectionId, response: &Response, now: Instant) {
-        self.answer_with(connection, response, now);
-    }
-
-    pub fn answer_with(
-        &mut self,
-        connection: ConnectionId,
-        response: &impl Serialize,
-        now: Instant,
-    ) {
         if let Some(it) = self.connections.get_mut(&connection.0) {
             it.answer(response, now);
             self.settle(connection.0);

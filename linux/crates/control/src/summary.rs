@@ -11,7 +11,7 @@ use serde::Serialize;
 pub use self::holding::Holding;
 pub use self::lateness::Calm;
 pub use self::next_failure::NextFailure;
-use crate::report::Report;
+use crate::report::Status;
 use crate::report::overview::Overview;
 use crate::verdict::{Health, judge};
 
@@ -33,7 +33,7 @@ pub struct Summary {
 impl Summary {
     /// Returns the summary of `report`.
     #[must_use]
-    pub fn new(report: &Report) -> Self {
+    pub fn new(report: &Status) -> Self {
         let (verdict, why) = judge(report);
         Self {
             verdict,
@@ -49,21 +49,16 @@ impl Summary {
 #[derive(Debug, Serialize)]
 pub struct Summarised<'r> {
     #[serde(flatten)]
-    report: &'r Report,
+    report: &'r Status,
     summary: Summary,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    overview: Option<&'r Overview>,
+    overview: &'r Overview,
 }
 
 impl<'r> Summarised<'r> {
     /// Adds its summary to `report`.
     #[must_use]
-    pub fn new(report: &'r Report) -> Self {
-        Self { report, summary: Summary::new(report), overview: None }
-    }
-
-    pub fn with(self, overview: &'r Overview) -> Self {
-        Self { overview: Some(overview), ..self }
+    pub fn new(report: &'r Status) -> Self {
+        Self { report, summary: Summary::new(report), overview: &report.overview }
     }
 }
 
@@ -79,6 +74,6 @@ mod tests {
         assert_eq!(value["summary"]["verdict"], "GOOD");
         assert_eq!(value["summary"]["why"], "alpha holds www, all members are alive");
         assert_eq!(value["groups"][0]["holder"], "alpha");
-        assert_eq!(serde_json::from_value::<Report>(value).unwrap(), report);
+        assert_eq!(serde_json::from_value::<Status>(value).unwrap(), report);
     }
 }

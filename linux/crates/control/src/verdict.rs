@@ -7,7 +7,7 @@ use lifesign_os::text::{Paint, list, span};
 use serde::Serialize;
 
 use crate::report::witness::WitnessReport;
-use crate::report::{GroupReport, GroupRole, IpSideReport, NodeState, PeerState, Report};
+use crate::report::{GroupReport, GroupRole, IpSideReport, NodeState, PeerState, Status};
 
 /// The state of the cluster in one word.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
@@ -54,7 +54,7 @@ impl Health {
 
 /// Returns the state of the cluster, and the reason as a sentence.
 #[must_use]
-pub fn judge(report: &Report) -> (Health, String) {
+pub fn judge(report: &Status) -> (Health, String) {
     let names = |groups: &[usize]| {
         list(&groups.iter().map(|at| report.groups[*at].name.as_str()).collect::<Vec<&str>>())
     };
@@ -107,7 +107,7 @@ pub fn judge_witness(report: &WitnessReport) -> (Health, String) {
 }
 
 /// Returns what the verdict rests on. The reporting server is member 0, and its peers follow.
-fn facts(report: &Report, has_alerts: bool) -> Facts {
+fn facts(report: &Status, has_alerts: bool) -> Facts {
     let member = |name: &String| {
         let peer = report.peers.iter().position(|peer| peer.name == *name);
         peer.map(|at| at + 1).or_else(|| (*name == report.node).then_some(0))
@@ -143,7 +143,7 @@ fn facts(report: &Report, has_alerts: bool) -> Facts {
     facts
 }
 
-fn good_text(report: &Report) -> String {
+fn good_text(report: &Status) -> String {
     let all = "all members are alive";
     match report.groups.as_slice() {
         [] => format!("{all}, and no group is configured"),
@@ -154,7 +154,7 @@ fn good_text(report: &Report) -> String {
     }
 }
 
-fn sentence(problem: Problem, report: &Report) -> Option<String> {
+fn sentence(problem: Problem, report: &Status) -> Option<String> {
     let me = &report.node;
     let group = |at: usize| report.groups.get(at);
     let peer = |at: usize| report.peers.get(at.checked_sub(1)?);
@@ -188,7 +188,7 @@ fn sentence(problem: Problem, report: &Report) -> Option<String> {
 }
 
 /// Returns what is known here of why a server says that it is impaired.
-fn impaired(server: &str, report: &Report) -> String {
+fn impaired(server: &str, report: &Status) -> String {
     let unready = report.groups.iter().filter(|group| {
         group.standings.iter().any(|it| it.node == server && (!it.ready || it.lost_weight > 0))
     });
@@ -199,7 +199,7 @@ fn impaired(server: &str, report: &Report) -> String {
 }
 
 /// Returns one sentence on all members that are absent in the same way.
-fn absent(state: PeerState, report: &Report) -> String {
+fn absent(state: PeerState, report: &Status) -> String {
     let these = report.peers.iter().filter(|peer| peer.state == state);
     let names: Vec<&str> = these.map(|peer| peer.name.as_str()).collect();
     let (one, many) = match state {
@@ -212,7 +212,7 @@ fn absent(state: PeerState, report: &Report) -> String {
 }
 
 /// Returns what is wrong with the network and the links of the reporting server, and its alerts.
-fn host_problems(report: &Report) -> Vec<String> {
+fn host_problems(report: &Status) -> Vec<String> {
     let mut problems: Vec<String> = report.ip_side.iter().filter_map(|it| it.why.clone()).collect();
     for link in report.links.iter().filter(|link| !link.is_up()) {
         problems.push(format!("link {} is {}", link.name, link.state));

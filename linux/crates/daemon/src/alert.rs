@@ -1,5 +1,7 @@
 //! What an alert is about: its kind, with its subject. Its text is no part of that.
 
+pub(crate) mod kind;
+
 use lifesign_core::group::GroupId;
 use lifesign_core::node::{LinkId, NodeId};
 
@@ -17,8 +19,8 @@ pub(super) enum Alert {
     LossAccepted(GroupId),
     /// The monitor of a built-in agent has found something that a person has to mend.
     ReplicaDegraded(GroupId),
-    /// The service with this number among the hazards is not safe as it is configured.
-    Hazard(usize),
+    /// The service with this number among the hazards, and this name, is not safe as it is configured.
+    Hazard(usize, String),
     /// An action of a group has failed.
     ActionFailed(GroupId),
     /// A keepalived on this machine has one of our virtual IPs, or may have.
@@ -43,9 +45,9 @@ pub(super) enum Alert {
     NatUncovered,
 
     /// Clients cannot reach this server on an interface.
-    Unreachable(usize),
+    Unreachable(usize, String),
     /// An interface of a network has failed.
-    NetworkInterface(usize, usize),
+    NetworkInterface(usize, String),
     /// Addresses could not be moved to another interface of a network.
     NetworkMove(usize),
     /// A link could not be opened.
@@ -81,10 +83,10 @@ pub(super) enum Alert {
     OldLines,
     /// The configuration in force cannot be used here.
     SettingsUnusable,
-    /// The client program with this number has ended.
-    Client(usize),
-    /// The target with this number cannot be notified.
-    Undelivered(usize),
+    /// The client program with this name has ended.
+    Client(String),
+    /// The target with this number and name cannot be notified.
+    Undelivered(usize, String),
     /// Not all connections of clients can be listed.
     ConnectionsUnlisted,
     /// Connections with addresses that have gone cannot be ended.

@@ -30,7 +30,7 @@ pub(super) fn sweep(
     jobs: &mut Jobs,
     logger: &Logger,
 ) -> Result<Swept, String> {
-    let name = |group: GroupId, service| wording::service_name(group, service, settings);
+    let name = |group: GroupId, service| settings.service_name(group, service);
     let mut sweep = FirstSweep::new(config, me, reserved);
     while let Some(command) = sweep.poll_command(clock::now()) {
         let finding = run(command, (settings, me), jobs).unwrap_or(Finding::Unknown);

@@ -70,7 +70,7 @@ impl Raised {
         let state = if is_over { "over" } else { "raised" }.to_owned();
         let text = if is_over { format!("over: {}", self.text) } else { self.text.clone() };
         let notice = Notice { subject: self.subject.clone(), state, text, ..Notice::default() };
-        (notice, !matches!(self.alert, Alert::Undelivered(_)))
+        (notice, !matches!(self.alert, Alert::Undelivered(..)))
     }
 }
 
@@ -157,8 +157,8 @@ impl Journal {
     }
 
     /// Returns the latest alerts, each with when it was raised, the latest first.
-    pub(super) fn alerts(&self) -> impl Iterator<Item = (Instant, &str)> {
-        self.alerts.iter().take(MOST_ALERTS).map(|known| (known.since, known.text.as_str()))
+    pub(super) fn alerts(&self) -> impl Iterator<Item = (&Alert, Instant, &str)> {
+        self.alerts.iter().take(MOST_ALERTS).map(|known| (&known.alert, known.since, &*known.text))
     }
 
     fn end_raised(&mut self, is_over: impl Fn(&Raised) -> bool) {
@@ -207,8 +207,8 @@ mod tests {
         all.map(|it| (it.notice.text, it.notice.state, it.is_for_targets)).collect()
     }
 
-    fn texts<'t>(all: impl Iterator<Item = (Instant, &'t str)>) -> Vec<&'t str> {
-        all.map(|(_, text)| text).collect()
+    fn texts<'t>(all: impl Iterator<Item = (&'t Alert, Instant, &'t str)>) -> Vec<&'t str> {
+        all.map(|(.., text)| text).collect()
     }
 
     fn expected<const N: usize>(all: [(&str, &str); N]) -> [(String, String, bool); N] {
@@ -218,12 +218,15 @@ mod tests {
     #[test]
     fn an_alert_is_announced_when_it_is_raised_and_when_it_is_over() {
         let mut journal = journal();
-        journal.raise(Alert::Client(1), "noise".to_owned(), at(1));
-        journal.raise(Alert::Client(1), "noise".to_owned(), at(2));
-        assert_eq!(journal.alerts().collect::<Vec<_>>(), [(at(1), "noise")]);
-        journal.raise(Alert::Client(1), "swapped".to_owned(), at(3));
+        journal.raise(Alert::NetworkMove(1), "noise".to_owned(), at(1));
+        journal.raise(Alert::NetworkMove(1), "noise".to_owned(), at(2));
+        assert_eq!(
+            journal.alerts().collect::<Vec<_>>(),
+            [(&Alert::NetworkMove(1), at(1), "noise")]
+        );
+        journal.raise(Alert::NetworkMove(1), "swapped".to_owned(), at(3));
         assert_eq!(texts(journal.alerts()), ["swapped"]);
-        journal.end(|alert| *alert == Alert::Client(1));
+        journal.end(|alert| *alert == Alert::NetworkMove(1));
         let all = [
             ("noise", "raised"),
             ("over: noise", "over"),
@@ -236,10 +239,11 @@ mod tests {
     #[test]
     fn alerts_are_told_apart_by_kind_and_subject_whatever_their_texts() {
         let mut journal = journal();
-        for alert in [Alert::Client(1), Alert::Client(2), Alert::Unreachable(1)] {
+        for alert in [Alert::NetworkMove(1), Alert::NetworkMove(2), Alert::Hazard(1, String::new())]
+        {
             journal.raise(alert, "the same words".to_owned(), at(1));
         }
-        journal.end(|alert| *alert == Alert::Client(1));
+        journal.end(|alert| *alert == Alert::NetworkMove(1));
         assert_eq!(journal.alerts().count(), 2);
     }
 
@@ -247,9 +251,16 @@ mod tests {
     fn a_count_that_goes_on_is_told_once_and_then_once_a_minute() {
         let mut journal = journal();
         for second in 0..150 {
-            journal.raise(Alert::Client(1), format!("noise, {second} times"), at(second * 1000));
+            journal.raise(
+                Alert::NetworkMove(1),
+                format!("noise, {second} times"),
+                at(second * 1000),
+            );
         }
-        assert_eq!(journal.alerts().collect::<Vec<_>>(), [(at(0), "noise, 149 times")]);
+        assert_eq!(
+            journal.alerts().collect::<Vec<_>>(),
+            [(&Alert::NetworkMove(1), at(0), "noise, 149 times")]
+        );
         journal.end(|_| true);
         let all = [
             ("noise, 0 times", "raised"),
@@ -287,7 +298,7 @@ mod tests {
     fn no_target_is_notified_that_targets_are_not_reached() {
         let mut journal = journal();
         journal.raise(
-            Alert::Undelivered(1),
+            Alert::Undelivered(1, String::new()),
             "notify: mail to ops: exit status 1".to_owned(),
             at(1),
         );
@@ -298,7 +309,7 @@ mod tests {
     fn the_latest_are_reported_and_the_others_are_not_raised_again() {
         let mut journal = journal();
         for number in (0..40).chain(0..40) {
-            journal.raise(Alert::Client(number), format!("alert {number}"), at(1));
+            journal.raise(Alert::NetworkMove(number), format!("alert {number}"), at(1));
             journal.decided(format!("decision {number}"), at(1));
         }
         assert_eq!((journal.alerts().count(), journal.decisions().count()), (32, 32));

@@ -207,8 +207,10 @@ impl Daemon {
             None => "",
         };
         let hazards = hazards(&self.agreement.in_force.file.settings).into_iter().enumerate();
-        let alerts = hazards.map(|(at, it)| (Alert::Hazard(at), format!("{it}{first}"))).collect();
-        self.node.replace_alerts(|alert| matches!(alert, Alert::Hazard(_)), alerts);
+        let alerts = hazards
+            .map(|(at, it)| (Alert::Hazard(at, it.name()), format!("{it}{first}")))
+            .collect();
+        self.node.replace_alerts(|alert| matches!(alert, Alert::Hazard(..)), alerts);
     }
 
     fn adopt_settings(&mut self, settings: Config) -> bool {

@@ -2,7 +2,7 @@
 
 use lifesign_control::report::overview::Overview;
 use lifesign_control::report::{
-    AdminStateReport, Alert, Decision, EnforcerReport, GroupReport, NodeState, RELEASE, Report,
+    AdminStateReport, Alert, Decision, EnforcerReport, GroupReport, NodeState, RELEASE, Status,
     VERSION,
 };
 use lifesign_core::admin::Stamp;
@@ -10,6 +10,7 @@ use lifesign_core::group::GroupSet;
 use lifesign_core::time::Instant;
 use lifesign_host::config::Config;
 
+use super::alert::kind;
 use super::companions::recording;
 use super::{Daemon, wording};
 
@@ -21,7 +22,7 @@ pub(super) fn stamp_name(stamp: Stamp, settings: &Config) -> String {
 
 impl Daemon {
     /// Returns how things are, and records that somebody is told: a replay answers the same.
-    pub(super) fn tell_report(&mut self, now: Instant) -> Report {
+    pub(super) fn tell_report(&mut self, now: Instant) -> Status {
         self.note_surroundings();
         self.node.core.engine_mut().told(now);
         self.report(now)
@@ -49,15 +50,17 @@ impl Daemon {
         }
     }
 
-    fn report(&self, now: Instant) -> Report {
+    fn report(&self, now: Instant) -> Status {
         let (node, view) = (&self.node, self.view());
         let age = |since: Instant| now.since(since).as_millis();
         let others = node.settings.members().map(|(member, _)| member).filter(|it| *it != node.id);
-        let alert =
-            |(since, text): (_, &str)| Alert { text: text.to_owned(), since_ms: age(since) };
+        let alert = |(alert, since, text): (_, _, &str)| {
+            let (kind, subject) = kind::of(alert, &node.settings);
+            Alert { kind, subject, text: text.to_owned(), since_ms: age(since) }
+        };
         let decision = |(at, text): (_, &str)| Decision { ago_ms: age(at), text: text.to_owned() };
         let (networks, addresses) = (&self.reachability.networks, &self.groups.addresses);
-        Report {
+        Status {
             version: VERSION,
             node: node.name(),
             cluster: node.settings.cluster.clone(),
@@ -86,6 +89,7 @@ impl Daemon {
             timing: (&node.settings.timing).into(),
             scheduling: node.scheduling.to_string(),
             enforcer: self.enforcer_report(),
+            overview: Overview::default(),
             decisions: node.journal.decisions().map(decision).collect(),
         }
     }

@@ -1,7 +1,8 @@
 //! What is asked and ordered at the control socket.
 
 use lifesign_control::explain;
-use lifesign_control::protocol::{Command, Extended, Order, Picture, Request, Response};
+use lifesign_control::protocol::{Command, Order, Picture, Request, Response};
+use lifesign_control::report::Status;
 use lifesign_control::server::ConnectionId;
 use lifesign_control::view::Surroundings;
 use lifesign_core::admin::AdminCommand;
@@ -41,15 +42,7 @@ impl Daemon {
         }
         while let Some((connection, request)) = self.operators.control.poll_request() {
             match self.answer(&request, now) {
-                Some(response) => {
-                    let is_report = matches!(response, Response::Report { .. });
-                    let overview = is_report.then(|| self.overview(request.since));
-                    self.operators.control.answer_with(
-                        connection,
-                        &Extended { response, overview },
-                        now,
-                    );
-                }
+                Some(response) => self.operators.control.answer(connection, &response, now),
                 None => {
                     // A new watcher is told of later events only.
                     self.operators.announce(&mut self.node);
@@ -98,7 +91,9 @@ impl Daemon {
         Some(match request.command {
             Command::Watch => return None,
             Command::Status | Command::Why => {
-                Response::Report { report: Box::new(self.tell_report(now)) }
+                let report = self.tell_report(now);
+                let overview = self.overview(request.since);
+                Response::Report { report: Box::new(Status { overview, ..report }) }
             }
             Command::Standby => self.order_standby(group, now),
             Command::Takeover => self.order_takeover(group, now),

@@ -9,7 +9,6 @@ pub(super) mod replicas;
 pub(super) mod replication;
 
 use lifesign_core::group::GroupId;
-use lifesign_host::config::Config;
 use lifesign_node::alert::Alert as Kind;
 use lifesign_node::effect::{Job, News};
 use lifesign_node::reload::Restart;
@@ -30,7 +29,7 @@ pub(super) fn update_alerts(node: &mut Node) {
 /// Returns the text of an alert, of which a program has `said` this.
 #[deny(clippy::wildcard_enum_match_arm, reason = "no alert may be dropped")]
 fn alert(alert: Kind, said: &str, node: &Node) -> Option<String> {
-    let service = |group, at| service_name(group, at, &node.settings);
+    let service = |group, at| node.settings.service_name(group, at);
     Some(match alert {
         Kind::ServiceFailed(id, at, action) => format!("{}: {action} {said}", service(id, at)),
         Kind::ServiceUnanswered(group, at) => {
@@ -125,7 +124,7 @@ pub(super) fn news(news: &News, node: &Node) -> Option<String> {
             name(group)
         )),
         News::Swept(group, at, fate) => {
-            Some(swept(&service_name(*group, *at, &node.settings), *fate))
+            Some(swept(&node.settings.service_name(*group, *at), *fate))
         }
         News::Election(group, score, verdict) => replicas::election(*group, *score, *verdict, node),
         news => replication::news(news, node).or_else(|| fencing::news(news, node)),
@@ -138,7 +137,7 @@ pub(super) fn status_line(node: &Node) -> String {
     let held = node.settings.groups().filter(|(id, _)| up.contains(*id));
     let held: Vec<&str> = held.map(|(_, group)| group.name.as_str()).collect();
     let held = if held.is_empty() { "no group".to_owned() } else { list(&held) };
-    let alert = node.journal.alerts().next().map(|(_, text)| format!("; alert: {text}"));
+    let alert = node.journal.alerts().next().map(|(.., text)| format!("; alert: {text}"));
     format!("holds {held}{}", alert.unwrap_or_default())
 }
 
@@ -176,13 +175,6 @@ pub(super) fn swept(name: &str, fate: Fate) -> String {
         ),
         _ => format!("could not stop {name}"),
     }
-}
-
-/// Returns the name of a service with that of its group.
-pub(super) fn service_name(group: GroupId, service: usize, settings: &Config) -> String {
-    let Some(group) = settings.groups.get(group.index()) else { return group.number().to_string() };
-    let service = group.services.get(service);
-    service.map_or_else(|| group.name.clone(), |service| format!("{}/{}", group.name, service.name))
 }
 
 /// Returns how each service of a group is, in a few words.

@@ -8,14 +8,14 @@ use std::process::{Command as Program, Stdio};
 
 use lifesign_control::protocol::{Command, Order, Request, Response};
 use lifesign_control::report::overview::{ApplyOverview, Outcome, ServerOutcome};
-use lifesign_control::report::{ApplyReport, ApplyStage, Report};
+use lifesign_control::report::{ApplyReport, ApplyStage, Status};
 use lifesign_core::time::Duration;
 use lifesign_os::clock;
 use lifesign_os::error_text;
 use lifesign_os::persist;
 use lifesign_os::text::{list, span};
 
-use super::operate::{accepted, answer, order, report_with_overview};
+use super::operate::{accepted, answer, order, report};
 
 /// How often the daemon is asked how far a file has come.
 const EACH: std::time::Duration = std::time::Duration::from_millis(50);
@@ -52,7 +52,7 @@ pub fn apply(
     let Some(file) = whole.to_str() else {
         return Err(format!("{} is not a UTF-8 path", whole.display()));
     };
-    let (_, before) = report_with_overview(control)?;
+    let before = report(control)?.overview;
     if !is_trial && before.apply.is_some_and(|it| !it.is_over && it.age_ms >= REPLACEABLE_MS) {
         let ended = call_off(control, tell)?;
         tell(&ended.text);
@@ -78,10 +78,10 @@ fn follow(
 ) -> Result<(Applied, ApplyStage), String> {
     let (start, mut told, mut first) = (clock::now(), String::new(), None);
     loop {
-        let (report, overview) = report_with_overview(control).map_err(|why| why + "; " + LOOK)?;
+        let report = report(control).map_err(|why| why + "; " + LOOK)?;
         let applied =
             report.apply.as_ref().ok_or_else(|| format!("the daemon has restarted; {LOOK}"))?;
-        let more = overview.apply.unwrap_or_default();
+        let more = report.overview.apply.clone().unwrap_or_default();
         if *first.get_or_insert(more.begun_us) != more.begun_us {
             return Err(format!("another file has been applied since; {LOOK}"));
         } else if applied.stage.is_over() || more.is_over || clock::now().since(start) >= wait {
@@ -112,7 +112,7 @@ fn progress(applied: &ApplyReport) -> String {
 }
 
 fn outcome(
-    report: &Report,
+    report: &Status,
     (applied, more): (&ApplyReport, &ApplyOverview),
     is_trial: bool,
     took: &str,

@@ -19,7 +19,7 @@ use serde::Serialize;
 pub use self::delays::Delays;
 use lifesign_control::client::ask;
 use lifesign_control::protocol::{Command, Request};
-use lifesign_control::report::{PeerKind, PeerReport, Report, TimingReport};
+use lifesign_control::report::{PeerKind, PeerReport, Status, TimingReport};
 use lifesign_host::config::profile::Profile;
 use lifesign_os::text::span;
 
@@ -162,7 +162,7 @@ impl Observation {
 
     /// Returns what a report says.
     #[must_use]
-    pub fn of_report(report: &Report) -> Self {
+    pub fn of_report(report: &Status) -> Self {
         let spans = [report.timing.heartbeat_ms, report.uptime_ms].map(|ms| ms * 1_000);
         let [heartbeat_us, uptime_us] = spans;
         // A witness that is late moves nothing.
@@ -276,7 +276,7 @@ impl Observation {
 const DAY_MS: u64 = 86_400_000;
 
 /// Takes out of `report` what was counted `before`.
-fn forget(report: &mut Report, before: &Report) {
+fn forget(report: &mut Status, before: &Status) {
     if report.uptime_ms < before.uptime_ms {
         // Another daemon has counted anew.
         return;

@@ -13,7 +13,7 @@ use std::net::IpAddr;
 use std::path::Path;
 use std::thread::sleep;
 
-use lifesign_control::report::Report;
+use lifesign_control::report::Status;
 use lifesign_core::time::{Duration, Instant};
 use lifesign_net::prober::{Log, Prober, Questions};
 use lifesign_os::clock;
@@ -105,7 +105,7 @@ pub fn drill(
     })
 }
 
-fn holder_of<'a>(report: &'a Report, group: &str) -> Option<&'a String> {
+fn holder_of<'a>(report: &'a Status, group: &str) -> Option<&'a String> {
     report.groups.iter().find(|known| known.name == group)?.holder.as_ref()
 }
 

@@ -6,11 +6,10 @@ pub use self::admin::{AdminCommand, run_admin_command};
 
 use std::path::Path;
 
-use lifesign_control::client::{ask, ask_status, give_order};
+use lifesign_control::client::{ask, give_order};
 use lifesign_control::protocol::{Command, Order, Picture, Request, Response};
-use lifesign_control::report::overview::Overview;
 use lifesign_control::report::replication::Failover;
-use lifesign_control::report::{GroupReport, GroupRole, PeerKind, PeerState, Report};
+use lifesign_control::report::{GroupReport, GroupRole, PeerKind, PeerState, Status};
 use lifesign_core::time::{Duration, Instant};
 use lifesign_os::clock;
 use lifesign_os::text::{span, unknown};
@@ -38,21 +37,13 @@ pub struct Outcome {
     pub text: String,
 }
 
-/// Returns the report of the daemon or quorum server at `control`.
-///
-/// # Errors
-/// Says why there is none.
+/// Returns the status of the daemon or witness server at `control`.
 pub fn status(control: &Path) -> Result<Picture, String> {
-    status_with_overview(control).map(|(picture, _)| picture)
-}
-
-pub fn status_with_overview(control: &Path) -> Result<(Picture, Overview), String> {
-    match ask_status(control, None, LIMIT).map_err(|error| error.to_string())? {
-        (Response::Report { report }, overview) => Ok((Picture::Report(report), overview)),
-        (Response::Witness { report }, overview) => Ok((Picture::Witness(report), overview)),
-        (Response::Refused { reason }, _) => Err(reason),
-        _ => Err(MISMATCH.to_owned()),
-    }
+    answer(control, &Request::new(Command::Status, None), |response| match response {
+        Response::Report { report } => Some(Picture::Report(report)),
+        Response::Witness { report } => Some(Picture::Witness(report)),
+        _ => None,
+    })
 }
 
 /// Sends `request` to `control`, and returns the answer as converted by `understood`.
@@ -82,18 +73,11 @@ pub(super) fn order(control: &Path, order: Order) -> Result<Duration, String> {
 pub const MISMATCH: &str =
     "unexpected answer from the daemon; it may be another version of lifesign";
 
-/// Returns the report of the daemon at `control`.
-///
-/// # Errors
-/// Says why there is none.
-pub fn report(control: &Path) -> Result<Report, String> {
-    report_with_overview(control).map(|(report, _)| report)
-}
-
-pub fn report_with_overview(control: &Path) -> Result<(Report, Overview), String> {
-    match status_with_overview(control)? {
-        (Picture::Report(report), overview) => Ok((*report, overview)),
-        (Picture::Witness(_), _) => Err(format!(
+/// Returns the status of the daemon at `control`.
+pub fn report(control: &Path) -> Result<Status, String> {
+    match status(control)? {
+        Picture::Report(report) => Ok(*report),
+        Picture::Witness(_) => Err(format!(
             "{} belongs to a witness server, which holds no groups; use `lifesign status` there",
             control.display()
         )),
@@ -132,19 +116,20 @@ pub fn lose_data(control: &Path, group: &str, to: Move) -> Result<Outcome, Strin
 
 /// Returns a report once no replica of `group` is just being taken in, as after each move. Those
 /// whose lag is unknown are first asked to show that they are connected.
-fn report_after_joins(control: &Path, group: Option<&str>) -> Result<Report, String> {
+fn report_after_joins(control: &Path, group: Option<&str>) -> Result<Status, String> {
     let (until, mut has_asked) = (clock::now() + LIMIT.times(2), false);
     loop {
-        let (report, mut overview) = report_with_overview(control)?;
+        let mut report = report(control)?;
         demand_known(&report, group)?;
-        overview.replicas.retain(|it| group.is_none_or(|name| it.group == name));
+        let replicas = &mut report.overview.replicas;
+        replicas.retain(|it| group.is_none_or(|name| it.group == name));
         let is_first = !has_asked;
-        let unknown = overview.replicas.iter().filter(|it| it.failover == Some(Failover::Unknown));
+        let unknown = replicas.iter().filter(|it| it.failover == Some(Failover::Unknown));
         for replica in unknown.filter(|_| is_first) {
             order(control, Order::ProveReplicas { group: replica.group.clone() })?;
             has_asked = true;
         }
-        let waits = (is_first && has_asked) || overview.replicas.iter().any(|it| it.joining);
+        let waits = (is_first && has_asked) || replicas.iter().any(|it| it.joining);
         if !waits || clock::now().has_reached(until) {
             return Ok(report);
         }
@@ -159,14 +144,14 @@ fn is_promoting(group: &GroupReport) -> bool {
 }
 
 /// Returns whether there are other servers, and all have left the cluster.
-fn is_last_server(report: &Report) -> bool {
+fn is_last_server(report: &Status) -> bool {
     let mut others = report.peers.iter().filter(|peer| peer.kind == PeerKind::Node).peekable();
     others.peek().is_some() && others.all(|peer| peer.state == PeerState::Left)
 }
 
 fn await_move(
     control: &Path,
-    before: &Report,
+    before: &Status,
     (group, to): (Option<&str>, Move),
     (start, until): (Instant, Instant),
 ) -> Result<Outcome, String> {
@@ -191,7 +176,7 @@ pub(super) fn accepted(response: Response) -> Option<Duration> {
 fn await_outcome(
     control: &Path,
     until: Instant,
-    mut judged: impl FnMut(&Report, Instant) -> Result<Option<Outcome>, String>,
+    mut judged: impl FnMut(&Status, Instant) -> Result<Option<Outcome>, String>,
 ) -> Result<Outcome, String> {
     loop {
         let report = report(control)?;
@@ -229,7 +214,7 @@ pub fn fence(control: &Path, node: &str, holding: &str) -> Result<(), String> {
 }
 
 /// Returns an error if there is no such group.
-fn demand_known(report: &Report, group: Option<&str>) -> Result<(), String> {
+fn demand_known(report: &Status, group: Option<&str>) -> Result<(), String> {
     let known = report.groups.iter().map(|group| group.name.as_str());
     match group {
         Some(name) if !known.clone().any(|known| known == name) => {
@@ -239,13 +224,13 @@ fn demand_known(report: &Report, group: Option<&str>) -> Result<(), String> {
     }
 }
 
-fn chosen<'a>(report: &'a Report, group: Option<&'a str>) -> impl Iterator<Item = &'a GroupReport> {
+fn chosen<'a>(report: &'a Status, group: Option<&'a str>) -> impl Iterator<Item = &'a GroupReport> {
     report.groups.iter().filter(move |known| group.is_none_or(|group| known.name == group))
 }
 
 /// Returns whether a group is where it should be. A group that this node may not hold need not come
 /// here, and one that it did not hold need not leave.
-fn has_moved(before: &Report, report: &Report, group: &GroupReport, to: Move) -> bool {
+fn has_moved(before: &Status, report: &Status, group: &GroupReport, to: Move) -> bool {
     let is_here = group.holder.as_ref() == Some(&report.node);
     let was_elsewhere =
         before.groups.iter().any(|known| known.name == group.name && !known.role.is_up());
@@ -266,8 +251,8 @@ fn place(group: &GroupReport) -> String {
 }
 
 fn outcome(
-    before: &Report,
-    report: &Report,
+    before: &Status,
+    report: &Status,
     group: Option<&str>,
     to: Move,
     took: Duration,
@@ -306,7 +291,7 @@ mod tests {
     use super::*;
 
     fn operated(
-        reports: Vec<Report>,
+        reports: Vec<Status>,
         response: Response,
         group: Option<&str>,
         to: Move,
@@ -317,7 +302,7 @@ mod tests {
     /// Answers each `status` of `asks` with the next of `reports`, the last one repeatedly, and
     /// everything else with `response`.
     pub(crate) fn served(
-        mut reports: Vec<Report>,
+        mut reports: Vec<Status>,
         response: Response,
         asks: impl FnOnce(&Path) -> Result<Outcome, String> + Send,
     ) -> Result<Outcome, String> {

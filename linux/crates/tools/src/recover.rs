@@ -6,7 +6,7 @@ use lifesign_control::protocol::Order;
 use lifesign_os::clock;
 use lifesign_os::text::list;
 
-use super::operate::{order, report_with_overview};
+use super::operate::{order, report};
 
 /// How often the daemon is asked whether it has saved the recovery.
 const EACH: std::time::Duration = std::time::Duration::from_millis(20);
@@ -17,8 +17,8 @@ const EACH: std::time::Duration = std::time::Duration::from_millis(20);
 /// Why the daemon at `control` would refuse that.
 pub fn risk(control: &Path, gone: &[String]) -> Result<String, String> {
     order(control, Order::Recover { gone: gone.to_vec(), dry_run: true })?;
-    let (report, overview) = report_with_overview(control)?;
-    let replicas = match overview.replicas.is_empty() {
+    let report = report(control)?;
+    let replicas = match report.overview.replicas.is_empty() {
         true => "",
         false => "\nA replicated group then waits for `lifesign takeover GROUP --lose-data`.",
     };
@@ -45,9 +45,9 @@ pub fn declare(control: &Path, gone: &[String]) -> Result<String, String> {
         clock::now() + order(control, Order::Recover { gone: gone.to_vec(), dry_run: false })?;
     loop {
         std::thread::sleep(EACH);
-        let (report, overview) = report_with_overview(control)?;
+        let report = report(control)?;
         let done = format!("active as configuration #{}", report.settings.epoch);
-        if overview.settings_saved {
+        if report.overview.settings_saved {
             let next = "; once they are back or replaced, `lifesign apply` gives them their votes";
             return Ok(done + if gone.is_empty() { "" } else { next });
         } else if clock::now().has_reached(until) {

@@ -11,10 +11,9 @@ pub mod witness;
 use core::fmt::Write;
 
 use lifesign_control::protocol::Picture;
-use lifesign_control::report::overview::Overview;
 use lifesign_control::report::{
     FailuresReport, GroupRole, IpSideReport, NodeState, PeerKind, PeerReport, PeerState,
-    RecordingReport, Report, RestartsReport, ServiceReport,
+    RecordingReport, RestartsReport, ServiceReport, Status,
 };
 use lifesign_control::verdict::judge_witness;
 use lifesign_os::text::{Page, Paint, WIDTH, span, times, wrap};
@@ -35,14 +34,9 @@ pub fn for_monitoring(answer: Result<Picture, impl std::fmt::Display>) -> (u8, S
 }
 
 /// Returns `report` as a page.
-#[must_use]
-pub fn render(report: &Report, page: Page) -> String {
-    render_with(report, &Overview::default(), page)
-}
-
-pub fn render_with(report: &Report, overview: &Overview, page: Page) -> String {
-    let mut text = head(report, overview, page);
-    write_members(&mut text, report, overview, page);
+pub fn render(report: &Status, page: Page) -> String {
+    let mut text = head(report, page);
+    write_members(&mut text, report, page);
     links::write(&mut text, report, page);
     write_rest(&mut text, report, page);
     text
@@ -50,11 +44,11 @@ pub fn render_with(report: &Report, overview: &Overview, page: Page) -> String {
 
 /// Returns the beginning of the page: the state of the cluster, and the holders of groups.
 #[must_use]
-pub fn glance(report: &Report, page: Page) -> String {
-    head(report, &Overview::default(), page)
+pub fn glance(report: &Status, page: Page) -> String {
+    head(report, page)
 }
 
-fn head(report: &Report, overview: &Overview, page: Page) -> String {
+fn head(report: &Status, page: Page) -> String {
     let (health, why) = judge(report);
     let head = wrap(&format!("{}: ", health.word()), &why);
     let mut text = head.replacen(health.word(), &page.paint(health.paint(), health.word()), 1);
@@ -73,7 +67,7 @@ fn head(report: &Report, overview: &Overview, page: Page) -> String {
     text.push_str(&wrap("", &seen));
     text.push_str(&admin_state::render(report, page));
     text.push('\n');
-    write_groups(&mut text, report, overview, page);
+    write_groups(&mut text, report, page);
     text
 }
 
@@ -86,7 +80,7 @@ pub(super) fn column<'a>(
     words.map(|word| word.chars().count()).fold(heading.len(), usize::max).min(most) + 2
 }
 
-fn write_groups(text: &mut String, report: &Report, overview: &Overview, page: Page) {
+fn write_groups(text: &mut String, report: &Status, page: Page) {
     if report.groups.is_empty() {
         return;
     }
@@ -103,7 +97,7 @@ fn write_groups(text: &mut String, report: &Report, overview: &Overview, page: P
             (None, _) => page.paint(Paint::Bad, &holder),
             (Some(_), _) => page.paint(Paint::Good, &holder),
         };
-        let since = span(overview.last_move(group).map_or(group.since_ms, |it| it.ago_ms));
+        let since = span(report.overview.last_move(group).map_or(group.since_ms, |it| it.ago_ms));
         let mut what = group.addresses.first().cloned().unwrap_or_default();
         if group.addresses.len() > 1 {
             let _ = write!(what, " and {} more", group.addresses.len() - 1);
@@ -129,7 +123,7 @@ fn write_groups(text: &mut String, report: &Report, overview: &Overview, page: P
             let all: Vec<String> = group.standings.iter().map(|it| it.words()).collect();
             text.push_str(&wrap("    nodes     ", &all.join("; ")));
         }
-        text.extend(overview.replication(group).map(|it| wrap("    replica   ", &it)));
+        text.extend(report.overview.replication(group).map(|it| wrap("    replica   ", &it)));
         let is_elsewhere = group.holder.as_ref().is_some_and(|holder| *holder != report.node);
         // That a service is stopped where its group is not goes without saying.
         let told = group
@@ -137,7 +131,7 @@ fn write_groups(text: &mut String, report: &Report, overview: &Overview, page: P
             .iter()
             .filter(|it| !is_elsewhere || it.state != "stopped" || it.as_routing().is_some());
         told.for_each(|service| write_service(text, service));
-        for (server, states) in overview.others(group) {
+        for (server, states) in report.overview.others(group) {
             text.push_str(&wrap(&format!("    on {server}: "), &states));
         }
     }
@@ -154,7 +148,7 @@ fn write_service(text: &mut String, service: &ServiceReport) {
     }
 }
 
-fn write_members(text: &mut String, report: &Report, overview: &Overview, page: Page) {
+fn write_members(text: &mut String, report: &Status, page: Page) {
     let names = report.peers.iter().map(|peer| peer.name.as_str()).chain([report.node.as_str()]);
     let names = column("MEMBER", names, 16);
     // The links share the rest of the page, less the word `witness`.
@@ -169,7 +163,7 @@ fn write_members(text: &mut String, report: &Report, overview: &Overview, page: 
     let _ = writeln!(text, "{}  this node", page.fit(&report.node, names - 2));
     let mut is_whole = true;
     for peer in &report.peers {
-        let word = format!("{:11}", overview.word(peer));
+        let word = format!("{:11}", report.overview.word(peer));
         let paint = match peer.state {
             PeerState::Alive => Paint::Good,
             PeerState::Left => Paint::Warning,
@@ -213,7 +207,7 @@ pub(super) fn mark(peer: &PeerReport, link: &str, page: Page) -> char {
 }
 
 /// Writes how well the kernel, the daemon and the peers keep time.
-fn write_timekeeping(text: &mut String, report: &Report) {
+fn write_timekeeping(text: &mut String, report: &Status) {
     let enforcer = &report.enforcer;
     let micros = enforcer.overshoot_us;
     let lease =
@@ -228,7 +222,7 @@ fn write_timekeeping(text: &mut String, report: &Report) {
     }
 }
 
-fn write_rest(text: &mut String, report: &Report, page: Page) {
+fn write_rest(text: &mut String, report: &Status, page: Page) {
     let quorum = &report.quorum;
     let modules: Vec<String> =
         quorum.modules.iter().map(|module| format!("{} {}", module.name, module.answer)).collect();

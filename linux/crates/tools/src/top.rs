@@ -8,8 +8,7 @@ mod overview;
 
 use lifesign_control::follow::Sight;
 use lifesign_control::protocol::Picture;
-use lifesign_control::report::Report;
-use lifesign_control::report::overview::Overview;
+use lifesign_control::report::Status;
 use lifesign_os::text::{Page, Paint};
 
 use crate::operate::Outcome;
@@ -54,7 +53,6 @@ enum View {
 #[derive(Debug)]
 pub struct Top {
     sight: Option<Sight>,
-    overview: Overview,
     /// The chosen group, counted from 1; 0 is all groups.
     chosen: usize,
     view: View,
@@ -86,7 +84,6 @@ impl Default for Top {
     fn default() -> Self {
         Self {
             sight: None,
-            overview: Overview::default(),
             chosen: 0,
             view: View::Overview,
             above: 0,
@@ -98,13 +95,9 @@ impl Default for Top {
 }
 
 impl Top {
-    /// Takes in what is known of the daemon now.
+    /// Takes in the present state.
     pub fn see(&mut self, sight: Sight) {
-        self.see_with(sight, Overview::default());
-    }
-
-    pub fn see_with(&mut self, sight: Sight, overview: Overview) {
-        (self.sight, self.overview) = (Some(sight), overview);
+        self.sight = Some(sight);
         let groups = self.report().map_or(0, |report| report.groups.len());
         self.chosen = self.chosen.min(groups);
     }
@@ -120,7 +113,7 @@ impl Top {
         self.said = Some((paint, word, text.replace('\n', "; ")));
     }
 
-    fn report(&self) -> Option<&Report> {
+    fn report(&self) -> Option<&Status> {
         match &self.sight {
             Some(Sight::Picture(Picture::Report(report))) => Some(report),
             _ => None,
@@ -197,14 +190,13 @@ impl Top {
             }
             (Some(Sight::Picture(Picture::Report(report))), View::Why) => {
                 let plain = Page { is_coloured: false, ..page };
-                let text = why::render_with(report, &self.overview, self.group(), plain)
-                    .unwrap_or_else(|why| why);
+                let text = why::render(report, self.group(), plain).unwrap_or_else(|why| why);
                 let lines: Vec<&str> = text.lines().collect();
                 let above = self.above.min(lines.len().saturating_sub(1));
                 lines[above..].iter().copied().map(Line::from).collect()
             }
             (Some(Sight::Picture(Picture::Report(report))), View::Overview) => {
-                overview::lines(report, &self.overview, self.chosen, page, width)
+                overview::lines(report, self.chosen, page, width)
             }
         };
         let below = self.foot(width);

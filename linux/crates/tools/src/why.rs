@@ -2,26 +2,13 @@
 
 use core::fmt::Write;
 
-use lifesign_control::report::overview::Overview;
 use lifesign_control::report::{
-    GroupReport, GroupRole, PeerState, Report, VoterReport, WatchdogResetReport,
+    GroupReport, GroupRole, PeerState, Status, VoterReport, WatchdogResetReport,
 };
 use lifesign_os::text::{Page, Paint, list, span, unknown, wrap};
 
-/// Returns the explanation of `group`, or of all groups.
-///
-/// # Errors
-/// There is no such group; the error names the existing ones.
-pub fn render(report: &Report, group: Option<&str>, page: Page) -> Result<String, String> {
-    render_with(report, &Overview::default(), group, page)
-}
-
-pub fn render_with(
-    report: &Report,
-    overview: &Overview,
-    group: Option<&str>,
-    page: Page,
-) -> Result<String, String> {
+/// Returns why `group`, or each group, is where it is.
+pub fn render(report: &Status, group: Option<&str>, page: Page) -> Result<String, String> {
     let chosen: Vec<&GroupReport> = report
         .groups
         .iter()
@@ -33,12 +20,11 @@ pub fn render_with(
             None => "the configuration has no group".to_owned(),
         });
     }
-    let texts: Vec<String> =
-        chosen.iter().map(|group| one(report, overview, group, page)).collect();
+    let texts: Vec<String> = chosen.iter().map(|group| one(report, group, page)).collect();
     Ok(texts.join("\n"))
 }
 
-fn one(report: &Report, overview: &Overview, group: &GroupReport, page: Page) -> String {
+fn one(report: &Status, group: &GroupReport, page: Page) -> String {
     let me = &report.node;
     let head = match (&group.holder, group.role) {
         (_, GroupRole::Stuck) => {
@@ -60,12 +46,14 @@ fn one(report: &Report, overview: &Overview, group: &GroupReport, page: Page) ->
     let mut text = wrap(&format!("{} ", group.name), &head).replacen(&group.name, &painted, 1);
     let (role, since) = (group.role.word(), span(group.since_ms));
     text.push_str(&wrap("  ", &format!("{me} has been {role} for {since}: {}", group.reason)));
-    text.extend(overview.last_move(group).map(|last| wrap("  last move: ", &last.sentence())));
+    text.extend(
+        report.overview.last_move(group).map(|last| wrap("  last move: ", &last.sentence())),
+    );
     if !group.addresses.is_empty() {
         text.push_str(&wrap("  addresses: ", &group.addresses.join(", ")));
     }
     write_place(&mut text, report, group);
-    text.extend(overview.replication(group).map(|it| wrap("  replica: ", &it)));
+    text.extend(report.overview.replication(group).map(|it| wrap("  replica: ", &it)));
     if let Some(left) = group.maintenance_left_ms {
         let left = span(left);
         let said = format!(
@@ -99,7 +87,7 @@ fn one(report: &Report, overview: &Overview, group: &GroupReport, page: Page) ->
     text
 }
 
-fn write_place(text: &mut String, report: &Report, group: &GroupReport) {
+fn write_place(text: &mut String, report: &Status, group: &GroupReport) {
     let follows = |other: &&GroupReport| other.with.as_ref() == Some(&group.name);
     let followers: Vec<&str> =
         report.groups.iter().filter(follows).map(|other| other.name.as_str()).collect();
@@ -122,7 +110,7 @@ fn write_place(text: &mut String, report: &Report, group: &GroupReport) {
 }
 
 /// Returns why the places of other groups keep `group` from `node`, if they do.
-fn misplaced(report: &Report, group: &GroupReport, node: &str) -> Option<String> {
+fn misplaced(report: &Status, group: &GroupReport, node: &str) -> Option<String> {
     let is_there = |name: &String| {
         let other = report.groups.iter().find(|other| other.name == *name);
         other.is_some_and(|other| other.holder.as_deref() == Some(node))
@@ -151,7 +139,7 @@ fn write_voters(text: &mut String, me: &str, group: &GroupReport, page: Page) {
     }
 }
 
-fn write_elsewhere(text: &mut String, report: &Report, group: &GroupReport) {
+fn write_elsewhere(text: &mut String, report: &Status, group: &GroupReport) {
     let me = report.node.as_str();
     if let Some(obstacle) = &group.obstacle {
         text.push('\n');

@@ -12,24 +12,18 @@ mod replication;
 mod witness;
 
 use lifesign_control::protocol::Picture;
-use lifesign_control::report::overview::Overview;
 
 /// The media type of the text that [`render`] returns.
 pub const CONTENT_TYPE: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
 
-/// Returns the report of a daemon or of a quorum server as an `OpenMetrics` exposition.
-#[must_use]
+/// Returns the metrics of a daemon or a witness server.
 pub fn render(picture: &Picture) -> String {
-    render_with(picture, &Overview::default())
-}
-
-pub(super) fn render_with(picture: &Picture, overview: &Overview) -> String {
     match picture {
         Picture::Report(report) => exposition::text(
             node::of_itself(report)
                 .into_iter()
                 .chain(node::of_groups(report))
-                .chain(replication::families(report, &overview.replicas))
+                .chain(replication::families(report, &report.overview.replicas))
                 .chain(network::families(report)),
         ),
         Picture::Witness(report) => exposition::text(witness::families(report)),

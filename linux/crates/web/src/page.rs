@@ -12,7 +12,6 @@ use core::fmt::Write;
 
 use lifesign_control::follow::Sight;
 use lifesign_control::protocol::Picture;
-use lifesign_control::report::overview::Overview;
 use lifesign_control::verdict::Health;
 
 use self::text::Text;
@@ -24,9 +23,8 @@ pub(super) const STYLE: &str = include_str!("page/style.css");
 pub(super) const SCRIPT: &str = include_str!("page/script.js");
 
 /// Returns the whole page, with a form if there `are_actions`.
-pub(super) fn document(sight: &Sight, overview: &Overview, are_actions: bool) -> String {
-    let mut body =
-        format!("<p id=\"lost\" role=\"alert\" hidden></p>\n{}\n", state(sight, overview));
+pub(super) fn document(sight: &Sight, are_actions: bool) -> String {
+    let mut body = format!("<p id=\"lost\" role=\"alert\" hidden></p>\n{}\n", state(sight));
     if let Sight::Picture(Picture::Report(report)) = sight
         && are_actions
     {
@@ -67,10 +65,10 @@ fn frame(title: &str, head: &str, body: &str) -> String {
 }
 
 /// Returns the part of the page that changes, in one line.
-pub(super) fn state(sight: &Sight, overview: &Overview) -> String {
+pub(super) fn state(sight: &Sight) -> String {
     let mut html = format!("<main data-title=\"{}\">", Text(&title(sight)));
     match sight {
-        Sight::Picture(Picture::Report(report)) => cluster::write(&mut html, report, overview),
+        Sight::Picture(Picture::Report(report)) => cluster::write(&mut html, report),
         Sight::Picture(Picture::Witness(report)) => witness::write(&mut html, report),
         Sight::Gone(why) => {
             let verdict = Verdict { class: "down", mark: "✗", word: "NO ANSWER", why };
@@ -137,8 +135,8 @@ mod tests {
 
     #[test]
     fn the_page_shows_the_whole_cluster() {
-        let (overview, parts) = lifesign_control::report::sample::overview();
-        let html = state(&Sight::Picture(Picture::Report(Box::new(good()))), &overview);
+        let (picture, parts) = lifesign_control::report::sample::with_overview(good());
+        let html = state(&Sight::Picture(picture));
         assert!(parts.iter().all(|part| html.contains(part)), "{html}");
     }
 }

@@ -2,10 +2,10 @@
 
 use lifesign_control::follow::Sight;
 use lifesign_control::protocol::Picture;
-use lifesign_control::report::{GroupRole, Report};
+use lifesign_control::report::{GroupRole, Status};
 use lifesign_control::verdict::{Health, judge, judge_witness};
 
-use super::response::{Response, Status};
+use super::response::{Response, Status as Code};
 
 /// What a load balancer asks.
 #[derive(Clone, Copy, Debug)]
@@ -23,28 +23,28 @@ impl<'p> Probe<'p> {
     /// Returns the answer. It names nothing, because it is given under any host name.
     pub(super) fn answer(self, sight: &Sight) -> Response {
         let Sight::Picture(picture) = sight else {
-            return Response::said(Status::Unavailable, "the daemon does not answer");
+            return Response::said(Code::Unavailable, "the daemon does not answer");
         };
         let health = match (self, picture) {
             (Self::Health, Picture::Report(report)) => judge(report).0,
             (Self::Health, Picture::Witness(report)) => judge_witness(report).0,
             (Self::Holds(group), Picture::Report(report)) => return holds(group, report),
             (Self::Holds(_), Picture::Witness(_)) => {
-                return Response::said(Status::NotFound, "a witness holds no group");
+                return Response::said(Code::NotFound, "a witness holds no group");
             }
         };
-        let status = if health == Health::Down { Status::Unavailable } else { Status::Ok };
+        let status = if health == Health::Down { Code::Unavailable } else { Code::Ok };
         Response::said(status, health.word())
     }
 }
 
-fn holds(name: &str, report: &Report) -> Response {
+fn holds(name: &str, report: &Status) -> Response {
     match report.groups.iter().find(|group| group.name == name).map(|group| group.role) {
         Some(GroupRole::Holding | GroupRole::Offering) => {
-            Response::said(Status::Ok, "this node holds the group")
+            Response::said(Code::Ok, "this node holds the group")
         }
-        Some(_) => Response::said(Status::Unavailable, "this node does not hold the group"),
-        None => Response::said(Status::NotFound, "there is no such group"),
+        Some(_) => Response::said(Code::Unavailable, "this node does not hold the group"),
+        None => Response::said(Code::NotFound, "there is no such group"),
     }
 }
 

@@ -85,7 +85,7 @@ impl Server {
         loop {
             let ready = self.wait()?;
             let now = clock::now();
-            if let Some(sight) = self.follower.news_with_overview() {
+            if let Some(sight) = self.follower.news() {
                 self.site.see(sight, now);
                 self.tell(now);
             }

@@ -6,7 +6,6 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use lifesign_control::follow::Sight;
 use lifesign_control::protocol::{Picture, Request as Order};
-use lifesign_control::report::overview::Overview;
 use lifesign_control::summary::Summarised;
 use lifesign_core::time::{Duration, Instant};
 use sha2::{Digest, Sha256};
@@ -43,7 +42,6 @@ pub(super) struct Site {
     token: Option<Token>,
     policy: String,
     sight: Sight,
-    overview: Overview,
     seen: Option<Instant>,
 }
 
@@ -56,14 +54,7 @@ impl Site {
             hash(page::STYLE),
             hash(page::SCRIPT)
         );
-        Self {
-            names,
-            token,
-            policy,
-            sight: Sight::Gone(String::new()),
-            overview: Overview::default(),
-            seen: None,
-        }
+        Self { names, token, policy, sight: Sight::Gone(String::new()), seen: None }
     }
 
     /// Returns the Content-Security-Policy of every answer.
@@ -72,13 +63,13 @@ impl Site {
     }
 
     /// Takes in what is known of the daemon now.
-    pub(super) fn see(&mut self, (sight, overview): (Sight, Overview), now: Instant) {
-        (self.sight, self.overview, self.seen) = (sight, overview, Some(now));
+    pub(super) fn see(&mut self, sight: Sight, now: Instant) {
+        (self.sight, self.seen) = (sight, Some(now));
     }
 
     /// Returns the present state as a server-sent event.
     pub(super) fn event(&self) -> Arc<[u8]> {
-        format!("data: {}\n\n", page::state(&self.sight, &self.overview)).into_bytes().into()
+        format!("data: {}\n\n", page::state(&self.sight)).into_bytes().into()
     }
 
     pub(super) fn answer(&self, request: &Request, now: Instant) -> Answer {
@@ -96,7 +87,7 @@ impl Site {
             (Method::Get | Method::Head, "/") => Answer::Now(Response::new(
                 Status::Ok,
                 Kind::Html,
-                page::document(&self.sight, &self.overview, self.token.is_some()),
+                page::document(&self.sight, self.token.is_some()),
             )),
             (Method::Get | Method::Head, "/status.json") => Answer::Now(self.json()),
             (Method::Get | Method::Head, "/metrics") => Answer::Now(self.metrics(request)),
@@ -135,7 +126,7 @@ impl Site {
     fn metrics(&self, request: &Request) -> Response {
         match &self.sight {
             Sight::Picture(picture) => {
-                let text = metrics::render_with(picture, &self.overview);
+                let text = metrics::render(picture);
                 match request.accepts_openmetrics {
                     true => Response::new(Status::Ok, Kind::Metrics, text),
                     false => Response::new(Status::Ok, Kind::Prometheus, metrics::classic(&text)),
@@ -149,8 +140,9 @@ impl Site {
     fn json(&self) -> Response {
         let text = match &self.sight {
             Sight::Picture(Picture::Report(report)) => {
-                let overview = Overview { history: None, ..self.overview.clone() };
-                serde_json::to_string_pretty(&Summarised::new(report).with(&overview))
+                let mut report = report.clone();
+                report.overview.history = None;
+                serde_json::to_string_pretty(&Summarised::new(&report))
             }
             Sight::Picture(Picture::Witness(report)) => serde_json::to_string_pretty(report),
             Sight::Gone(why) => {

@@ -3,10 +3,11 @@
 use super::overview::Overview;
 #[allow(clippy::wildcard_imports, reason = "it has a part of each kind")]
 use super::*;
+use crate::protocol::Picture;
 
 /// Two nodes and a witness; alpha reports and holds `www`.
-pub fn good() -> Report {
-    Report {
+pub fn good() -> Status {
+    Status {
         version: VERSION,
         node: "alpha".to_owned(),
         cluster: "web".to_owned(),
@@ -38,6 +39,7 @@ pub fn good() -> Report {
         timing: TimingReport { heartbeat_ms: 50, dead_ms: 200, settle_ms: 1000 },
         scheduling: "fifo 50, memory locked".to_owned(),
         enforcer: EnforcerReport { name: "bpf".to_owned(), overshoot_us: 100, refused: Vec::new() },
+        overview: Overview::default(),
         decisions: vec![Decision {
             ago_ms: 7_380_000,
             text: "www: holding, because the group has started".to_owned(),
@@ -136,8 +138,8 @@ pub fn peer(name: &str, kind: PeerKind, state: PeerState) -> PeerReport {
     }
 }
 
-/// Returns an overview with something of each kind, and what a display has to say of it.
-pub fn overview() -> (Overview, [&'static str; 4]) {
+/// Returns a status with an overview that has something of each kind, and what a display has to say of it.
+pub fn with_overview(status: Status) -> (Picture, [&'static str; 4]) {
     let overview = serde_json::json!({
         "elsewhere": [{
             "node": "beta", "group": "www", "checks": [],
@@ -152,8 +154,9 @@ pub fn overview() -> (Overview, [&'static str; 4]) {
             "joining": false, "lag_ms": 2000, "failover": "loses-recent",
         }],
     });
+    let overview = serde_json::from_value(overview).expect("an overview");
     (
-        serde_json::from_value(overview).expect("an overview"),
+        Picture::Report(Box::new(Status { overview, ..status })),
         ["on beta: service db: stopping", "fire", "killed", "beta unpromoted, lag 2"],
     )
 }

@@ -1,8 +1,7 @@
 //! Since when a group has its holder, and why.
 
 use crate::explain::UNHELD;
-use crate::report::overview::Overview;
-use crate::report::{GroupReport, Report};
+use crate::report::{GroupReport, Status};
 
 /// What the reporting node knows of the last change of a holder.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -15,18 +14,15 @@ pub struct Holding<'r> {
 
 impl<'r> Holding<'r> {
     /// Returns what is known of the last move, or else what the report alone tells.
-    pub fn with(
-        report: &'r Report,
-        overview: &'r Overview,
-        group: &'r GroupReport,
-    ) -> Option<Self> {
-        let moved = overview.last_move(group).map(|it| Self { since_ms: it.ago_ms, why: &it.why });
-        moved.or_else(|| Self::new(report, group))
+    pub fn new(report: &'r Status, group: &'r GroupReport) -> Option<Self> {
+        let moved =
+            report.overview.last_move(group).map(|it| Self { since_ms: it.ago_ms, why: &it.why });
+        moved.or_else(|| Self::by_role(report, group))
     }
 
     /// Returns what is known, or nothing if only the holder knows.
     #[must_use]
-    pub fn new(report: &'r Report, group: &'r GroupReport) -> Option<Self> {
+    fn by_role(report: &'r Status, group: &'r GroupReport) -> Option<Self> {
         let GroupReport { since_ms, reason, .. } = group;
         let known = Self { since_ms: *since_ms, why: reason };
         match &group.holder {
@@ -41,11 +37,14 @@ impl<'r> Holding<'r> {
 }
 
 /// Returns why this node has claimed the group that it holds, if that is among the last decisions.
-fn claimed_because<'r>(report: &'r Report, group: &GroupReport) -> Option<&'r str> {
+fn claimed_because<'r>(report: &'r Status, group: &GroupReport) -> Option<&'r str> {
     let start = format!("claims {} (token {}): ", group.name, group.token);
     let why = report.decisions.iter().find_map(|decision| decision.text.strip_prefix(&start))?;
-    Some(if why == UNHELD { "no node has held the group since this daemon started" } else { why })
+    Some(if why == UNHELD { NEVER_HELD } else { why })
 }
+
+/// Why a node has claimed a group that it has never seen held.
+pub const NEVER_HELD: &str = "no node has held the group since this daemon started";
 
 #[cfg(test)]
 mod tests {
@@ -53,7 +52,7 @@ mod tests {
     use crate::report::Decision;
     use crate::report::sample::good;
 
-    fn why(report: &Report) -> Option<&str> {
+    fn why(report: &Status) -> Option<&str> {
         Holding::new(report, &report.groups[0]).map(|holding| holding.why)
     }
 

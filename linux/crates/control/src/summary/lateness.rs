@@ -3,7 +3,7 @@
 use lifesign_os::text::span;
 use serde::Serialize;
 
-use crate::report::{PeerLinkReport, Report};
+use crate::report::{PeerLinkReport, Status};
 
 /// Whether heartbeats come in time.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -20,7 +20,7 @@ impl Calm {
     /// Returns how late the heartbeats of the other members were since the daemon started.
     ///
     /// A delay beyond the limit is a failure, which is told elsewhere.
-    pub fn new(report: &Report) -> Self {
+    pub fn new(report: &Status) -> Self {
         let timing = report.timing;
         let limit = timing.dead_ms.saturating_sub(timing.heartbeat_ms);
         let links = || report.peers.iter().flat_map(|peer| &peer.links);
@@ -66,7 +66,7 @@ fn usual_ms(link: &PeerLinkReport) -> Option<u64> {
 
 /// Returns how many heartbeats a day are late by about half of `limit` milliseconds or more, and
 /// still in time.
-fn near_misses_per_day(link: &PeerLinkReport, limit: u64, report: &Report) -> u64 {
+fn near_misses_per_day(link: &PeerLinkReport, limit: u64, report: &Status) -> u64 {
     let is_near = |begin: u64| begin >= limit * 400 && begin < limit * 1000;
     let late: u64 =
         buckets(link).filter(|(begin, _, _)| is_near(*begin)).map(|(_, _, count)| count).sum();

@@ -3,7 +3,7 @@
 use lifesign_os::text::list;
 use serde::Serialize;
 
-use crate::report::{FailoverReport, GroupReport, Report};
+use crate::report::{FailoverReport, GroupReport, Status};
 
 /// What the next failure would do.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -17,7 +17,7 @@ pub struct NextFailure {
 
 impl NextFailure {
     /// Returns what the next failure would do to the groups that are held.
-    pub(super) fn new(report: &Report) -> Option<Self> {
+    pub(super) fn new(report: &Status) -> Option<Self> {
         let mut effects = Vec::new();
         let mut survived = true;
         let mut told: Vec<(&str, &FailoverReport)> = Vec::new();

@@ -2,10 +2,10 @@
 
 use lifesign_os::text::list;
 
-use crate::report::{GroupRole, NodeState, Report};
+use crate::report::{GroupRole, NodeState, Status};
 
 /// Returns a sentence for each change that is under way, as far as the reporting node knows.
-pub(super) fn sentences(report: &Report) -> Vec<String> {
+pub(super) fn sentences(report: &Status) -> Vec<String> {
     let node = &report.node;
     let mut changes = Vec::new();
     match report.state {

@@ -2,10 +2,10 @@
 
 use lifesign_os::text::{list, span};
 
-use crate::report::Report;
+use crate::report::Status;
 
 /// Returns the groups in maintenance and the remaining time as a sentence.
-pub fn sentence(report: &Report) -> Option<String> {
+pub fn sentence(report: &Status) -> Option<String> {
     let word = report.word.as_ref()?;
     let left = span(word.maintenance_left_ms?);
     let names: Vec<&str> = word.maintenance.iter().map(String::as_str).collect();

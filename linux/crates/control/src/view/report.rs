@@ -5,16 +5,17 @@ use lifesign_core::time::Instant;
 
 use super::View;
 use super::survivable::survivable;
-use crate::report::{EnforcerReport, ModuleReport, NodeState, QuorumReport, Report, VERSION};
+use crate::report::overview::Overview;
+use crate::report::{EnforcerReport, ModuleReport, NodeState, QuorumReport, Status, VERSION};
 
 impl View<'_> {
     /// Returns the report at `now`. Everything that only a running daemon knows is left empty, such
     /// as links, services and alerts.
     #[must_use]
-    pub fn report(&self, now: Instant) -> Report {
+    pub fn report(&self, now: Instant) -> Status {
         let (settings, engine) = (self.settings, self.engine);
         let others = settings.members().filter(|(node, _)| *node != self.me());
-        Report {
+        Status {
             version: VERSION,
             node: settings.name_of(self.me()),
             cluster: settings.cluster.clone(),
@@ -52,6 +53,7 @@ impl View<'_> {
             timing: (&settings.timing).into(),
             scheduling: String::new(),
             enforcer: EnforcerReport::default(),
+            overview: Overview::default(),
             decisions: Vec::new(),
         }
     }

@@ -295,7 +295,7 @@ impl Clients {
         }
         let wrong = |it: &Program| {
             Some((
-                Alert::Client(it.number),
+                Alert::Client(it.settings.name.clone()),
                 format!("client {}: {}", it.settings.name, it.life.alert()?),
             ))
         };

@@ -120,10 +120,10 @@ impl Notifications {
                 false => "retried until it is delivered",
             };
             let text = format!("notify: {}: {why}; {rest}", delivery::name(target));
-            Some((Alert::Undelivered(*number), text))
+            Some((Alert::Undelivered(*number, delivery::name(target)), text))
         });
         let failing = failing.collect();
-        node.replace_alerts(|alert| matches!(alert, Alert::Undelivered(_)), failing);
+        node.replace_alerts(|alert| matches!(alert, Alert::Undelivered(..)), failing);
     }
 
     /// Returns when a delivery is due.

@@ -6,16 +6,15 @@ use lifesign_core::group::GroupId;
 use lifesign_node::failures::Failures;
 use lifesign_os::text::{span, times};
 
-use super::service_name;
 use crate::node::Node;
 
 pub(super) fn restarting(id: GroupId, service: usize, node: &Node) -> Option<String> {
-    let name = service_name(id, service, &node.settings);
+    let name = node.settings.service_name(id, service);
     Some(format!("restarts {name} in place: {}", restarts(id, service, node)?))
 }
 
 pub(super) fn restarted(id: GroupId, service: usize, node: &Node) -> Option<String> {
-    let name = service_name(id, service, &node.settings);
+    let name = node.settings.service_name(id, service);
     Some(format!("failing: {name} was restarted {}", restarts(id, service, node)?))
 }
 
@@ -60,7 +59,7 @@ fn failures(id: GroupId, node: &Node) -> Option<&Failures> {
 fn last(id: GroupId, node: &Node) -> Option<String> {
     Some(match failures(id, node)?.last()? {
         (Some((at, action)), said) => {
-            format!("{}: {action} {said}", service_name(id, at, &node.settings))
+            format!("{}: {action} {said}", node.settings.service_name(id, at))
         }
         (None, said) => said.to_owned(),
     })

@@ -7,7 +7,7 @@ use lifesign_node::election::Objection;
 use lifesign_node::replica::{Task, Verdict};
 use lifesign_node::service::Action;
 
-use super::{replication, service_name};
+use super::replication;
 use crate::node::Node;
 
 /// Returns why the replica of a group could not be promoted, if it could not.
@@ -84,5 +84,5 @@ fn objection(objection: Objection, node: &Node) -> Option<String> {
 }
 
 fn name(id: GroupId, node: &Node) -> String {
-    service_name(id, 0, &node.settings)
+    node.settings.service_name(id, 0)
 }

@@ -11,7 +11,6 @@ use lifesign_node::standing::ReplicaRole;
 use lifesign_node::succession::Bar;
 use lifesign_os::text::list;
 
-use super::service_name;
 use crate::node::Node;
 
 /// Returns why the replica of a group is not promoted here although it runs.
@@ -47,7 +46,7 @@ pub(super) fn bar(id: GroupId, node: &Node) -> Option<String> {
         ),
         _ => return None,
     };
-    Some(format!("the replica {} here {what}", service_name(id, 0, &node.settings)))
+    Some(format!("the replica {} here {what}", node.settings.service_name(id, 0)))
 }
 
 pub(super) fn alert(alert: Alert, node: &Node) -> Option<String> {
@@ -85,7 +84,7 @@ pub(super) fn alert(alert: Alert, node: &Node) -> Option<String> {
         Alert::Barred(id) => return bar(id, node),
         _ => return None,
     };
-    Some(format!("replication of {}: {what}", service_name(id, 0, &node.settings)))
+    Some(format!("replication of {}: {what}", node.settings.service_name(id, 0)))
 }
 
 fn trouble(server: &str, state: State) -> String {
@@ -113,7 +112,7 @@ pub(crate) fn refusal(id: GroupId, server: Option<NodeId>, node: &Node) -> Strin
 }
 
 pub(super) fn news(news: &News, node: &Node) -> Option<String> {
-    let service = |id| service_name(id, 0, &node.settings);
+    let service = |id| node.settings.service_name(id, 0);
     let name = |server| node.settings.name_of(server);
     Some(match *news {
         News::Current(id, server, true) => {

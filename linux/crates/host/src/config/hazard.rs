@@ -68,6 +68,13 @@ enum HazardKind {
     SourceAddress,
 }
 
+impl Hazard {
+    /// Returns the name of its service, with that of the group.
+    pub fn name(&self) -> String {
+        format!("{}/{}", self.group, self.service)
+    }
+}
+
 impl fmt::Display for Hazard {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { group, service, write, .. } = self;

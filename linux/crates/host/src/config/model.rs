@@ -211,6 +211,16 @@ impl Config {
         servers.chain(self.witnesses().map(|(id, witness)| (id, witness.name.as_str())))
     }
 
+    /// Returns the name of a service with that of its group.
+    pub fn service_name(&self, group: GroupId, service: usize) -> String {
+        let Some(group) = self.groups.get(group.index()) else { return group.number().to_string() };
+        let service = group.services.get(service);
+        service.map_or_else(
+            || group.name.clone(),
+            |service| format!("{}/{}", group.name, service.name),
+        )
+    }
+
     /// Returns every link with its id.
     pub fn links(&self) -> impl Iterator<Item = (LinkId, &Link)> {
         LinkId::all().zip(&self.links).filter(|(_, link)| !link.name.is_empty())

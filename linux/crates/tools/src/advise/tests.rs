@@ -53,7 +53,7 @@ fn nothing_is_recommended_that_a_quorum_disk_would_refuse() {
     report.timing = TimingReport { heartbeat_ms: 50, dead_ms: 300, settle_ms: 1000 };
     report.peers[0].links[0].lateness.buckets = buckets(DAY_OF_FRAMES, [0; 6]);
     let recommended =
-        |report: &Report| Observation::of_report(report).advise().unwrap().recommended;
+        |report: &Status| Observation::of_report(report).advise().unwrap().recommended;
     assert_eq!(recommended(&report), Timing::of(Profile::Fast));
     report.peers[1].links.clear();
     assert_eq!(recommended(&report), Timing::of(Profile::Standard));

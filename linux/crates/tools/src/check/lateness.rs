@@ -3,7 +3,7 @@
 
 use lifesign_control::client::ask;
 use lifesign_control::protocol::{Command, Request, Response};
-use lifesign_control::report::Report;
+use lifesign_control::report::Status;
 use lifesign_control::summary::Calm;
 use lifesign_core::node::NodeId;
 use lifesign_core::time::Duration;
@@ -24,12 +24,12 @@ pub(super) fn warning(settings: &Config, me: NodeId) -> Option<String> {
     is_ours.then(|| judge(settings, &report))?
 }
 
-fn judge(settings: &Config, report: &Report) -> Option<String> {
+fn judge(settings: &Config, report: &Status) -> Option<String> {
     too_late(&Observation::of_report(report), settings.timing.heartbeat, settings.timing.dead)
 }
 
 /// Returns a warning if the delays in `report` are too long for the timing in force, or nearly so.
-pub(crate) fn warning_in_force(report: &Report) -> Option<String> {
+pub(crate) fn warning_in_force(report: &Status) -> Option<String> {
     let observed = Observation::of_report(report);
     let spans = [report.timing.heartbeat_ms, report.timing.dead_ms];
     let [heartbeat, dead] = spans.map(Duration::from_millis);

@@ -2,7 +2,7 @@
 
 use std::net::IpAddr;
 
-use lifesign_control::report::Report;
+use lifesign_control::report::Status;
 use lifesign_core::time::Duration;
 use lifesign_os::text::unknown;
 
@@ -30,7 +30,7 @@ impl Plan {
     ///
     /// # Errors
     /// Says why there is no drill now.
-    pub(super) fn new(report: &Report, group: &str, to: Option<&str>) -> Result<Self, String> {
+    pub(super) fn new(report: &Status, group: &str, to: Option<&str>) -> Result<Self, String> {
         let names = report.groups.iter().map(|known| known.name.as_str());
         let found = report.groups.iter().find(|known| known.name == group);
         let found = found.ok_or_else(|| unknown("group", group, names))?;
@@ -85,7 +85,7 @@ mod tests {
 
     #[test]
     fn there_is_no_drill_unless_all_is_well() {
-        let refused = |report: &Report, to| Plan::new(report, "www", to).unwrap_err();
+        let refused = |report: &Status, to| Plan::new(report, "www", to).unwrap_err();
         let mut report = good();
         report.groups[0].holder = None;
         report.groups[0].role = GroupRole::Idle;

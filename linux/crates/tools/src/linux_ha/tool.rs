@@ -4,7 +4,7 @@
 //! these tools, but a witness is not. A group is `local` if it prefers this node, else `foreign`.
 
 use lifesign_control::report::{
-    GroupReport, GroupRole, NodeState, PeerKind, PeerReport, PeerState, Report,
+    GroupReport, GroupRole, NodeState, PeerKind, PeerReport, PeerState, Status,
 };
 
 /// The output of a tool, and its exit status.
@@ -46,7 +46,7 @@ const USAGE: &str = "usage: cl_status hbstatus [-v] | listnodes [-n|-p] | nodest
 /// Answers `cl_status` with these arguments; `report` is the report of the daemon, or why there is
 /// none.
 #[must_use]
-pub fn cl_status(words: &[String], report: Result<&Report, &str>) -> ToolOutput {
+pub fn cl_status(words: &[String], report: Result<&Status, &str>) -> ToolOutput {
     let is_flag = |word: &&str| word.starts_with('-');
     let flags: Vec<&str> = words.iter().map(String::as_str).filter(is_flag).collect();
     let mut rest = words.iter().map(String::as_str).filter(|word| !is_flag(word));
@@ -83,7 +83,7 @@ pub fn cl_status(words: &[String], report: Result<&Report, &str>) -> ToolOutput 
 
 /// A question about a report.
 struct Query<'a> {
-    report: &'a Report,
+    report: &'a Status,
     flags: &'a [&'a str],
 }
 
@@ -176,7 +176,7 @@ const WEIGHT: &str = "100";
 const NORMAL: &str = "normal";
 
 /// Returns the answer to `hbstatus`, with `-v` also the state of each node.
-fn running(report: &Report, is_detailed: bool) -> String {
+fn running(report: &Status, is_detailed: bool) -> String {
     let mut text = "Heartbeat is running on this machine.".to_owned();
     if !is_detailed {
         return text;
@@ -199,11 +199,11 @@ fn unknown() -> ToolOutput {
     wrong_parameter("Error. May be due to incorrect node name")
 }
 
-fn nodes(report: &Report) -> impl Iterator<Item = &PeerReport> {
+fn nodes(report: &Status) -> impl Iterator<Item = &PeerReport> {
     report.peers.iter().filter(|peer| peer.kind == PeerKind::Node)
 }
 
-fn pings(report: &Report) -> impl Iterator<Item = (&str, bool)> {
+fn pings(report: &Status) -> impl Iterator<Item = (&str, bool)> {
     let pings = report.ip_side.iter().flat_map(|side| &side.pings);
     pings.map(|ping| (ping.address.as_str(), ping.answered_ms.is_some_and(|ago| ago < SILENT_MS)))
 }
@@ -211,7 +211,7 @@ fn pings(report: &Report) -> impl Iterator<Item = (&str, bool)> {
 /// A pinged machine that has not answered for this long counts as dead.
 const SILENT_MS: f64 = 30_000.0;
 
-fn names<'a>(report: &'a Report, flags: &[&str]) -> Vec<&'a str> {
+fn names<'a>(report: &'a Status, flags: &[&str]) -> Vec<&'a str> {
     let (only_nodes, only_pings) = (flags.contains(&"-n"), flags.contains(&"-p"));
     let mut names = Vec::new();
     if !only_pings || only_nodes {
@@ -224,7 +224,7 @@ fn names<'a>(report: &'a Report, flags: &[&str]) -> Vec<&'a str> {
     names
 }
 
-fn node_status(report: &Report, node: &str) -> Option<&'static str> {
+fn node_status(report: &Status, node: &str) -> Option<&'static str> {
     Some(if node == report.node {
         match report.state {
             NodeState::Booting => "init",
@@ -244,7 +244,7 @@ fn node_status(report: &Report, node: &str) -> Option<&'static str> {
     })
 }
 
-fn node_type(report: &Report, node: &str) -> Option<&'static str> {
+fn node_type(report: &Status, node: &str) -> Option<&'static str> {
     if node == report.node || nodes(report).any(|peer| peer.name == node) {
         return Some(NORMAL);
     }
@@ -252,7 +252,7 @@ fn node_type(report: &Report, node: &str) -> Option<&'static str> {
 }
 
 /// Returns the adapters and devices of the links to `node`.
-fn links<'a>(report: &'a Report, node: &str) -> Option<Vec<&'a str>> {
+fn links<'a>(report: &'a Status, node: &str) -> Option<Vec<&'a str>> {
     let all = || report.links.iter().map(|link| link.adapter.as_str()).collect();
     if node == report.node {
         return Some(all());
@@ -260,7 +260,7 @@ fn links<'a>(report: &'a Report, node: &str) -> Option<Vec<&'a str>> {
     nodes(report).any(|peer| peer.name == node).then(all)
 }
 
-fn link_status(report: &Report, node: &str, wanted: &str) -> Option<bool> {
+fn link_status(report: &Status, node: &str, wanted: &str) -> Option<bool> {
     let is_it = |name: &str, adapter: &str| name == wanted || adapter == wanted;
     let link = report.links.iter().find(|link| is_it(&link.name, &link.adapter))?;
     Some(if node == report.node {
@@ -271,11 +271,11 @@ fn link_status(report: &Report, node: &str, wanted: &str) -> Option<bool> {
     })
 }
 
-fn is_local(report: &Report, group: &GroupReport) -> bool {
+fn is_local(report: &Status, group: &GroupReport) -> bool {
     group.nodes.first() == Some(&report.node)
 }
 
-fn resource_status(report: &Report) -> &'static str {
+fn resource_status(report: &Status) -> &'static str {
     let is_moving =
         |group: &GroupReport| !matches!(group.role, GroupRole::Idle | GroupRole::Holding);
     if report.groups.iter().any(is_moving) {
@@ -300,7 +300,7 @@ fn resource_status(report: &Report) -> &'static str {
 ///
 /// # Errors
 /// The usage of the tool.
-pub fn meant(report: &Report, which: &str, gives: bool) -> Result<Vec<String>, String> {
+pub fn meant(report: &Status, which: &str, gives: bool) -> Result<Vec<String>, String> {
     // `failback` takes the groups that prefer this node, and gives away those that prefer another
     // one.
     let local = match (which, gives) {

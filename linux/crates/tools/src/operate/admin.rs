@@ -5,7 +5,7 @@ use std::path::Path;
 
 use lifesign_control::protocol::{Command, Request, Response};
 use lifesign_control::report::{
-    AdminStateReport, GroupReport, GroupRole, PeerKind, PeerReport, PeerState, Report,
+    AdminStateReport, GroupReport, GroupRole, PeerKind, PeerReport, PeerState, Status,
 };
 use lifesign_core::time::Duration;
 use lifesign_os::clock;
@@ -80,7 +80,7 @@ pub fn run_admin_command(
     })
 }
 
-fn named_group<'a>(report: &'a Report, group: Option<&str>) -> Option<&'a GroupReport> {
+fn named_group<'a>(report: &'a Status, group: Option<&str>) -> Option<&'a GroupReport> {
     report.groups.iter().find(|known| Some(known.name.as_str()) == group)
 }
 
@@ -88,7 +88,7 @@ fn named_group<'a>(report: &'a Report, group: Option<&str>) -> Option<&'a GroupR
 fn is_in_force(
     command: &AdminCommand,
     group: Option<&str>,
-    report: &Report,
+    report: &Status,
     word: &AdminStateReport,
 ) -> bool {
     let names = report.groups.iter().map(|known| &known.name);
@@ -104,7 +104,7 @@ fn is_in_force(
 }
 
 /// Returns whether the command is carried out. Some commands only need to be known.
-fn is_done(command: &AdminCommand, group: Option<&str>, report: &Report) -> bool {
+fn is_done(command: &AdminCommand, group: Option<&str>, report: &Status) -> bool {
     let Some(group) = named_group(report, group) else { return true };
     match command {
         AdminCommand::Maintain(_) | AdminCommand::Resume => true,
@@ -120,7 +120,7 @@ fn is_done(command: &AdminCommand, group: Option<&str>, report: &Report) -> bool
 fn outcome(
     command: &AdminCommand,
     group: Option<&str>,
-    report: &Report,
+    report: &Status,
     word: &AdminStateReport,
     took: Duration,
 ) -> Outcome {
@@ -151,7 +151,7 @@ fn maintenance_text(word: &AdminStateReport) -> String {
     }
 }
 
-fn group_text(command: &AdminCommand, group: &GroupReport, report: &Report, took: &str) -> String {
+fn group_text(command: &AdminCommand, group: &GroupReport, report: &Status, took: &str) -> String {
     let (name, place) = (&group.name, place(group));
     let why = group.obstacle.as_ref().unwrap_or(&group.reason);
     match (command, is_done(command, Some(name), report)) {
@@ -174,7 +174,7 @@ fn group_text(command: &AdminCommand, group: &GroupReport, report: &Report, took
 }
 
 /// Returns sentences about the nodes that do not know the command yet.
-fn unconfirmed(report: &Report, word: &AdminStateReport) -> Vec<String> {
+fn unconfirmed(report: &Status, word: &AdminStateReport) -> Vec<String> {
     let mut said = Vec::new();
     if !word.saved {
         said.push(format!("{} has not saved the command yet", report.node));
@@ -221,18 +221,18 @@ mod tests {
         }
     }
 
-    fn with(word: AdminStateReport) -> Report {
-        Report { word: Some(word), ..good() }
+    fn with(word: AdminStateReport) -> Status {
+        Status { word: Some(word), ..good() }
     }
 
-    fn down(word: AdminStateReport) -> Report {
+    fn down(word: AdminStateReport) -> Status {
         let mut report = with(word);
         report.groups = vec![held("www", "beta", GroupRole::Idle)];
         report.groups[0].holder = None;
         report
     }
 
-    fn said(reports: Vec<Report>, wait_ms: u64, command: &AdminCommand) -> Result<Outcome, String> {
+    fn said(reports: Vec<Status>, wait_ms: u64, command: &AdminCommand) -> Result<Outcome, String> {
         let response = Response::Said { word: "7 of alpha".to_owned(), wait_ms };
         served(reports, response, |path| run_admin_command(path, Some("www"), command))
     }

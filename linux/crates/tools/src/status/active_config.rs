@@ -2,12 +2,12 @@
 
 use std::fmt::Write;
 
-use lifesign_control::report::Report;
+use lifesign_control::report::Status;
 use lifesign_os::text::list;
 
 /// Returns which settings are in force, how far a change has come, and what of the file is not in
 /// force.
-pub(super) fn settings_text(report: &Report) -> String {
+pub(super) fn settings_text(report: &Status) -> String {
     let agreed = &report.settings;
     let mut said = match agreed.epoch {
         0 => report.digest.clone(),

@@ -1,6 +1,6 @@
 //! The part of a status page about maintenance and disabled groups.
 
-use lifesign_control::report::{GroupReport, Report};
+use lifesign_control::report::{GroupReport, Status};
 use lifesign_control::verdict::maintenance;
 use lifesign_os::text::{Page, Paint, wrap};
 
@@ -14,7 +14,7 @@ pub(super) const fn mark(group: &GroupReport) -> &'static str {
 }
 
 /// Returns the conspicuous line about maintenance.
-pub(super) fn render(report: &Report, page: Page) -> String {
+pub(super) fn render(report: &Status, page: Page) -> String {
     let Some(sentence) = maintenance::sentence(report) else { return String::new() };
     let (mark, ends) = ("MAINTENANCE", "`lifesign maintenance off` ends maintenance");
     let loud = sentence.replacen("maintenance", mark, 1);

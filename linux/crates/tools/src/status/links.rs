@@ -2,13 +2,13 @@
 
 use core::fmt::Write;
 
-use lifesign_control::report::{DongleReport, LinkReport, NetworkReport, PortReport, Report};
+use lifesign_control::report::{DongleReport, LinkReport, NetworkReport, PortReport, Status};
 use lifesign_os::text::{Page, Paint, list, span, wrap};
 
 use super::column;
 
 /// Writes a row for each link, and details below it.
-pub(super) fn write(text: &mut String, report: &Report, page: Page) {
+pub(super) fn write(text: &mut String, report: &Status, page: Page) {
     let names = column("LINK", report.links.iter().map(|link| link.name.as_str()), 10);
     let heading = format!(
         "{:names$}{:16}{:>11}{:>11}{:>9}{:>10}  STATE",

@@ -93,7 +93,7 @@ fn what_has_failed_is_told_with_the_way_out() {
 
 /// The other server and its cable are gone. Frames of the witness arrive, but it does not receive
 /// ours.
-fn bad_day() -> Report {
+fn bad_day() -> Status {
     let mut report = good();
     report.groups.push(held("mail", "alpha", GroupRole::Idle));
     report.groups[1].holder = None;
@@ -123,6 +123,7 @@ fn bad_day() -> Report {
                member has another key"
             .to_owned(),
         since_ms: 65_000,
+        ..Alert::default()
     }];
     report.enforcer.name = "nftables".to_owned();
     report.enforcer.overshoot_us = 8000;
@@ -175,7 +176,7 @@ LATELY
 
 #[test]
 fn the_first_line_names_the_worst() {
-    let said = |change: &dyn Fn(&mut Report)| {
+    let said = |change: &dyn Fn(&mut Status)| {
         let mut report = good();
         change(&mut report);
         let (health, why) = judge(&report);
@@ -196,7 +197,7 @@ fn the_first_line_names_the_worst() {
         "DEGRADED: beta has another configuration"
     );
     assert_eq!(said(&|report| report.state = NodeState::Standby), "DEGRADED: alpha is on standby");
-    let unheld = |report: &mut Report| {
+    let unheld = |report: &mut Status| {
         report.groups[0].holder = None;
         report.groups[0].role = GroupRole::Claiming;
     };
@@ -291,7 +292,7 @@ fn ports() -> Vec<PortReport> {
 }
 
 /// A serial link with all kinds of ports, and a dongle.
-fn wired_day() -> Report {
+fn wired_day() -> Status {
     let mut report = good();
     let dongle = DongleReport {
         witness: "quorum".to_owned(),
@@ -350,7 +351,11 @@ IP side     works, 10.77.0.254 answered 210 ms ago
 fn an_ip_side_that_is_down_is_named_once_and_early() {
     let mut report = wired_day();
     let why = "this node's IP side is down: no IP link hears anybody".to_owned();
-    report.alerts = vec![Alert { text: format!("{why}: it offers its groups"), since_ms: 9 }];
+    report.alerts = vec![Alert {
+        text: format!("{why}: it offers its groups"),
+        since_ms: 9,
+        ..Alert::default()
+    }];
     let side = report.ip_side.as_mut().unwrap();
     (side.works, side.why) = (false, Some(why.clone()));
     report.peers[0].links[0].heard = false;

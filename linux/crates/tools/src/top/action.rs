@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use lifesign_control::report::Report;
+use lifesign_control::report::Status;
 use lifesign_core::time::Duration;
 use lifesign_os::text::span;
 
@@ -29,7 +29,7 @@ enum Deed {
 
 impl Action {
     /// Returns what `letter` stands for, if it stands for anything.
-    pub(super) fn of(letter: char, report: &Report, group: Option<&str>) -> Option<Self> {
+    pub(super) fn of(letter: char, report: &Status, group: Option<&str>) -> Option<Self> {
         let mut chosen = report.groups.iter().filter(|it| group.is_none_or(|name| it.name == name));
         let deed = match letter {
             's' => Deed::Standby,

@@ -1,7 +1,6 @@
 //! The first screen: the verdict, who holds what, the next failure, members, and the last moves.
 
-use lifesign_control::report::overview::Overview;
-use lifesign_control::report::{GroupReport, GroupRole, PeerKind, PeerState, Report};
+use lifesign_control::report::{GroupReport, GroupRole, PeerKind, PeerState, Status};
 use lifesign_control::summary::{Holding, Summary};
 use lifesign_os::text::{Page, Paint, span};
 
@@ -12,13 +11,7 @@ use crate::status::{column, mark};
 const NAME_LEN: usize = 16;
 
 /// Returns the lines for `report`; `chosen` is the chosen group, counted from 1.
-pub(super) fn lines(
-    report: &Report,
-    overview: &Overview,
-    chosen: usize,
-    page: Page,
-    width: usize,
-) -> Vec<Line> {
+pub(super) fn lines(report: &Status, chosen: usize, page: Page, width: usize) -> Vec<Line> {
     let summary = Summary::new(report);
     let verdict = summary.verdict;
     let mut lines = wrapped(verdict.paint(), verdict.word(), &summary.why, width);
@@ -35,7 +28,7 @@ pub(super) fn lines(
         lines.extend(wrapped(Paint::Warning, "NOW", change, width));
     }
     lines.push(Line::default());
-    add_groups(&mut lines, report, overview, chosen, page);
+    add_groups(&mut lines, report, chosen, page);
     if let Some(next) = &summary.next_failure {
         lines.push(Line::default());
         let paint = if next.survived { Paint::Good } else { Paint::Bad };
@@ -46,7 +39,7 @@ pub(super) fn lines(
         lines.extend(next.effects.iter().map(|effect| Line::from(format!("  {effect}").as_str())));
     }
     lines.push(Line::default());
-    add_members(&mut lines, report, overview, page);
+    add_members(&mut lines, report, page);
     if summary.calm.is_calm {
         lines.push(Line::painted(Paint::Heading, &format!("  calm: {}", summary.calm.text)));
     }
@@ -65,13 +58,7 @@ pub(super) fn lines(
     lines
 }
 
-fn add_groups(
-    lines: &mut Vec<Line>,
-    report: &Report,
-    overview: &Overview,
-    chosen: usize,
-    page: Page,
-) {
+fn add_groups(lines: &mut Vec<Line>, report: &Status, chosen: usize, page: Page) {
     let names = report.groups.iter().map(|group| group.name.as_str());
     let names = column("GROUP", names, NAME_LEN);
     let holders = report.groups.iter().filter_map(|group| group.holder.as_deref());
@@ -83,17 +70,18 @@ fn add_groups(
         let mut line = Line::from(format!("{mark}{}  ", page.fit(&group.name, names - 2)).as_str());
         let holder = group.holder.as_deref().unwrap_or("nobody");
         line.add(Some(paint(group)), page.fit(holder, holders - 2));
-        let (since, why) = match Holding::with(report, overview, group) {
+        let (since, why) = match Holding::new(report, group) {
             Some(known) => (span(known.since_ms), known.why.to_owned()),
             None => (String::new(), format!("{holder} knows")),
         };
         line.add(None, format!("  {since:14}{why}"));
         lines.push(line);
-        let servers = overview.servers(group, &report.node).into_iter();
+        let servers = report.overview.servers(group, &report.node).into_iter();
         lines.extend(
             servers.map(|(server, states)| Line::from(&*format!("    on {server}: {states}"))),
         );
-        lines.extend(overview.replication(group).map(|it| Line::from(&*format!("    {it}"))));
+        lines
+            .extend(report.overview.replication(group).map(|it| Line::from(&*format!("    {it}"))));
     }
 }
 
@@ -104,7 +92,7 @@ const fn paint(group: &GroupReport) -> Paint {
     }
 }
 
-fn add_members(lines: &mut Vec<Line>, report: &Report, overview: &Overview, page: Page) {
+fn add_members(lines: &mut Vec<Line>, report: &Status, page: Page) {
     let names = report.peers.iter().map(|peer| peer.name.as_str()).chain([report.node.as_str()]);
     let names = column("MEMBER", names, NAME_LEN);
     let links: Vec<usize> =
@@ -122,7 +110,7 @@ fn add_members(lines: &mut Vec<Line>, report: &Report, overview: &Overview, page
             PeerState::Left => Paint::Warning,
             PeerState::Lost | PeerState::Unmet | PeerState::OneWay => Paint::Bad,
         };
-        line.add(Some(paint), format!("{:11}", overview.word(peer)));
+        line.add(Some(paint), format!("{:11}", report.overview.word(peer)));
         for (link, width) in report.links.iter().zip(&links) {
             let mark = mark(peer, &link.name, page).to_string();
             line.add(None, page.fit(&mark, *width));

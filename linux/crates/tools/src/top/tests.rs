@@ -5,13 +5,13 @@ use lifesign_control::report::{Decision, FailoverReport, GroupRole};
 
 use super::*;
 
-fn looking_at(report: Report) -> Top {
+fn looking_at(report: Status) -> Top {
     let mut top = Top::default();
     top.see(Sight::Picture(Picture::Report(Box::new(report))));
     top
 }
 
-fn safe() -> Report {
+fn safe() -> Status {
     let mut report = good();
     report.groups[0].failover =
         Some(FailoverReport { successor: Some("beta".to_owned()), obstacle: None });
@@ -123,9 +123,9 @@ fn a_daemon_that_has_gone_is_waited_for() {
 
 #[test]
 fn the_screen_shows_the_whole_cluster() {
-    let (mut top, (overview, parts)) =
-        (Top::default(), lifesign_control::report::sample::overview());
-    top.see_with(Sight::Picture(Picture::Report(Box::new(safe()))), overview);
+    let (mut top, (picture, parts)) =
+        (Top::default(), lifesign_control::report::sample::with_overview(safe()));
+    top.see(Sight::Picture(picture));
     let lines = top.draw(Page::PLAIN, 80, 24);
     assert!(parts.iter().all(|part| lines.iter().any(|line| line.contains(part))), "{lines:#?}");
 }

@@ -2,14 +2,14 @@
 
 use std::collections::BTreeMap;
 
-use lifesign_control::report::{PeerKind, PeerReport, PeerState, Report};
+use lifesign_control::report::{PeerKind, PeerReport, PeerState, Status};
 use lifesign_core::member::Rejected;
 
 use super::exposition::{Family, Histogram};
 use super::node::labels;
 
 /// Returns the metrics of members and links.
-pub(super) fn families<'r>(report: &'r Report) -> [Family<'r>; 4] {
+pub(super) fn families<'r>(report: &'r Status) -> [Family<'r>; 4] {
     let peers = || report.peers.iter();
     let of_peer =
         |peer: &'r PeerReport| labels(report, [("peer", &peer.name), ("kind", word(peer.kind))]);

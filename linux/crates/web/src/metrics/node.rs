@@ -1,13 +1,13 @@
 //! What the daemon of a server reports of itself and its groups.
 
-use lifesign_control::report::{GroupReport, GroupRole, PeerReport, PeerState, Report};
+use lifesign_control::report::{GroupReport, GroupRole, PeerReport, PeerState, Status};
 use lifesign_control::verdict::judge;
 
 use super::exposition::{Family, Histogram, Labels, Number};
 
 /// Returns the labels that every series of a server has, and `own`.
 pub(super) fn labels<'r, const OWN: usize>(
-    report: &'r Report,
+    report: &'r Status,
     own: [(&'static str, &'r str); OWN],
 ) -> Labels<'r> {
     let common = [("cluster", report.cluster.as_str()), ("node", report.node.as_str())];
@@ -15,7 +15,7 @@ pub(super) fn labels<'r, const OWN: usize>(
 }
 
 /// Returns the metrics of the server as a whole.
-pub(super) fn of_itself(report: &Report) -> [Family<'_>; 6] {
+pub(super) fn of_itself(report: &Status) -> [Family<'_>; 6] {
     let gauge = |name, help, value: Option<Number>| {
         Family::gauge(name, help, value.into_iter().map(|value| (labels(report, []), value)))
     };
@@ -56,7 +56,7 @@ pub(super) fn of_itself(report: &Report) -> [Family<'_>; 6] {
 }
 
 /// Returns the metrics of the groups.
-pub(super) fn of_groups<'r>(report: &'r Report) -> [Family<'r>; 7] {
+pub(super) fn of_groups<'r>(report: &'r Status) -> [Family<'r>; 7] {
     let groups = || report.groups.iter();
     let of = |group: &'r GroupReport| labels(report, [("group", &group.name)]);
     let histories = || groups().filter_map(|group| Some((group, group.history.as_ref()?)));
@@ -113,7 +113,7 @@ pub(super) fn of_groups<'r>(report: &'r Report) -> [Family<'r>; 7] {
 }
 
 /// Returns how many members may fail before a group has no quorum, or no server that could hold it.
-fn survivable(report: &Report) -> Option<u64> {
+fn survivable(report: &Status) -> Option<u64> {
     let is_able = |peer: &PeerReport| peer.state == PeerState::Alive && !peer.impaired;
     let can_serve = |name: &String| {
         let mut peers = report.peers.iter().filter(|peer| is_able(peer));
@@ -130,7 +130,7 @@ fn survivable(report: &Report) -> Option<u64> {
     Some(spare.fold(report.quorum.survivable?.into(), u64::min))
 }
 
-fn do_settings_agree(report: &Report) -> bool {
+fn do_settings_agree(report: &Status) -> bool {
     let agreed = &report.settings;
     // Earlier releases do not say what was agreed on.
     let are_known = agreed.known || agreed.digest.is_empty();
@@ -138,7 +138,7 @@ fn do_settings_agree(report: &Report) -> bool {
 }
 
 /// Returns nothing for a group that this server is not to serve.
-fn is_ready(report: &Report, group: &GroupReport) -> Option<bool> {
+fn is_ready(report: &Status, group: &GroupReport) -> Option<bool> {
     let is_wanted = group.nodes.contains(&report.node) && !group.disabled;
     is_wanted.then(|| group.readiness.as_ref().is_none_or(|readiness| readiness.ready))
 }

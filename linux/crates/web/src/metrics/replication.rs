@@ -1,12 +1,12 @@
 //! What a server reports of the replicas of its groups.
 
-use lifesign_control::report::Report;
+use lifesign_control::report::Status;
 use lifesign_control::report::replication::{Failover, ReplicaReport};
 
 use super::exposition::{Family, Number};
 use super::node::labels;
 
-pub(super) fn families<'r>(report: &'r Report, replicas: &'r [ReplicaReport]) -> [Family<'r>; 4] {
+pub(super) fn families<'r>(report: &'r Status, replicas: &'r [ReplicaReport]) -> [Family<'r>; 4] {
     let gauge = |name, help, value: fn(&ReplicaReport) -> Option<Number>| {
         let of =
             |it: &'r ReplicaReport| labels(report, [("group", &it.group), ("replica", &it.node)]);

@@ -6,13 +6,13 @@ use lifesign_control::protocol::Picture;
 use lifesign_control::report::sample::{good, held, peer};
 use lifesign_control::report::witness::{ClusterReport, LivePromise, WitnessReport, WitnessedNode};
 use lifesign_control::report::{
-    GroupRole, HistoryReport, Lateness, OutagesReport, PeerKind, PeerState, Report,
+    GroupRole, HistoryReport, Lateness, OutagesReport, PeerKind, PeerState, Status,
 };
 
-use super::{render, render_with};
+use super::render;
 
 /// Alpha holds `www` and has taken it from a lost server once; beta holds `mail`.
-fn report() -> Report {
+fn report() -> Status {
     let mut report = good();
     let taken = [("asked", 0), ("holder lost", 1), ("released", 2)];
     let buckets = vec![(Some(10_000), 0), (Some(1_000_000), 1), (None, 0)];
@@ -56,7 +56,7 @@ fn quorum_server() -> WitnessReport {
     }
 }
 
-fn rendered(report: Report) -> String {
+fn rendered(report: Status) -> String {
     render(&Picture::Report(Box::new(report)))
 }
 
@@ -156,7 +156,7 @@ fn a_group_is_down_where_its_holder_cannot_serve_it() {
 
 #[test]
 fn the_next_failure_is_one_too_many_without_a_second_server_for_a_group() {
-    let survivable = |change: fn(&mut Report)| {
+    let survivable = |change: fn(&mut Status)| {
         let mut report = good();
         change(&mut report);
         let text = rendered(report);
@@ -165,21 +165,21 @@ fn the_next_failure_is_one_too_many_without_a_second_server_for_a_group() {
     assert_eq!(survivable(|_| {}), "1");
     assert_eq!(survivable(|it| it.quorum.survivable = Some(0)), "0");
     assert_eq!(survivable(|it| it.peers[0].impaired = true), "0", "beta cannot serve");
-    let lost = |it: &mut Report| it.peers[0] = peer("beta", PeerKind::Node, PeerState::Lost);
+    let lost = |it: &mut Status| it.peers[0] = peer("beta", PeerKind::Node, PeerState::Lost);
     assert_eq!(survivable(lost), "0");
-    let tied = |it: &mut Report| it.groups[0].nodes.truncate(1);
+    let tied = |it: &mut Status| it.groups[0].nodes.truncate(1);
     assert_eq!(survivable(tied), "1", "a group that is to run on alpha alone");
 }
 
 #[test]
 fn a_server_says_whether_it_is_ready_for_the_groups_that_it_is_to_serve() {
-    let ready = |change: fn(&mut Report)| {
+    let ready = |change: fn(&mut Status)| {
         let mut report = good();
         change(&mut report);
         let text = rendered(report);
         of_alpha(&text, "lifesign_group_ready", ",group=\"www\"").map(str::to_owned)
     };
-    let failed = |it: &mut Report| {
+    let failed = |it: &mut Status| {
         let readiness =
             lifesign_control::report::ReadinessReport { ready: false, checks: Vec::new() };
         it.groups[0].readiness = Some(readiness);
@@ -216,10 +216,7 @@ fn a_quorum_server_tells_whom_it_hears_and_to_whom_it_promises() {
 
 #[test]
 fn a_replica_has_role_lag_and_what_a_failover_would_lose() {
-    let text = render_with(
-        &Picture::Report(Box::new(report())),
-        &lifesign_control::report::sample::overview().0,
-    );
+    let text = render(&lifesign_control::report::sample::with_overview(report()).0);
     let values = ["promoted", "lag_seconds", "current", "lossless"].map(|name| {
         let value =
             of_alpha(&text, &format!("lifesign_replica_{name}"), ",group=\"www\",replica=\"beta\"");

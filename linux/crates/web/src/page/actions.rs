@@ -2,12 +2,12 @@
 
 use core::fmt::Write;
 
-use lifesign_control::report::{PeerKind, Report};
+use lifesign_control::report::{PeerKind, Status};
 
 use super::text::Text;
 
 /// Writes the form; it works without the script.
-pub(super) fn write(html: &mut String, report: &Report) {
+pub(super) fn write(html: &mut String, report: &Status) {
     let node = &report.node;
     let mut actions = vec![
         ("standby".to_owned(), format!("move away from {node} (standby)")),

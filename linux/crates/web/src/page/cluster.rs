@@ -2,9 +2,8 @@
 
 use core::fmt::Write;
 
-use lifesign_control::report::overview::Overview;
 use lifesign_control::report::{
-    GroupReport, GroupRole, NodeState, PeerKind, PeerReport, PeerState, Report,
+    GroupReport, GroupRole, NodeState, PeerKind, PeerReport, PeerState, Status,
 };
 use lifesign_control::summary::{Holding, Summary};
 use lifesign_os::clock;
@@ -17,7 +16,7 @@ use super::{Verdict, heading, history};
 const MOST_LINES: usize = 12;
 
 /// Writes the state of a cluster.
-pub(super) fn write(html: &mut String, report: &Report, overview: &Overview) {
+pub(super) fn write(html: &mut String, report: &Status) {
     let summary = Summary::new(report);
     let state = match report.state {
         NodeState::Booting => "starting",
@@ -25,7 +24,7 @@ pub(super) fn write(html: &mut String, report: &Report, overview: &Overview) {
         NodeState::Standby => "on standby",
         NodeState::Leaving => "leaving",
     };
-    let Report { cluster, node, .. } = report;
+    let Status { cluster, node, .. } = report;
     let seen =
         format!("Cluster {cluster}, seen from {node} ({state}, up {})", span(report.uptime_ms));
     Verdict::new(summary.verdict, &summary.why).write(html, &seen);
@@ -34,9 +33,9 @@ pub(super) fn write(html: &mut String, report: &Report, overview: &Overview) {
         write_list(html, "moving", &summary.under_way);
         html.push_str("</section>");
     }
-    write_groups(html, report, overview);
-    write_services(html, report, overview);
-    write_replicas(html, overview);
+    write_groups(html, report);
+    write_services(html, report);
+    write_replicas(html, report);
     if let Some(next) = &summary.next_failure {
         heading(html, "next", "The next failure");
         let (class, mark, word) = match next.survived {
@@ -47,9 +46,9 @@ pub(super) fn write(html: &mut String, report: &Report, overview: &Overview) {
         write_list(html, "", &next.effects);
         html.push_str("</section>");
     }
-    write_members(html, report, overview);
+    write_members(html, report);
     write_alerts(html, report);
-    if let Some(history) = overview.history.as_ref().filter(|it| !it.entries.is_empty()) {
+    if let Some(history) = report.overview.history.as_ref().filter(|it| !it.entries.is_empty()) {
         history::write(html, report, history, clock::wall_us() / 1000);
     }
     write_moves(html, report);
@@ -65,7 +64,7 @@ fn write_list(html: &mut String, class: &str, lines: &[String]) {
     html.push_str("</ul>");
 }
 
-fn write_groups(html: &mut String, report: &Report, overview: &Overview) {
+fn write_groups(html: &mut String, report: &Status) {
     heading(html, "groups", "Who holds what");
     if report.groups.is_empty() {
         html.push_str("<p>The configuration has no group.</p></section>");
@@ -82,7 +81,7 @@ fn write_groups(html: &mut String, report: &Report, overview: &Overview) {
             (None, _) if group.disabled => ("degraded", "nobody (disabled)"),
             (None, _) => ("down", "nobody"),
         };
-        let (since, why) = match Holding::with(report, overview, group) {
+        let (since, why) = match Holding::new(report, group) {
             Some(known) => (format!("for {}", span(known.since_ms)), known.why.to_owned()),
             None => (String::new(), format!("{holder} shows the reason on its own page")),
         };
@@ -100,10 +99,10 @@ fn write_groups(html: &mut String, report: &Report, overview: &Overview) {
     html.push_str("</tbody></table></section>");
 }
 
-fn write_services(html: &mut String, report: &Report, overview: &Overview) {
+fn write_services(html: &mut String, report: &Status) {
     let mut lines = Vec::new();
     for group in &report.groups {
-        let servers = overview.servers(group, &report.node).into_iter();
+        let servers = report.overview.servers(group, &report.node).into_iter();
         lines.extend(
             servers.map(|(server, states)| format!("{} on {server}: {states}", group.name)),
         );
@@ -115,9 +114,13 @@ fn write_services(html: &mut String, report: &Report, overview: &Overview) {
     }
 }
 
-fn write_replicas(html: &mut String, overview: &Overview) {
-    let lines: Vec<String> =
-        overview.replicas.iter().map(|it| format!("{}: {}", it.group, it.sentence())).collect();
+fn write_replicas(html: &mut String, report: &Status) {
+    let lines: Vec<String> = report
+        .overview
+        .replicas
+        .iter()
+        .map(|it| format!("{}: {}", it.group, it.sentence()))
+        .collect();
     if !lines.is_empty() {
         heading(html, "replicas", "Replication");
         write_list(html, "", &lines);
@@ -135,7 +138,7 @@ fn remedies(group: &GroupReport) -> String {
     format!("<small>until {}</small>", said.join(", or "))
 }
 
-fn write_members(html: &mut String, report: &Report, overview: &Overview) {
+fn write_members(html: &mut String, report: &Status) {
     heading(html, "members", "Members and links");
     html.push_str("<table><thead><tr><th scope=\"col\">Member</th><th scope=\"col\">State</th>");
     for link in &report.links {
@@ -168,7 +171,7 @@ fn write_members(html: &mut String, report: &Report, overview: &Overview) {
             html,
             "<tr><th scope=\"row\">{}{kind}</th><td class=\"{class}\">{}</td>",
             Text(&peer.name),
-            overview.word(peer)
+            report.overview.word(peer)
         );
         for link in &report.links {
             html.push_str(link_cell(peer, &link.name));
@@ -191,7 +194,7 @@ fn link_cell(peer: &PeerReport, link: &str) -> &'static str {
     }
 }
 
-fn write_alerts(html: &mut String, report: &Report) {
+fn write_alerts(html: &mut String, report: &Status) {
     if report.alerts.is_empty() {
         return;
     }
@@ -204,7 +207,7 @@ fn write_alerts(html: &mut String, report: &Report) {
     html.push_str("</ul></section>");
 }
 
-fn write_moves(html: &mut String, report: &Report) {
+fn write_moves(html: &mut String, report: &Status) {
     heading(html, "moves", "Lately");
     html.push_str("<ol class=\"moves\">");
     for decision in report.decisions.iter().take(MOST_LINES) {

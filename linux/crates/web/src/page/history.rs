@@ -2,7 +2,7 @@
 
 use core::fmt::Write;
 
-use lifesign_control::report::Report;
+use lifesign_control::report::Status;
 use lifesign_host::state::history::{Entry, History, Holder, KEPT_MS};
 use lifesign_os::log::WallTime;
 use lifesign_os::text::span;
@@ -17,7 +17,7 @@ const COLOURS: usize = 6;
 /// How many moves are shown without a click.
 const SHOWN: usize = 10;
 
-pub(super) fn write(html: &mut String, report: &Report, history: &History, now_ms: u64) {
+pub(super) fn write(html: &mut String, report: &Status, history: &History, now_ms: u64) {
     let begin_ms = now_ms.saturating_sub(KEPT_MS);
     let mut servers: Vec<&str> = history.entries.iter().filter_map(server).collect();
     servers.sort_unstable();

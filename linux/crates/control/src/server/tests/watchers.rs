@@ -9,7 +9,7 @@ use crate::feed::MOST_EVENTS;
 use crate::notice::{Kind, Notice};
 use crate::protocol::Picture;
 use crate::report::sample::held;
-use crate::report::{GroupRole, Report};
+use crate::report::{GroupRole, Status};
 
 /// A daemon whose state is known, and the events of its groups.
 struct Stage {
@@ -41,7 +41,7 @@ impl Stage {
             if word == "idle" { GroupRole::Idle } else { GroupRole::Holding }
         };
         let groups = self.roles.iter().map(|(name, word)| held(name, "alpha", role(word)));
-        Picture::Report(Box::new(Report { groups: groups.collect(), ..good() }))
+        Picture::Report(Box::new(Status { groups: groups.collect(), ..good() }))
     }
 
     /// Turns the loop once, as a daemon does.

@@ -44,9 +44,10 @@ impl IpSide {
     /// Raises an alert for each side that is down, and ends the others.
     pub(super) fn update_alerts(&self, node: &mut Node) {
         let down = self.sides(node).enumerate().filter(|(_, side)| side.state == State::Down);
-        let alerts =
-            down.filter_map(|(at, it)| Some((Alert::Unreachable(at), it.alert(node)?))).collect();
-        node.replace_alerts(|alert| matches!(alert, Alert::Unreachable(_)), alerts);
+        let alert =
+            |(at, it): (_, Side<'_>)| Some((Alert::Unreachable(at, it.name()), it.alert(node)?));
+        let alerts = down.filter_map(alert).collect();
+        node.replace_alerts(|alert| matches!(alert, Alert::Unreachable(..)), alerts);
     }
 
     fn sides(&self, node: &Node) -> impl Iterator<Item = Side<'_>> {
@@ -69,6 +70,13 @@ impl IpSide {
 }
 
 impl Side<'_> {
+    fn name(&self) -> String {
+        match &self.scope.subject {
+            Subject::Interface(name) | Subject::Network(name) => name.clone(),
+            Subject::Node => String::new(),
+        }
+    }
+
     fn text(&self) -> Option<String> {
         let place = match &self.scope.subject {
             Subject::Interface(name) => format!(" on {name}"),

@@ -119,7 +119,7 @@ impl Network {
             let text =
                 format!("network {}: {} {}", self.name, adapter.name, said_of(*after, adapter));
             if !matches!(after, Verdict::Well | Verdict::Alone | Verdict::Unknown) {
-                alerts.push((Alert::NetworkInterface(at, place), text.clone()));
+                alerts.push((Alert::NetworkInterface(at, adapter.name.clone()), text.clone()));
             }
             let is_serving = before.serving.contains(&place);
             let hook = match (before_it.is_mine(), after.is_mine()) {

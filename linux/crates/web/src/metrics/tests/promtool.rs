@@ -11,7 +11,7 @@ use lifesign_test_runner::needs;
 use serde_json::Value;
 
 use super::{quorum_server, report};
-use crate::metrics::{classic, render, render_with};
+use crate::metrics::{classic, render};
 
 /// Everything that has to be escaped.
 const AWKWARD: &str = "a \"quoted\\name\"\nin two lines";
@@ -59,10 +59,7 @@ fn expositions() -> [String; 2] {
     let mut report = report();
     AWKWARD.clone_into(&mut report.groups[0].name);
     [
-        render_with(
-            &Picture::Report(Box::new(report)),
-            &lifesign_control::report::sample::overview().0,
-        ),
+        render(&lifesign_control::report::sample::with_overview(report).0),
         render(&Picture::Witness(Box::new(quorum_server()))),
     ]
 }
