@@ -1,4 +1,4 @@
-//! `lifesign notify`, and the commands that become `lifesign-http`.
+//! `lifesign notify`.
 
 use std::process::ExitCode;
 
@@ -32,10 +32,4 @@ pub(super) fn main(NotifyCommand::Test { file }: &NotifyCommand) -> ExitCode {
         }
     }
     status
-}
-
-/// Has `lifesign-http` make a request; returns only if that does not run.
-pub(super) fn request(method: Method, address: &Address) -> ExitCode {
-    let error = error_text(&http_helper::exec(method, address));
-    fail(&format!("run {}: {error}; install it beside lifesign", http_helper::path().display()))
 }

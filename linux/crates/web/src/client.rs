@@ -1,4 +1,5 @@
-//! The command line of `lifesign-http`, which makes one request for the daemon.
+//! Makes one request for the daemon: `lifesign get`, `lifesign post`, and the program
+//! `lifesign-http`, which a daemon of 0.2.0 still runs after an upgrade of the package.
 #![expect(
     clippy::print_stderr,
     clippy::print_stdout,
@@ -10,7 +11,7 @@ use std::process::ExitCode;
 
 use clap::Parser;
 use lifesign_host::process::executor::INPUT_LEN_MAX;
-use lifesign_host::process::http_helper::{Call, REFUSED, secret_variable};
+use lifesign_host::process::http_helper::{Call, Method, REFUSED, secret_variable};
 
 use crate::webhook::Address;
 use crate::{http, webhook};
@@ -31,14 +32,20 @@ const EXIT_STATUS: &str =
 /// Runs the program, and returns its exit status.
 #[must_use]
 pub fn main() -> ExitCode {
-    let arguments = Arguments::parse();
-    let (Arguments::Get { url } | Arguments::Post { url }) = &arguments;
+    match Arguments::parse() {
+        Arguments::Get { url } => request(Method::Get, &url),
+        Arguments::Post { url } => request(Method::Post, &url),
+    }
+}
+
+/// Makes the request that the daemon has put into the environment, or else one for `url`.
+pub fn request(method: Method, url: &Address) -> ExitCode {
     let by_hand = || Ok(Call { address: url.clone(), timeout: webhook::TIMEOUT });
     let Ok(Call { address, timeout }) = Call::of_environment().unwrap_or_else(by_hand) else {
         eprintln!("lifesign-http is of another release than the daemon; restart lifesign");
         return ExitCode::FAILURE;
     };
-    let result = if let Arguments::Get { .. } = arguments {
+    let result = if method == Method::Get {
         http::check(&address, timeout).map(|status| println!("answers with status {status}"))
     } else {
         let mut event = String::new();

@@ -1,7 +1,7 @@
-//! How the daemon has the program `lifesign-http` make a request.
+//! How the daemon, which has no HTTP client, has a request made.
 //!
-//! It runs `lifesign get SERVER` or `lifesign post SERVER`, which becomes that program. All else is
-//! in the environment, because every user can read a command line.
+//! It runs `lifesign get SERVER` or `lifesign post SERVER`. All else is in the environment,
+//! because every user can read a command line.
 
 use std::os::unix::process::CommandExt;
 use std::path::PathBuf;
@@ -15,9 +15,7 @@ use crate::config::model::agent::OURSELVES;
 use crate::config::webhook::Address;
 use crate::process::executor::message::{Command, Place, Secret};
 
-/// The program, which stands beside `lifesign`.
-pub(crate) const PROGRAM: &str = "lifesign-http";
-/// Its exit status if the receiver will refuse the same request again.
+/// The exit status if the receiver will refuse the same request again.
 pub const REFUSED: u8 = 3;
 /// The variable with the [`Call`].
 const CALL: &str = "LIFESIGN_HTTP";
@@ -119,14 +117,4 @@ impl Call {
 /// Returns the variable in which the program finds the secret `name`.
 pub fn secret_variable(name: &str) -> String {
     format!("LIFESIGN_SECRET_{name}")
-}
-
-/// Returns where the program has to be.
-pub fn path() -> PathBuf {
-    env::current_exe().unwrap_or_default().with_file_name(PROGRAM)
-}
-
-/// Replaces this process by the program. Returns only why it does not run.
-pub fn exec(method: Method, address: &Address) -> io::Error {
-    process::Command::new(path()).arg(method.word()).arg(address.to_string()).exec()
 }

@@ -55,10 +55,6 @@ fn main() -> ExitCode {
         return if played.is_ok() { ExitCode::SUCCESS } else { ExitCode::FAILURE };
     }
     let words: Vec<String> = std::env::args().skip(1).collect();
-    // The daemon finds no lifesign-http beside a program that cargo has built alone.
-    if words.first().is_some_and(|word| word == "get" || word == "post") {
-        return lifesign::web::client::main();
-    }
     let called = |tool: &&Tool| words.first().is_some_and(|word| word == tool.name);
     let Some(tool) = TOOLS.iter().find(called) else { return lifesign::cli::main() };
     if words.iter().any(|word| word == "--help" || word == "-h") {

@@ -43,7 +43,6 @@ impl Inspector {
                 secrets.extend(command.secrets);
             }
             if let Some(Address { options, .. }) = program.url() {
-                lacks.extend(lack(&[http_helper::path().display().to_string()]));
                 let missing = options.ca_file.iter().filter(|path| !path.is_file());
                 lacks.extend(
                     missing.map(|it| format!("this host has no `ca_file` {}", it.display())),
