@@ -89,7 +89,7 @@ def recipes(page):
 
 def pack(folder):
     """Returns the Debian package of the programs in a folder."""
-    for program in ["lifesign", "lifesign-http", "lifesign-web"]:
+    for program in ["lifesign", "lifesign-daemon", "lifesign-http", "lifesign-web"]:
         need((folder / program).is_file(), f"no {folder / program}", "cargo build --release")
     need_programs(FOR_PACKING)
     need(shutil.which("cargo"), "no cargo", "install Rust")

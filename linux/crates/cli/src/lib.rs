@@ -30,7 +30,6 @@ mod heartbeat;
 mod init;
 mod notify;
 mod quorum_disk;
-mod restart;
 mod screen;
 mod settings;
 mod top;
@@ -44,7 +43,7 @@ use clap::{CommandFactory, Parser};
 use lifesign_control::protocol::Picture;
 use lifesign_control::summary::Summarised;
 use lifesign_core::node::NodeId;
-use lifesign_daemon::StartError;
+use lifesign_daemon::program::{self, BAD_SETTINGS, Build, ended};
 use lifesign_daemon::witness_server::{self, WitnessError};
 use lifesign_host::config::witness::WitnessSettings;
 use lifesign_host::config::{Config, LoadError, host_name};
@@ -68,12 +67,13 @@ use self::grammar::replay::ReplayArgs;
 use self::grammar::run::RunArgs;
 use self::grammar::{CheckArgs, Cli, Command, MoveArgs, StatusArgs, WhyArgs};
 
-/// Runs the command of the command line, and returns the exit status.
+/// Runs the command of the command line, and returns the exit status. With the `build` of this
+/// program, `run` may turn into `lifesign-daemon`.
 #[must_use]
-pub fn main() -> ExitCode {
+pub fn main(build: Option<Build>) -> ExitCode {
     match Cli::parse_from(heartbeat::words()).command {
         Command::Init(args) => init::main(&args),
-        Command::Run(args) => run(args),
+        Command::Run(args) => run(args, build),
         Command::Witness { file, state_dir, control } => {
             witness(witness_server::Options { file, state_dir, control })
         }
@@ -136,10 +136,7 @@ pub fn command() -> clap::Command {
     Cli::command()
 }
 
-/// The exit status after wrong usage or bad settings.
-const BAD_SETTINGS: u8 = 2;
-
-fn run(args: RunArgs) -> ExitCode {
+fn run(args: RunArgs, build: Option<Build>) -> ExitCode {
     let RunArgs { file, ha_d, choices, mut node, state_dir, control, record } = args;
     let mut text = None;
     let mut file = file.unwrap_or_default();
@@ -151,25 +148,7 @@ fn run(args: RunArgs) -> ExitCode {
     } else if choices.is_some() {
         return fail_usage("--address, --witness, --accept-split-brain and --key-file need --ha-d");
     }
-    let (options, restarter) = (
-        lifesign_daemon::Options { file, text, node, state_dir, control, record },
-        restart::Restarter::new(),
-    );
-    match (lifesign_daemon::run_once(&options), restarter) {
-        (Ok(Some(why)), Some(restarter)) => {
-            fail(&format!("{why}: {}", error_text(&restarter.run())))
-        }
-        (Ok(Some(why)), None) => fail(why),
-        (outcome, _) => ended(outcome.map(drop)),
-    }
-}
-
-fn ended(outcome: Result<(), StartError>) -> ExitCode {
-    match outcome {
-        Ok(()) => ExitCode::SUCCESS,
-        Err(StartError::Settings(error)) => fail_to_load(&error),
-        Err(StartError::Refused(why)) => fail(&why),
-    }
+    program::run(lifesign_daemon::Options { file, text, node, state_dir, control, record }, build)
 }
 
 fn witness(options: witness_server::Options) -> ExitCode {

@@ -3,10 +3,7 @@
 use std::process::ExitCode;
 
 use lifesign_control::delivery;
-use lifesign_host::config::webhook::Address;
 use lifesign_host::config::{Config, host_name};
-use lifesign_host::process::http_helper::{self, Method};
-use lifesign_os::error_text;
 use lifesign_tools::notify;
 
 use super::grammar::notify::NotifyCommand;

@@ -64,6 +64,7 @@ mod overview;
 mod preflight;
 mod prerequisites;
 mod processes;
+pub mod program;
 mod programs;
 mod progress;
 mod quorum_disk;
@@ -72,6 +73,7 @@ mod recovery;
 mod reload;
 mod report;
 mod requests;
+mod restart;
 mod single_instance;
 pub mod startup;
 mod startup_config;
@@ -102,7 +104,6 @@ use self::wake_ups::{Ready, WakeUps};
 pub use self::clean::clean;
 pub use self::options::{Options, StartError};
 pub use self::startup::run;
-pub use self::startup::run_once;
 
 /// Everything the decision thread works with.
 #[derive(Debug)]

@@ -54,7 +54,7 @@ pub fn run(options: &Options) -> Result<(), StartError> {
 }
 
 /// Does the same, and returns why the daemon is to be started again at once, if it is.
-pub fn run_once(options: &Options) -> Result<Option<&'static str>, StartError> {
+pub(crate) fn run_once(options: &Options) -> Result<Option<&'static str>, StartError> {
     let (mut settings, source) = load(options)?;
     let me = choose_node(&settings, options.node.as_deref())?;
     ServerKeys::load(&settings).map_err(refused)?;

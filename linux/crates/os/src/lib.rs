@@ -4,6 +4,7 @@
 //! |---|---|
 //! | [`clock`] | the only place where a clock is read |
 //! | [`log`] | log lines that never make the daemon wait |
+//! | [`program`] | the program that has all commands |
 //! | [`realtime`] | real-time priority and locked memory |
 //! | `account` | giving up root |
 //! | [`service_manager`] | readiness and watchdog messages to systemd |
@@ -32,6 +33,7 @@ pub mod foreign;
 pub mod log;
 pub mod persist;
 pub mod private;
+pub mod program;
 pub mod realtime;
 pub mod service_manager;
 pub mod socket_pair;

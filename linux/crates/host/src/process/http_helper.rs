@@ -3,9 +3,7 @@
 //! It runs `lifesign get SERVER` or `lifesign post SERVER`. All else is in the environment,
 //! because every user can read a command line.
 
-use std::os::unix::process::CommandExt;
-use std::path::PathBuf;
-use std::{env, io, process};
+use std::env;
 
 use lifesign_core::time::Duration;
 use serde::{Deserialize, Serialize};

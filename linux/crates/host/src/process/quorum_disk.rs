@@ -54,7 +54,7 @@ impl DiskProcess {
     /// Starts the process.
     pub fn start() -> io::Result<Self> {
         let (socket, theirs) = socket_pair::pair()?;
-        let mut command = Command::new(OURSELVES);
+        let mut command = Command::new(lifesign_os::program::path(OURSELVES));
         command.arg0("lifesign").args(["quorum-disk", "serve"]);
         command.stdin(theirs).stdout(Stdio::null()).stderr(Stdio::null());
         sys::start_in_session(&mut command);

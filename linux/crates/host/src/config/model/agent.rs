@@ -8,6 +8,7 @@ use core::fmt;
 use core::ops::Range;
 use std::path::{Path, PathBuf};
 
+pub use lifesign_os::program::OURSELVES;
 use serde::{Deserialize, Serialize};
 
 use super::built_in::{BuiltIn, Operation, Role};
@@ -118,8 +119,6 @@ impl Kind {
 
 /// What is looked up in the search path of commands.
 pub const SYSTEMCTL: &str = "systemctl";
-/// This program, to whoever runs it.
-pub const OURSELVES: &str = "/proc/self/exe";
 /// Where init scripts are.
 const INIT_SCRIPTS: &str = "/etc/init.d";
 /// Where the resource scripts of Linux-HA are.

@@ -256,8 +256,8 @@ pub(crate) fn bare<S: AsRef<OsStr>>(
     arguments: &[S],
     environment: &[(String, String)],
 ) -> process::Command {
-    let mut command = process::Command::new(program);
-    command.args(arguments).env_clear().env("PATH", PATH).env("LC_ALL", "C");
+    let mut command = process::Command::new(lifesign_os::program::path(program));
+    command.arg0(program).args(arguments).env_clear().env("PATH", PATH).env("LC_ALL", "C");
     let variables = environment.iter().filter(|(name, _)| !name.starts_with('='));
     command.envs(variables.map(|(name, value)| (name, value)));
     command.current_dir("/").process_group(0);

@@ -18,7 +18,6 @@ use crate::process::agent::Parameter;
 use crate::process::executor::PATH;
 use crate::process::executor::identity::Identity;
 use crate::process::executor::secret::first_line;
-use crate::process::http_helper;
 
 impl Inspector {
     /// Looks at the commands of node `me`. The `settings` are those of the text `source`.

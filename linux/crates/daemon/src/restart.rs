@@ -1,6 +1,7 @@
 //! Starts the daemon anew where no service manager does.
 
 use std::os::unix::process::CommandExt;
+use std::path::PathBuf;
 use std::process::Command;
 use std::time::Duration;
 use std::{env, fs, io, thread};
@@ -21,8 +22,8 @@ pub(super) struct Restarter {
 
 impl Restarter {
     /// Call this before the daemon runs. Returns nothing under a service manager.
-    pub(super) fn new() -> Option<Self> {
-        let program = env::current_exe().ok().filter(|_| env::var_os("NOTIFY_SOCKET").is_none())?;
+    pub(super) fn new(program: Option<PathBuf>) -> Option<Self> {
+        let program = program.filter(|_| env::var_os("NOTIFY_SOCKET").is_none())?;
         let (mut command, mut words) = (Command::new(program), env::args_os());
         command.arg0(words.next()?).args(words);
         Some(Self { command, oom_score: fs::read_to_string(OOM_SCORE).ok() })
