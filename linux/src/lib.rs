@@ -1,8 +1,8 @@
 //! The names that lifesign's releases up to 0.2.0 have made public, and no others.
 //!
 //! The product is in the crates below `linux/crates`, and uses nothing of this one. Each name is
-//! listed here: as a re-export while the inner type still has its released shape, and as a copy with
-//! conversions once that has changed. `docs/internals.md` has the rules.
+//! listed here: as a re-export while the inner type still has its released shape, and as a copy
+//! with conversions once that has changed. `docs/internals.md` has the rules.
 
 #![allow(missing_docs, reason = "modules are lists of names; their items have documentation")]
 

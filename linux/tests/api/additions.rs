@@ -65,6 +65,7 @@ fn an_addition_of_each_kind_is_found() {
     let inner = "pub struct A { pub old: u8, pub new: u8, own: u8 } pub struct B;
         mod more { impl super::A { pub fn old() {} pub fn new() {} pub(crate) fn own() {} } }
         impl Clone for A {} impl Copy for A {} #[derive(Eq)] pub enum E { Old, New }
+        mod own { pub trait T {} pub struct C; impl T for super::A {} impl From<C> for super::A {} }
         impl E { #[cfg(feature = \"__internal\")] pub fn internal() {} }";
     let outer = "pub mod m { pub use inner::{A as Z, E}; pub use inner::*; } pub fn f() {}";
     let code = "use outer::m::{self as _};\n(it: outer::m::Z) -> impl Clone { it }\n\

@@ -4,7 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::Path;
 
-use syn::{Attribute, Fields, ImplItem, Item, Meta, TraitItem, Type, UseTree, Visibility};
+use syn::{
+    Attribute, Fields, GenericArgument, ImplItem, Item, Meta, PathArguments, TraitItem, Type,
+    UseTree, Visibility,
+};
 
 /// The path of an item, with its crate first.
 type Name = Vec<String>;
@@ -17,12 +20,20 @@ struct Binding {
     imported: Option<Name>,
 }
 
+/// A method, field, variant or trait of a type. Names are as they are written in `module`.
+struct Member {
+    module: Name,
+    owner: Name,
+    text: String,
+    /// The trait and its type arguments: who cannot name one of them cannot use the member.
+    needs: Vec<Name>,
+}
+
 /// The sources of some crates.
 #[derive(Default)]
 pub(crate) struct Sources {
     modules: BTreeMap<Name, Vec<Binding>>,
-    /// Methods, fields, variants and traits, with their modules and their types as written there.
-    members: Vec<(Name, Name, String)>,
+    members: Vec<Member>,
 }
 
 fn list(attribute: &Attribute, name: &str) -> String {
@@ -58,6 +69,23 @@ fn imports(tree: &UseTree, path: &[String]) -> Vec<(String, Name)> {
         UseTree::Rename(it) => vec![(it.rename.to_string(), whole(&it.ident))],
         UseTree::Glob(_) => vec![("*".to_owned(), path.to_vec())],
     }
+}
+
+fn name_of(path: &syn::Path) -> Name {
+    path.segments.iter().map(|it| it.ident.to_string()).collect()
+}
+
+fn needs(item: &Item) -> Vec<Name> {
+    let Item::Impl(syn::ItemImpl { trait_: Some((_, path, _)), .. }) = item else { return vec![] };
+    let arguments = path.segments.iter().filter_map(|segment| match &segment.arguments {
+        PathArguments::AngleBracketed(it) => Some(&it.args),
+        _ => None,
+    });
+    let types = arguments.flatten().filter_map(|argument| match argument {
+        GenericArgument::Type(Type::Path(it)) => Some(&it.path),
+        _ => None,
+    });
+    types.chain([path]).map(name_of).collect()
 }
 
 fn derived(attributes: &[Attribute]) -> Vec<String> {
@@ -144,8 +172,7 @@ impl Sources {
                 }
                 Item::Impl(it) if is_built(&it.attrs, module) => {
                     if let Type::Path(own) = &*it.self_ty {
-                        let path = own.path.segments.iter().map(|it| it.ident.to_string());
-                        self.add_members(module, &path.collect::<Name>(), item);
+                        self.add_members(module, &name_of(&own.path), item);
                     }
                     continue;
                 }
@@ -169,8 +196,10 @@ impl Sources {
     }
 
     fn add_members(&mut self, module: &[String], owner: &[String], item: &Item) {
-        let all = members(item, module).into_iter();
-        self.members.extend(all.map(|member| (module.to_vec(), owner.to_vec(), member)));
+        for text in members(item, module) {
+            let (module, owner) = (module.to_vec(), owner.to_vec());
+            self.members.push(Member { module, owner, text, needs: needs(item) });
+        }
     }
 
     /// Returns where the item is defined that `path` means in `module`.
@@ -222,12 +251,16 @@ impl Sources {
     pub(crate) fn surface(&self, name: &str) -> Vec<Vec<String>> {
         let mut found = BTreeMap::new();
         self.walk(&[name.to_owned()], name, &mut found);
-        let members = self.members.iter().filter_map(|(module, owner, member)| {
+        let members = self.members.iter().filter_map(|Member { module, owner, text, needs }| {
+            let mut needed = needs.iter().map(|it| self.resolve(module, it));
+            if needed.any(|it| it[0] == module[0] && !found.contains_key(&it)) {
+                return None;
+            }
             let owner = self.resolve(module, owner);
             // Those of `core` and `core/node` are listed with their own crates.
             let is_core = ["lifesign_core", "lifesign_node"].contains(&&*owner[0]);
             let paths = found.get(&owner).filter(|_| owner[0] == name || !is_core)?;
-            Some(paths.iter().map(|path| format!("{path}{member}")).collect())
+            Some(paths.iter().map(|path| format!("{path}{text}")).collect())
         });
         found.values().flatten().map(|path| vec![path.clone()]).chain(members).collect()
     }

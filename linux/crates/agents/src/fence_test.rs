@@ -7,6 +7,7 @@ use std::thread;
 use lifesign_core::fence::{AgentAnswer, FenceAction};
 use lifesign_core::node::NodeId;
 use lifesign_core::time::Duration;
+use lifesign_host::config::model::fence::KindExt;
 use lifesign_host::config::{Config, Group, host_name};
 use lifesign_host::process::agent::fence::{Fence, Kind, fences_of, has_line, judge};
 use lifesign_host::process::agent::metadata::Metadata;

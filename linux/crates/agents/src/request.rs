@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use lifesign_core::group::Token;
-use lifesign_host::config::key::{KeyError, KeyFile};
+use lifesign_host::config::key::{KeyError, KeyFile, KeyFileExt};
 use lifesign_host::config::model::agent::Parameter;
 use lifesign_host::config::model::built_in::{parameter, parameter_of};
 use lifesign_host::config::model::service::floor_name;

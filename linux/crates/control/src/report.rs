@@ -255,9 +255,14 @@ pub struct ServiceReport {
     pub state: String,
 }
 
-impl ServiceReport {
+/// What [`ServiceReport`] offers to the inner crates alone.
+pub trait ServiceReportExt {
     /// Returns `route` or `rule` and its words, if this is one; the name of a service is one word.
-    pub fn as_routing(&self) -> Option<(&str, &str)> {
+    fn as_routing(&self) -> Option<(&str, &str)>;
+}
+
+impl ServiceReportExt for ServiceReport {
+    fn as_routing(&self) -> Option<(&str, &str)> {
         self.name.split_once(' ').filter(|(noun, _)| ["route", "rule"].contains(noun))
     }
 }

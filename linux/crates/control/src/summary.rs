@@ -13,6 +13,7 @@ pub use self::lateness::Calm;
 pub use self::next_failure::NextFailure;
 use crate::report::Status;
 use crate::report::overview::Overview;
+use crate::summary::lateness::CalmExt;
 use crate::verdict::{Health, judge};
 
 /// The state of a cluster in a few sentences, without full stops.

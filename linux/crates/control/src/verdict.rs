@@ -32,15 +32,6 @@ impl Health {
         }
     }
 
-    /// Returns its number for monitoring programs.
-    pub const fn number(self) -> u8 {
-        match self {
-            Self::Good => 0,
-            Self::Degraded => 1,
-            Self::Down => 2,
-        }
-    }
-
     /// Returns its colour on a terminal.
     #[must_use]
     pub const fn paint(self) -> Paint {
@@ -48,6 +39,22 @@ impl Health {
             Self::Good => Paint::Good,
             Self::Degraded => Paint::Warning,
             Self::Down => Paint::Bad,
+        }
+    }
+}
+
+/// What [`Health`] offers to the inner crates alone.
+pub trait HealthExt {
+    /// Returns its number for monitoring programs.
+    fn number(self) -> u8;
+}
+
+impl HealthExt for Health {
+    fn number(self) -> u8 {
+        match self {
+            Self::Good => 0,
+            Self::Degraded => 1,
+            Self::Down => 2,
         }
     }
 }

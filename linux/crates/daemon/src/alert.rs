@@ -19,7 +19,8 @@ pub(super) enum Alert {
     LossAccepted(GroupId),
     /// The monitor of a built-in agent has found something that a person has to mend.
     ReplicaDegraded(GroupId),
-    /// The service with this number among the hazards, and this name, is not safe as it is configured.
+    /// The service with this number among the hazards, and this name, is not safe as it is
+    /// configured.
     Hazard(usize, String),
     /// An action of a group has failed.
     ActionFailed(GroupId),

@@ -5,7 +5,7 @@ use lifesign_core::time::{Duration, Instant};
 use lifesign_host::config::Config;
 use lifesign_host::state::active_config::Text;
 use lifesign_net::config_transfer::{Message, PIECE_LEN, PIECES, What, id_of};
-use lifesign_net::link::Audience;
+use lifesign_net::link::{Audience, LinkExt};
 use lifesign_node::apply::{self, Refusal, Step};
 use lifesign_node::effect::Note;
 use lifesign_node::input::Input;

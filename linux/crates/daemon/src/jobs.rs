@@ -5,7 +5,7 @@ use std::os::fd::{AsFd, BorrowedFd};
 use lifesign_core::group::GroupId;
 use lifesign_core::time::Duration;
 use lifesign_host::process::executor::message::{Command, Reply, Request};
-use lifesign_host::process::executor::{Executor, SubmitError};
+use lifesign_host::process::executor::{Executor, ExecutorExt, SubmitError};
 use lifesign_node::effect::{self, JobId, Save};
 
 /// How long something that failed waits until it is tried again.

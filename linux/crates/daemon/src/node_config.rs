@@ -7,9 +7,11 @@ use lifesign_core::node::NodeId;
 use lifesign_core::time::Duration;
 use lifesign_host::config::action::Action;
 use lifesign_host::config::health_check::{Check, Probe};
+use lifesign_host::config::model::fence::KindExt;
 use lifesign_host::config::model::service::floor_name;
 use lifesign_host::config::{Config, Group, Service};
 use lifesign_host::process::agent::built_in::route::RoutePlan;
+use lifesign_host::process::agent::convention::ConventionExt;
 use lifesign_host::process::agent::fence::means_against;
 use lifesign_net::link::serial::line_time;
 use lifesign_node::config::{

@@ -6,7 +6,7 @@ use lifesign_core::node::NodeId;
 use lifesign_host::config::{self, Config};
 use lifesign_host::process::executor::{self, Started};
 use lifesign_host::process::supervisor::{self, Parted, Supervisor, Tools};
-use lifesign_host::process::watchdog::feeder::{self, Feeding};
+use lifesign_host::process::watchdog::feeder::{self, FeederExt, Feeding};
 use lifesign_host::state::recording::writer::Writer;
 use lifesign_net::gateway::Gateway;
 use lifesign_net::link::Link;

@@ -33,7 +33,7 @@ use lifesign_os::account::Account;
 use lifesign_os::clock::{self, Timer};
 use lifesign_os::error_text;
 use lifesign_os::log::{Level, Logger};
-use lifesign_os::realtime::{self, Obtained};
+use lifesign_os::realtime::{self, Obtained, ObtainedExt};
 use lifesign_os::service_manager::Notifier;
 use nix::errno::Errno;
 use nix::sys::epoll::{Epoll, EpollCreateFlags, EpollEvent, EpollFlags, EpollTimeout};

@@ -4,7 +4,7 @@
 use lifesign_core::node::{LinkId, NodeSet};
 use lifesign_core::time::{Duration, Instant};
 use lifesign_host::config::LinkKind;
-use lifesign_net::link::{Audience, Link, Verdict};
+use lifesign_net::link::{Audience, Link, LinkExt, Verdict};
 use lifesign_node::witness_keys::{Arrival, Room};
 use lifesign_os::clock;
 

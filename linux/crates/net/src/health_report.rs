@@ -1,5 +1,5 @@
-//! What servers tell each other of their checks and replicas, in [notes](super::config_transfer) beside the
-//! heartbeats. It says which server should have a group, and never whether one may.
+//! What servers tell each other of their checks and replicas, in [notes](super::config_transfer)
+//! beside the heartbeats. It says which server should have a group, and never whether one may.
 
 pub use lifesign_node::standing::{ReplicaRole, Score, Standing};
 

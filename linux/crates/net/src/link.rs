@@ -227,13 +227,6 @@ impl Link {
         }
     }
 
-    /// Sends a datagram to the member of a UDP link that has this address. What fails is counted.
-    pub fn send_to_member(&mut self, address: IpAddr, bytes: &[u8]) {
-        if let Transport::Udp(link) = &mut self.transport {
-            link.send_by(address, |open, spec| open.send_to(address, spec, bytes));
-        }
-    }
-
     /// Gives frames that have arrived to `deliver`, with their source, and returns how many there
     /// were. `deliver` says what it made of the frame; on a link of several serial ports one with a
     /// right tag is passed on.
@@ -330,15 +323,6 @@ impl Link {
         &self.name
     }
 
-    /// Returns the index of its network interface, while it is open and has one.
-    pub fn interface(&self) -> Option<u32> {
-        match &self.transport {
-            Transport::Udp(link) => link.interface(),
-            Transport::Ether(link) => link.interface(),
-            Transport::Serial(_) | Transport::Vacant(_) => None,
-        }
-    }
-
     /// Returns whether it is a network: one that has room for more than frames.
     #[must_use]
     pub const fn is_network(&self) -> bool {
@@ -376,6 +360,31 @@ impl Link {
         match &self.transport {
             Transport::Vacant(_) | Transport::Udp(_) | Transport::Ether(_) => &[],
             Transport::Serial(link) => link.ports(),
+        }
+    }
+}
+
+/// What [`Link`] offers to the inner crates alone.
+pub trait LinkExt {
+    /// Sends a datagram to the member of a UDP link that has this address. What fails is counted.
+    fn send_to_member(&mut self, address: IpAddr, bytes: &[u8]);
+
+    /// Returns the index of its network interface, while it is open and has one.
+    fn interface(&self) -> Option<u32>;
+}
+
+impl LinkExt for Link {
+    fn send_to_member(&mut self, address: IpAddr, bytes: &[u8]) {
+        if let Transport::Udp(link) = &mut self.transport {
+            link.send_by(address, |open, spec| open.send_to(address, spec, bytes));
+        }
+    }
+
+    fn interface(&self) -> Option<u32> {
+        match &self.transport {
+            Transport::Udp(link) => link.interface(),
+            Transport::Ether(link) => link.interface(),
+            Transport::Serial(_) | Transport::Vacant(_) => None,
         }
     }
 }

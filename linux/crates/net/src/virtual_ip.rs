@@ -85,6 +85,7 @@ use std::net::IpAddr;
 use lifesign_core::time::{Duration, Instant};
 
 pub use self::counters::{Counters, MAX_ADDRESSES, Taken};
+pub use self::group_interfaces::GroupInterfaces;
 pub use self::interface_choice::AdapterStatus;
 pub use self::interface_set::NetworkAdapters;
 pub use self::mac::MacPlan;

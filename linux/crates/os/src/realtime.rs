@@ -27,9 +27,14 @@ pub struct Obtained {
     pub survival: Result<(), String>,
 }
 
-impl Obtained {
+/// What [`Obtained`] offers to the inner crates alone.
+pub trait ObtainedExt {
     /// Unlocks the memory if only a capability allowed the lock, which the process has given up.
-    pub fn handle_lost_rights(&mut self) {
+    fn handle_lost_rights(&mut self);
+}
+
+impl ObtainedExt for Obtained {
+    fn handle_lost_rights(&mut self) {
         self.memory = lock_memory();
         if self.memory.is_err() {
             let _unlocked = munlockall();

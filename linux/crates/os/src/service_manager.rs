@@ -34,20 +34,6 @@ impl Notifier {
         Self::new(&address, watchdog(period.as_deref(), process.as_deref())).map(Some)
     }
 
-    pub fn new(address: &str, watchdog: Option<Duration>) -> io::Result<Self> {
-        let manager = match address.as_bytes() {
-            [b'@', name @ ..] => SocketAddr::from_abstract_name(name)?,
-            [b'/', ..] => SocketAddr::from_pathname(address)?,
-            _ => {
-                let reason = format!("NOTIFY_SOCKET {address}: not the address of a socket");
-                return Err(io::Error::new(io::ErrorKind::InvalidInput, reason));
-            }
-        };
-        let socket = UnixDatagram::unbound()?;
-        socket.set_nonblocking(true)?;
-        Ok(Self { socket, manager, watchdog, lost: 0 })
-    }
-
     /// Tells that the service is up, and returns whether that got through; if not, tell it again.
     pub fn ready(&mut self) -> bool {
         self.send("READY=1")
@@ -99,6 +85,27 @@ impl Notifier {
         let is_sent = self.socket.send_to_addr(message.as_bytes(), &self.manager).is_ok();
         self.lost += u64::from(!is_sent);
         is_sent
+    }
+}
+
+/// What [`Notifier`] offers to the inner crates alone.
+pub trait NotifierExt: Sized {
+    fn new(address: &str, watchdog: Option<Duration>) -> io::Result<Self>;
+}
+
+impl NotifierExt for Notifier {
+    fn new(address: &str, watchdog: Option<Duration>) -> io::Result<Self> {
+        let manager = match address.as_bytes() {
+            [b'@', name @ ..] => SocketAddr::from_abstract_name(name)?,
+            [b'/', ..] => SocketAddr::from_pathname(address)?,
+            _ => {
+                let reason = format!("NOTIFY_SOCKET {address}: not the address of a socket");
+                return Err(io::Error::new(io::ErrorKind::InvalidInput, reason));
+            }
+        };
+        let socket = UnixDatagram::unbound()?;
+        socket.set_nonblocking(true)?;
+        Ok(Self { socket, manager, watchdog, lost: 0 })
     }
 }
 

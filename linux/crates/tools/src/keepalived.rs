@@ -40,7 +40,7 @@ pub(crate) use self::servers::is_stand_in;
 pub use lifesign_host::config::keepalived::Fault;
 
 use lifesign_host::config::Config;
-use lifesign_host::config::keepalived::{Place, Reading};
+use lifesign_host::config::keepalived::{FaultExt, Place, Reading};
 use lifesign_host::config::mistake::Mistakes;
 
 use self::account::Account;

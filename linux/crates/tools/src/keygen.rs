@@ -11,7 +11,7 @@ use std::path::{Path, PathBuf};
 
 use lifesign_core::auth::{KEY_LEN, KeyringError};
 use lifesign_core::node::NodeId;
-use lifesign_host::config::key::{self, KeyError, KeyFile};
+use lifesign_host::config::key::{self, KeyError, KeyFile, KeyFileExt};
 use lifesign_os::error_text;
 
 /// What to do with a key file.

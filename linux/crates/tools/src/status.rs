@@ -13,9 +13,9 @@ use core::fmt::Write;
 use lifesign_control::protocol::Picture;
 use lifesign_control::report::{
     FailuresReport, GroupRole, IpSideReport, NodeState, PeerKind, PeerReport, PeerState,
-    RecordingReport, RestartsReport, ServiceReport, Status,
+    RecordingReport, RestartsReport, ServiceReport, ServiceReportExt, Status,
 };
-use lifesign_control::verdict::judge_witness;
+use lifesign_control::verdict::{HealthExt, judge_witness};
 use lifesign_os::text::{Page, Paint, WIDTH, span, times, wrap};
 
 use super::check::lateness;

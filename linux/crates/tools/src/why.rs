@@ -24,9 +24,8 @@ pub fn render(report: &Status, group: Option<&str>, page: Page) -> Result<String
     Ok(texts.join("\n"))
 }
 
-fn one(report: &Status, group: &GroupReport, page: Page) -> String {
-    let me = &report.node;
-    let head = match (&group.holder, group.role) {
+fn holding(me: &str, group: &GroupReport) -> String {
+    match (&group.holder, group.role) {
         (_, GroupRole::Stuck) => {
             format!("could not be stopped on {me}, so no other node may start it")
         }
@@ -38,12 +37,17 @@ fn one(report: &Status, group: &GroupReport, page: Page) -> String {
             format!("is not held by any node that {me} is in contact with")
         }
         (None, role) => format!("is not held yet: {me} is {}", role.word()),
-    };
+    }
+}
+
+fn one(report: &Status, group: &GroupReport, page: Page) -> String {
+    let me = &report.node;
     let painted = match (&group.holder, group.role) {
         (_, GroupRole::Stuck) | (None, _) => page.paint(Paint::Bad, &group.name),
         (Some(_), _) => page.paint(Paint::Good, &group.name),
     };
-    let mut text = wrap(&format!("{} ", group.name), &head).replacen(&group.name, &painted, 1);
+    let head = wrap(&format!("{} ", group.name), &holding(me, group));
+    let mut text = head.replacen(&group.name, &painted, 1);
     let (role, since) = (group.role.word(), span(group.since_ms));
     text.push_str(&wrap("  ", &format!("{me} has been {role} for {since}: {}", group.reason)));
     text.extend(

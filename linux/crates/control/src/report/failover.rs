@@ -12,9 +12,14 @@ pub struct FailoverReport {
     pub obstacle: Option<String>,
 }
 
-impl FailoverReport {
+/// What [`FailoverReport`] offers to the inner crates alone.
+pub trait FailoverReportExt {
     /// Returns whether clients would be served afterwards.
-    pub const fn is_served(&self) -> bool {
+    fn is_served(&self) -> bool;
+}
+
+impl FailoverReportExt for FailoverReport {
+    fn is_served(&self) -> bool {
         self.successor.is_some() && self.obstacle.is_none()
     }
 }

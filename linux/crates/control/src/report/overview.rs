@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::replication::ReplicaReport;
 use super::{CheckReport, GroupReport, PeerReport, ServiceReport};
+use crate::report::ServiceReportExt;
 
 /// It goes with the answer to `status` and `why`. A daemon of an earlier release has none.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -138,7 +138,8 @@ pub fn peer(name: &str, kind: PeerKind, state: PeerState) -> PeerReport {
     }
 }
 
-/// Returns a status with an overview that has something of each kind, and what a display has to say of it.
+/// Returns a status with an overview that has something of each kind, and what a display has to say
+/// of it.
 pub fn with_overview(status: Status) -> (Picture, [&'static str; 4]) {
     let overview = serde_json::json!({
         "elsewhere": [{

@@ -16,11 +16,16 @@ pub struct Calm {
 
 const DAY_MS: u64 = 86_400_000;
 
-impl Calm {
+/// What [`Calm`] offers to the inner crates alone.
+pub trait CalmExt {
     /// Returns how late the heartbeats of the other members were since the daemon started.
     ///
     /// A delay beyond the limit is a failure, which is told elsewhere.
-    pub fn new(report: &Status) -> Self {
+    fn new(report: &Status) -> Self;
+}
+
+impl CalmExt for Calm {
+    fn new(report: &Status) -> Self {
         let timing = report.timing;
         let limit = timing.dead_ms.saturating_sub(timing.heartbeat_ms);
         let links = || report.peers.iter().flat_map(|peer| &peer.links);

@@ -3,6 +3,7 @@
 use lifesign_os::text::list;
 use serde::Serialize;
 
+use crate::report::failover::FailoverReportExt;
 use crate::report::{FailoverReport, GroupReport, Status};
 
 /// What the next failure would do.

@@ -96,6 +96,7 @@ impl ServiceManager {
 
 #[cfg(test)]
 mod tests {
+    use lifesign_os::service_manager::NotifierExt;
     use std::os::unix::net::UnixDatagram;
 
     use lifesign_test_runner::files::Folder;

@@ -6,6 +6,7 @@ use std::net::IpAddr;
 use lifesign_core::group::{GroupId, GroupSet};
 use lifesign_core::time::{Duration, Instant};
 use lifesign_host::config::Config;
+use lifesign_net::virtual_ip::counters::ServiceAdapter;
 use lifesign_net::virtual_ip::event::AddressEvent;
 use lifesign_net::virtual_ip::mac::written;
 use lifesign_net::virtual_ip::{Learned, ServiceAddress};

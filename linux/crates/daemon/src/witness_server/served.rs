@@ -19,7 +19,7 @@ use lifesign_host::process::executor::Executor;
 use lifesign_host::process::executor::message::Request;
 use lifesign_host::state::active_config::{Agreed, AgreedFile, Memory};
 use lifesign_host::state::floors::FloorFiles;
-use lifesign_host::state::promises::LongestPromise;
+use lifesign_host::state::promises::{LongestPromise, LongestPromiseExt};
 use lifesign_host::state::tokens::Reservation;
 
 use super::events::Announced;

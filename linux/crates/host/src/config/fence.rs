@@ -16,6 +16,7 @@ use super::model::agent::Parameter;
 use super::model::fence::{Fence, Kind, LINE_LIMIT};
 use super::table::{Misfit, Table, printable};
 use super::{Link, Node, value};
+use crate::config::model::fence::KindExt;
 
 /// The most agents of one node; the reset line of a dongle may come on top.
 const MOST: usize = MAX_FENCE_DEVICES - 1;

@@ -119,8 +119,8 @@ impl Config {
         }
     }
 
-    /// Returns a configuration that explains decisions as this one does, and may be given to others:
-    /// without arguments, parameters, and all of a URL but its server.
+    /// Returns a configuration that explains decisions as this one does, and may be given to
+    /// others: without arguments, parameters, and all of a URL but its server.
     pub fn redacted(&self) -> Self {
         let mut redacted = self.clone();
         let Self {

@@ -86,22 +86,17 @@ impl Reader {
         network::seat(&mut table, &addresses, members, networks, mistakes);
         let routes = self.routing.read(&mut table, mistakes);
         let place = Place::read(&mut table, mistakes);
+        let follows = place.follows();
         let (prefer, home, failback) = read_order(&mut table, &place, members, mistakes);
         let [promise, probe, window] = SPANS.map(|key| table.parsed(key, mistakes, value::span));
         let moves = read_moves(&mut table, &place, prefer.len(), mistakes);
         let addresses_last = table.boolean("addresses_last", false, mistakes);
         let services =
             service::read(&mut table, (cluster, &name), members, &mut self.instances, mistakes);
-        replica::check_group(&table, &services, place.follows(), (members, &prefer), mistakes);
+        replica::check_group(&table, &services, follows, (members, &prefer), mistakes);
         let guard = guard.map_or_else(|| default_guard(&services), Spanned::into_inner);
-        reservation::check_group(
-            &table,
-            (&services, guard, place.follows()),
-            &self.groups,
-            mistakes,
-        );
-        let (ready, require_ready) =
-            health_check::read(&mut table, place.follows(), members, mistakes);
+        reservation::check_group(&table, (&services, guard, follows), &self.groups, mistakes);
+        let (ready, require_ready) = health_check::read(&mut table, follows, members, mistakes);
         let actions = action::read(&mut table, members, mistakes);
         built_in::check(&services, &addresses, members, &prefer, mistakes);
         check_content(&mut table, guard, mistakes);

@@ -38,8 +38,13 @@ impl fmt::Display for Place {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Fault(String);
 
-impl Fault {
-    pub fn new(place: &Place, what: impl fmt::Display, remedy: impl fmt::Display) -> Self {
+/// What [`Fault`] offers to the inner crates alone.
+pub trait FaultExt {
+    fn new(place: &Place, what: impl fmt::Display, remedy: impl fmt::Display) -> Self;
+}
+
+impl FaultExt for Fault {
+    fn new(place: &Place, what: impl fmt::Display, remedy: impl fmt::Display) -> Self {
         let line = format!("{place}: {what}; {remedy}");
         Self(line.replace(lifesign_os::text::is_steering, "\u{fffd}"))
     }

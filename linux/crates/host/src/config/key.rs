@@ -26,11 +26,9 @@ use lifesign_core::auth::{KEY_LEN, Key, KeyId, Keyring, KeyringError, MAX_KEYS};
 use lifesign_core::node::NodeId;
 use toml::de::{DeTable, DeValue};
 
-pub use self::derived::ServerKeys;
-pub use self::derived::hmac;
-pub use self::derived::of_witness;
 use lifesign_os::private::{self, PrivateError};
 
+pub use self::derived::{KeyFileExt, ServerKeys, hmac, of_witness};
 use crate::config::Config;
 use crate::config::authkeys::Authkeys;
 use crate::config::witness::place_of_witness;

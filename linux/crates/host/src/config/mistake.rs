@@ -48,16 +48,6 @@ impl Mistake {
         &self.title
     }
 
-    /// Returns where in the text it begins.
-    pub const fn offset(&self) -> usize {
-        self.span.start
-    }
-
-    /// Returns what is written under the place.
-    pub fn detail(&self) -> &str {
-        &self.label
-    }
-
     fn report<'a>(&'a self, path: &'a str, source: &'a str) -> Group<'a> {
         let primary = AnnotationKind::Primary.span(within(source, &self.span)).label(&*self.label);
         let mut snippet = Snippet::source(source).path(path).annotation(primary);
@@ -70,6 +60,25 @@ impl Mistake {
             Some(hint) => group.element(Level::HELP.message(&**hint)),
             None => group,
         }
+    }
+}
+
+/// What [`Mistake`] offers to the inner crates alone.
+pub trait MistakeExt {
+    /// Returns where in the text it begins.
+    fn offset(&self) -> usize;
+
+    /// Returns what is written under the place.
+    fn detail(&self) -> &str;
+}
+
+impl MistakeExt for Mistake {
+    fn offset(&self) -> usize {
+        self.span.start
+    }
+
+    fn detail(&self) -> &str {
+        &self.label
     }
 }
 

@@ -14,6 +14,7 @@ use super::numbers::member_name;
 use super::safety::cluster_id;
 use super::table::{Misfit, Table};
 use super::{Config, Group, value};
+use crate::config::model::fence::KindExt;
 
 /// A disk that is busy takes a good part of this for one request.
 const SHORTEST_DEAD_TIME: Duration = Duration::from_millis(300);

@@ -200,7 +200,8 @@ impl Config {
     }
 
     /// Returns the digest of everything on which safety depends, the same on nodes that agree: the
-    /// first 4 bytes of the SHA-256 of [`agreement`](Self::agreement), big-endian, and then the routes.
+    /// first 4 bytes of the SHA-256 of [`agreement`](Self::agreement), big-endian, and then the
+    /// routes.
     #[must_use]
     pub fn digest(&self) -> u32 {
         self.with_routes(first_word(&self.agreement()))

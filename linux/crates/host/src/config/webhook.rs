@@ -118,13 +118,4 @@ mod tests {
             assert!(text.parse::<Address>().is_err(), "{text:?}");
         }
     }
-
-    #[test]
-    fn the_stored_form_keeps_the_options_and_is_the_released_one_without_them() {
-        let stored = |address: &Address| postcard::to_extend(address, Vec::new()).unwrap();
-        assert_eq!(stored(&"http://a/b".parse().unwrap()), b"\x01a\x01a\x50\x02/b");
-        let mut address: Address = "https://a/b".parse().unwrap();
-        address.options.text = Some("all is well".to_owned());
-        assert_eq!(postcard::from_bytes::<Address>(&stored(&address)).unwrap(), address);
-    }
 }

@@ -1,7 +1,8 @@
 //! Witnesses that a link gives by a DNS name.
 //!
-//! A link has the unspecified address for them until it is looked up. The servers agree on the address behind the
-//! name as on one in the file, so no answer of a name server gives them different witnesses.
+//! A link has the unspecified address for them until it is looked up. The servers agree on the
+//! address behind the name as on one in the file, so no answer of a name server gives them
+//! different witnesses.
 
 use core::net::IpAddr;
 use std::net::ToSocketAddrs;
@@ -9,9 +10,8 @@ use std::net::ToSocketAddrs;
 use lifesign_core::node::NodeId;
 use serde::{Deserialize, Serialize};
 
-use super::Config;
-use super::Link;
 use super::model::{DnsName, Witness, WitnessKind};
+use super::{Config, Link};
 
 /// A witness on one link.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -160,20 +160,6 @@ impl Executor {
         self.submitted(sent)
     }
 
-    /// Does what [`submit`](Self::submit) does, also for a request that has whole files in it.
-    pub fn submit_long(&mut self, request: &Request) -> Result<(), SubmitError> {
-        let result = self.submit(request);
-        let has_files = matches!(request, Request::Persist { .. } | Request::Work { .. });
-        if !(has_files && matches!(result, Err(SubmitError::TooLong))) {
-            return result;
-        }
-        let bytes = postcard::to_extend(request, Vec::new()).map_err(|_| SubmitError::TooLong)?;
-        // Past the machine's limit where that is allowed. Where neither works, the send says so.
-        let _grown = setsockopt(&self.socket, SndBufForce, &LONG_BUFFER)
-            .or_else(|_| setsockopt(&self.socket, SndBuf, &LONG_BUFFER));
-        self.submitted(send(self.socket.as_raw_fd(), &bytes, AT_ONCE))
-    }
-
     fn submitted(&mut self, sent: Result<usize, Errno>) -> Result<(), SubmitError> {
         match sent {
             Ok(_) => Ok(()),
@@ -216,6 +202,27 @@ impl Executor {
     #[must_use]
     pub fn is_gone(&self) -> bool {
         self.is_gone
+    }
+}
+
+/// What [`Executor`] offers to the inner crates alone.
+pub trait ExecutorExt {
+    /// Does what [`submit`](Self::submit) does, also for a request that has whole files in it.
+    fn submit_long(&mut self, request: &Request) -> Result<(), SubmitError>;
+}
+
+impl ExecutorExt for Executor {
+    fn submit_long(&mut self, request: &Request) -> Result<(), SubmitError> {
+        let result = self.submit(request);
+        let has_files = matches!(request, Request::Persist { .. } | Request::Work { .. });
+        if !(has_files && matches!(result, Err(SubmitError::TooLong))) {
+            return result;
+        }
+        let bytes = postcard::to_extend(request, Vec::new()).map_err(|_| SubmitError::TooLong)?;
+        // Past the machine's limit where that is allowed. Where neither works, the send says so.
+        let _grown = setsockopt(&self.socket, SndBufForce, &LONG_BUFFER)
+            .or_else(|_| setsockopt(&self.socket, SndBuf, &LONG_BUFFER));
+        self.submitted(send(self.socket.as_raw_fd(), &bytes, AT_ONCE))
     }
 }
 

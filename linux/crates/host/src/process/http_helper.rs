@@ -116,3 +116,18 @@ impl Call {
 pub fn secret_variable(name: &str) -> String {
     format!("LIFESIGN_SECRET_{name}")
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_format_of_an_address_keeps_the_options_and_is_the_released_one_without_them() {
+        let stored = |it: Address| postcard::to_extend(&WireAddress::from(it), Vec::new()).unwrap();
+        assert_eq!(stored("http://a/b".parse().unwrap()), b"\x01a\x01a\x50\x02/b");
+        let mut address: Address = "https://a/b".parse().unwrap();
+        address.options.text = Some("all is well".to_owned());
+        let read: WireAddress = postcard::from_bytes(&stored(address.clone())).unwrap();
+        assert_eq!(Address::from(read), address);
+    }
+}

@@ -20,6 +20,7 @@ use std::os::fd::{AsRawFd, OwnedFd};
 
 use lifesign_core::group::{GroupId, MAX_GROUPS, Token};
 use lifesign_core::time::{Duration, Instant};
+use lifesign_net::virtual_ip::take_down::TakeDownExt;
 use nix::errno::Errno;
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 use nix::sys::signal::{SigSet, Signal};

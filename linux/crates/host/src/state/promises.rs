@@ -73,12 +73,6 @@ impl LongestPromise {
         Ok(())
     }
 
-    /// Returns the file that says `longest`, by path and contents, for a voter that knows itself
-    /// when to write it.
-    pub fn file(&self, longest: Duration) -> (String, Vec<u8>) {
-        (self.path.to_string_lossy().into_owned(), contents(longest))
-    }
-
     /// Returns how long promises of earlier starts can last.
     #[must_use]
     pub const fn earlier(&self) -> Duration {
@@ -110,6 +104,19 @@ impl LongestPromise {
             "cannot save that promises last at most {longest}, so the next run of the daemon waits \
              for {saved}: {reason}"
         ))
+    }
+}
+
+/// What [`LongestPromise`] offers to the inner crates alone.
+pub trait LongestPromiseExt {
+    /// Returns the file that says `longest`, by path and contents, for a voter that knows itself
+    /// when to write it.
+    fn file(&self, longest: Duration) -> (String, Vec<u8>);
+}
+
+impl LongestPromiseExt for LongestPromise {
+    fn file(&self, longest: Duration) -> (String, Vec<u8>) {
+        (self.path.to_string_lossy().into_owned(), contents(longest))
     }
 }
 

@@ -146,17 +146,24 @@ impl Addresses {
         self.adapter_of_slot(self.slots.iter().find(|slot| slot.service.ip == ip)?)
     }
 
-    /// Does so for an address that may be on several adapters, as link-local ones are.
-    pub fn adapter_of_service(&self, service: &ServiceAddress) -> Option<(&str, bool)> {
-        let same = self.slots.iter().find(|slot| slot.service == *service);
-        // On a network with several adapters a slot names the one that was chosen.
-        same.map_or_else(|| self.adapter_of(service.ip), |slot| self.adapter_of_slot(slot))
-    }
-
     fn adapter_of_slot(&self, slot: &Slot) -> Option<(&str, bool)> {
         let index = slot.index()?;
         let adapter = self.adapters.iter().find(|adapter| adapter.index == index)?;
         Some((&adapter.name, adapter.carrier))
+    }
+}
+
+/// What [`Addresses`] offers to the inner crates alone.
+pub trait ServiceAdapter {
+    /// Does so for an address that may be on several adapters, as link-local ones are.
+    fn adapter_of_service(&self, service: &ServiceAddress) -> Option<(&str, bool)>;
+}
+
+impl ServiceAdapter for Addresses {
+    fn adapter_of_service(&self, service: &ServiceAddress) -> Option<(&str, bool)> {
+        let same = self.slots.iter().find(|slot| slot.service == *service);
+        // On a network with several adapters a slot names the one that was chosen.
+        same.map_or_else(|| self.adapter_of(service.ip), |slot| self.adapter_of_slot(slot))
     }
 }
 

@@ -80,13 +80,20 @@ impl TakeDown {
             .and(undone)
             .and_then(|()| deleted.and_then(|addresses| cleared.map(|_| addresses.len())))
     }
+}
 
+/// What [`TakeDown`] offers to the inner crates alone.
+pub trait TakeDownExt {
     /// Takes the lease out of the kernel, after [`run`](Self::run) has succeeded. That takes tens
     /// of milliseconds for each interface.
     ///
     /// # Errors
     /// [`Error::Call`]
-    pub fn remove_lease(&mut self) -> Result<(), Error> {
+    fn remove_lease(&mut self) -> Result<(), Error>;
+}
+
+impl TakeDownExt for TakeDown {
+    fn remove_lease(&mut self) -> Result<(), Error> {
         // A kernel without nftables has no such table.
         let _ = ArpFilter::open(Vec::new());
         let services: Vec<IpAddr> = self.services.iter().map(|service| service.ip).collect();

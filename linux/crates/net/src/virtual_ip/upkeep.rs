@@ -9,9 +9,9 @@
 //! | who may answer ARP, on networks of several adapters | it is looked for | up to [`LOOK_EVERY`] |
 //!
 //! The tables of the lease come back with a renewal, or within a second on a standby; its programs
-//! by the [`guard`](super::attachment_thread). What is put back again and again, because another program takes
-//! it away again and again, comes back after a pause that becomes twice as long each time, up to
-//! [`LONGEST_PAUSE`].
+//! by the [`guard`](super::attachment_thread). What is put back again and again, because another
+//! program takes it away again and again, comes back after a pause that becomes twice as long each
+//! time, up to [`LONGEST_PAUSE`].
 
 use lifesign_core::time::{Duration, Instant};
 

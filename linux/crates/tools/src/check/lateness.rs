@@ -5,6 +5,7 @@ use lifesign_control::client::ask;
 use lifesign_control::protocol::{Command, Request, Response};
 use lifesign_control::report::Status;
 use lifesign_control::summary::Calm;
+use lifesign_control::summary::lateness::CalmExt;
 use lifesign_core::node::NodeId;
 use lifesign_core::time::Duration;
 use lifesign_host::config::Config;

@@ -3,7 +3,7 @@
 use core::fmt;
 
 use lifesign_control::report::millis;
-use lifesign_host::config::key::KeyFile;
+use lifesign_host::config::key::{KeyFile, KeyFileExt};
 use lifesign_host::config::witness::{
     NO_LIMIT, WitnessSettings, WitnessedCluster, place_of_witness,
 };

@@ -2,7 +2,7 @@
 
 use std::net::IpAddr;
 
-use lifesign_control::report::Status;
+use lifesign_control::report::{ServiceReportExt, Status};
 use lifesign_core::time::Duration;
 use lifesign_os::text::unknown;
 

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use lifesign_core::auth::KEY_LEN;
 use lifesign_core::node::NodeId;
 use lifesign_core::time::Duration;
-use lifesign_host::config::key::KeyFile;
+use lifesign_host::config::key::{KeyFile, KeyFileExt};
 use lifesign_host::config::{Config, LoadError};
 use lifesign_os::text::{self, list};
 

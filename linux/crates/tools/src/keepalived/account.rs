@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use lifesign_host::config::keepalived::{Fault, Place, Reading, Statement};
+use lifesign_host::config::keepalived::{Fault, FaultExt, Place, Reading, Statement};
 
 use super::ImportError;
 use super::keywords::{self, Remark, Scope};

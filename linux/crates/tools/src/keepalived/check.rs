@@ -4,7 +4,7 @@ use core::ops::RangeInclusive;
 use std::collections::BTreeMap;
 
 use lifesign_core::time::Duration;
-use lifesign_host::config::keepalived::{Fault, Place, Statement};
+use lifesign_host::config::keepalived::{Fault, FaultExt, Place, Statement};
 use lifesign_host::config::written_span;
 
 use super::account::Account;

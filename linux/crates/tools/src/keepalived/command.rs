@@ -4,7 +4,7 @@
 //! No shell sees it (`notify_script_init` and `set_script_params_array` in `lib/notify.c`).
 
 use lifesign_host::config::client::is_user;
-use lifesign_host::config::keepalived::{Fault, Statement, words};
+use lifesign_host::config::keepalived::{Fault, FaultExt, Statement, words};
 
 use super::account::Account;
 use super::keywords::{Remark, open};

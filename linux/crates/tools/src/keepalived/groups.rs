@@ -5,7 +5,7 @@ use core::net::IpAddr;
 use std::collections::BTreeMap;
 
 use lifesign_core::group::MAX_GROUPS;
-use lifesign_host::config::keepalived::{Fault, Place};
+use lifesign_host::config::keepalived::{Fault, FaultExt, Place};
 use lifesign_net::virtual_ip::MAX_ADDRESSES;
 
 use super::account::Account;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use lifesign_host::config::keepalived::{Fault, Place, Statement};
+use lifesign_host::config::keepalived::{Fault, FaultExt, Place, Statement};
 use lifesign_net::virtual_ip::MAX_ADDRESSES;
 
 use super::File;

@@ -1,6 +1,6 @@
 //! `virtual_routes` and `virtual_rules`.
 
-use lifesign_host::config::keepalived::{Fault, Place, Statement};
+use lifesign_host::config::keepalived::{Fault, FaultExt, Place, Statement};
 use lifesign_host::config::routing::Candidates;
 
 use super::account::{Account, shown};

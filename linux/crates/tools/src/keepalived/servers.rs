@@ -4,7 +4,7 @@
 use core::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 use lifesign_core::node::MAX_NODES;
-use lifesign_host::config::keepalived::{Fault, Place};
+use lifesign_host::config::keepalived::{Fault, FaultExt, Place};
 use lifesign_host::config::value::name_said;
 use lifesign_net::virtual_ip::is_link_local;
 

@@ -3,8 +3,8 @@
 
 use std::path::PathBuf;
 
-use lifesign_host::config::keepalived::{Fault, Place};
-use lifesign_host::config::mistake::{Mistake, Mistakes};
+use lifesign_host::config::keepalived::{Fault, FaultExt, Place};
+use lifesign_host::config::mistake::{Mistake, MistakeExt, Mistakes};
 use lifesign_host::config::routing::Candidates;
 
 use super::ImportError;

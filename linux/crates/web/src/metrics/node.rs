@@ -1,7 +1,8 @@
 //! What the daemon of a server reports of itself and its groups.
 
+use lifesign_control::report::failover::FailoverReportExt;
 use lifesign_control::report::{GroupReport, GroupRole, PeerReport, PeerState, Status};
-use lifesign_control::verdict::judge;
+use lifesign_control::verdict::{HealthExt, judge};
 
 use super::exposition::{Family, Histogram, Labels, Number};
 

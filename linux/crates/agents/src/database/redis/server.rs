@@ -6,7 +6,7 @@ use std::process::Command;
 use std::time::{Duration, Instant};
 use std::{fs, thread};
 
-use lifesign_host::process::executor::identity::Identity;
+use lifesign_host::process::executor::identity::{Identity, IdentityExt};
 use lifesign_host::process::executor::stdin;
 use lifesign_host::process::process_tracking::table::{self, Process};
 use lifesign_os::sys;

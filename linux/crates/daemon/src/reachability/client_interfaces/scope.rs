@@ -6,9 +6,9 @@ use std::num::NonZeroU32;
 use lifesign_core::group::GroupSet;
 use lifesign_core::node::{LinkId, LinkSet, NodeId};
 use lifesign_host::config::{self, Config, LinkKind, Network};
-use lifesign_net::link::Link;
+use lifesign_net::link::{Link, LinkExt};
 use lifesign_net::virtual_ip::netlink::Adapter;
-use lifesign_net::virtual_ip::{Addresses, ServiceAddress};
+use lifesign_net::virtual_ip::{Addresses, GroupInterfaces, ServiceAddress};
 
 use super::super::paths::is_ip;
 use super::super::ping::Probe;

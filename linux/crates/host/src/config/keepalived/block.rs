@@ -4,6 +4,7 @@ use core::cell::Cell;
 
 use super::words::{pieces, plain};
 use super::{Fault, Place};
+use crate::config::keepalived::FaultExt;
 
 /// A keyword with its values, and the block after it if there is one.
 ///

@@ -13,6 +13,7 @@ use super::definitions::{Definitions, LONGEST_LINE, MOST_VALUES, Repetition, Val
 use super::include::{self, MOST_FILES};
 use super::words::uncommented;
 use super::{Fault, Place};
+use crate::config::keepalived::FaultExt;
 
 /// How deep includes, definitions and repetitions may be within each other.
 const DEEPEST: usize = 48;

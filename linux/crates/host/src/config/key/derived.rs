@@ -56,9 +56,23 @@ pub fn of_witness(cluster: &WitnessedCluster, text: &str) -> Result<Keyring, Key
     file.keyring(&cluster.name).map_err(wrong)
 }
 
-impl KeyFile {
+/// What [`KeyFile`] offers to the inner crates alone.
+pub trait KeyFileExt: Sized {
     /// Returns the file that `witness` gets.
-    pub fn for_witness(&self, witness: NodeId) -> Self {
+    fn for_witness(&self, witness: NodeId) -> Self;
+
+    /// Returns a password for each key, first that of the key in use. None reveals its key.
+    fn passwords(&self, purpose: &str) -> Vec<String>;
+
+    /// Returns the witness for which a key of this file was derived, if one was.
+    fn witness(&self) -> Option<NodeId>;
+
+    /// Returns this file, which came from `path`, unless it is that of another witness than `user`.
+    fn usable_by(self, user: Option<NodeId>, path: &Path) -> Result<Self, KeyError>;
+}
+
+impl KeyFileExt for KeyFile {
+    fn for_witness(&self, witness: NodeId) -> Self {
         let id = |id: u8| derived_id(KeyId(id), witness).0;
         let keys = self
             .keys
@@ -67,22 +81,19 @@ impl KeyFile {
         Self { sign: id(self.sign), keys: keys.collect() }
     }
 
-    /// Returns a password for each key, first that of the key in use. None reveals its key.
-    pub fn passwords(&self, purpose: &str) -> Vec<String> {
+    fn passwords(&self, purpose: &str) -> Vec<String> {
         let mut keys: Vec<_> = self.keys.iter().collect();
         keys.sort_by_key(|(id, ..)| *id != self.sign);
         let label = format!("lifesign password {purpose}");
         keys.iter().map(|(_, secret, _)| hex(&hmac(secret, &label))).collect()
     }
 
-    /// Returns the witness for which a key of this file was derived, if one was.
-    pub fn witness(&self) -> Option<NodeId> {
+    fn witness(&self) -> Option<NodeId> {
         witnesses()
             .find(|witness| self.keys.iter().any(|(_, key, _)| checked(*key, *witness) == *key))
     }
 
-    /// Returns this file, which came from `path`, unless it is that of another witness than `user`.
-    pub fn usable_by(self, user: Option<NodeId>, path: &Path) -> Result<Self, KeyError> {
+    fn usable_by(self, user: Option<NodeId>, path: &Path) -> Result<Self, KeyError> {
         match self.witness().filter(|owner| Some(*owner) != user) {
             Some(owner) => {
                 Err(KeyError { path: path.to_owned(), kind: KeyErrorKind::OfWitness(owner) })

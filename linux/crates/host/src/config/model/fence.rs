@@ -74,12 +74,6 @@ const AGENTS: [&str; 2] = ["/usr/sbin", "/sbin"];
 const PLUGINS: [&str; 2] =
     ["/usr/lib/stonith/plugins/external", "/usr/lib64/stonith/plugins/external"];
 impl Kind {
-    /// Returns whether it takes the disks from a node, which then has to be unfenced.
-    pub fn is_storage(&self) -> bool {
-        let Self::Rhcs(name) = self else { return false };
-        matches!(name.rsplit('/').next(), Some("fence_scsi" | "fence_mpath"))
-    }
-
     /// Returns where its program may be, the best place first. An absolute path is the only place.
     #[must_use]
     pub fn programs(&self) -> Vec<PathBuf> {
@@ -99,6 +93,19 @@ impl Kind {
         let programs = self.programs();
         let there = programs.iter().find(|program| program.is_file());
         there.or_else(|| programs.first()).cloned().unwrap_or_default()
+    }
+}
+
+/// What [`Kind`] offers to the inner crates alone.
+pub trait KindExt {
+    /// Returns whether it takes the disks from a node, which then has to be unfenced.
+    fn is_storage(&self) -> bool;
+}
+
+impl KindExt for Kind {
+    fn is_storage(&self) -> bool {
+        let Self::Rhcs(name) = self else { return false };
+        matches!(name.rsplit('/').next(), Some("fence_scsi" | "fence_mpath"))
     }
 }
 

@@ -36,10 +36,6 @@ impl Convention {
         !matches!(self, Self::Command)
     }
 
-    pub const fn probes(self) -> Probes {
-        Probes::new(self.is_asked_first(), self.is_verified())
-    }
-
     /// Returns whether `action` is the first of those that make up a change.
     #[must_use]
     pub const fn begins_with(self, action: Action) -> bool {
@@ -48,6 +44,17 @@ impl Convention {
             Action::Start => !self.is_asked_first(),
             Action::Verify | Action::Monitor => false,
         }
+    }
+}
+
+/// What [`Convention`] offers to the inner crates alone.
+pub trait ConventionExt {
+    fn probes(self) -> Probes;
+}
+
+impl ConventionExt for Convention {
+    fn probes(self) -> Probes {
+        Probes::new(self.is_asked_first(), self.is_verified())
     }
 }
 

@@ -41,12 +41,21 @@ impl Identity {
             groups: groups.into_iter().map(Gid::as_raw).collect(),
         }))
     }
+}
 
-    pub const fn ids(&self) -> (Uid, Gid) {
+/// What [`Identity`] offers to the inner crates alone.
+pub trait IdentityExt {
+    fn ids(&self) -> (Uid, Gid);
+
+    fn all_groups(&self) -> Vec<Gid>;
+}
+
+impl IdentityExt for Identity {
+    fn ids(&self) -> (Uid, Gid) {
         (Uid::from_raw(self.user), Gid::from_raw(self.group))
     }
 
-    pub fn all_groups(&self) -> Vec<Gid> {
+    fn all_groups(&self) -> Vec<Gid> {
         self.groups.iter().copied().map(Gid::from_raw).collect()
     }
 }

@@ -18,6 +18,7 @@ use super::super::output::plain;
 use super::message::{Command, Outcome};
 use super::secret::{self, Veil};
 use super::{INPUT_LEN_MAX, OUTPUT_LEN_MAX, PATH};
+use crate::process::executor::identity::IdentityExt;
 use crate::process::process_tracking;
 
 /// A command that has been started and has not been reported yet.

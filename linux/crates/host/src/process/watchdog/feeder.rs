@@ -224,10 +224,23 @@ impl Feeder {
         std::process::exit(i32::from(fed.is_err()))
     }
 
+    /// Feeds; `daemon` is the process that moves the limit.
+    fn feed(self, daemon: Pid, logger: Arc<Logger>) -> io::Result<()> {
+        Work::new(self, daemon, logger)?.run();
+        Ok(())
+    }
+}
+
+/// What [`Feeder`] offers to the inner crates alone.
+pub trait FeederExt {
     /// Leaves the device alone until the daemon's first order, and then [serves](Self::serve).
     /// Opening it would disarm a watchdog that an earlier start has left counting, while that
     /// start's services may still run.
-    pub fn serve_when_asked(self, logger: Logger) -> ! {
+    fn serve_when_asked(self, logger: Logger) -> !;
+}
+
+impl FeederExt for Feeder {
+    fn serve_when_asked(self, logger: Logger) -> ! {
         let mut waiting = [PollFd::new(self.daemon.as_fd(), PollFlags::POLLIN)];
         while poll(&mut waiting, PollTimeout::NONE) == Err(Errno::EINTR) {}
         let flags = MsgFlags::MSG_PEEK | MsgFlags::MSG_DONTWAIT;
@@ -235,12 +248,6 @@ impl Feeder {
             std::process::exit(0);
         }
         self.serve(logger)
-    }
-
-    /// Feeds; `daemon` is the process that moves the limit.
-    fn feed(self, daemon: Pid, logger: Arc<Logger>) -> io::Result<()> {
-        Work::new(self, daemon, logger)?.run();
-        Ok(())
     }
 }
 

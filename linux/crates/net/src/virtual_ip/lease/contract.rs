@@ -21,6 +21,7 @@ use super::super::under_test::{self, await_that, traces};
 use super::super::{Addresses, ServiceAddress};
 use super::{Enforcer, EnforcerChoice};
 use crate::namespace::elsewhere::Elsewhere;
+use crate::virtual_ip::take_down::TakeDownExt;
 
 /// Plays `row` on a site of its own for each enforcer under test.
 fn play(name: &str, row: fn(&Site, Enforcer)) {
