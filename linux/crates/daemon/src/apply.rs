@@ -3,6 +3,7 @@
 use std::path::Path;
 
 use lifesign_control::protocol::Response;
+use lifesign_host::agreement::{Known, Loaded};
 use lifesign_host::config::change::{effects, needs_stop};
 use lifesign_net::config_transfer::id_of;
 use lifesign_net::link::Link;
@@ -11,8 +12,7 @@ use lifesign_node::input::Input;
 
 use super::files::Given;
 use super::jobs::{Job, Work};
-use super::loading::{Intent, Loaded, Order, read_outcome, read_reply};
-use super::numbered_config::Known;
+use super::loading::{Intent, Order, read_outcome, read_reply};
 use super::options::Options;
 use super::{Daemon, wording};
 

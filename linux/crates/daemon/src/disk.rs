@@ -5,6 +5,7 @@ use lifesign_core::floor::{GroupName, Mark};
 use lifesign_core::group::Token;
 use lifesign_core::node::NodeSet;
 use lifesign_core::time::{Duration, Instant};
+use lifesign_host::agreement::Agreement;
 use lifesign_host::config::Config;
 use lifesign_host::process::executor::message::Request;
 use lifesign_host::state::admin::{self, Keep, Kept};
@@ -17,7 +18,6 @@ use lifesign_node::input::Input;
 use lifesign_node::stamp::Stamp;
 use lifesign_os::log::Level;
 
-use super::agreement::Agreement;
 use super::jobs::{Job, Jobs};
 use super::node::Node;
 

@@ -2,6 +2,7 @@
 
 use lifesign_core::node::{BootId, NodeId};
 use lifesign_core::time::{Duration, Instant};
+use lifesign_host::agreement::{Known, Loaded};
 use lifesign_host::config::Config;
 use lifesign_host::state::active_config::Text;
 use lifesign_net::config_transfer::{Message, PIECE_LEN, PIECES, What, id_of};
@@ -14,9 +15,8 @@ use super::Daemon;
 use super::alert::Alert;
 use super::config_transfer::{PATIENCE, Purpose, Received};
 use super::jobs::{Job, Work};
-use super::loading::{Intent, Loaded, Order, Outcome, read_outcome};
+use super::loading::{Intent, Order, Outcome, read_outcome};
 use super::notes::Said;
-use super::numbered_config::Known;
 use super::options::Options;
 use super::wording::change;
 

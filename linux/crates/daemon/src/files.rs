@@ -9,12 +9,12 @@ use lifesign_control::report::{
 use lifesign_core::engine::{ChangeObstacle, Wish};
 use lifesign_core::node::NodeId;
 use lifesign_core::time::Instant;
+use lifesign_host::agreement::Loaded;
 use lifesign_host::config::Config;
 use lifesign_host::config::change::{Needs, Waiting};
 use lifesign_net::config_transfer::{FileId, id_of};
 use lifesign_node::apply::{self, Refusal, Stage};
 
-use super::loading::Loaded;
 use super::node::Node;
 use super::options::Options;
 use super::wording::change;

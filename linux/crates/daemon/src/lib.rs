@@ -32,7 +32,6 @@
     reason = "only the workspace uses this crate"
 )]
 
-mod agreement;
 mod alert;
 mod apply;
 mod clean;
@@ -57,7 +56,6 @@ mod news;
 mod node;
 mod node_config;
 mod notes;
-mod numbered_config;
 mod operators;
 pub mod options;
 mod overview;
@@ -76,7 +74,6 @@ mod requests;
 mod restart;
 mod single_instance;
 pub mod startup;
-mod startup_config;
 mod stop_time;
 mod wake_ups;
 pub mod witness_server;
@@ -85,9 +82,9 @@ mod wording;
 
 use lifesign_core::node::NodeSet;
 use lifesign_core::time::Instant;
+use lifesign_host::agreement::Agreement;
 use nix::unistd::Pid;
 
-use self::agreement::Agreement;
 use self::companions::Companions;
 use self::config_transfer::Texts;
 use self::disk::Disk;

@@ -12,6 +12,7 @@ use std::path::{Path, PathBuf};
 use lifesign_core::group::Token;
 use lifesign_core::node::NodeId;
 use lifesign_core::time::Duration;
+use lifesign_host::agreement::Loaded;
 use lifesign_host::config::key::ServerKeys;
 use lifesign_host::config::witness_names::WitnessName;
 use lifesign_host::config::{Config, LoadError, key};
@@ -28,7 +29,7 @@ use nix::unistd::{AccessFlags, access};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-use super::companions::clients::{Users, find_users};
+use super::companions::clients::find_users;
 use super::link_trial::LinkTrial;
 use super::options::{self, Options, StartError, refused};
 use super::stop_time::longest_end;
@@ -108,28 +109,6 @@ impl KeyOrder {
             keys: key::read_text(&self.key_file).map_err(|error| error.to_string()),
             tested_lines: tested_lines.map_err(|error| error.to_string()),
         }
-    }
-}
-
-/// A file without a mistake, for this machine.
-#[derive(Clone, Debug, Serialize, Deserialize)]
-pub(super) struct Loaded {
-    pub(super) settings: Config,
-    /// The text of the file.
-    pub(super) source: String,
-    /// As whom its clients run.
-    pub(super) users: Users,
-    /// What is not wise.
-    pub(super) advice: Vec<String>,
-    /// Its witnesses that have DNS names.
-    pub(super) names: Vec<WitnessName>,
-}
-
-impl Loaded {
-    /// Returns the settings of a text, of which nothing has been looked up.
-    pub(super) fn new(settings: Config, source: String) -> Self {
-        let names = WitnessName::all(&settings);
-        Self { settings, source, users: Users::default(), advice: Vec::new(), names }
     }
 }
 

@@ -4,13 +4,13 @@
 use std::path::{Path, PathBuf};
 
 use lifesign_core::quorum_disk::{Block, Fault, Request};
+use lifesign_host::agreement::Loaded;
 use lifesign_host::config::Config;
 use lifesign_host::process::quorum_disk::device::DiskError;
 use lifesign_host::process::quorum_disk::{DiskProcess, Unusable};
 use lifesign_node::input::Input;
 use lifesign_os::clock;
 
-use super::loading::Loaded;
 use super::node::Node;
 use super::options::{StartError, failed};
 

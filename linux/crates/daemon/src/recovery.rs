@@ -2,9 +2,9 @@
 
 use lifesign_control::protocol::Response;
 use lifesign_core::node::NodeSet;
+use lifesign_host::agreement::Known;
 use lifesign_os::text::unknown;
 
-use super::numbered_config::Known;
 use super::{Daemon, wording};
 
 /// How long the disk may take.

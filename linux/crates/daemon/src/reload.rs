@@ -8,6 +8,8 @@
 
 use lifesign_core::change::Version;
 use lifesign_core::time::Duration;
+use lifesign_host::agreement;
+use lifesign_host::agreement::{Known, Loaded, Unfit};
 use lifesign_host::config::change::{Change, Circumstances, Needs, Waiting, moves};
 use lifesign_host::config::hazard::hazards;
 use lifesign_host::config::{Config, Group};
@@ -18,10 +20,9 @@ use lifesign_os::log::Level;
 
 use super::alert::Alert;
 use super::jobs::{Job, Work};
-use super::loading::{Intent, Loaded, Order, read_outcome};
-use super::numbered_config::{Known, Unfit};
+use super::loading::{Intent, Order, read_outcome};
 use super::options::Options;
-use super::{Daemon, agreement, node_config};
+use super::{Daemon, node_config};
 
 impl Daemon {
     /// Has the file of settings read again.

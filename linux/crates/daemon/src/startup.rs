@@ -3,14 +3,16 @@
 
 use lifesign_core::config::Config as EngineConfig;
 use lifesign_core::engine::Engine;
+use lifesign_core::group::Token;
 use lifesign_core::node::{BootId, NodeId, NodeSet};
 use lifesign_core::time::{Duration, Instant};
+use lifesign_host::agreement::{Agreement, Loaded, Outset, Unfit};
 use lifesign_host::config::Config;
 use lifesign_host::config::key::ServerKeys;
 use lifesign_host::config::witness_names::WitnessName;
 use lifesign_host::process::agent::Places;
 use lifesign_host::process::agent::inspect::Lack;
-use lifesign_host::state::active_config::AgreedFile;
+use lifesign_host::state::active_config::{AgreedFile, Memory};
 use lifesign_host::state::recording::writer::Writer;
 use lifesign_host::state::recording::{Recorded, Recorder};
 use lifesign_host::state::tokens::Reservation;
@@ -22,17 +24,14 @@ use lifesign_os::service_manager::Notifier;
 use lifesign_os::{clock, realtime};
 use nix::errno::Errno;
 
-use super::agreement::Agreement;
-use super::companions::Companions;
 use super::companions::clients::find_users;
-use super::companions::recording;
+use super::companions::{Companions, recording};
 use super::config_transfer::Texts;
 use super::disk::Disk;
 use super::files::{Given, Reload};
 use super::groups::Groups;
 use super::jobs::Jobs;
 use super::journal::Journal;
-use super::loading::Loaded;
 use super::node::Node;
 use super::operators::Operators;
 use super::options::{Options, StartError, choose_node, failed, failed_call, load, refused, wrong};
@@ -41,7 +40,6 @@ use super::processes::{Processes, Sockets, clean_up, start_supervisor};
 use super::quorum_disk::QuorumDisk;
 use super::reachability::Reachability;
 use super::single_instance::SingleInstance;
-use super::startup_config::{Outset, recall};
 use super::wake_ups::{Ready, Source, WakeUps};
 use super::{Daemon, first_sweep, node_config, preflight};
 
@@ -90,6 +88,21 @@ pub(crate) fn run_once(options: &Options) -> Result<Option<&'static str>, StartE
         daemon.node.journal.log(Level::Warning, format_args!("{text}"));
     }
     daemon.run().map_err(refused)
+}
+
+/// Returns what a server remembers that has used tokens up to `reserved`, and a warning if its
+/// `file` cannot be read: then others tell it what is in force.
+fn recall(file: &AgreedFile, reserved: Token) -> (Memory, Option<String>) {
+    match file.recall(reserved) {
+        Ok(memory) => (memory, None),
+        Err(error) => (Memory::Empty, Some(error.to_string())),
+    }
+}
+
+impl From<Unfit> for StartError {
+    fn from(unfit: Unfit) -> Self {
+        refused(unfit)
+    }
 }
 
 /// Reads the settings on which the servers had agreed before this start of the server `name`. An

@@ -4,6 +4,7 @@
 //! | module | what it is |
 //! |---|---|
 //! | [`config`] | the configuration files, checked in full before anything is touched |
+//! | [`agreement`] | which configuration is active, decided without I/O |
 //! | [`state`] | what outlives the daemon, on disk |
 //! | [`process`] | processes beside the decision thread, and the programs that they run |
 #![cfg(any(test, feature = "__internal"))]
@@ -16,6 +17,7 @@
     reason = "only the workspace uses this crate"
 )]
 
+pub mod agreement;
 pub mod config;
 pub mod process;
 pub mod state;

@@ -9,11 +9,13 @@
 use lifesign_control::report::ClientReport;
 use lifesign_core::node::NodeId;
 use lifesign_core::time::{Duration, Instant};
+use lifesign_host::agreement::Users;
 use lifesign_host::config;
 use lifesign_host::config::{Client, Config};
 use lifesign_host::process::executor::identity::Identity;
-use lifesign_host::process::executor::message::invocation;
-use lifesign_host::process::executor::message::{Command, Outcome, Request, last_words};
+use lifesign_host::process::executor::message::{
+    Command, Outcome, Request, invocation, last_words,
+};
 
 use crate::alert::Alert;
 use crate::jobs::{Job, Jobs, RETRY};
@@ -38,9 +40,6 @@ pub(crate) struct Clients {
     /// The number of the last one.
     last: usize,
 }
-
-/// As whom the users of clients run here, or why they cannot.
-pub(crate) type Users = Vec<(String, Result<Option<Identity>, String>)>;
 
 fn own_clients(settings: &Config, me: NodeId) -> impl Iterator<Item = &Client> {
     let name = settings.name_of(me);

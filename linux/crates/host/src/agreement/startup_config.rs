@@ -2,53 +2,41 @@
 
 use lifesign_core::change::Record;
 use lifesign_core::engine::Engine;
-use lifesign_core::group::{GroupSet, Token};
+use lifesign_core::group::GroupSet;
 use lifesign_core::node::NodeId;
 use lifesign_core::time::{Duration, Instant};
-use lifesign_host::config::Config;
-use lifesign_host::config::change::{Change, Circumstances, moves};
-use lifesign_host::config::numbers::Numbers;
-use lifesign_host::state::active_config::{Agreed, AgreedFile, LastRead, Memory, Text};
 
-use super::agreement::names;
-use super::loading::Loaded;
-use super::numbered_config::Known;
-use super::options::{StartError, refused};
+use super::{Known, Loaded, Unfit, names};
+use crate::config::Config;
+use crate::config::change::{Change, Circumstances, moves};
+use crate::config::numbers::Numbers;
+use crate::state::active_config::{Agreed, LastRead, Memory, Text};
 
 /// The settings with which this server starts.
 #[derive(Debug)]
-pub(super) struct Outset {
-    pub(super) me: NodeId,
-    pub(super) in_force: Known,
+pub struct Outset {
+    pub me: NodeId,
+    pub in_force: Known,
     /// The file, if it says something else.
-    pub(super) read: Option<Known>,
-    pub(super) last_read: LastRead,
+    pub read: Option<Known>,
+    pub last_read: LastRead,
     /// The texts on the disk.
-    pub(super) texts: Vec<Text>,
+    pub texts: Vec<Text>,
     record: Option<Record>,
     is_empty: bool,
-}
-
-/// Returns what a server remembers that has used tokens up to `reserved`, and a warning if its
-/// `file` cannot be read: then others tell it what is in force.
-pub(super) fn recall(file: &AgreedFile, reserved: Token) -> (Memory, Option<String>) {
-    match file.recall(reserved) {
-        Ok(memory) => (memory, None),
-        Err(error) => (Memory::Empty, Some(error.to_string())),
-    }
 }
 
 impl Outset {
     /// Chooses between the `file` of the server `name` and what is in force as far as it remembers.
     /// `parse` reads a text.
-    pub(super) fn new(
+    pub fn new<E: From<Unfit>>(
         file: &Loaded,
         (me, name): (NodeId, &str),
         memory: Memory,
-        parse: impl FnOnce(&str) -> Result<Loaded, StartError>,
-    ) -> Result<Self, StartError> {
+        parse: impl FnOnce(&str) -> Result<Loaded, E>,
+    ) -> Result<Self, E> {
         let first = |record, is_empty| {
-            let in_force = Known::first(file, (me, name)).map_err(refused)?;
+            let in_force = Known::first(file, (me, name))?;
             let last_read = LastRead { digest: in_force.plain(), epoch: 0 };
             Ok(Self { me, in_force, read: None, last_read, texts: Vec::new(), record, is_empty })
         };
@@ -99,7 +87,7 @@ impl Outset {
     }
 
     /// Returns the settings that the parts of the daemon begin with.
-    pub(super) fn running(&self) -> Config {
+    pub fn running(&self) -> Config {
         let settings = self.in_force.numbered.settings.clone().with_room();
         match &self.read {
             Some(read) => settings.with_members_of(&read.agreed),
@@ -108,13 +96,13 @@ impl Outset {
     }
 
     /// Returns the longest promise that this server may make by any of these settings.
-    pub(super) fn longest_promise(&self) -> Duration {
+    pub fn longest_promise(&self) -> Duration {
         let all = [Some(&self.in_force), self.read.as_ref()].into_iter().flatten();
         all.map(|known| known.agreed.timing.longest_promise).max().unwrap_or_default()
     }
 
     /// Tells a new `engine` what it has to know before anything else.
-    pub(super) fn begin(&self, engine: &mut Engine, now: Instant) {
+    pub fn begin(&self, engine: &mut Engine, now: Instant) {
         engine.handle_absent_groups(self.in_force.numbered.vacant_groups());
         match self.record {
             Some(record) => engine.handle_saved_settings(record, now),

@@ -6,31 +6,31 @@ use lifesign_core::change::Digest;
 use lifesign_core::engine::{Candidate, Terms};
 use lifesign_core::node::NodeId;
 use lifesign_core::time::Duration;
-use lifesign_host::config::Config;
-use lifesign_host::config::change::{moves, needs_stop};
-use lifesign_host::config::digest_extension::Mark;
-use lifesign_host::config::numbers::{Numbered, Numbers};
-use lifesign_host::config::witness_names::WitnessName;
-use lifesign_host::state::active_config::Text;
 use lifesign_net::config_transfer::id_of;
 use lifesign_node::reload::File;
 
-use super::loading::Loaded;
+use super::Loaded;
+use crate::config::Config;
+use crate::config::change::{moves, needs_stop};
+use crate::config::digest_extension::Mark;
+use crate::config::numbers::{Numbered, Numbers};
+use crate::config::witness_names::WitnessName;
+use crate::state::active_config::Text;
 
 /// Settings with their text.
 #[derive(Clone, Debug)]
-pub(super) struct Known {
+pub struct Known {
     /// While it is in force, this server's own part of
     /// its file goes into it, and a group that is up keeps its services.
-    pub(super) numbered: Numbered,
+    pub numbered: Numbered,
     /// The settings with their numbers, as the text has them.
-    pub(super) agreed: Config,
-    pub(super) file: Loaded,
+    pub agreed: Config,
+    pub file: Loaded,
 }
 
 /// Why a file cannot follow the settings in force.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Unfit {
+pub enum Unfit {
     /// There are too many names in both, as the sentence says.
     NoRoom(String),
     Unresolved(Box<WitnessName>),
@@ -56,7 +56,7 @@ impl fmt::Display for Unfit {
 
 impl Known {
     /// Returns a `file` with these numbers, for the server `me`.
-    pub(super) fn new(file: &Loaded, numbers: Numbers, me: (NodeId, &str)) -> Self {
+    pub fn new(file: &Loaded, numbers: Numbers, me: (NodeId, &str)) -> Self {
         let (settings, numbers) = match numbers.mark.clone() {
             None => (file.settings.clone(), numbers),
             // Made anew, so that the digest is another one if the mark does not fit the text.
@@ -72,7 +72,7 @@ impl Known {
     }
 
     /// Returns a file that follows no other.
-    pub(super) fn first(file: &Loaded, me: (NodeId, &str)) -> Result<Self, Unfit> {
+    pub fn first(file: &Loaded, me: (NodeId, &str)) -> Result<Self, Unfit> {
         let (numbers, mark) = (Numbers::of(&file.settings), mark_of(file, None)?);
         Ok(Self::new(
             file,
@@ -82,7 +82,7 @@ impl Known {
     }
 
     /// Returns a file that follows these settings, which are in force.
-    pub(super) fn followed_by(&self, file: &Loaded, me: (NodeId, &str)) -> Result<Self, Unfit> {
+    pub fn followed_by(&self, file: &Loaded, me: (NodeId, &str)) -> Result<Self, Unfit> {
         let (own, mark) = (&self.numbered.numbers, mark_of(file, Some(self))?);
         let numbers = own.after(&Numbers::of(&file.settings)).map_err(Unfit::NoRoom)?;
         if let Some((group, service)) = moves::swapped_service(&self.agreed, &file.settings) {
@@ -97,7 +97,7 @@ impl Known {
     }
 
     /// Returns these settings with a mark, by which the members called `gone` are gone too.
-    pub(super) fn marked(&self, gone: &[String], me: (NodeId, &str)) -> Self {
+    pub fn marked(&self, gone: &[String], me: (NodeId, &str)) -> Self {
         let numbers = self.numbered.numbers.clone();
         let mut mark = numbers.mark.clone().unwrap_or_else(|| Mark::of(&self.agreed));
         mark.gone.extend_from_slice(gone);
@@ -107,22 +107,22 @@ impl Known {
         Self::new(&self.file, numbers.with_mark(&mark), me)
     }
 
-    pub(super) fn digest(&self) -> Digest {
+    pub fn digest(&self) -> Digest {
         self.numbered.digest.to_le_bytes()
     }
 
     /// Returns the digest of the file alone, whatever numbers its members get.
-    pub(super) fn plain(&self) -> u32 {
+    pub fn plain(&self) -> u32 {
         Mark::of(&self.agreed).digest(self.numbered.plain)
     }
 
-    pub(super) fn text(&self) -> Text {
+    pub fn text(&self) -> Text {
         let numbers = self.numbered.numbers.clone();
         Text { digest: self.digest(), numbers, source: self.file.source.clone() }
     }
 
     /// Returns what the engine has to know of these settings when they are in force.
-    pub(super) fn terms(&self) -> Terms {
+    pub fn terms(&self) -> Terms {
         let mut terms = Terms::default();
         terms.bindings = self.agreed.bindings();
         let mark = self.numbered.numbers.mark.clone();
@@ -131,7 +131,7 @@ impl Known {
     }
 
     /// Returns how `other` settings differ from these, which are in force.
-    pub(super) fn compare(&self, other: &Self) -> File {
+    pub fn compare(&self, other: &Self) -> File {
         let (old, new) = (&self.numbered.settings, &other.agreed);
         let mut file = File::default();
         (file.digest, file.plain) = (other.numbered.digest, other.plain());
@@ -148,11 +148,7 @@ impl Known {
     }
 
     /// Returns what the engine gets of these settings.
-    pub(super) fn candidate(
-        &self,
-        me: NodeId,
-        overshoot: Duration,
-    ) -> Result<Candidate<32, 8>, String> {
+    pub fn candidate(&self, me: NodeId, overshoot: Duration) -> Result<Candidate<32, 8>, String> {
         let config = self.numbered.config(me, overshoot).map_err(|error| error.to_string())?;
         Ok(Candidate { config, absent: self.numbered.vacant_groups() })
     }

@@ -4,14 +4,20 @@
 //! The node takes the [steps](lifesign_node::reload), and knows settings by their digests. Here are
 //! their texts, on the disk and in memory.
 
+mod loaded;
+mod numbered_config;
+mod startup_config;
+
 use lifesign_core::change::{Digest, Record, Version};
 use lifesign_core::member::Names;
 use lifesign_core::node::NodeId;
-use lifesign_host::config::Config;
-use lifesign_host::config::numbers::member_name;
-use lifesign_host::state::active_config::{Agreed, AgreedFile, LastRead, Text};
 
-use super::numbered_config::Known;
+pub use self::loaded::{Loaded, Users};
+pub use self::numbered_config::{Known, Unfit};
+pub use self::startup_config::Outset;
+use crate::config::Config;
+use crate::config::numbers::member_name;
+use crate::state::active_config::{Agreed, AgreedFile, LastRead, Text};
 
 /// How many texts are kept that were proposed and then replaced, and how many bytes of them. A
 /// change to one of them may have begun without this server's hearing of it.
@@ -19,7 +25,7 @@ const SPARE_TEXTS: usize = 3;
 const SPARE_BYTES: usize = 64 << 10;
 
 /// Returns who is who in frames, or nobody if two names look the same there.
-pub(super) fn names(settings: &Config, me: NodeId) -> Names {
+pub fn names(settings: &Config, me: NodeId) -> Names {
     let members: Vec<_> =
         settings.members().map(|(member, name)| (member, member_name(member, name))).collect();
     let mut sorted: Vec<_> = members.iter().map(|(_, name)| *name).collect();
@@ -34,26 +40,26 @@ pub(super) fn names(settings: &Config, me: NodeId) -> Names {
 
 /// What this server knows of the settings of the cluster.
 #[derive(Debug)]
-pub(super) struct Agreement {
+pub struct Agreement {
     file: AgreedFile,
     /// The settings in force, with this server's own part of its file.
-    pub(super) in_force: Known,
+    pub in_force: Known,
     /// The file that it has read, if it says something else.
-    pub(super) read: Option<Known>,
+    pub read: Option<Known>,
     /// Other texts that it has known since the last change, the latest first.
     spare: Vec<Text>,
     /// The digest that its file would have with a mark, and whether another server has given it
     /// one: under an earlier release, that may have had another witness or other services.
-    pub(super) marked: Option<(Digest, bool)>,
+    pub marked: Option<(Digest, bool)>,
 }
 
 impl Agreement {
-    pub(super) const fn new(in_force: Known, spare: Vec<Text>, file: AgreedFile) -> Self {
+    pub const fn new(in_force: Known, spare: Vec<Text>, file: AgreedFile) -> Self {
         Self { file, in_force, read: None, spare, marked: None }
     }
 
     /// Keeps the text of settings that others have replaced as those that were read.
-    pub(super) fn keep(&mut self, known: &Known) {
+    pub fn keep(&mut self, known: &Known) {
         self.spare.retain(|text| text.digest != known.digest());
         self.spare.insert(0, known.text());
         self.spare.truncate(SPARE_TEXTS);
@@ -61,7 +67,7 @@ impl Agreement {
 
     /// Returns the settings with which the parts of the daemon work, while the votes of the `next`
     /// ones are counted.
-    pub(super) fn running(&self, next: Option<Digest>) -> Config {
+    pub fn running(&self, next: Option<Digest>) -> Config {
         let settings = self.in_force.numbered.settings.clone().with_room();
         let Some(read) = &self.read else { return settings };
         let settings = settings.with_members_of(&read.numbered.settings);
@@ -75,7 +81,7 @@ impl Agreement {
     }
 
     /// Returns the text of settings that this server knows, with their numbers.
-    pub(super) fn text(&self, digest: Digest) -> Option<Text> {
+    pub fn text(&self, digest: Digest) -> Option<Text> {
         let known = self.known().find(|known| known.digest() == digest).map(Known::text);
         known.or_else(|| self.spare.iter().find(|text| text.digest == digest).cloned())
     }
@@ -86,14 +92,14 @@ impl Agreement {
     }
 
     /// Takes the settings with this digest out of those that were read, if they are among them.
-    pub(super) fn take(&mut self, version: Version) -> Option<Known> {
+    pub fn take(&mut self, version: Version) -> Option<Known> {
         let known = self.read.take_if(|read| read.digest() == version.digest)?;
         (self.spare, self.marked) = (Vec::new(), None);
         Some(known)
     }
 
     /// Returns the file with a record and the texts, by path and contents.
-    pub(super) fn file(&self, record: Record, (digest, epoch): (u32, u32)) -> (String, Vec<u8>) {
+    pub fn file(&self, record: Record, (digest, epoch): (u32, u32)) -> (String, Vec<u8>) {
         let named = [Some(record.version.digest), record.accepted.map(|next| next.digest)];
         let (mut texts, mut room) = (vec![self.in_force.text()], SPARE_BYTES);
         for text in self.read.iter().map(Known::text).chain(self.spare.iter().cloned()) {
