@@ -78,7 +78,7 @@ impl Daemon {
 
     /// Returns a file with its numbers, or why the cluster, as it is now, cannot take it.
     pub(super) fn takeable(&self, file: &Loaded) -> Result<Known, String> {
-        let known = self.numbered(file).map_err(|unfit| unfit.to_string())?;
+        let known = self.agreement.numbered(file).map_err(|unfit| unfit.to_string())?;
         if self.node.quorum_disk.needs_restart_for(file) {
             let why = "a quorum disk needs a restart: copy the file to both nodes, and restart \
                        lifesign on one after the other";

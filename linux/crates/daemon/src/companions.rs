@@ -10,10 +10,11 @@ pub(super) mod watchdog;
 use lifesign_core::auth::Keyring;
 use lifesign_core::node::NodeId;
 use lifesign_core::time::Instant;
+use lifesign_host::agreement::Users;
 use lifesign_host::config::Config;
 use lifesign_os::service_manager::Notifier;
 
-use self::clients::{Clients, Users, find_users};
+use self::clients::{Clients, find_users};
 use self::connections::Connections;
 use self::recording::RecordingAlerts;
 use self::service_manager::ServiceManager;

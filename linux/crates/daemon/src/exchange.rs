@@ -29,7 +29,9 @@ impl Daemon {
         for (from, boot, said) in std::mem::take(&mut self.texts.inbox) {
             self.handle_said((from, boot), said, now);
         }
-        self.mark_like_others();
+        if self.agreement.mark_like_others(self.node.engine()) {
+            self.take_up(false);
+        }
         let missing = self.node.engine().missing_settings();
         if missing.is_none() {
             self.node.set_alert(Alert::SettingsUnusable, None);
@@ -252,7 +254,8 @@ impl Daemon {
         match received {
             Received::Settings(text) => {
                 let known = loaded.and_then(|loaded| self.known(&text, &loaded));
-                let error = known.and_then(|known| self.use_settings(known)).err();
+                let (agreement, running) = self.agreeing();
+                let error = known.and_then(|known| agreement.follow(known, running)).err();
                 if error.is_some() {
                     self.texts.rests_until = self.node.now + REST;
                 }
@@ -271,22 +274,8 @@ impl Daemon {
 
     /// Returns the settings of a text with its numbers, if they have the digest that it claims.
     fn known(&self, text: &Text, loaded: &Loaded) -> Result<Known, String> {
-        let name = self.node.name();
-        let known = Known::new(loaded, text.numbers.clone(), (self.node.id, &name));
-        if known.digest() != text.digest {
-            return Err("the received configuration differs from the agreed one".to_owned());
-        }
-        Ok(known)
-    }
-
-    /// Goes on with settings in force, or about to be, that another server has sent.
-    fn use_settings(&mut self, known: Known) -> Result<(), String> {
-        if self.has_other_numbers(&known) {
-            self.agreement.read = Some(known);
-            self.node.core.renumber(self.node.now);
-            return Ok(());
-        }
-        self.offer(known, None).map(drop)
+        let known = self.agreement.received(text, loaded);
+        known.ok_or_else(|| "the received configuration differs from the agreed one".to_owned())
     }
 
     /// Returns a program or a path of settings that no file of this server names.

@@ -2,7 +2,7 @@
 
 use lifesign_control::protocol::Response;
 use lifesign_core::node::NodeSet;
-use lifesign_host::agreement::Known;
+use lifesign_host::agreement::{Known, Unrecoverable};
 use lifesign_os::text::unknown;
 
 use super::{Daemon, wording};
@@ -19,7 +19,8 @@ impl Daemon {
             Ok(known) => known,
             Err(refusal) => return refusal,
         };
-        match self.offer(known, None) {
+        let (agreement, running) = self.agreeing();
+        match agreement.offer(known, None, running) {
             Ok(true) => self.node.core.recover(self.node.now),
             Ok(false) => {
                 return Response::refused(
@@ -45,17 +46,12 @@ impl Daemon {
         if let Some(refusal) = engine.recovery_refusal(members) {
             return Err(Response::refused(wording::change::recovery(refusal, self.view())));
         }
-        let (name, in_force) = (self.node.name(), &self.agreement.in_force);
-        if engine.settings_in_force().1 && in_force.file.settings.node(&name).is_some() {
-            return Ok(in_force.marked(gone, (self.node.id, &name)));
-        }
-        let file =
-            self.numbered(&self.reload.file).map_err(|it| Response::refused(it.to_string()))?;
-        if file.file.settings.node(&name).is_none() || in_force.compare(&file).is_renamed {
-            return Err(Response::refused(
-                "this node's file does not list this node in this cluster",
-            ));
-        }
-        Ok(file.marked(gone, (self.node.id, &name)))
+        let known = self.agreement.recovered(gone, engine.settings_in_force().1, &self.reload.file);
+        known.map_err(|why| match why {
+            Unrecoverable::Unfit(unfit) => Response::refused(unfit.to_string()),
+            Unrecoverable::NotListed => {
+                Response::refused("this node's file does not list this node in this cluster")
+            }
+        })
     }
 }

@@ -1,27 +1,27 @@
 //! A reload: the daemon takes up a changed file of settings while it runs.
 //!
 //! The executor reads the file and judges it as at a start (`loading`). A wrong file changes
-//! nothing. Of a good one, [`Change`] makes the settings that are in force from then on, and each
+//! nothing. Of a good one, [`Agreement`] makes the settings that are in force from then on, and each
 //! part goes on with them by its method `take_up`: it compares them by name with what it has, and
 //! touches only what differs. What has to wait is shown by the status. What waits for a group to
 //! start is taken up once the group is down.
 
 use lifesign_core::change::Version;
 use lifesign_core::time::Duration;
-use lifesign_host::agreement;
-use lifesign_host::agreement::{Known, Loaded, Unfit};
-use lifesign_host::config::change::{Change, Circumstances, Needs, Waiting, moves};
+use lifesign_host::agreement::{Agreement, Running, Unfit};
+use lifesign_host::config::change::{Needs, Waiting};
 use lifesign_host::config::hazard::hazards;
 use lifesign_host::config::{Config, Group};
 use lifesign_host::process::supervisor;
+use lifesign_host::state::recording::Recorded;
 use lifesign_node::input::Input;
-use lifesign_node::reload::Proposal;
 use lifesign_os::log::Level;
 
 use super::alert::Alert;
 use super::jobs::{Job, Work};
 use super::loading::{Intent, Order, read_outcome};
 use super::options::Options;
+use super::startup::overshoot_of;
 use super::{Daemon, node_config};
 
 impl Daemon {
@@ -35,7 +35,7 @@ impl Daemon {
 
     /// Takes in what the executor says of the file.
     pub(super) fn handle_loaded(&mut self, said: &[u8]) {
-        let result = read_outcome(said).and_then(|loaded| match self.numbered(&loaded) {
+        let result = read_outcome(said).and_then(|loaded| match self.agreement.numbered(&loaded) {
             Ok(_) | Err(Unfit::NoRoom(_)) => Ok(loaded),
             Err(unfit) => Err(unfit.to_string()),
         });
@@ -52,23 +52,6 @@ impl Daemon {
         Order::Load { options, overshoot, intent, running: running.collect() }.to_bytes()
     }
 
-    /// Returns a file with numbers that follow those in force.
-    pub(super) fn numbered(&self, file: &Loaded) -> Result<Known, Unfit> {
-        self.agreement.in_force.followed_by(file, (self.node.id, &self.node.name()))
-    }
-
-    /// Proposes this server's file with a mark once another server does, or has it in force so.
-    pub(super) fn mark_like_others(&mut self) {
-        let (engine, Some((digest, false))) = (self.node.engine(), self.agreement.marked) else {
-            return;
-        };
-        let wishes = engine.member().peers.all_settings().filter_map(|(_, told)| told.next);
-        if wishes.map(|next| next.digest).chain(engine.missing_settings()).any(|it| it == digest) {
-            self.agreement.marked = Some((digest, true));
-            self.take_up(false);
-        }
-    }
-
     /// Brings into force what can be of the file, which `is_new` if it was just read.
     pub(super) fn take_up(&mut self, is_new: bool) {
         if let Some(newer) = self.reload.newer.take_if(|_| is_new) {
@@ -81,11 +64,14 @@ impl Daemon {
         if self.node.quorum_disk.follow(&self.reload.file) {
             self.configure_node();
         }
-        let waiting = match self.numbered(&self.reload.file) {
+        let waiting = match self.agreement.numbered(&self.reload.file) {
             Ok(_) if self.node.quorum_disk.needs_restart_for(&self.reload.file) => {
                 vec![Waiting { what: "the quorum disk".to_owned(), needs: Needs::Restart }]
             }
-            Ok(known) => self.take_up_own(known),
+            Ok(known) => {
+                let (agreement, running) = self.agreeing();
+                agreement.take_up_own(known, running)
+            }
             Err(unfit) => vec![Waiting { what: unfit.to_string(), needs: Needs::ClusterStop }],
         };
         self.node
@@ -97,91 +83,17 @@ impl Daemon {
         }
     }
 
-    /// Takes this server's own part of its file, proposes the rest, and returns what waits.
-    fn take_up_own(&mut self, mut file: Known) -> Vec<Waiting> {
-        let marked = file.marked(&[], (self.node.id, &self.node.name()));
-        if self.agreement.marked == Some((marked.digest(), true)) {
-            file = marked;
-        } else {
-            self.agreement.marked =
-                (marked.digest() != file.digest()).then(|| (marked.digest(), false));
-        }
-        let (own, moved) = moves::without_moves(&file.agreed, &self.agreement.in_force.agreed);
-        let Change { settings, mut waiting } = self.change(&own, Change::new);
-        let in_force = &mut self.agreement.in_force;
-        in_force.numbered.settings = settings;
-        waiting.extend(moved.into_iter().map(|what| Waiting { what, needs: Needs::RestartOfEach }));
-        if file.digest() == in_force.digest() {
-            (in_force.agreed, in_force.file) = (file.agreed.clone(), file.file.clone());
-        }
-        self.propose(file, waiting)
-    }
-
-    /// Compares settings with those in force on this server, by `compare`.
-    fn change(
-        &self,
-        with: &Config,
-        compare: impl Fn(&Config, &Config, &Circumstances<'_>) -> Change,
-    ) -> Change {
-        let groups = self.node.engine().config().groups.iter();
-        let authorities: Vec<Duration> = groups.map(|group| group.authority).collect();
-        let here = Circumstances {
-            me: self.node.id,
-            up: self.node.up(),
-            overshoot: self.overshoot(),
-            authorities: &authorities,
-        };
-        compare(&self.agreement.in_force.numbered.settings, with, &here)
-    }
-
-    /// Has the servers agree on a file that this one has read, if it says something else than what
-    /// is in force. Returns for what the rest of it is `waiting`.
-    fn propose(&mut self, file: Known, waiting: Vec<Waiting>) -> Vec<Waiting> {
-        let proposal = self.node.core.propose(self.agreement.in_force.compare(&file));
-        let Proposal::Offer { epoch, is_outdated, is_other } = proposal else { return waiting };
-        if let Err(what) = self.offer(file, Some(epoch)) {
-            return vec![Waiting { what, needs: Needs::ClusterStop }];
-        }
-        let needs = if is_outdated { Needs::Outdated } else { Needs::Agreement };
-        let settle = |it: Waiting| Waiting { needs: it.needs.min(needs), ..it };
-        let rest = waiting.into_iter().filter(|it| is_other || it.needs < Needs::Agreement);
-        rest.map(settle).collect()
-    }
-
-    /// Gives the node settings that this server has read first in an `epoch`, or got from another.
-    /// Returns whether it has taken them.
-    pub(super) fn offer(&mut self, known: Known, epoch: Option<u32>) -> Result<bool, String> {
-        let candidate = known.candidate(self.node.id, self.overshoot())?;
-        self.disk.promises.raise(known.numbered.settings.timing.longest_promise)?;
-        let file = self.agreement.in_force.compare(&known);
-        let before = self.agreement.read.replace(known);
-        let names = agreement::names(&self.agreement.running(None), self.node.id);
-        let result = self.node.core.offer(file, (names, candidate), epoch, self.node.now);
-        match result {
-            Ok(true) => before.iter().for_each(|before| self.agreement.keep(before)),
-            Ok(false) => self.agreement.read = before,
-            Err(_) => self.agreement.read = None,
-        }
-        result.map_err(|_| {
-            "the old and the new configuration together have more members or groups than a cluster \
-             can have"
-                .to_owned()
-        })
-    }
-
-    /// Returns whether settings give members other numbers than this process does.
-    pub(super) fn has_other_numbers(&self, known: &Known) -> bool {
-        let (own, other) = (&self.agreement.in_force.numbered.numbers, &known.numbered.numbers);
-        let place = other.node(&self.node.name());
-        !own.fit(other) || place.is_some_and(|place| place != self.node.id)
+    /// Returns the agreement, and what its decisions change.
+    pub(super) fn agreeing(&mut self) -> (&mut Agreement, Running<'_, Recorded>) {
+        let (node, promises) = (&mut *self.node.core, &mut self.disk.promises);
+        (&mut self.agreement, Running { node, promises, now: self.node.now })
     }
 
     /// Goes on with the settings on which the servers have agreed.
     pub(super) fn take_up_agreed(&mut self, version: Version) {
-        let Some(known) = self.agreement.take(version) else { return };
-        let Change { settings, .. } = self.change(&known.numbered.settings, Change::agreed);
-        self.agreement.in_force = known;
-        self.agreement.in_force.numbered.settings = settings;
+        if !self.agreement.activate(version, &self.node.core) {
+            return;
+        }
         self.adopt();
         self.node.decided(format!("the nodes have agreed on configuration #{}", version.epoch));
         self.node.core.engine_mut().set_settings(&self.node.settings);
@@ -266,6 +178,6 @@ impl Daemon {
     }
 
     pub(super) fn overshoot(&self) -> Duration {
-        Duration::from_micros(self.groups.addresses.enforcer().overshoot_us())
+        overshoot_of(self.groups.addresses.enforcer())
     }
 }

@@ -172,7 +172,7 @@ fn prepare(
         jobs,
         executor: executor.process,
         disk,
-        agreement: Agreement::new(outset.in_force, outset.texts, agreed),
+        agreement: Agreement::new(outset, &node.name(), overshoot_of(addresses.enforcer()), agreed),
         texts,
         elsewhere: Elsewhere::default(),
         given: Given::default(),
@@ -253,8 +253,11 @@ fn obtainable(choice: EnforcerChoice) -> Result<Enforcer, StartError> {
 }
 
 fn configure(outset: &Outset, enforcer: Enforcer) -> Result<EngineConfig, StartError> {
-    let overshoot = Duration::from_micros(enforcer.overshoot_us());
-    outset.in_force.numbered.config(outset.me, overshoot).map_err(refused)
+    outset.in_force.numbered.config(outset.me, overshoot_of(enforcer)).map_err(refused)
+}
+
+pub(super) fn overshoot_of(enforcer: Enforcer) -> Duration {
+    Duration::from_micros(enforcer.overshoot_us())
 }
 
 fn draw_boot() -> Result<BootId, StartError> {

@@ -2,16 +2,21 @@
 //! next while it runs.
 //!
 //! The node takes the [steps](lifesign_node::reload), and knows settings by their digests. Here are
-//! their texts, on the disk and in memory.
+//! their texts. Nothing here does I/O: the daemon reads, parses and saves.
 
+mod decisions;
 mod loaded;
 mod numbered_config;
 mod startup_config;
+#[cfg(test)]
+mod tests;
 
-use lifesign_core::change::{Digest, Record, Version};
+use lifesign_core::change::{Digest, Record};
 use lifesign_core::member::Names;
 use lifesign_core::node::NodeId;
+use lifesign_core::time::Duration;
 
+pub use self::decisions::{Running, Unrecoverable};
 pub use self::loaded::{Loaded, Users};
 pub use self::numbered_config::{Known, Unfit};
 pub use self::startup_config::Outset;
@@ -25,7 +30,7 @@ const SPARE_TEXTS: usize = 3;
 const SPARE_BYTES: usize = 64 << 10;
 
 /// Returns who is who in frames, or nobody if two names look the same there.
-pub fn names(settings: &Config, me: NodeId) -> Names {
+fn names(settings: &Config, me: NodeId) -> Names {
     let members: Vec<_> =
         settings.members().map(|(member, name)| (member, member_name(member, name))).collect();
     let mut sorted: Vec<_> = members.iter().map(|(_, name)| *name).collect();
@@ -41,6 +46,10 @@ pub fn names(settings: &Config, me: NodeId) -> Names {
 /// What this server knows of the settings of the cluster.
 #[derive(Debug)]
 pub struct Agreement {
+    me: NodeId,
+    name: String,
+    /// By how much its kernel lease may overshoot.
+    overshoot: Duration,
     file: AgreedFile,
     /// The settings in force, with this server's own part of its file.
     pub in_force: Known,
@@ -50,16 +59,23 @@ pub struct Agreement {
     spare: Vec<Text>,
     /// The digest that its file would have with a mark, and whether another server has given it
     /// one: under an earlier release, that may have had another witness or other services.
-    pub marked: Option<(Digest, bool)>,
+    marked: Option<(Digest, bool)>,
 }
 
 impl Agreement {
-    pub const fn new(in_force: Known, spare: Vec<Text>, file: AgreedFile) -> Self {
-        Self { file, in_force, read: None, spare, marked: None }
+    /// Returns what the node `name` knows at its start.
+    pub fn new(outset: Outset, name: &str, overshoot: Duration, file: AgreedFile) -> Self {
+        let Outset { me, in_force, texts: spare, .. } = outset;
+        let name = name.to_owned();
+        Self { me, name, overshoot, file, in_force, read: None, spare, marked: None }
+    }
+
+    fn me(&self) -> (NodeId, &str) {
+        (self.me, &self.name)
     }
 
     /// Keeps the text of settings that others have replaced as those that were read.
-    pub fn keep(&mut self, known: &Known) {
+    fn keep(&mut self, known: &Known) {
         self.spare.retain(|text| text.digest != known.digest());
         self.spare.insert(0, known.text());
         self.spare.truncate(SPARE_TEXTS);
@@ -89,13 +105,6 @@ impl Agreement {
     /// Returns the settings that this server knows.
     fn known(&self) -> impl Iterator<Item = &Known> {
         [Some(&self.in_force), self.read.as_ref()].into_iter().flatten()
-    }
-
-    /// Takes the settings with this digest out of those that were read, if they are among them.
-    pub fn take(&mut self, version: Version) -> Option<Known> {
-        let known = self.read.take_if(|read| read.digest() == version.digest)?;
-        (self.spare, self.marked) = (Vec::new(), None);
-        Some(known)
     }
 
     /// Returns the file with a record and the texts, by path and contents.

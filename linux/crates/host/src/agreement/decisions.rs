@@ -1,0 +1,177 @@
+//! What becomes of a file that a node has read, of a text from another node, and of a recovery.
+
+use lifesign_core::change::Version;
+use lifesign_core::engine::Engine;
+use lifesign_core::time::{Duration, Instant};
+use lifesign_node::Node;
+use lifesign_node::engine::Driven;
+use lifesign_node::reload::Proposal;
+
+use super::{Agreement, Known, Loaded, Unfit, names};
+use crate::config::Config;
+use crate::config::change::{Change, Circumstances, Needs, Waiting, moves};
+use crate::state::active_config::Text;
+use crate::state::promises::LongestPromise;
+
+/// What a decision changes besides the [`Agreement`].
+pub struct Running<'a, E: Driven> {
+    pub node: &'a mut Node<E>,
+    pub promises: &'a mut LongestPromise,
+    pub now: Instant,
+}
+
+/// Why a node has no configuration with which it could recover.
+#[derive(Debug, PartialEq, Eq)]
+pub enum Unrecoverable {
+    Unfit(Unfit),
+    /// Its file does not list it, or is that of another cluster.
+    NotListed,
+}
+
+impl Agreement {
+    /// Returns a file with numbers that follow those of the active configuration.
+    pub fn numbered(&self, file: &Loaded) -> Result<Known, Unfit> {
+        self.in_force.followed_by(file, self.me())
+    }
+
+    /// Returns the configuration of a text with its numbers, if it has the digest that it claims.
+    pub fn received(&self, text: &Text, loaded: &Loaded) -> Option<Known> {
+        let known = Known::new(loaded, text.numbers.clone(), self.me());
+        (known.digest() == text.digest).then_some(known)
+    }
+
+    /// Has this node's file get a mark once another node proposes it so, or has it active. Returns
+    /// whether the file is to be taken up again.
+    pub fn mark_like_others(&mut self, engine: &Engine) -> bool {
+        let Some((digest, false)) = self.marked else { return false };
+        let wishes = engine.member().peers.all_settings().filter_map(|(_, told)| told.next);
+        let mut digests = wishes.map(|next| next.digest).chain(engine.missing_settings());
+        let is_marked = digests.any(|it| it == digest);
+        self.marked = Some((digest, is_marked));
+        is_marked
+    }
+
+    /// Takes this node's own part of its file, proposes the rest, and returns what waits.
+    pub fn take_up_own(&mut self, mut file: Known, to: Running<'_, impl Driven>) -> Vec<Waiting> {
+        let marked = file.marked(&[], self.me());
+        if self.marked == Some((marked.digest(), true)) {
+            file = marked;
+        } else {
+            self.marked = (marked.digest() != file.digest()).then(|| (marked.digest(), false));
+        }
+        let (own, moved) = moves::without_moves(&file.agreed, &self.in_force.agreed);
+        let Change { settings, mut waiting } = self.change(&own, to.node, Change::new);
+        let in_force = &mut self.in_force;
+        in_force.numbered.settings = settings;
+        waiting.extend(moved.into_iter().map(|what| Waiting { what, needs: Needs::RestartOfEach }));
+        if file.digest() == in_force.digest() {
+            (in_force.agreed, in_force.file) = (file.agreed.clone(), file.file.clone());
+        }
+        self.propose(file, waiting, to)
+    }
+
+    /// Compares a configuration with the active one on this node, by `compare`.
+    fn change(
+        &self,
+        with: &Config,
+        node: &Node<impl Driven>,
+        compare: impl Fn(&Config, &Config, &Circumstances<'_>) -> Change,
+    ) -> Change {
+        let groups = node.engine().config().groups.iter();
+        let authorities: Vec<Duration> = groups.map(|group| group.authority).collect();
+        let up = node.groups().filter(|(_, group)| group.lifecycle().is_up());
+        let here = Circumstances {
+            me: self.me,
+            up: up.map(|(id, _)| id).collect(),
+            overshoot: self.overshoot,
+            authorities: &authorities,
+        };
+        compare(&self.in_force.numbered.settings, with, &here)
+    }
+
+    /// Has the nodes agree on a file that this one has read, if it differs from the active
+    /// configuration. Returns for what the rest of it is `waiting`.
+    fn propose(
+        &mut self,
+        file: Known,
+        waiting: Vec<Waiting>,
+        to: Running<'_, impl Driven>,
+    ) -> Vec<Waiting> {
+        let proposal = to.node.propose(self.in_force.compare(&file));
+        let Proposal::Offer { epoch, is_outdated, is_other } = proposal else { return waiting };
+        if let Err(what) = self.offer(file, Some(epoch), to) {
+            return vec![Waiting { what, needs: Needs::ClusterStop }];
+        }
+        let needs = if is_outdated { Needs::Outdated } else { Needs::Agreement };
+        let settle = |it: Waiting| Waiting { needs: it.needs.min(needs), ..it };
+        let rest = waiting.into_iter().filter(|it| is_other || it.needs < Needs::Agreement);
+        rest.map(settle).collect()
+    }
+
+    /// Gives the node a configuration that it has read first in an `epoch`, or got from another
+    /// node. Returns whether it has taken it.
+    pub fn offer(
+        &mut self,
+        known: Known,
+        epoch: Option<u32>,
+        to: Running<'_, impl Driven>,
+    ) -> Result<bool, String> {
+        let candidate = known.candidate(self.me, self.overshoot)?;
+        to.promises.raise(known.numbered.settings.timing.longest_promise)?;
+        let file = self.in_force.compare(&known);
+        let before = self.read.replace(known);
+        let names = names(&self.running(None), self.me);
+        let result = to.node.offer(file, (names, candidate), epoch, to.now);
+        match result {
+            Ok(true) => before.iter().for_each(|before| self.keep(before)),
+            Ok(false) => self.read = before,
+            Err(_) => self.read = None,
+        }
+        result.map_err(|_| {
+            "the old and the new configuration together have more members or groups than a cluster \
+             can have"
+                .to_owned()
+        })
+    }
+
+    /// Goes on with a configuration from another node that is active, or about to be. If it gives
+    /// the members other numbers than this process does, the node starts again with it.
+    pub fn follow(&mut self, known: Known, to: Running<'_, impl Driven>) -> Result<(), String> {
+        let (own, other) = (&self.in_force.numbered.numbers, &known.numbered.numbers);
+        if own.fit(other) && other.node(&self.name).is_none_or(|place| place == self.me) {
+            return self.offer(known, None, to).map(drop);
+        }
+        self.read = Some(known);
+        to.node.renumber(to.now);
+        Ok(())
+    }
+
+    /// Activates the configuration on which the nodes have agreed. Returns whether it was known.
+    pub fn activate(&mut self, version: Version, node: &Node<impl Driven>) -> bool {
+        let Some(known) = self.read.take_if(|read| read.digest() == version.digest) else {
+            return false;
+        };
+        let Change { settings, .. } = self.change(&known.numbered.settings, node, Change::agreed);
+        (self.in_force, self.spare, self.marked) = (known, Vec::new(), None);
+        self.in_force.numbered.settings = settings;
+        true
+    }
+
+    /// Returns the active configuration without the members that are `gone`. A node that lacks its
+    /// text, or is not in it, takes its own `file` instead.
+    pub fn recovered(
+        &self,
+        gone: &[String],
+        has_text: bool,
+        file: &Loaded,
+    ) -> Result<Known, Unrecoverable> {
+        if has_text && self.in_force.file.settings.node(&self.name).is_some() {
+            return Ok(self.in_force.marked(gone, self.me()));
+        }
+        let known = self.numbered(file).map_err(Unrecoverable::Unfit)?;
+        if file.settings.node(&self.name).is_none() || self.in_force.compare(&known).is_renamed {
+            return Err(Unrecoverable::NotListed);
+        }
+        Ok(known.marked(gone, self.me()))
+    }
+}

@@ -1,0 +1,112 @@
+use std::path::Path;
+
+use lifesign_core::change::Version;
+
+use super::*;
+use crate::config::sample::EXAMPLE;
+use crate::state::active_config::Memory;
+
+const ALPHA: NodeId = NodeId::new(0).unwrap();
+/// The epoch of the active configuration, and that in which its file was read.
+const EPOCH: u32 = 7;
+const READ: u32 = 6;
+
+fn loaded(text: &str) -> Loaded {
+    Loaded::new(Config::parse("test.toml", text).unwrap(), text.to_owned())
+}
+
+fn edited(old: &str, new: &str) -> String {
+    assert!(EXAMPLE.contains(old), "{old}");
+    EXAMPLE.replacen(old, new, 1)
+}
+
+fn other_address() -> String {
+    edited("10.77.0.100", "10.77.0.101")
+}
+
+fn known(text: &str) -> Known {
+    Known::first(&loaded(text), (ALPHA, "alpha")).unwrap()
+}
+
+/// Returns the memory of a node whose record names the `active` text, and that has these `texts`.
+fn memory(active: &str, texts: &[&str]) -> Memory {
+    let version = Version { epoch: EPOCH, digest: known(active).digest() };
+    Memory::Agreed(Box::new(Agreed {
+        record: Record { version, accepted: None },
+        read: LastRead { digest: known(EXAMPLE).plain(), epoch: READ },
+        texts: texts.iter().map(|text| known(text).text()).collect(),
+    }))
+}
+
+fn start(file: &str, memory: Memory) -> Outset {
+    let file = loaded(file);
+    let me = file.settings.node("alpha").unwrap();
+    Outset::new(&file, (me, "alpha"), memory, |text| Ok::<_, Unfit>(loaded(text))).unwrap()
+}
+
+fn agreement(active: &str) -> Agreement {
+    let outset = start(active, memory(active, &[active]));
+    Agreement::new(outset, "alpha", Duration::ZERO, AgreedFile::new(Path::new("/none"), "alpha"))
+}
+
+#[test]
+fn a_node_starts_with_what_it_remembers_and_else_with_its_file() {
+    let (new, commented) = (&*other_address(), &*format!("# A comment.\n{EXAMPLE}"));
+    // The file and the memory; then the active text, the proposed one, and the file's epoch.
+    for (name, file, memory, active, proposed, epoch) in [
+        ("empty disk", new, Memory::Empty, new, None, 0),
+        ("no agreement", new, Memory::Unagreed, new, None, 0),
+        ("same file", EXAMPLE, memory(EXAMPLE, &[EXAMPLE]), EXAMPLE, None, READ),
+        ("a comment", commented, memory(EXAMPLE, &[EXAMPLE]), commented, None, READ),
+        ("edited file", new, memory(EXAMPLE, &[EXAMPLE]), EXAMPLE, Some(new), EPOCH),
+        ("outdated file", EXAMPLE, memory(new, &[EXAMPLE, new]), new, Some(EXAMPLE), READ),
+        ("active text lost", EXAMPLE, memory(new, &[EXAMPLE]), EXAMPLE, None, READ),
+        ("all texts lost", new, memory(EXAMPLE, &[]), new, None, 0),
+    ] {
+        let outset = start(file, memory);
+        assert_eq!(outset.in_force.file.source, active, "{name}");
+        assert_eq!(outset.read.as_ref().map(|it| &*it.file.source), proposed, "{name}");
+        assert_eq!(outset.last_read.epoch, epoch, "{name}");
+    }
+}
+
+#[test]
+fn a_node_keeps_its_number_when_the_file_lists_it_elsewhere() {
+    let swapped = edited(
+        "name = \"alpha\"\nvotes = 1\n[[node]]\nname = \"beta\"",
+        "name = \"beta\"\n[[node]]\nname = \"alpha\"",
+    );
+    assert_eq!(start(&swapped, memory(EXAMPLE, &[EXAMPLE])).me, ALPHA);
+    assert_ne!(start(&swapped, Memory::Empty).me, ALPHA);
+}
+
+#[test]
+fn the_paths_of_the_file_count_while_its_other_changes_wait() {
+    let file = other_address().replace("/etc/lifesign/key", "/etc/key");
+    let running = start(&file, memory(EXAMPLE, &[EXAMPLE])).running();
+    assert_eq!(running.key_file, Path::new("/etc/key"));
+    assert_eq!(running.groups[0].addresses, loaded(EXAMPLE).settings.groups[0].addresses);
+}
+
+#[test]
+fn a_text_counts_only_with_the_digest_that_it_claims() {
+    let (agreement, new) = (agreement(EXAMPLE), other_address());
+    let text = known(&new).text();
+    assert!(agreement.received(&text, &loaded(&new)).is_some());
+    assert!(agreement.received(&text, &loaded(EXAMPLE)).is_none());
+}
+
+#[test]
+fn a_recovery_takes_the_file_only_without_the_active_text() {
+    let (agreement, gone, new) = (agreement(EXAMPLE), ["beta".to_owned()], other_address());
+    let recovered = |has_text, file: &str| {
+        let known = agreement.recovered(&gone, has_text, &loaded(file))?;
+        assert_eq!(known.terms().gone, [NodeId::new(1).unwrap()].into_iter().collect());
+        Ok(known.file.source)
+    };
+    assert_eq!(recovered(true, &new).as_deref(), Ok(EXAMPLE));
+    assert_eq!(recovered(false, &new), Ok(new.clone()));
+    for file in [EXAMPLE.replace("alpha", "gamma"), edited("\"web\"", "\"other\"")] {
+        assert_eq!(recovered(false, &file), Err(Unrecoverable::NotListed));
+    }
+}
