@@ -65,7 +65,7 @@ fn imports(tree: &UseTree, path: &[String]) -> Vec<(String, Name)> {
     match tree {
         UseTree::Path(it) => imports(&it.tree, &joined(path, &it.ident)),
         UseTree::Group(it) => it.items.iter().flat_map(|tree| imports(tree, path)).collect(),
-        UseTree::Name(it) => vec![(whole(&it.ident).pop().unwrap(), whole(&it.ident))],
+        UseTree::Name(it) => vec![(whole(&it.ident).pop().expect("a name"), whole(&it.ident))],
         UseTree::Rename(it) => vec![(it.rename.to_string(), whole(&it.ident))],
         UseTree::Glob(_) => vec![("*".to_owned(), path.to_vec())],
     }
@@ -90,7 +90,7 @@ fn needs(item: &Item) -> Vec<Name> {
 
 fn derived(attributes: &[Attribute]) -> Vec<String> {
     let lists: Vec<String> = attributes.iter().map(|it| list(it, "derive")).collect();
-    let traits = lists.iter().flat_map(|it| it.split(',')).filter_map(|it| it.split(' ').last());
+    let traits = lists.iter().flat_map(|it| it.split(',')).filter_map(|it| it.rsplit(' ').next());
     traits.filter(|it| !it.is_empty()).map(|it| format!(": {it}")).collect()
 }
 
@@ -98,7 +98,7 @@ fn fields(all: &Fields, is_variant: bool, module: &[String]) -> Vec<String> {
     let public = all.iter().enumerate().filter(|(_, it)| is_variant || is_public(&it.vis));
     let built = public.filter(|(_, it)| is_built(&it.attrs, module));
     built
-        .map(|(at, it)| it.ident.as_ref().map_or(format!(".{at}"), |it| format!(".{it}")))
+        .map(|(at, it)| it.ident.as_ref().map_or_else(|| format!(".{at}"), |it| format!(".{it}")))
         .collect()
 }
 
@@ -148,7 +148,7 @@ impl Sources {
 
     fn read_file(&mut self, module: &[String], file: &Path, folder: &Path) {
         let text = fs::read_to_string(file).unwrap_or_else(|it| panic!("{}: {it}", file.display()));
-        self.add(module, &syn::parse_file(&text).unwrap().items, folder);
+        self.add(module, &syn::parse_file(&text).expect("it has compiled").items, folder);
     }
 
     /// Adds a module whose own modules are in `folder`.

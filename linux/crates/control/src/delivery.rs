@@ -40,7 +40,8 @@ pub fn command(target: &Target, notice: &Notice) -> Command {
     };
     match &target.way {
         Way::Command(own) => {
-            Command { arguments: command.arguments, secrets: command.secrets, .. } = invocation(own)
+            let Command { arguments, secrets, .. } = invocation(own);
+            (command.arguments, command.secrets) = (arguments, secrets);
         }
         Way::Mail(address) => {
             command.arguments = SENDMAIL.map(str::to_owned).into();

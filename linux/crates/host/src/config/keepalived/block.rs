@@ -33,6 +33,7 @@ impl Statement {
         self.peek(0)
     }
 
+    #[expect(clippy::len_without_is_empty, reason = "a statement has a keyword")]
     pub fn len(&self) -> usize {
         self.words.len()
     }
