@@ -16,17 +16,18 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 use std::{env, fs, thread};
 
-use lifesign::commands::operate;
-use lifesign::control::protocol::Picture;
-use lifesign::control::summary::Summarised;
 use lifesign::lab::client::Client;
 use lifesign::lab::cluster::Cluster;
 use lifesign::lab::dongle::{DONGLE, Dongle};
 use lifesign::lab::emulator::Board;
 use lifesign::lab::laboratory::Lab;
 use lifesign::lab::watchdog::Watchdog;
+use lifesign_control::protocol::Picture;
+use lifesign_control::report::{Alert, AlertKind};
+use lifesign_control::summary::Summarised;
 use lifesign_test_runner::{ENFORCER, TWO_HOLDERS};
 use lifesign_tests::scratch::Scratch;
+use lifesign_tools::operate;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use serde_json::{Value, json};
@@ -388,10 +389,34 @@ impl Trial {
         self.ask(name, &["status"]).starts_with("GOOD")
     }
 
-    /// Returns whether an alert of `name` contains `text`.
+    fn alerts(&self, name: &str) -> Vec<Alert> {
+        let all = self.status(name)["alerts"].as_array().cloned().unwrap_or_default();
+        all.into_iter().map(|it| serde_json::from_value(it).expect("an alert")).collect()
+    }
+
+    /// Returns whether `name` has an alert of this kind and subject.
     #[must_use]
-    pub fn has_alert(&self, name: &str, text: &str) -> bool {
-        self.status(name)["alerts"].to_string().contains(text)
+    pub fn has_alert(&self, name: &str, kind: AlertKind, subject: &str) -> bool {
+        self.alerts(name).iter().any(|it| it.kind == kind && it.subject == subject)
+    }
+
+    /// Returns whether `name` has an alert of one of these kinds.
+    #[must_use]
+    pub fn has_alert_of(&self, name: &str, kinds: &[AlertKind]) -> bool {
+        self.alerts(name).iter().any(|it| kinds.contains(&it.kind))
+    }
+
+    /// Returns whether an alert of this kind shows `text`, which is written as in JSON.
+    #[must_use]
+    pub fn alert_says(&self, name: &str, kind: AlertKind, text: &str) -> bool {
+        let alerts = self.alerts(name);
+        alerts.iter().any(|it| it.kind == kind && json!(it.text).to_string().contains(text))
+    }
+
+    /// Returns whether any alert of `name` shows `text`, which is written as in JSON.
+    #[must_use]
+    pub fn any_alert_says(&self, name: &str, text: &str) -> bool {
+        self.alerts(name).iter().any(|it| json!(it.text).to_string().contains(text))
     }
 
     /// Returns whether `name` takes part and hears all others.

@@ -89,7 +89,7 @@ fn the_audit_finds_what_a_forced_takeover_loses_and_the_manual_gets_it_back() {
         let lost = site.lost_at(client::ADDRESS);
         assert!(!lost.is_empty());
         site.trial.repair(current);
-        site.await_that("the loser asks", |site| site.trial.has_alert(current, "--lose-data"));
+        site.await_that("the loser asks", |site| site.trial.any_alert_says(current, "--lose-data"));
         site.trial.order(current, &["standby", "db", "--lose-data"]);
         site.await_that("the loser follows", |site| site.trial.is_good(current));
         site.shell(current, printed("Data that is set aside", "sh"));
@@ -112,7 +112,7 @@ fn missing_data_and_a_lowered_commit_are_alerts_that_end_by_themselves() {
         site.shell(standby, "mv /var/lib/postgresql/15 /var/lib/postgresql/late");
         site.trial.repair(standby);
         let data = format!("/var/lib/postgresql/{}/main", site.version);
-        site.await_that("it names the data", |site| site.trial.has_alert(standby, &data));
+        site.await_that("it names the data", |site| site.trial.any_alert_says(standby, &data));
         assert_eq!(site.shell(standby, "ls /var/lib/postgresql"), "late");
         site.shell(standby, "mv /var/lib/postgresql/late /var/lib/postgresql/15");
         assert_eq!(site.await_good(), primary);
@@ -120,7 +120,7 @@ fn missing_data_and_a_lowered_commit_are_alerts_that_end_by_themselves() {
         site.sql(primary, "ALTER DATABASE template1 SET synchronous_commit = off");
         for node in [primary, standby] {
             site.await_that("it names the setting", |site| {
-                site.trial.has_alert(node, "template1 RESET")
+                site.trial.any_alert_says(node, "template1 RESET")
             });
         }
         site.sql(primary, "ALTER DATABASE template1 RESET synchronous_commit");

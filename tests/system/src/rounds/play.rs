@@ -1,6 +1,7 @@
 //! How each kind of round is played.
 
 use lifesign::lab::machine::Process;
+use lifesign_control::report::AlertKind;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
@@ -160,7 +161,7 @@ impl Stage {
         self.wait(A_WHILE_MS)?;
         self.settle(&format!("{from} is cut off on one of two networks"))?;
         let begun_us = self.trial.lab().now_us();
-        while !self.trial.has_alert(from, "redundancy is lost") {
+        while !self.trial.has_alert_of(from, &[AlertKind::RedundancyLost]) {
             self.give_up_after(begun_us, &format!("{from} tells that it is cut off there"))?;
         }
         self.heal();
@@ -271,7 +272,10 @@ impl Stage {
         if self.daemon_processes(name).contains(&ids[0]) {
             // A daemon that has lost a helper goes on and says so; its operator restarts it.
             let begun_us = self.trial.lab().now_us();
-            while !self.trial.has_alert(name, " is dead") {
+            while !self
+                .trial
+                .has_alert_of(name, &[AlertKind::SupervisorDead, AlertKind::ExecutorDead])
+            {
                 self.give_up_after(begun_us, &format!("{name} tells that process {at} is dead"))?;
             }
             self.stop(name)?;

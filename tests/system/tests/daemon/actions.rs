@@ -2,6 +2,7 @@
 
 use std::fs;
 
+use lifesign_control::report::AlertKind;
 use lifesign_system_tests::trial::{self, Setup, Trial, pause};
 
 use crate::PROGRAM;
@@ -27,7 +28,7 @@ fn a_slow_action_that_fails_runs_once_and_to_its_end() {
         trial.begin();
         trial.await_that("both have run", |it| calls(it, "alpha").ends_with("MASTER end "));
         trial.await_that("beta is a backup", |it| calls(it, "beta") == "BACKUP end ");
-        assert!(trial.has_alert("alpha", "is not retried"));
+        assert!(trial.has_alert("alpha", AlertKind::ActionFailed, "www"));
         trial.write("slow.beta", "");
         for node in ["beta", "alpha", "beta", "alpha"] {
             trial.order(node, &["takeover"]);

@@ -4,6 +4,7 @@
 use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::time::Duration;
 
+use lifesign_control::report::AlertKind;
 use lifesign_system_tests::trial::{self, Setup, Trial};
 
 use crate::PROGRAM;
@@ -175,12 +176,16 @@ fn a_port_that_falls_silent_moves_the_address_and_nothing_else() {
                 && trial.verdicts("beta") == ["peer", "well"]
         });
         let said = "network front: eth0 receives nothing, although peers are alive";
-        trial.await_that("there is an alert", |trial| trial.has_alert("alpha", said));
+        trial.await_that("there is an alert", |trial| {
+            trial.alert_says("alpha", AlertKind::InterfaceFailed, said)
+        });
         trial.expect_to_stay("alpha", 1_000);
         assert_eq!(serving(trial, "beta"), Some(STANDBY), "nothing moves at the peer");
         port.set(trial, false);
         await_answers(trial, "alpha", SERVICE);
-        trial.await_that("it is over", |trial| !trial.has_alert("alpha", said));
+        trial.await_that("it is over", |trial| {
+            !trial.has_alert_of("alpha", &[AlertKind::InterfaceFailed])
+        });
         assert_eq!(token(trial), token_before);
     });
 }
@@ -383,7 +388,9 @@ fn an_adapter_that_is_renamed_pulled_out_and_put_back_is_used_again() {
         await_answers(trial, "alpha", STANDBY);
         assert_eq!(trial.verdicts("alpha"), ["no-carrier", "well"]);
         let said = "network front: eth0 is gone";
-        trial.await_that("it is told", |trial| trial.has_alert("alpha", said));
+        trial.await_that("it is told", |trial| {
+            trial.alert_says("alpha", AlertKind::InterfaceFailed, said)
+        });
         let returned =
             trial.cluster_mut().lab_mut().return_adapter("alpha", SERVICE, "10.77.0.1/24");
         returned.expect("an adapter");

@@ -3,6 +3,7 @@
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
 
+use lifesign_control::report::AlertKind;
 use lifesign_system_tests::trial::{self, Setup, Trial};
 use lifesign_tests::needs;
 
@@ -171,7 +172,11 @@ fn a_stop_that_lies_is_never_called_stopped() {
         trial.await_that("alpha is stuck", |trial| {
             trial.status("alpha")["groups"][0]["role"] == "stuck"
         });
-        assert!(trial.has_alert("alpha", "www/two: after stop still running (0)"));
+        assert!(trial.alert_says(
+            "alpha",
+            AlertKind::ServiceFailed,
+            "www/two: after stop still running (0)"
+        ));
         trial.expect_throughout(1_500, "beta starts nothing", |trial| {
             !calls(trial).iter().any(|call| call.starts_with("beta"))
         });
@@ -188,7 +193,11 @@ fn what_is_not_installed_on_a_server_has_never_run_there_and_its_group_goes_back
         trial.await_that("beta has tried", |trial| {
             calls(trial).contains(&"beta.one monitor".to_owned())
         });
-        assert!(trial.has_alert("beta", "www/one: start not installed (5)"));
+        assert!(trial.alert_says(
+            "beta",
+            AlertKind::ServiceFailed,
+            "www/one: start not installed (5)"
+        ));
         trial.await_that("alpha serves again", |trial| {
             let role = trial.status("beta")["groups"][0]["role"].clone();
             assert_ne!(role, "stuck", "nothing can run there");
@@ -207,7 +216,9 @@ fn a_script_that_knows_no_status_is_told_once_and_not_monitored() {
                       *) echo \"Usage: plain {start|stop}\"; exit 1 ;;\nesac\nexit 0\n";
         write_program(trial, "plain", &format!("{BEGIN}{script}"));
         trial.begin();
-        trial.await_that("the alert", |trial| trial.has_alert("alpha", "it is not monitored"));
+        trial.await_that("the alert", |trial| {
+            trial.has_alert("alpha", AlertKind::ServiceUnmonitored, "www/plain")
+        });
         trial.expect_to_stay("alpha", 1_000);
         let expected = ["plain status", "plain start", "plain status"];
         assert_eq!(calls(trial), expected.map(|call| format!("alpha.{call}")));
@@ -253,9 +264,17 @@ fn an_agent_that_hangs_and_floods_is_ended_at_its_limit() {
             calls(trial).contains(&"beta.one start".to_owned())
         });
         trial.await_that("its stop has failed too", |trial| {
-            trial.has_alert("beta", "www/one: stop killed at its timeout")
+            trial.alert_says(
+                "beta",
+                AlertKind::ServiceFailed,
+                "www/one: stop killed at its timeout",
+            )
         });
-        assert!(trial.has_alert("beta", "www/one: start killed at its timeout"));
+        assert!(trial.alert_says(
+            "beta",
+            AlertKind::ServiceFailed,
+            "www/one: start killed at its timeout"
+        ));
         assert!(!calls(trial).contains(&"beta.one monitor".to_owned()), "it has not ended well");
         remove(trial, "beta.one.hangs");
         trial.await_that("one serves", |trial| trial.holder(0).is_some());

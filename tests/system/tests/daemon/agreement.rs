@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use std::process::Command;
 use std::{fs, thread};
 
+use lifesign_control::report::AlertKind;
 use lifesign_system_tests::sandbox;
 use lifesign_system_tests::trial::{self, Setup, Trial, WITNESS};
 use nix::sys::signal::Signal;
@@ -74,7 +75,8 @@ fn the_alerts_of_a_group_go_with_it() {
                      [[group.ready]]\ncommand = [\"/bin/false\"]\n";
         install(trial, &(one.clone() + group));
         trial.await_that("it has no interface, and fails its check", |trial| {
-            trial.has_alert("alpha", "interface missing") && trial.has_alert("alpha", "not ready")
+            trial.has_alert("alpha", AlertKind::InterfaceMissing, "far")
+                && trial.has_alert("alpha", AlertKind::NotReady, "far")
         });
         install(trial, &one);
         await_epoch(trial, 2);
@@ -194,7 +196,11 @@ fn a_server_runs_no_agent_of_a_file_that_it_has_not_accepted() {
         for _ in 0..2 {
             trial.start_with("beta", &beta);
             trial.await_that("beta refuses what it has fetched", |trial| {
-                trial.has_alert("beta", "is not in this node's own file")
+                trial.alert_says(
+                    "beta",
+                    AlertKind::ConfigUnusable,
+                    "is not in this node's own file",
+                )
             });
             trial.stop("beta");
             assert_eq!(calls(), "");
@@ -365,11 +371,14 @@ fn a_quorum_server_that_promises_too_little_is_told_until_it_is_corrected() {
         assert_ne!(short, text);
         trial.write("witness.toml", &short);
         trial.start_all();
-        let alert = "quorum promises at most 100 ms";
-        trial.await_that("alpha tells of it", |trial| trial.has_alert("alpha", alert));
+        trial.await_that("alpha tells of it", |trial| {
+            trial.has_alert("alpha", AlertKind::ShortPromises, "quorum")
+        });
         trial.write("witness.toml", &text);
         trial.stop(WITNESS);
         trial.start(WITNESS);
-        trial.await_that("all is well", |trial| !trial.has_alert("alpha", "promises at most"));
+        trial.await_that("all is well", |trial| {
+            !trial.has_alert_of("alpha", &[AlertKind::ShortPromises])
+        });
     });
 }

@@ -4,6 +4,7 @@ use std::fs;
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 
+use lifesign_control::report::AlertKind;
 use lifesign_system_tests::trial::{self, Setup, Trial};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::{Pid, geteuid};
@@ -99,8 +100,12 @@ fn whoever_dies_at_once_is_given_up_and_whoever_says_so_is_left_alone() {
         await_state(trial, "done", "ended");
         await_state(trial, "bad", "given up");
         let alert = "client bad: exit status 3 (\\\"it is broken\\\"); it died 11 times";
-        assert!(trial.has_alert("alpha", alert), "{}", trial.status("alpha"));
-        assert!(!trial.has_alert("alpha", "client done"));
+        assert!(
+            trial.alert_says("alpha", AlertKind::ClientFailed, alert),
+            "{}",
+            trial.status("alpha")
+        );
+        assert!(!trial.has_alert("alpha", AlertKind::ClientFailed, "done"));
         trial.expect_throughout(1_500, "nothing more is tried", |trial| {
             (count(trial, "alpha.bad start"), count(trial, "alpha.done start")) == (11, 1)
         });
@@ -112,7 +117,11 @@ fn whoever_dies_at_once_is_given_up_and_whoever_says_so_is_left_alone() {
         let id = trial.noted_process("alpha", "alpha.good.pid").expect("it runs");
         kill(Pid::from_raw(id), Signal::SIGKILL).unwrap();
         trial.await_that("it runs again", |trial| count(trial, "alpha.good start") == 2);
-        assert!(trial.has_alert("alpha", "client good: ended by signal 9; it is restarted"));
+        assert!(trial.alert_says(
+            "alpha",
+            AlertKind::ClientFailed,
+            "client good: ended by signal 9; it is restarted"
+        ));
         assert_eq!(trial.holder(0).as_deref(), Some("alpha"));
     });
 }
@@ -133,7 +142,9 @@ fn floods_and_children_left_behind_are_bounded() {
         assert_eq!(client(trial, "flood")["state"], "running");
         let id = trial.noted_process("alpha", "alpha.flood.pid").expect("it runs");
         kill(Pid::from_raw(id), Signal::SIGKILL).unwrap();
-        trial.await_that("its end is told", |trial| trial.has_alert("alpha", "client flood"));
+        trial.await_that("its end is told", |trial| {
+            trial.has_alert("alpha", AlertKind::ClientFailed, "flood")
+        });
         let journal = trial.cluster().journal("alpha");
         assert!(journal.len() < 20_000, "{} bytes", journal.len());
         let told = client(trial, "flood")["last"].clone();
@@ -184,11 +195,15 @@ fn a_client_runs_as_its_user_or_says_why_not() {
         });
         await_state(trial, "none", "given up");
         let none = "client none: it is not started: this host has no user \\\"no-such-user\\\"";
-        assert!(trial.has_alert("alpha", none), "{}", trial.status("alpha"));
+        assert!(
+            trial.alert_says("alpha", AlertKind::ClientFailed, none),
+            "{}",
+            trial.status("alpha")
+        );
         // A user namespace has no other user, and outside of one the script is root's alone.
         await_state(trial, "other", "given up");
         assert_eq!(count(trial, "alpha.other start"), 0);
-        assert!(trial.has_alert("alpha", "client other: not started: "));
+        assert!(trial.alert_says("alpha", AlertKind::ClientFailed, "client other: not started: "));
         assert_eq!(trial.holder(0).as_deref(), Some("alpha"));
     });
 }

@@ -3,6 +3,7 @@
 use std::fs::{self, File};
 use std::path::PathBuf;
 
+use lifesign_control::report::AlertKind;
 use lifesign_system_tests::trial::{self, Setup, Trial};
 use lifesign_tests::needs;
 use nix::sys::signal::{Signal, kill};
@@ -102,7 +103,9 @@ fn an_endless_follow_ends_before_the_next_command_and_with_the_daemon() {
 fn an_agent_that_vetoes_is_not_promoted() {
     pair(true, |trial, [first, second]| {
         trial.write(&format!("{second}.promotion"), "-INFINITY");
-        trial.await_that("an alert", |trial| trial.has_alert(second, "forbids a promotion"));
+        trial.await_that("an alert", |trial| {
+            trial.alert_says(second, AlertKind::ReplicaFailed, "forbids a promotion")
+        });
         assert!(!trial.cluster().ask(second, &["takeover", "www"]).unwrap().status.success());
         trial.expect_to_stay(first, 1000);
         trial.write(&format!("{second}.promotion"), "5");

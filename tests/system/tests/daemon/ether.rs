@@ -1,5 +1,6 @@
 //! Real daemons with a link of raw Ethernet: what is left when IP is gone altogether.
 
+use lifesign_control::report::AlertKind;
 use lifesign_system_tests::trial::{self, Setup, Trial};
 
 use crate::PROGRAM;
@@ -39,7 +40,9 @@ fn a_firewall_that_shuts_everything_moves_nothing() {
         for (name, peer) in [("alpha", "beta"), ("beta", "alpha")] {
             let lost =
                 format!("redundancy is lost: {peer} is heard only on links without IP (wire)");
-            trial.await_that("it is told", |trial| trial.has_alert(name, &lost));
+            trial.await_that("it is told", |trial| {
+                trial.alert_says(name, AlertKind::RedundancyLost, &lost)
+            });
             trial.await_that("the quorum server is lost", |trial| {
                 trial.peer(name, trial::WITNESS)["state"] == "lost"
             });
@@ -65,7 +68,9 @@ fn who_has_no_address_left_takes_its_service_address_again_and_serves() {
     wired(Setup::pair(), |trial| {
         trial.run_on("alpha", "ip address flush dev eth0");
         let lost = "redundancy is lost: alpha is heard only on links without IP (wire)";
-        trial.await_that("it is told", |trial| trial.has_alert("beta", lost));
+        trial.await_that("it is told", |trial| {
+            trial.alert_says("beta", AlertKind::RedundancyLost, lost)
+        });
         trial.await_that("the quorum server is lost", |trial| {
             trial.peer("alpha", trial::WITNESS)["state"] == "lost"
         });
@@ -84,7 +89,11 @@ fn a_daemon_that_is_killed_says_farewell_without_ip() {
             shut(trial, name);
         }
         trial.await_that("IP is gone", |trial| {
-            trial.has_alert("beta", "gamma is heard only on links without IP")
+            trial.alert_says(
+                "beta",
+                AlertKind::RedundancyLost,
+                "gamma is heard only on links without IP",
+            )
         });
         trial.kill("gamma");
         for name in ["alpha", "beta"] {

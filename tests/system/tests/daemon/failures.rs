@@ -3,6 +3,7 @@
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
 
+use lifesign_control::report::AlertKind;
 use lifesign_system_tests::trial::{self, Setup, Trial};
 use nix::sys::signal::Signal;
 
@@ -105,7 +106,11 @@ fn a_service_that_dies_is_restarted_in_place() {
         assert_eq!(trial.seen_since(since_us), [0], "beta has never answered");
         assert_eq!(trial.holder(0).as_deref(), Some("alpha"));
         trial.await_that("an alert tells it", |trial| {
-            trial.has_alert("alpha", "failing: www/web was restarted 1 of 2 times")
+            trial.alert_says(
+                "alpha",
+                AlertKind::ServiceRestarted,
+                "failing: www/web was restarted 1 of 2 times",
+            )
         });
     });
 }
@@ -212,7 +217,7 @@ fn what_does_not_stop_is_not_started_again_anywhere() {
 
 fn kill_executor(trial: &mut Trial) {
     trial.signal_executor("alpha", Signal::SIGKILL);
-    trial.await_that("it is told", |trial| trial.has_alert("alpha", "the executor is dead"));
+    trial.await_that("it is told", |trial| trial.has_alert("alpha", AlertKind::ExecutorDead, ""));
 }
 
 /// Waits until beta serves, before which alpha's services have stopped once, in order.

@@ -7,6 +7,7 @@ use std::process::{Child, Command, Stdio};
 
 use lifesign::lab::dongle::vouch_for_lines;
 use lifesign::lab::namespace;
+use lifesign_control::report::AlertKind;
 use lifesign_system_tests::trial::{self, Setup, Trial};
 use nix::sys::signal::Signal;
 
@@ -158,7 +159,7 @@ fn a_frozen_holder_is_reset_before_its_group_starts_elsewhere() {
         for said in ["asks the dongle to reset alpha", "dongle has reset alpha"] {
             assert_eq!(journal.matches(said).count(), 1, "{said}: {journal}");
         }
-        assert!(!trial.has_alert("beta", "is not reset"), "{}", trial.status("beta"));
+        assert!(!trial.has_alert_of("beta", &[AlertKind::ResetFailed]), "{}", trial.status("beta"));
     });
 }
 
@@ -167,7 +168,7 @@ fn nobody_is_reset_while_the_wire_shows_that_he_lives() {
     with("alpha,beta", |trial, dongle| {
         trial.lab().cut("alpha", "beta");
         trial.await_that("lost redundancy is told", |trial| {
-            trial.has_alert("beta", "redundancy is lost")
+            trial.has_alert("beta", AlertKind::RedundancyLost, "alpha")
         });
         trial.expect_to_stay("alpha", 3_000);
         assert_eq!(dongle.resets(), Vec::<String>::new());
@@ -179,7 +180,9 @@ fn a_group_whose_holder_cannot_be_reset_waits_and_says_so() {
     with("beta", |trial, dongle| {
         trial.signal("alpha", Signal::SIGSTOP);
         let refusal = "www: alpha is not reset: dongle refuses: no reset line of the dongle";
-        trial.await_that("the refusal is told", |trial| trial.has_alert("beta", refusal));
+        trial.await_that("the refusal is told", |trial| {
+            trial.alert_says("beta", AlertKind::ResetFailed, refusal)
+        });
         let why = trial.ask("beta", &["why", "www"]);
         assert!(why.contains("dongle refuses"), "{why}");
         trial.expect_throughout(2_000, "nobody serves", |trial| trial.lab().holders(0).is_empty());
@@ -187,7 +190,9 @@ fn a_group_whose_holder_cannot_be_reset_waits_and_says_so() {
         assert_eq!(journal.matches(refusal).count(), 1, "{journal}");
         trial.signal("alpha", Signal::SIGCONT);
         trial.await_that("somebody serves", |trial| trial.holder(0).is_some());
-        trial.await_that("all is clear", |trial| !trial.has_alert("beta", "is not reset"));
+        trial.await_that("all is clear", |trial| {
+            !trial.has_alert_of("beta", &[AlertKind::ResetFailed])
+        });
         assert_eq!(dongle.resets(), Vec::<String>::new());
     });
 }
@@ -198,7 +203,7 @@ fn a_dongle_that_is_new_says_so_until_it_is_told_whose_it_is() {
         start(trial);
         for name in ["alpha", "beta"] {
             trial.await_that("it is told", |trial| {
-                trial.has_alert(name, "dongle dongle: it is not provisioned")
+                trial.alert_says(name, AlertKind::Dongle, "dongle dongle: it is not provisioned")
             });
         }
         let voters = trial.status("alpha")["groups"][0]["voters"].to_string();
@@ -206,7 +211,7 @@ fn a_dongle_that_is_new_says_so_until_it_is_told_whose_it_is() {
         provision(trial, "alpha,beta");
         for name in ["alpha", "beta"] {
             trial.await_that("all is well", |trial| {
-                trial.is_complete(name) && !trial.has_alert(name, "dongle dongle")
+                trial.is_complete(name) && !trial.has_alert_of(name, &[AlertKind::Dongle])
             });
         }
     });
@@ -235,13 +240,18 @@ fn a_reset_line_counts_once_it_was_seen_to_work() {
         trial.await_that("somebody holds it", |trial| trial.holder(0).is_some());
         trial.order("alpha", &["takeover", "www"]);
         trial.await_holder("alpha");
-        let never = "the reset line of alpha is not known to work";
-        trial.await_that("that is told", |trial| trial.has_alert("beta", never));
+        trial.await_that("that is told", |trial| {
+            trial.has_alert("beta", AlertKind::ResetLineUntested, "alpha")
+        });
         // The line leads nowhere, which the dongle cannot see.
         trial.signal("alpha", Signal::SIGSTOP);
         trial.await_that("the line is pulled", |_| dongle.resets() == ["alpha"]);
         trial.await_that("it proves nothing", |trial| {
-            trial.has_alert("beta", "was never tested and so proves nothing")
+            trial.alert_says(
+                "beta",
+                AlertKind::ResetFailed,
+                "was never tested and so proves nothing",
+            )
         });
         trial.expect_throughout(2_000, "nobody serves", |trial| trial.lab().holders(0).is_empty());
         trial.signal("alpha", Signal::SIGCONT);
@@ -263,7 +273,9 @@ fn a_reset_line_counts_once_it_was_seen_to_work() {
         let said = test.wait_with_output().expect("a test of a line");
         assert!(said.status.success(), "{said:?}");
         trial.reload("beta");
-        trial.await_that("it counts", |trial| !trial.has_alert("beta", never));
+        trial.await_that("it counts", |trial| {
+            !trial.has_alert_of("beta", &[AlertKind::ResetLineUntested])
+        });
         // Later the cable comes loose.
         trial.order("alpha", &["takeover", "www"]);
         trial.await_holder("alpha");
@@ -271,8 +283,8 @@ fn a_reset_line_counts_once_it_was_seen_to_work() {
         trial.await_holder("beta");
         trial.signal("alpha", Signal::SIGCONT);
         trial.await_that("it counts no more", |trial| {
-            trial.has_alert("beta", never)
-                && trial.has_alert("beta", "alpha is still running although")
+            trial.has_alert("beta", AlertKind::ResetLineUntested, "alpha")
+                && trial.has_alert("beta", AlertKind::ResetLineBroken, "alpha")
         });
         let lines = trial.cluster().directory().join("beta/beta.lines");
         trial.await_that("that is saved", |_| {

@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 
 use lifesign::process::agent::fence::Kind;
 use lifesign::process::agent::metadata::Metadata;
+use lifesign_control::report::AlertKind;
 use lifesign_system_tests::trial::{self, Setup, Trial};
 use lifesign_tests::needs;
 use nix::sys::signal::Signal;
@@ -106,7 +107,7 @@ fn agents_come_in_order_and_what_they_say_is_kept() {
         ] {
             assert!(journal.contains(said), "{said}: {journal}");
         }
-        assert!(!trial.has_alert("beta", "is not fenced"), "{}", trial.status("beta"));
+        assert!(!trial.has_alert_of("beta", &[AlertKind::FenceFailed]), "{}", trial.status("beta"));
         let why = trial.ask("beta", &["why", "www"]);
         assert!(why.contains("last fence: alpha was fenced for www"), "{why}");
         assert!(trial.ask("beta", &["status"]).contains("alpha was fenced for www"));
@@ -120,7 +121,7 @@ fn two_power_supplies_are_off_together_before_they_are_on_again() {
         trial.write("fence_two.fails", "");
         trial.crash("alpha");
         trial.await_that("one of two fails", |trial| {
-            trial.has_alert("beta", "alpha is not fenced by")
+            trial.has_alert("beta", AlertKind::FenceFailed, "www/alpha")
         });
         assert_eq!(calls(trial), ["fence_one off alpha", "fence_two off alpha"]);
         assert!(trial.lab().holders(0).is_empty(), "one of two is nothing");
@@ -143,7 +144,11 @@ fn what_does_not_end_in_time_is_never_done_and_is_tried_again() {
         trial.crash("alpha");
         await_calls(trial, 2);
         trial.await_that("it is told", |trial| {
-            trial.has_alert("beta", "fence_one: reboot killed at its timeout")
+            trial.alert_says(
+                "beta",
+                AlertKind::FenceFailed,
+                "fence_one: reboot killed at its timeout",
+            )
         });
         assert!(trial.lab().holders(0).is_empty(), "nobody serves");
         let why = trial.ask("beta", &["why", "www"]);
@@ -151,7 +156,7 @@ fn what_does_not_end_in_time_is_never_done_and_is_tried_again() {
         assert_eq!(trial.status("beta")["fenced"][0]["fenced"], false);
         remove(trial, "fence_one.hangs");
         trial.await_holder("beta");
-        assert!(!trial.has_alert("beta", "is not fenced"));
+        assert!(!trial.has_alert_of("beta", &[AlertKind::FenceFailed]));
     });
 }
 
@@ -161,7 +166,7 @@ fn off_is_not_believed_while_status_says_on() {
         trial.write("fence_one.lies", "");
         trial.crash("alpha");
         trial.await_that("it is told", |trial| {
-            trial.has_alert("beta", "fence_one: status says that it is on")
+            trial.alert_says("beta", AlertKind::FenceFailed, "fence_one: status says that it is on")
         });
         trial.expect_throughout(1_000, "nobody serves", |trial| trial.lab().holders(0).is_empty());
         remove(trial, "fence_one.lies");
@@ -237,7 +242,7 @@ fn a_password_is_told_to_the_agent_and_to_nobody_else() {
         trial.write("fence_one.fails", "");
         trial.crash("alpha");
         trial.await_that("it has failed", |trial| {
-            trial.has_alert("beta", "(\\\"no way with ***\\\")")
+            trial.alert_says("beta", AlertKind::FenceFailed, "(\\\"no way with ***\\\")")
         });
         let status = trial.status("beta").to_string();
         let said = trial.cluster().journal("beta") + &status + &trial.ask("beta", &["why"]);
@@ -249,8 +254,9 @@ fn a_password_is_told_to_the_agent_and_to_nobody_else() {
 fn a_person_may_say_that_a_server_is_off() {
     served("", |trial| {
         trial.crash("alpha");
-        let alert = "nothing can fence alpha: when it is certainly off";
-        trial.await_that("a person is asked", |trial| trial.has_alert("beta", alert));
+        trial.await_that("a person is asked", |trial| {
+            trial.has_alert("beta", AlertKind::NoFence, "www/alpha")
+        });
         trial.expect_throughout(1_000, "nobody serves", |trial| trial.lab().holders(0).is_empty());
         let asked = trial.ask("beta", &["fence", "confirm", "alpha"]);
         assert!(asked.contains("use --yes to confirm"), "{asked}");
@@ -268,7 +274,9 @@ fn a_person_may_say_that_a_server_is_off() {
         trial.order("alpha", &["takeover", "www"]);
         trial.await_holder("alpha");
         trial.crash("alpha");
-        trial.await_that("the word counts no longer", |trial| trial.has_alert("beta", alert));
+        trial.await_that("the word counts no longer", |trial| {
+            trial.has_alert("beta", AlertKind::NoFence, "www/alpha")
+        });
         assert!(trial.lab().holders(0).is_empty());
     });
 }

@@ -4,6 +4,7 @@
 use std::fs;
 
 use lifesign::state::recording;
+use lifesign_control::report::AlertKind;
 use lifesign_system_tests::trial::{self, Setup, Trial, WITNESS};
 use lifesign_tests::needs;
 use serde_json::Value;
@@ -87,7 +88,9 @@ fn a_stale_replica_waits_until_a_person_gives_the_data_up() {
         play(trial, recipes[0]);
         trial.await_holder("beta");
         trial.repair("alpha");
-        trial.await_that("alpha keeps its data", |trial| trial.has_alert("alpha", "--lose-data"));
+        trial.await_that("alpha keeps its data", |trial| {
+            trial.alert_says("alpha", AlertKind::ReplicaOverruled, "--lose-data")
+        });
         assert_eq!(read(trial, "alpha.follows"), "");
         play(trial, recipes[1]);
         trial.await_that("alpha is taken in", |trial| trial.is_good("alpha"));
@@ -189,7 +192,9 @@ fn data_can_be_given_up_while_a_follow_is_being_ended() {
 fn with_unknown_lag_a_move_depends_on_another_follow() {
     pair("", |trial| {
         let await_doubt = |trial: &Trial, name| {
-            trial.await_that("lag is unknown", |it| it.has_alert(name, "nothing shows that"));
+            trial.await_that("lag is unknown", |it| {
+                it.alert_says(name, AlertKind::ReplicaBehind, "nothing shows that")
+            });
         };
         trial.write("beta.score", "5\n");
         await_doubt(trial, "alpha");

@@ -2,6 +2,7 @@
 
 use std::fs;
 
+use lifesign_control::report::AlertKind;
 use lifesign_system_tests::trial::{self, Setup, Trial, WITNESS};
 use nix::sys::signal::Signal;
 
@@ -148,7 +149,9 @@ fn what_is_removed_is_put_back() {
         }
         let decisions = trial.status("alpha")["decisions"].to_string();
         assert!(decisions.contains("priority 9 was removed; restored it"), "{decisions}");
-        trial.await_that("no alert is left", |trial| !trial.has_alert("alpha", "routing"));
+        trial.await_that("no alert is left", |trial| {
+            !trial.has_alert_of("alpha", &[AlertKind::RouteFailed, AlertKind::RouteLeft])
+        });
     });
 }
 
@@ -194,17 +197,23 @@ fn a_route_of_the_host_is_never_replaced() {
         let before = routing(trial, "alpha");
         trial.start_all();
         let alert = "routing: www: route ::/0 via fe80::1 dev wan: the host has a route";
-        trial.await_that("alpha says why", |trial| trial.has_alert("alpha", alert));
+        trial.await_that("alpha says why", |trial| {
+            trial.alert_says("alpha", AlertKind::RouteFailed, alert)
+        });
         trial.await_holder("beta");
         assert_eq!(routing(trial, "alpha"), before, "those before it were deleted again");
         assert!(!trial.run_on("alpha", "ip address").contains("192.0.2.2"));
         trial.await_that("beta knows", |trial| !trial.is_good("beta"));
         trial.run_on("alpha", "ip -6 route delete default via fe80::7");
         trial.order("alpha", &["takeover", "www"]);
-        trial.await_that("the alert is over", |trial| !trial.has_alert("alpha", alert));
+        trial.await_that("the alert is over", |trial| !trial.any_alert_says("alpha", alert));
         trial.run_on("alpha", "ip route replace default via 10.77.0.253");
         trial.await_holder("beta");
-        assert!(trial.has_alert("alpha", "route default via 192.0.2.1 dev wan: the host has"));
+        assert!(trial.alert_says(
+            "alpha",
+            AlertKind::RouteFailed,
+            "route default via 192.0.2.1 dev wan: the host has"
+        ));
         assert!(trial.run_on("alpha", "ip route").contains("default via 10.77.0.253"));
     });
 }
@@ -221,7 +230,11 @@ fn a_group_leaves_a_server_that_loses_the_interface_of_a_route() {
         trial.begin();
         trial.run_on("alpha", "ip link set far down");
         trial.await_holder("beta");
-        assert!(trial.has_alert("alpha", "dev vpn: the interface is down or has no carrier"));
+        assert!(trial.alert_says(
+            "alpha",
+            AlertKind::RouteFailed,
+            "dev vpn: the interface is down or has no carrier"
+        ));
         trial.run_on("alpha", "ip link set far up");
         trial.await_that("all is well", |trial| trial.is_good("alpha") && trial.is_good("beta"));
     });
@@ -254,7 +267,9 @@ fn routes_change_while_the_group_is_held_wholly_or_not_at_all() {
         assert!(said.contains("nothing has changed"), "{said}");
         install(trial, &wrong);
         ["alpha", "beta"].iter().for_each(|name| trial.reload(name));
-        trial.await_that("alpha says why", |trial| trial.has_alert("alpha", "is unreachable"));
+        trial.await_that("alpha says why", |trial| {
+            trial.alert_says("alpha", AlertKind::RouteFailed, "is unreachable")
+        });
         trial.await_that("nobody says GOOD", |it| !it.is_good("alpha") && !it.is_good("beta"));
         await_routing(trial, "alpha", "the old ones stay", |lines| lines == before);
         trial.write("new.toml", &good);

@@ -2,6 +2,7 @@
 
 use std::fs;
 
+use lifesign_control::report::AlertKind;
 use lifesign_system_tests::trial::{self, Setup};
 
 use crate::PROGRAM;
@@ -18,10 +19,15 @@ fn a_mount_without_a_guard_runs_with_an_alert_until_one_is_written() {
         trial.start_all();
         trial.await_holder("alpha");
         for node in ["alpha", "beta"] {
-            assert!(trial.has_alert(node, "guard = ") && !trial.is_good(node), "{node}");
+            assert!(
+                trial.has_alert(node, AlertKind::ServiceUnsafe, "www/disk") && !trial.is_good(node),
+                "{node}"
+            );
         }
         trial.write("lifesign.toml", &written);
         trial.reload("alpha");
-        trial.await_that("the alert is over", |trial| !trial.has_alert("alpha", "guard = "));
+        trial.await_that("the alert is over", |trial| {
+            !trial.has_alert_of("alpha", &[AlertKind::ServiceUnsafe])
+        });
     });
 }

@@ -2,6 +2,7 @@
 
 use std::process::Command;
 
+use lifesign_control::report::AlertKind;
 use lifesign_system_tests::sandbox;
 use lifesign_system_tests::trial::{self, Setup, Trial, WITNESS};
 
@@ -52,7 +53,7 @@ fn a_standby_whose_disk_is_read_only_starts_and_every_node_knows() {
     mount(&format!("-o remount,ro {disk}"));
     trial.start("beta");
     await_told(&trial, "alpha", "beta");
-    assert!(trial.has_alert("beta", "tokens cannot be saved"));
+    assert!(trial.has_alert("beta", AlertKind::StateUnsaved, "tokens"));
     mount(&format!("-o remount,rw {disk}"));
     trial.await_that("beta is well again", |trial| is_well(trial, "alpha", "beta"));
     trial.expect_one_holder_at_most();

@@ -5,6 +5,7 @@ use std::fs;
 
 use lifesign::lab::fabric::ALL_PPM;
 use lifesign::state::recording;
+use lifesign_control::report::AlertKind;
 use lifesign_system_tests::trial::{self, Setup, Trial, WITNESS};
 
 use crate::PROGRAM;
@@ -74,7 +75,9 @@ fn set_port(trial: &Trial, name: &str, forwards: bool) {
 }
 
 fn await_down(trial: &Trial, name: &str) {
-    trial.await_that("the interface is down", |trial| trial.has_alert(name, DOWN));
+    trial.await_that("the interface is down", |trial| {
+        trial.has_alert(name, AlertKind::Unreachable, "eth0")
+    });
 }
 
 /// Waits until alpha has offered `www` and has kept it.
@@ -143,12 +146,14 @@ fn nothing_moves_when_the_network_fails_for_all_or_the_witness_or_the_peer_goes(
         await_good(trial);
         trial.crash(WITNESS);
         trial.expect_throughout(3_000, "the peer is enough", |trial| {
-            !trial.has_alert("alpha", DOWN)
+            !trial.has_alert("alpha", AlertKind::Unreachable, "eth0")
         });
         trial.repair(WITNESS);
         await_good(trial);
         trial.crash("beta");
-        trial.expect_throughout(3_000, "nobody is better", |trial| !trial.has_alert("alpha", DOWN));
+        trial.expect_throughout(3_000, "nobody is better", |trial| {
+            !trial.has_alert("alpha", AlertKind::Unreachable, "eth0")
+        });
         assert_eq!(trial.seen_since(since_us), [0]);
     });
 }
@@ -182,7 +187,8 @@ fn an_interface_of_which_nothing_can_be_known_is_not_blamed() {
     with(Setup::pair(), Links::NoneWithClients, PING_ELSEWHERE, |trial| {
         set_port(trial, "alpha", false);
         trial.expect_throughout(7_000, "nothing happens", |trial| {
-            !trial.has_alert("alpha", "IP side") && !trial.has_alert("beta", "IP side")
+            !trial.has_alert_of("alpha", &[AlertKind::Unreachable])
+                && !trial.has_alert_of("beta", &[AlertKind::Unreachable])
         });
         trial.await_holder("alpha");
     });

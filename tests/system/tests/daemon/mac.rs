@@ -12,6 +12,7 @@ use std::thread::{self, JoinHandle};
 
 use lifesign::lab::client::Client;
 use lifesign::net::address::mac::{GroupMac, written};
+use lifesign_control::report::AlertKind;
 use lifesign_system_tests::bridge::{listen, speaks_for};
 use lifesign_system_tests::trial::{self, Setup, Trial, pause};
 use nix::sys::signal::{Signal, kill};
@@ -275,7 +276,11 @@ fn a_macvlan_follows_its_group_to_the_standby_adapter_and_back() {
         }
         let status = trial.status("alpha");
         assert_eq!(status["groups"][0]["token"], token, "no other node took it meanwhile");
-        assert!(!trial.has_alert("alpha", "another host"), "{}", status["alerts"]);
+        assert!(
+            !trial.has_alert_of("alpha", &[AlertKind::AddressConflict]),
+            "{}",
+            status["alerts"]
+        );
         trial.order("beta", &["takeover", "www"]);
         trial.await_holder("beta");
         expect_answers_then_neighbour(trial, &clients);

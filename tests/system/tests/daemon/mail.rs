@@ -9,6 +9,7 @@ use std::sync::mpsc::{Receiver, Sender, channel};
 use std::thread;
 use std::time::Duration;
 
+use lifesign_control::report::AlertKind;
 use lifesign_system_tests::trial::{self, Setup, WITNESS};
 use lifesign_tests::needs;
 
@@ -112,7 +113,11 @@ fn a_real_mailer_delivers_every_state_once_and_in_order() {
         trial.cluster_mut().set_wrapper(&wrapper);
         trial.begin();
         trial.await_that("it is told that no mail server is there", |trial| {
-            trial.has_alert("alpha", "mail to operator@example.org: exit status 7")
+            trial.alert_says(
+                "alpha",
+                AlertKind::NotifyFailed,
+                "mail to operator@example.org: exit status 7",
+            )
         });
         let machine = trial.cluster_mut().lab_mut().machine(WITNESS);
         let mails = serve(machine.within(|| TcpListener::bind("10.77.0.9:2525")).unwrap());
@@ -131,7 +136,9 @@ fn a_real_mailer_delivers_every_state_once_and_in_order() {
             let told = format!("\nLIFESIGN_STATE={state}\n");
             assert!(mail.text.contains(&told), "{told}: {mail:?}");
         }
-        trial.await_that("nothing is wrong any more", |trial| !trial.has_alert("alpha", "notify"));
+        trial.await_that("nothing is wrong any more", |trial| {
+            !trial.has_alert_of("alpha", &[AlertKind::NotifyFailed])
+        });
         trial.order("beta", &["takeover", "www"]);
         for state in ["stopping", "idle"] {
             let mail = next();

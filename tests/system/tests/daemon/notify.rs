@@ -7,6 +7,7 @@ use std::os::unix::fs::PermissionsExt;
 use std::sync::mpsc::{Receiver, channel};
 use std::thread;
 
+use lifesign_control::report::AlertKind;
 use lifesign_system_tests::trial::{self, Setup, Trial, WITNESS};
 use serde_json::Value;
 
@@ -84,7 +85,9 @@ fn a_hook_that_fails_twice_gets_everything_at_last_and_in_order() {
         ] {
             assert!(environment.lines().any(|known| known == line), "{line}: {environment}");
         }
-        trial.await_that("nothing is wrong any more", |trial| !trial.has_alert("alpha", "notify"));
+        trial.await_that("nothing is wrong any more", |trial| {
+            !trial.has_alert_of("alpha", &[AlertKind::NotifyFailed])
+        });
         trial.await_that("beta's hook was told", |trial| {
             words(trial, "beta").contains(&"group holding www".to_owned())
         });
@@ -104,7 +107,9 @@ fn a_holder_that_is_not_ready_tells_once_that_it_holds() {
         let holding = "group holding www".to_owned();
         trial.await_that("the hook was told", |trial| words(trial, "alpha").contains(&holding));
         trial.write("well.alpha", "");
-        trial.await_that("it is ready", |trial| !trial.has_alert("alpha", "not ready"));
+        trial.await_that("it is ready", |trial| {
+            !trial.has_alert_of("alpha", &[AlertKind::NotReady, AlertKind::NoReadyNode])
+        });
         trial.await_holder("alpha");
         trial.order("alpha", &["disable", "www"]);
         trial.await_that("it was told the rest", |trial| {
@@ -121,7 +126,9 @@ fn what_does_not_arrive_is_an_alert_and_the_last_state_arrives_at_last() {
         trial.write("deaf", "");
         trial.begin();
         let said = "hook: exit status 4 (\\\"nobody listens\\\"); retried until it is delivered";
-        trial.await_that("it is told", |trial| trial.has_alert("alpha", said));
+        trial.await_that("it is told", |trial| {
+            trial.alert_says("alpha", AlertKind::NotifyFailed, said)
+        });
         trial.order("beta", &["takeover", "www"]);
         trial.await_holder("beta");
         assert!(words(trial, "alpha").is_empty());
@@ -129,7 +136,9 @@ fn what_does_not_arrive_is_an_alert_and_the_last_state_arrives_at_last() {
         trial.await_that("the last state has arrived", |trial| {
             words(trial, "alpha").contains(&"group idle www".to_owned())
         });
-        trial.await_that("the alert is over", |trial| !trial.has_alert("alpha", "notify"));
+        trial.await_that("the alert is over", |trial| {
+            !trial.has_alert_of("alpha", &[AlertKind::NotifyFailed])
+        });
         let all = fs::read_to_string(trial.cluster().directory().join("environment.alpha"));
         assert!(!all.unwrap().contains("LIFESIGN_TEXT=notify"), "no notice about notices");
     });
@@ -171,7 +180,11 @@ fn a_web_server_is_posted_what_happens_until_it_takes_it() {
     tried(target, |trial| {
         trial.begin();
         trial.await_that("it is told that nobody is there", |trial| {
-            trial.has_alert("alpha", "notify: http://10.77.0.9:8099: connection refused")
+            trial.alert_says(
+                "alpha",
+                AlertKind::NotifyFailed,
+                "notify: http://10.77.0.9:8099: connection refused",
+            )
         });
         let listener = trial
             .cluster_mut()

@@ -1,5 +1,6 @@
 //! Real daemons and a real quorum server: what happens when sites, links and servers fail.
 
+use lifesign_control::report::AlertKind;
 use lifesign_system_tests::trial::{self, Setup, Trial, WITNESS, pause};
 use nix::sys::signal::Signal;
 
@@ -84,11 +85,14 @@ fn link_lost_with_both_up() {
         trial.await_holder("alpha");
         assert_eq!(trial.seen_since(since_us), [0], "the witness stays with who serves");
         // As with a switch that has forgotten the members of a multicast group.
-        let suspicion = "multicast is lost on link lan0: beta runs and is not heard there";
-        trial.await_that("multicast is suspected", |trial| trial.has_alert("alpha", suspicion));
+        trial.await_that("multicast is suspected", |trial| {
+            trial.has_alert("alpha", AlertKind::MulticastLost, "lan0")
+        });
         trial.lab().heal();
         trial.await_ready();
-        trial.await_that("it is well again", |trial| !trial.has_alert("alpha", suspicion));
+        trial.await_that("it is well again", |trial| {
+            !trial.has_alert_of("alpha", &[AlertKind::MulticastLost])
+        });
         assert_eq!(trial.seen_since(since_us), [0]);
     });
 }

@@ -2,6 +2,7 @@
 
 use std::fs;
 
+use lifesign_control::report::AlertKind;
 use lifesign_system_tests::trial::{self, Setup, Trial};
 use lifesign_tests::needs;
 use serde_json::Value;
@@ -174,7 +175,9 @@ fn redis_keeps_its_keys_through_a_move_and_a_crash() {
         assert_eq!(count(trial), "2\n");
         await_said(trial, first, "redis-cli get n", "2\n");
         assert!(trial.said_on(first, "redis-cli incr n").starts_with("READONLY"));
-        trial.await_that("the follow has ended", |it| it.has_alert(first, "nothing shows that"));
+        trial.await_that("the follow has ended", |it| {
+            it.alert_says(first, AlertKind::ReplicaBehind, "nothing shows that")
+        });
         assert!(!trial.is_good(first), "it has no score");
         trial.crash(second);
         trial.await_holder(first);

@@ -5,6 +5,7 @@ use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 
 use lifesign::state::recording;
+use lifesign_control::report::AlertKind;
 use lifesign_system_tests::trial::{self, Setup, Trial, WITNESS};
 use nix::fcntl::OFlag;
 use nix::sys::signal::{Signal, kill};
@@ -138,7 +139,7 @@ fn a_disk_that_hangs_is_gone_or_is_another_is_reported_and_costs_nothing() {
         let image = begin(trial);
         let (before, text) = (token(trial, "alpha"), file_of(trial, "beta"));
         let expect = |trial: &Trial, name: &str, words: &str| {
-            trial.await_that(words, |trial| trial.has_alert(name, words));
+            trial.await_that(words, |trial| trial.alert_says(name, AlertKind::QuorumDisk, words));
         };
         let signal = |signal| io_processes(&image).iter().for_each(|it| kill(*it, signal).unwrap());
         signal(Signal::SIGSTOP);
@@ -161,7 +162,7 @@ fn a_disk_that_hangs_is_gone_or_is_another_is_reported_and_costs_nothing() {
         await_good(trial);
         signal(Signal::SIGKILL);
         expect(trial, "alpha", "its I/O process has ended");
-        assert!(!trial.has_alert("alpha", "executor"));
+        assert!(!trial.any_alert_says("alpha", "executor"));
         assert_eq!(token(trial, "alpha"), before);
     });
 }

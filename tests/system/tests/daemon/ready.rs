@@ -3,6 +3,7 @@
 use std::fs;
 use std::process::{Child, Command};
 
+use lifesign_control::report::AlertKind;
 use lifesign_system_tests::trial::{self, Setup, Trial, WITNESS};
 
 use crate::PROGRAM;
@@ -78,7 +79,11 @@ fn an_address_leaves_a_server_whose_program_was_killed() {
         trial.await_that("beta is ready", |trial| is_ready(trial, "beta"));
         programs[0].kill();
         trial.await_holder("beta");
-        assert!(trial.has_alert("alpha", "not ready here: process serves-alpha: is not running"));
+        assert!(trial.alert_says(
+            "alpha",
+            AlertKind::NotReady,
+            "not ready here: process serves-alpha: is not running"
+        ));
         trial.await_that("beta tells of it", |trial| {
             trial.peer("beta", "alpha")["impaired"] == true
         });
@@ -101,8 +106,9 @@ fn an_address_stays_while_no_server_is_ready() {
             assert_eq!(next["survived"], false);
         }
         trial.write("bad.alpha", "");
-        let alert = "www: stays on this node, which is not ready";
-        trial.await_that("people know", |trial| trial.has_alert("alpha", alert));
+        trial.await_that("people know", |trial| {
+            trial.has_alert("alpha", AlertKind::NoReadyNode, "www")
+        });
         trial.expect_throughout(1_000, "alpha keeps the group", |trial| {
             trial.status("beta")["groups"][0]["holder"] == "alpha"
         });
@@ -111,7 +117,12 @@ fn an_address_stays_while_no_server_is_ready() {
         remove(trial, "bad.beta");
         trial.await_holder("beta");
         remove(trial, "bad.alpha");
-        trial.await_that("nothing is wrong", |trial| !trial.has_alert("alpha", "ready"));
+        trial.await_that("nothing is wrong", |trial| {
+            !trial.has_alert_of(
+                "alpha",
+                &[AlertKind::NotReady, AlertKind::NoReadyNode, AlertKind::MovesUsedUp],
+            )
+        });
         trial.expect_to_stay("beta", 500);
     });
 }
@@ -130,12 +141,15 @@ fn checks_move_a_group_no_more_often_than_allowed() {
         flap(trial, "alpha", "beta");
         flap(trial, "beta", "alpha");
         trial.write("bad.alpha", "");
-        let alert = "as often as `moves` allows";
-        trial.await_that("people know", |trial| trial.has_alert("alpha", alert));
+        trial.await_that("people know", |trial| {
+            trial.has_alert("alpha", AlertKind::MovesUsedUp, "www")
+        });
         trial.expect_to_stay("alpha", 1_000);
         trial.order("beta", &["takeover", "www"]);
         trial.await_holder("beta");
-        trial.await_that("that is over", |trial| !trial.has_alert("alpha", alert));
+        trial.await_that("that is over", |trial| {
+            !trial.has_alert_of("alpha", &[AlertKind::MovesUsedUp])
+        });
     });
 }
 
@@ -176,7 +190,11 @@ fn a_check_that_hangs_has_failed_and_leaves_nothing_behind() {
     checked(|trial| {
         trial.write("hang.alpha", "");
         trial.await_holder("beta");
-        assert!(trial.has_alert("alpha", "killed at its timeout"), "{}", trial.status("alpha"));
+        assert!(
+            trial.alert_says("alpha", AlertKind::NotReady, "killed at its timeout"),
+            "{}",
+            trial.status("alpha")
+        );
         remove(trial, "hang.alpha");
         trial.await_that("alpha is ready again", |trial| is_ready(trial, "alpha"));
         assert_eq!(trial.noted_process("alpha", "left"), None);
@@ -208,7 +226,7 @@ fn a_slow_systemd_is_no_verdict() {
         for alert in
             ["www: systemd does not answer for unit proxy", "www/db: systemd does not answer"]
         {
-            trial.await_that(alert, |trial| trial.has_alert("alpha", alert));
+            trial.await_that(alert, |trial| trial.any_alert_says("alpha", alert));
         }
         trial.expect_to_stay("alpha", 1_500);
         remove(trial, "slow.alpha");

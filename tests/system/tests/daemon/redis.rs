@@ -3,6 +3,7 @@
 use std::fs;
 use std::path::PathBuf;
 
+use lifesign_control::report::AlertKind;
 use lifesign_system_tests::trial::{self, Setup, Trial};
 use lifesign_tests::needs;
 use nix::sys::signal::{Signal, kill};
@@ -125,7 +126,9 @@ fn a_replica_that_is_cut_off_is_never_good_and_never_promoted() {
         cut_replication(trial);
         trial.start_all();
         trial.await_holder("alpha");
-        trial.await_that("it says why", |trial| trial.has_alert("beta", "is that port open?"));
+        trial.await_that("it says why", |trial| {
+            trial.alert_says("beta", AlertKind::ReplicaFailed, "is that port open?")
+        });
         assert!(!trial.is_good("alpha"));
         assert!(!trial.cluster().ask("beta", &["takeover", "www"]).unwrap().status.success());
         assert_eq!(count(trial), "2");
@@ -162,9 +165,11 @@ fn a_primary_that_comes_back_empty_wipes_nothing() {
         trial.await_running("alpha");
         trial.start_again("beta");
         trial.await_that("it gives way", |trial| {
-            trial.has_alert("alpha", "no other replica is known")
+            trial.alert_says("alpha", AlertKind::ReplicaBarred, "no other replica is known")
         });
-        trial.await_that("it waits", |trial| trial.has_alert("beta", "here is stale"));
+        trial.await_that("it waits", |trial| {
+            trial.alert_says("beta", AlertKind::ReplicaBarred, "here is stale")
+        });
         trial.order("beta", &["takeover", "www", "--lose-data"]);
         assert_eq!(count(trial), "2");
     });
@@ -174,9 +179,13 @@ fn a_primary_that_comes_back_empty_wipes_nothing() {
 fn unrelated_keys_are_left_alone() {
     installed([ONE, "redis-cli set n 7"], |trial| {
         trial.start_all();
-        trial.await_that("it waits", |trial| trial.has_alert("alpha", "unrelated databases"));
+        trial.await_that("it waits", |trial| {
+            trial.alert_says("alpha", AlertKind::ReplicaBarred, "unrelated databases")
+        });
         trial.order("alpha", &["takeover", "www", "--lose-data"]);
-        trial.await_that("it refuses", |trial| trial.has_alert("beta", "keys here are unrelated"));
+        trial.await_that("it refuses", |trial| {
+            trial.alert_says("beta", AlertKind::ReplicaFailed, "keys here are unrelated")
+        });
         assert_eq!(count(trial), "2");
         assert_eq!(ask(trial, "10.77.0.2", "get n"), "7");
     });
@@ -188,7 +197,9 @@ fn a_full_disk_ends_a_copy_with_an_alert() {
     installed([large, "mount -t tmpfs -o size=64k small /var/lib/redis"], |trial| {
         trial.start_all();
         trial.await_holder("alpha");
-        trial.await_that("it says why", |trial| trial.has_alert("beta", "/var/lib/redis full?"));
+        trial.await_that("it says why", |trial| {
+            trial.alert_says("beta", AlertKind::ReplicaFailed, "/var/lib/redis full?")
+        });
         assert!(!trial.is_good("alpha"));
         assert_eq!(count(trial), "1");
     });

@@ -4,6 +4,7 @@ use std::fs;
 use std::os::unix::fs::PermissionsExt;
 
 use lifesign::lab::client::Client;
+use lifesign_control::report::AlertKind;
 use lifesign_system_tests::trial::{self, Setup, Trial, pause};
 use serde_json::Value;
 
@@ -86,12 +87,20 @@ fn a_wrong_file_changes_nothing_and_is_told_until_it_is_right() {
         change(trial, &[("monitor = [", "montior = ["), ("stop-1", "stop-2")]);
         let alert =
             format!("the old configuration stays active: {}:{line}: ", trial.settings().display());
-        trial.await_that("the mistake is told", |trial| trial.has_alert("alpha", &alert));
-        assert!(trial.has_alert("alpha", "montior"), "{}", trial.status("alpha"));
+        trial.await_that("the mistake is told", |trial| {
+            trial.alert_says("alpha", AlertKind::FileWrong, &alert)
+        });
+        assert!(
+            trial.alert_says("alpha", AlertKind::FileWrong, "montior"),
+            "{}",
+            trial.status("alpha")
+        );
         let looks = count(trial, "alpha look-1");
         trial.await_that("the old monitor runs on", |trial| count(trial, "alpha look-1") > looks);
         change(trial, &[("montior = [", "monitor = [")]);
-        trial.await_that("the alert is over", |trial| !trial.has_alert("alpha", "stays active"));
+        trial.await_that("the alert is over", |trial| {
+            !trial.has_alert_of("alpha", &[AlertKind::FileWrong])
+        });
         trial.order("alpha", &["standby"]);
         trial.await_holder("beta");
         assert_eq!([count(trial, "alpha stop-1"), count(trial, "alpha stop-2")], [0, 1]);
@@ -106,7 +115,7 @@ fn the_alert_on_a_key_file_ends_with_its_cause() {
             fs::set_permissions(&key, fs::Permissions::from_mode(mode)).unwrap();
             trial.reload("alpha");
             trial.await_that("the alert follows", |trial| {
-                trial.has_alert("alpha", "the old keys stay in use") == is_told
+                trial.has_alert("alpha", AlertKind::KeysWrong, "") == is_told
             });
         }
         trial.await_that("all is well", |trial| trial.is_good("alpha"));

@@ -3,6 +3,7 @@
 use std::sync::Mutex;
 
 use lifesign::lab::null_modem::{End, Wire};
+use lifesign_control::report::AlertKind;
 use lifesign_system_tests::trial::{self, Setup, Trial, pause};
 
 use crate::PROGRAM;
@@ -77,7 +78,7 @@ fn a_ring_goes_on_with_any_one_cable_cut() {
         let holder = trial.holder(0);
         cut_every_network(trial);
         trial.await_that("lost redundancy is told", |trial| {
-            ALL.iter().all(|name| trial.has_alert(name, "redundancy is lost"))
+            ALL.iter().all(|name| trial.has_alert_of(name, &[AlertKind::RedundancyLost]))
         });
         for wire in wires {
             wire.cut();

@@ -3,6 +3,7 @@
 use std::sync::Mutex;
 
 use lifesign::lab::null_modem::{End, Faults, Side, Wire};
+use lifesign_control::report::AlertKind;
 use lifesign_system_tests::trial::{self, Setup, Trial, WITNESS, pause};
 
 use crate::PROGRAM;
@@ -79,7 +80,7 @@ fn nothing_moves_while_a_serial_line_lives() {
         cut_every_network(trial);
         for name in ["alpha", "beta"] {
             trial.await_that("lost redundancy is told", |trial| {
-                trial.has_alert(name, "redundancy is lost")
+                trial.has_alert_of(name, &[AlertKind::RedundancyLost])
             });
             trial.await_that("its own network is doubted", |trial| !ip_side_works(trial, name));
         }
@@ -95,8 +96,8 @@ fn nothing_moves_while_a_serial_line_lives() {
         trial.await_that("all is clear", |trial| {
             ["alpha", "beta"].iter().all(|name| {
                 ip_side_works(trial, name)
-                    && !trial.has_alert(name, "redundancy")
-                    && !trial.has_alert(name, "IP side")
+                    && !trial.has_alert_of(name, &[AlertKind::RedundancyLost])
+                    && !trial.has_alert_of(name, &[AlertKind::Unreachable])
             })
         });
         assert_eq!(trial.seen_since(since_us), [0]);
@@ -127,7 +128,11 @@ fn the_farewell_of_a_killed_daemon_goes_over_the_cable_too() {
     wired(|trial, _| {
         trial.lab().cut("alpha", "beta");
         trial.await_that("lost redundancy is told", |trial| {
-            trial.has_alert("beta", "redundancy is lost: alpha is heard only on links without IP")
+            trial.alert_says(
+                "beta",
+                AlertKind::RedundancyLost,
+                "redundancy is lost: alpha is heard only on links without IP",
+            )
         });
         trial.kill("alpha");
         trial.await_holder("beta");
@@ -147,7 +152,7 @@ fn a_ping_that_is_answered_is_a_sign_of_life() {
         }
         cut_every_network(trial);
         trial.await_that("lost redundancy is told", |trial| {
-            trial.has_alert("alpha", "redundancy is lost")
+            trial.has_alert("alpha", AlertKind::RedundancyLost, "beta")
         });
         trial.expect_throughout(6_000, "clients are reached", |trial| {
             ip_side_works(trial, "alpha") && ip_side_works(trial, "beta")
@@ -162,7 +167,9 @@ fn a_device_that_is_missing_is_one_line_and_comes_back() {
     with(|trial| {
         begin(trial, "");
         for name in ["alpha", "beta"] {
-            trial.await_that("it is missed", |trial| trial.has_alert(name, "no such"));
+            trial.await_that("it is missed", |trial| {
+                trial.alert_says(name, AlertKind::SerialPort, "no such")
+            });
         }
         let count = |trial: &Trial| trial.cluster().journal("alpha").matches("alpha.tty").count();
         pause(2_500);
@@ -170,10 +177,14 @@ fn a_device_that_is_missing_is_one_line_and_comes_back() {
         let wire = join(trial);
         for name in ["alpha", "beta"] {
             trial.await_that("the cable works", |trial| diagnosis(trial, name) == "good");
-            trial.await_that("all is clear", |trial| !trial.has_alert(name, "alpha.tty"));
+            trial.await_that("all is clear", |trial| {
+                !trial.has_alert_of(name, &[AlertKind::SerialPort])
+            });
         }
         wire.set_faults(Side::Left, Faults { is_drowned: true, ..Faults::default() });
-        trial.await_that("noise is told", |trial| trial.has_alert("beta", "only noise"));
+        trial.await_that("noise is told", |trial| {
+            trial.alert_says("beta", AlertKind::SerialPort, "only noise")
+        });
         trial.await_holder("alpha");
     });
 }

@@ -3,6 +3,7 @@
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
 
+use lifesign_control::report::AlertKind;
 use lifesign_system_tests::trial::{self, Setup, Trial, WITNESS, pause};
 
 use crate::PROGRAM;
@@ -105,7 +106,11 @@ fn a_start_that_fails_moves_the_group() {
         let at = |name: &str| called.iter().position(|call| call == name);
         assert!(at("beta.web.start") < at("beta.web.stop"), "what half started is stopped");
         assert!(at("beta.db.stop") < at("alpha.db.start"), "{called:?}");
-        assert!(trial.has_alert("beta", "it is broken"), "{}", trial.status("beta"));
+        assert!(
+            trial.alert_says("beta", AlertKind::ServiceFailed, "it is broken"),
+            "{}",
+            trial.status("beta")
+        );
     });
 }
 

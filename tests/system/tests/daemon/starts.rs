@@ -5,6 +5,7 @@ use std::fs;
 use std::os::unix::fs::PermissionsExt;
 
 use lifesign::lab::observer::SILENCE_US;
+use lifesign_control::report::AlertKind;
 use lifesign_system_tests::trial::{self, Setup, Trial};
 use nix::sys::signal::Signal;
 
@@ -26,11 +27,13 @@ fn one_of_two_adapters_comes_later_than_the_daemon_which_serves_over_the_other()
         let link = |trial: &Trial| trial.status("alpha")["links"][1]["state"].clone();
         assert_eq!(link(trial), "down: no such interface");
         trial.await_that("the alert", |trial| {
-            trial.has_alert("alpha", "no interface eth1: link lan1 waits for it")
+            trial.has_alert("alpha", AlertKind::LinkWaits, "lan1")
         });
         rename(trial, "later1", "eth1");
         trial.await_that("the link is up", |trial| link(trial) == "up");
-        trial.await_that("the alert is over", |trial| !trial.has_alert("alpha", "no interface"));
+        trial.await_that("the alert is over", |trial| {
+            !trial.has_alert_of("alpha", &[AlertKind::LinkWaits])
+        });
     });
 }
 
@@ -42,13 +45,13 @@ fn a_daemon_without_any_network_runs_and_takes_part_once_there_is_one() {
         trial.start_all();
         trial.await_holder("beta");
         trial.await_that("alpha says what it waits for", |trial| {
-            trial.has_alert("alpha", "no interface eth0: link lan0 waits for it")
-                && trial.has_alert("alpha", "www waits for one in the subnet of 10.77.0.100/24")
+            trial.has_alert("alpha", AlertKind::LinkWaits, "lan0")
+                && trial.has_alert("alpha", AlertKind::InterfaceMissing, "www")
         });
         rename(trial, "later0", "eth0");
         trial.run_on("alpha", "ip address add 10.77.0.1/24 dev eth0");
         trial.await_ready();
-        trial.await_that("no alert is left", |trial| !trial.has_alert("alpha", "interface"));
+        trial.await_that("no alert is left", |trial| !trial.any_alert_says("alpha", "interface"));
         trial.order("alpha", &["takeover", "www"]);
         trial.await_holder("alpha");
     });
@@ -60,7 +63,7 @@ fn an_adapter_without_a_carrier_at_the_start_is_none_to_serve_by() {
         trial.lab().set_carrier("alpha", 0, false).unwrap();
         trial.start_all();
         trial.await_holder("beta");
-        assert!(trial.has_alert("alpha", "interface eth0 passes no traffic"));
+        assert!(trial.has_alert("alpha", AlertKind::NoCarrier, "eth0"));
         trial.lab().set_carrier("alpha", 0, true).unwrap();
         trial.await_ready();
         trial.await_that("it is heard there", |it| it.status("alpha")["ip_side"]["works"] == true);

@@ -1,10 +1,9 @@
 //! Real daemons, and a machine that is none of theirs with the service address.
 
+use lifesign_control::report::AlertKind;
 use lifesign_system_tests::trial::{self, Setup, Trial};
 
 use crate::PROGRAM;
-
-const SAID: &str = "10.77.0.100 is used by another host";
 
 fn with_pair(body: impl FnOnce(&mut Trial)) {
     trial::run(PROGRAM, Setup::pair(), body);
@@ -16,13 +15,17 @@ fn an_address_that_a_stranger_has_is_taken_by_nobody() {
         trial.run_on("client", "ip address add 10.77.0.100/24 dev eth0");
         trial.start_all();
         for name in ["alpha", "beta"] {
-            trial.await_that("it is told", |trial| trial.has_alert(name, SAID));
+            trial.await_that("it is told", |trial| {
+                trial.has_alert(name, AlertKind::AddressConflict, "www")
+            });
         }
         trial.expect_throughout(3_000, "nobody takes it", |trial| trial.holder(0).is_none());
         trial.run_on("client", "ip address delete 10.77.0.100/24 dev eth0");
         trial.await_that("somebody takes it", |trial| trial.holder(0).is_some());
         for name in ["alpha", "beta"] {
-            trial.await_that("the alert is over", |trial| !trial.has_alert(name, SAID));
+            trial.await_that("the alert is over", |trial| {
+                !trial.has_alert_of(name, &[AlertKind::AddressConflict])
+            });
         }
     });
 }
@@ -36,7 +39,9 @@ fn an_address_that_is_stolen_stays_where_it_is_and_that_is_told() {
         trial.run_on("client", "sysctl -qw net.ipv4.conf.eth0.arp_notify=1");
         trial.run_on("client", "ip link set eth0 down");
         trial.run_on("client", "ip link set eth0 up");
-        trial.await_that("it is told", |trial| trial.has_alert("alpha", SAID));
+        trial.await_that("it is told", |trial| {
+            trial.has_alert("alpha", AlertKind::AddressConflict, "www")
+        });
         trial.expect_to_stay("alpha", 1_000);
     });
 }

@@ -1,5 +1,6 @@
 //! Services that run where their group is not.
 
+use lifesign_control::report::AlertKind;
 use lifesign_system_tests::trial::{self, Setup, Trial};
 
 use crate::PROGRAM;
@@ -14,7 +15,6 @@ const SCRIPT: &str = "#!/bin/sh\ncd DIRECTORY\ncase $1 in\n\
 const AGENT: &str = "agent = \"lsb:DIRECTORY/db\"\nmonitor_interval = \"200ms\"\n";
 const COMMANDS: &str =
     "start = [\"DIRECTORY/db\", \"start\"]\nstop = [\"DIRECTORY/db\", \"stop\"]\n";
-const STUCK: &str = "may run here without its group, and cannot be stopped: www/db";
 
 fn guarded(guard: &'static str, keys: &str, body: impl FnOnce(&mut Trial)) {
     let spans = "heartbeat = \"100ms\"\ndead = \"2s\"\npromise = \"4s\"\nsettle = \"2500ms\"\n";
@@ -57,7 +57,9 @@ fn a_standby_stops_a_service_that_somebody_starts_or_says_that_it_cannot() {
         trial.begin();
         trial.write("stuck", "");
         trial.write("runs.beta", "");
-        trial.await_that("people know", |trial| trial.has_alert("beta", STUCK));
+        trial.await_that("people know", |trial| {
+            trial.has_alert("beta", AlertKind::ServiceStray, "www/db")
+        });
         trial.await_that("so does the holder", |trial| !trial.is_good("alpha"));
         std::fs::remove_file(trial.cluster().directory().join("stuck")).unwrap();
         trial.await_that("all is well", |trial| trial.is_good("alpha") && trial.is_good("beta"));

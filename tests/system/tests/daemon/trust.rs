@@ -133,7 +133,7 @@ fn neither_an_unknown_user_nor_another_server_makes_it_root() {
         let text = fs::read_to_string(trial.settings()).unwrap();
         start_apart(trial, &text);
         for alert in ["command /bin/sh", "notify: /bin/sh"] {
-            trial.await_that(alert, |trial| trial.has_alert("beta", alert));
+            trial.await_that(alert, |trial| trial.any_alert_says("beta", alert));
         }
         let status = trial.status("beta").to_string();
         assert!(status.contains("has no user") && !status.contains("of root"), "{status}");

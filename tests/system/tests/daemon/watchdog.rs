@@ -5,6 +5,7 @@ use std::fs;
 use std::os::unix::fs::PermissionsExt;
 
 use lifesign::lab::watchdog::Kind;
+use lifesign_control::report::AlertKind;
 use lifesign_system_tests::trial::{self, Setup, Trial, WITNESS};
 use nix::sys::signal::Signal;
 
@@ -237,7 +238,9 @@ fn a_node_without_the_required_watchdog_leaves_the_group_alone() {
         trial.start_all();
         trial.await_holder("beta");
         let said = "alpha.watchdog cannot be armed: no such file or directory";
-        trial.await_that("an alert tells it", |trial| trial.has_alert("alpha", said));
+        trial.await_that("an alert tells it", |trial| {
+            trial.alert_says("alpha", AlertKind::WatchdogUnarmed, said)
+        });
         assert_eq!(watchdog(trial, "alpha")["state"], "unusable");
         let told = trial.ask("alpha", &["takeover", "www"]);
         assert!(told.contains("its watchdog") && told.contains("cannot be armed"), "{told}");
@@ -257,7 +260,11 @@ fn a_watchdog_that_is_not_required_may_be_missing() {
     with("required = false\n", [None, Some(Kind::obedient())], |trial| {
         trial.begin();
         trial.await_that("an alert tells it", |trial| {
-            trial.has_alert("alpha", "if the daemon hangs, nothing stops the services in time")
+            trial.alert_says(
+                "alpha",
+                AlertKind::WatchdogUnarmed,
+                "if the daemon hangs, nothing stops the services in time",
+            )
         });
     });
 }
@@ -277,7 +284,7 @@ fn a_watchdog_that_counts_longer_or_is_taken_is_refused() {
             ),
             ("beta", "beta.watchdog cannot be armed: held by another program"),
         ] {
-            trial.await_that(why, |trial| trial.has_alert(name, why));
+            trial.await_that(why, |trial| trial.alert_says(name, AlertKind::WatchdogUnarmed, why));
         }
         trial.expect_throughout(3_000, "nobody takes it", |trial| trial.holder(0).is_none());
         assert!(!trial.dial("alpha").is_counting, "what is refused is disarmed");

@@ -2,6 +2,7 @@
 
 use std::fs;
 
+use lifesign_control::report::AlertKind;
 use lifesign_system_tests::trial::{self, Setup, Trial, WITNESS};
 use lifesign_tests::needs;
 use serde_json::Value;
@@ -86,7 +87,8 @@ fn an_untrusted_certificate_and_a_lasting_refusal_are_alerts_and_later_events_go
     tried(&(webhook("/refuses", "events = ['group']") + untrusted), |trial| {
         trial.begin();
         for text in ["its certificate is not trusted", "answers with status 400"] {
-            trial.await_that(text, |trial| trial.has_alert("alpha", text));
+            trial
+                .await_that(text, |trial| trial.alert_says("alpha", AlertKind::NotifyFailed, text));
         }
         let count = |trial: &Trial, state: &str| {
             let events = posts(trial, "/refuses").into_iter();
@@ -107,7 +109,9 @@ fn a_required_check_asks_for_a_host_and_a_text() {
         trial.start_all();
         trial.await_that("it is held", |trial| trial.holder(0).is_some());
         trial.write("health", "on fire");
-        trial.await_that("it is said", |it| it.has_alert("beta", "without the expected text"));
+        trial.await_that("it is said", |it| {
+            it.alert_says("beta", AlertKind::NotReady, "without the expected text")
+        });
         trial.await_nobody();
         trial.write("health", "ok again");
         trial.await_that("it is held again", |trial| trial.holder(0).is_some());

@@ -2,6 +2,7 @@
 
 use lifesign::settings::safety::cluster_id;
 use lifesign::settings::{Settings, key};
+use lifesign_control::report::AlertKind;
 use lifesign_core::frame::{self, Body, Echo, Header, LinkClass, MAX_FRAME_LEN};
 use lifesign_core::node::{BootId, LinkId, LinkSet, NodeId};
 use lifesign_system_tests::trial::{self, OTHER_KEY, Setup, Trial, WITNESS, pause};
@@ -56,12 +57,16 @@ fn a_link_that_works_one_way_is_named() {
         trial.lab().switch().set_loss(port("alpha"), port("beta"), ALL_PPM);
         for name in ["alpha", "beta"] {
             trial.await_that("it is named", |trial| {
-                trial.has_alert(name, "one way: alpha to beta is lost on link lan1")
+                trial.alert_says(
+                    name,
+                    AlertKind::OneWay,
+                    "one way: alpha to beta is lost on link lan1",
+                )
             });
         }
         assert_eq!(trial.seen_since(since_us), [0], "the other link is enough");
         trial.lab().heal();
-        trial.await_that("it is over", |trial| !trial.has_alert("alpha", "one way"));
+        trial.await_that("it is over", |trial| !trial.has_alert_of("alpha", &[AlertKind::OneWay]));
     });
 }
 
@@ -98,7 +103,9 @@ fn one_node_has_the_wrong_key() {
         trial.await_holder("alpha");
         trial.start_with("beta", &settings);
         trial.await_that("it is counted", |trial| trial.rejected("alpha", "wrong tag") > 20);
-        trial.await_that("it is told", |trial| trial.has_alert("alpha", "possible break-in"));
+        trial.await_that("it is told", |trial| {
+            trial.has_alert("alpha", AlertKind::WrongSignatures, "")
+        });
         assert_eq!(trial.peer("alpha", "beta")["state"], "unmet");
         assert_eq!(trial.peer("beta", "alpha")["state"], "unmet");
         trial.expect_to_stay("alpha", 1_000);
@@ -114,7 +121,7 @@ fn the_alert_on_wrong_signatures_ends_a_minute_after_the_last() {
         trial.start("alpha");
         trial.start(WITNESS);
         trial.start_with("beta", &settings);
-        let is_told = |trial: &Trial| trial.has_alert("alpha", "possible break-in");
+        let is_told = |trial: &Trial| trial.has_alert("alpha", AlertKind::WrongSignatures, "");
         trial.await_that("it is told", is_told);
         trial.stop("beta");
         trial.expect_throughout(55_000, "it is still told", is_told);
@@ -131,7 +138,10 @@ fn one_node_is_of_another_cluster() {
         trial.await_holder("alpha");
         trial.start_with("beta", &settings);
         trial.await_that("it is counted", |trial| trial.rejected("alpha", "other cluster") > 20);
-        assert!(!trial.has_alert("alpha", "possible break-in"), "a stranger is no intruder");
+        assert!(
+            !trial.has_alert_of("alpha", &[AlertKind::WrongSignatures]),
+            "a stranger is no intruder"
+        );
         trial.expect_to_stay("alpha", 1_000);
     });
 }
@@ -278,7 +288,7 @@ fn two_nodes_have_different_settings() {
         for (name, peer) in [("alpha", "beta"), ("beta", "alpha")] {
             trial.await_that("it is noticed", |trial| {
                 trial.peer(name, peer)["settings_agree"] == false
-                    && trial.has_alert(name, "has another configuration")
+                    && trial.has_alert_of(name, &[AlertKind::ConfigDiffers])
             });
         }
         trial.lab().cut("alpha", "beta");
