@@ -1,10 +1,10 @@
 //! A reload: the daemon takes up a changed file of settings while it runs.
 //!
 //! The executor reads the file and judges it as at a start (`loading`). A wrong file changes
-//! nothing. Of a good one, [`Agreement`] makes the settings that are in force from then on, and each
-//! part goes on with them by its method `take_up`: it compares them by name with what it has, and
-//! touches only what differs. What has to wait is shown by the status. What waits for a group to
-//! start is taken up once the group is down.
+//! nothing. Of a good one, [`Agreement`] makes the settings that are in force from then on, and
+//! each part goes on with them by its method `take_up`: it compares them by name with what it has,
+//! and touches only what differs. What has to wait is shown by the status. What waits for a group
+//! to start is taken up once the group is down.
 
 use lifesign_core::change::Version;
 use lifesign_core::time::Duration;

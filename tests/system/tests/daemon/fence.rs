@@ -229,6 +229,10 @@ fn try_reset(trial: &Trial) -> Child {
     command.spawn().expect("a test of a line")
 }
 
+fn is_untested(trial: &Trial) -> bool {
+    trial.has_alert("beta", AlertKind::ResetLineUntested, "alpha")
+}
+
 #[test]
 fn a_reset_line_counts_once_it_was_seen_to_work() {
     with_new(|trial, dongle| {
@@ -240,9 +244,7 @@ fn a_reset_line_counts_once_it_was_seen_to_work() {
         trial.await_that("somebody holds it", |trial| trial.holder(0).is_some());
         trial.order("alpha", &["takeover", "www"]);
         trial.await_holder("alpha");
-        trial.await_that("that is told", |trial| {
-            trial.has_alert("beta", AlertKind::ResetLineUntested, "alpha")
-        });
+        trial.await_that("that is told", is_untested);
         // The line leads nowhere, which the dongle cannot see.
         trial.signal("alpha", Signal::SIGSTOP);
         trial.await_that("the line is pulled", |_| dongle.resets() == ["alpha"]);
@@ -283,8 +285,7 @@ fn a_reset_line_counts_once_it_was_seen_to_work() {
         trial.await_holder("beta");
         trial.signal("alpha", Signal::SIGCONT);
         trial.await_that("it counts no more", |trial| {
-            trial.has_alert("beta", AlertKind::ResetLineUntested, "alpha")
-                && trial.has_alert("beta", AlertKind::ResetLineBroken, "alpha")
+            is_untested(trial) && trial.has_alert("beta", AlertKind::ResetLineBroken, "alpha")
         });
         let lines = trial.cluster().directory().join("beta/beta.lines");
         trial.await_that("that is saved", |_| {

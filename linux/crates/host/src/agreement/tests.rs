@@ -1,3 +1,5 @@
+//! Which configuration a node starts with, accepts and recovers, with real texts.
+
 use std::path::Path;
 
 use lifesign_core::change::Version;

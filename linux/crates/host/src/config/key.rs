@@ -284,9 +284,6 @@ pub fn load(path: &Path, cluster: &str) -> Result<Keyring, KeyError> {
     keyring(path, &read_text(path)?, cluster)
 }
 
-#[doc(hidden)]
-pub use self::load as load_for_dongle;
-
 /// Reads the key file of a server with `settings`.
 ///
 /// # Errors
