@@ -1,7 +1,7 @@
 //! The HTTP client of health checks and webhooks.
 //!
-//! The daemon locks its whole program in memory, so that program must not call this module. It
-//! runs the [`http_helper`] instead.
+//! The daemon locks its whole program in memory, so its crate does not depend on this one. It runs
+//! `lifesign get` and `lifesign post` instead.
 
 use core::fmt;
 use std::io::{self, Read};

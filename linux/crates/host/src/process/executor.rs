@@ -207,7 +207,7 @@ impl Executor {
 
 /// What [`Executor`] offers to the inner crates alone.
 pub trait ExecutorExt {
-    /// Does what [`submit`](Self::submit) does, also for a request that has whole files in it.
+    /// Does what [`Executor::submit`] does, also for a request that has whole files in it.
     fn submit_long(&mut self, request: &Request) -> Result<(), SubmitError>;
 }
 

@@ -7,7 +7,7 @@
 //! - *Announcements* follow a takeover at once and after 0.1, 1, 3 and 10 seconds, since the first
 //!   ones may be lost in a switch that is still learning. Another announcement follows whenever
 //!   another machine claims the address, at most once a second (RFC 5227 section 2.4).
-//! - [`Questions`] from the address make neighbours learn where it is.
+//! - `Questions` from the address make neighbours learn where it is.
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 

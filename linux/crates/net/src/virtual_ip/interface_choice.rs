@@ -7,7 +7,7 @@
 //! The lease is in force on all of these adapters, and each adapter only answers for its own
 //! addresses (`arp_ignore`). An address that moves is deleted from the old adapter before it is
 //! added to the new one, so both never answer for it. An adapter that has just appeared is not
-//! prepared yet; until then [`arp_filter`](super::nftables::arp_filter) keeps it from answering.
+//! prepared yet; until then `nftables::arp_filter` keeps it from answering.
 
 use std::net::IpAddr;
 

@@ -1,6 +1,6 @@
 //! Questions from a service address to its neighbours, which make them learn where it is.
 //!
-//! Up to [`MAX_ASKED`] neighbours are asked. An answer comes to the adapter's hardware address, so
+//! Up to `MAX_ASKED` neighbours are asked. An answer comes to the adapter's hardware address, so
 //! it proves that the neighbour has learned. A neighbour that does not answer is asked again after
 //! 1 and 3 seconds.
 

@@ -84,7 +84,7 @@ impl TakeDown {
 
 /// What [`TakeDown`] offers to the inner crates alone.
 pub trait TakeDownExt {
-    /// Takes the lease out of the kernel, after [`run`](Self::run) has succeeded. That takes tens
+    /// Takes the lease out of the kernel, after [`TakeDown::run`] has succeeded. That takes tens
     /// of milliseconds for each interface.
     ///
     /// # Errors

@@ -233,7 +233,7 @@ impl Feeder {
 
 /// What [`Feeder`] offers to the inner crates alone.
 pub trait FeederExt {
-    /// Leaves the device alone until the daemon's first order, and then [serves](Self::serve).
+    /// Leaves the device alone until the daemon's first order, and then [`Feeder::serve`].
     /// Opening it would disarm a watchdog that an earlier start has left counting, while that
     /// start's services may still run.
     fn serve_when_asked(self, logger: Logger) -> !;
