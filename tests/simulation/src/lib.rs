@@ -16,11 +16,11 @@
 //! [`explore`] tries everything that can happen in small clusters, and [`fuzz`] what any bytes do.
 //! Nothing here needs the daemon, a privilege or a network.
 //!
+//! Clusters with configuration files are played in the package `lifesign-cluster-tests`.
 //! Tests of the daemon are in the package `lifesign-system-tests`. They use from here a [`scratch`]
 //! for what they write, [`random`] numbers, and the list of programs that this project [`needs`].
 
 pub mod campaign;
-pub mod change;
 pub mod coverage;
 pub mod explore;
 pub mod fault;

@@ -19,7 +19,7 @@ mod apply;
 mod attack;
 mod cable;
 mod clock;
-pub(crate) mod dongle;
+pub mod dongle;
 mod executor;
 mod host;
 mod kernel;

@@ -141,27 +141,27 @@ pub const SET: &[Kill] = &[
     kill("alert-never-ends", Layer::Scenarios, "scenarios::status::alerts_end_with_their_causes"),
     kill(
         "witness-gives-orders",
-        Layer::Scenarios,
+        Layer::Clusters,
         "changes::keys::a_derived_key_votes_and_says_nothing_else",
     ),
     kill(
         "first-meeting-forgotten",
-        Layer::Scenarios,
+        Layer::Clusters,
         "changes::mistakes::a_file_that_comes_by_a_restart_is_a_proposal_from_the_first_meeting",
     ),
     kill(
         "alone-before-the-floor",
-        Layer::Scenarios,
+        Layer::Clusters,
         "data::the_primary_goes_on_alone_only_when_a_quorum_remembers_that",
     ),
     kill(
         "blank-voter-counts",
-        Layer::Scenarios,
+        Layer::Clusters,
         "data::a_witness_that_has_lost_its_disk_vouches_for_nobody",
     ),
     kill(
         "ticket-not-compared",
-        Layer::Scenarios,
+        Layer::Clusters,
         "quorum_disk::the_disk_never_supports_both_however_late_requests_and_answers_are",
     ),
     kill("freshness-unchecked", Layer::Scenarios, "rules::frames_that_were_held_back_are_not_life"),

@@ -1,13 +1,11 @@
 //! A copy of the sources, and the tests run on it.
 
-use std::fmt;
 use std::fs::{self, File};
-use std::io;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::sync::{Mutex, PoisonError};
-use std::thread;
 use std::time::{Duration, Instant};
+use std::{fmt, io, thread};
 
 use super::fixed::TestResult;
 use super::manifest::reduced;
@@ -21,6 +19,8 @@ pub enum Layer {
     Units,
     /// Stories in virtual time.
     Scenarios,
+    /// Stories and random faults on clusters with configuration files.
+    Clusters,
     /// Random faults in virtual time, a bounded number of seeds.
     Swarm,
     /// Everything that can happen in small clusters, as far as that is quick.
@@ -75,12 +75,13 @@ impl Crate {
 
 impl Layer {
     /// The layers in their order.
-    pub const ALL: [Self; 13] = [
+    pub const ALL: [Self; 14] = [
         Self::Firmware,
         Self::Dongle,
         Self::Units,
         Self::Node,
         Self::Scenarios,
+        Self::Clusters,
         Self::Swarm,
         Self::Exhaustive,
         Self::Linux(Crate::Net),
@@ -100,7 +101,7 @@ impl Layer {
             Self::Node => is_node,
             Self::Firmware => file.starts_with("firmware/"),
             Self::Dongle => file.starts_with("firmware/") || file.starts_with("core/src/witness"),
-            Self::Scenarios | Self::Swarm => !is_shell,
+            Self::Scenarios | Self::Clusters | Self::Swarm => !is_shell,
             Self::Units | Self::Exhaustive => !is_shell && !is_node,
         }
     }
@@ -111,6 +112,7 @@ impl Layer {
             Self::Scenarios | Self::Swarm | Self::Exhaustive => {
                 &["-p", "lifesign-tests", "--test", "all"]
             }
+            Self::Clusters => &["-p", "lifesign-cluster-tests", "--test", "all"],
             Self::Node => &["-p", "lifesign-node", "--lib"],
             Self::Firmware => &["--manifest-path", "firmware/Cargo.toml", "--lib"],
             Self::Dongle => &["--manifest-path", "firmware/Cargo.toml", "--test", "stories"],
@@ -127,18 +129,8 @@ impl Layer {
     /// Returns how the tests begin that are run, all of them if there is nothing here.
     pub(super) fn tests(self) -> Vec<&'static str> {
         match self {
-            Self::Units | Self::Node | Self::Firmware | Self::Dongle => Vec::new(),
-            Self::Scenarios => vec![
-                "scenarios::",
-                "rules::",
-                "wires::",
-                "places::",
-                "readiness::",
-                "changes::",
-                "data::",
-                "disks::",
-                "quorum_disk::",
-            ],
+            Self::Units | Self::Node | Self::Firmware | Self::Dongle | Self::Clusters => Vec::new(),
+            Self::Scenarios => vec!["scenarios::", "rules::", "wires::", "places::", "readiness::"],
             Self::Swarm => vec!["simulation::"],
             Self::Exhaustive => vec!["exhaustive::"],
             Self::Linux(tested) => {
@@ -153,6 +145,7 @@ impl fmt::Display for Layer {
         formatter.write_str(match self {
             Self::Units => "units",
             Self::Scenarios => "scenarios",
+            Self::Clusters => "clusters",
             Self::Swarm => "swarm",
             Self::Exhaustive => "exhaustive",
             Self::Node => "node",

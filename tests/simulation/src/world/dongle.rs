@@ -19,10 +19,12 @@ pub(super) type Store = Option<Box<store::Store<Flash>>>;
 
 /// Two areas of flash.
 #[derive(Clone, Debug)]
-pub(crate) struct Flash([[u32; AREA_LEN / 4]; 2]);
+pub struct Flash([[u32; AREA_LEN / 4]; 2]);
 
 impl Flash {
-    pub(crate) const fn blank() -> Self {
+    /// Returns flash that was never written.
+    #[must_use]
+    pub const fn blank() -> Self {
         Self([[u32::MAX; AREA_LEN / 4]; 2])
     }
 }

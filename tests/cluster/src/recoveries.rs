@@ -7,7 +7,7 @@ use lifesign_core::group::Guard;
 
 use super::files::{FILES, Settings};
 use super::{HOSTS, SERVERS, World};
-use crate::random::Random;
+use lifesign_tests::random::Random;
 
 /// Files, each with one that has the same members and longer promises where there is one.
 const CLUSTERS: [[usize; 2]; 7] = [[0, 13], [0, 13], [1, 14], [3, 3], [4, 4], [17, 17], [22, 23]];

@@ -1,11 +1,11 @@
 //! Shared disks, with real nodes and witnesses: storage fences, unfencing, and the fencing that a
 //! lock manager requests.
 
+use lifesign_cluster_tests::{World, storage};
 use lifesign_core::group::{GroupId, Guard, Role};
 use lifesign_core::time::Duration;
 use lifesign_node::Refusal;
 use lifesign_node::alert::Alert;
-use lifesign_tests::change::{World, storage};
 
 use crate::changes::{FOR_EVER, GROUP_LEFT, THREE, TWO_AND_WITNESS};
 

@@ -1,8 +1,8 @@
 //! `recover`: the survivors of a lost quorum serve.
 
+use lifesign_cluster_tests::{DONGLE, WITNESS, recoveries};
 use lifesign_core::engine::RecoveryRefusal;
 use lifesign_core::time::Duration;
-use lifesign_tests::change::{DONGLE, WITNESS, recoveries};
 
 use super::*;
 

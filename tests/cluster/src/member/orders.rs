@@ -9,8 +9,8 @@ use lifesign_node::{Node, apply};
 
 use super::server::Server;
 use super::{Member, Process};
-use crate::change::files::Settings;
-use crate::world::keyring;
+use crate::files::Settings;
+use lifesign_tests::world::keyring;
 
 impl Member {
     pub(super) fn server(&mut self) -> Option<&mut Server> {
@@ -82,7 +82,7 @@ impl Member {
     ///
     /// # Panics
     /// If anything is lost.
-    pub(in crate::change) fn remember(&mut self) {
+    pub(crate) fn remember(&mut self) {
         let Some(server) = self.server() else { return };
         let engine = server.node.engine_mut().get_mut();
         let parts = (&*engine, engine.supplement(), engine.agreement(), engine.floor_snapshot());

@@ -7,7 +7,7 @@ use lifesign_core::quorum_disk::{AREA_BLOCKS, Block, CONTENT_LEN, Label, Request
 
 use super::files::{CLUSTER, name};
 use super::{GROUPS, SERVERS, World};
-use crate::random::Random;
+use lifesign_tests::random::Random;
 
 /// The request of one server.
 #[derive(Debug, Default)]

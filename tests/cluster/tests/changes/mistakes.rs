@@ -1,6 +1,6 @@
 //! Files that come by a restart, to one server alone, or with a service in another group.
 
-use lifesign_tests::change::WITNESS;
+use lifesign_cluster_tests::WITNESS;
 
 use super::*;
 

@@ -9,7 +9,7 @@ use super::files::{FILES, Settings, WITH_DISK};
 use super::member::Disk;
 use super::quorum_disk::Path;
 use super::{HOSTS, Member, SERVERS, WITNESS, World};
-use crate::random::Random;
+use lifesign_tests::random::Random;
 
 /// How often something has happened.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

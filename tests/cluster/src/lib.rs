@@ -29,7 +29,7 @@ use self::operator::Operator;
 pub use self::operator::{Tally, play, play_with};
 use self::quorum_disk::Disks;
 use self::storage::SharedDisk;
-use crate::random::Random;
+use lifesign_tests::random::Random;
 
 /// The hosts below this one are servers.
 pub const SERVERS: usize = 4;

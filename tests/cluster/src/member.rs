@@ -25,9 +25,9 @@ use super::files::{STOP_TIME, Settings, witness_id};
 use super::quorum_disk::Port;
 use super::storage::Initiator;
 use super::{DONGLE, GROUPS, Parcel, SERVERS};
-use crate::random::Random;
-use crate::world::dongle::Flash;
-use crate::world::keyring;
+use lifesign_tests::random::Random;
+use lifesign_tests::world::dongle::Flash;
+use lifesign_tests::world::keyring;
 
 #[derive(Debug)]
 enum Process {

@@ -6,8 +6,8 @@ mod keys;
 mod mistakes;
 mod witness;
 
+use lifesign_cluster_tests::{Tally, World, play};
 use lifesign_core::group::Guard;
-use lifesign_tests::change::{Tally, World, play};
 
 /// The files by their places in the list.
 pub(crate) const TWO_AND_WITNESS: usize = 0;

@@ -4,7 +4,7 @@ use lifesign_core::group::Guard;
 
 use super::database::Mode;
 use super::{DONGLE, HOSTS, SERVERS, WITNESS, World};
-use crate::random::Random;
+use lifesign_tests::random::Random;
 
 /// The files that differ in nothing but their members.
 const FILES: [usize; 12] = [0, 0, 1, 3, 4, 5, 6, 7, 9, 15, 17, 17];

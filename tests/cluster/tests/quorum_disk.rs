@@ -4,6 +4,10 @@ mod model;
 
 use std::collections::HashSet;
 
+use lifesign_cluster_tests::database::Mode;
+use lifesign_cluster_tests::files::{CLUSTER, DEAD, LONGEST, WITH_DISK, name, witness_id};
+use lifesign_cluster_tests::quorum_disk::{Disks, Path};
+use lifesign_cluster_tests::{Tally, World, accidents, play_with};
 use lifesign_core::admin::AdminCommand;
 use lifesign_core::auth::KeyId;
 use lifesign_core::engine::{ChangeObstacle, RecoveryRefusal};
@@ -14,10 +18,6 @@ use lifesign_core::node::{BootId, ClusterId, LinkId, NodeId};
 use lifesign_core::quorum_disk::{CONTENT_LEN, Fault, Label, NoLabel};
 use lifesign_node::alert::Alert;
 use lifesign_node::input::Input;
-use lifesign_tests::change::database::Mode;
-use lifesign_tests::change::files::{CLUSTER, DEAD, LONGEST, WITH_DISK, name, witness_id};
-use lifesign_tests::change::quorum_disk::{Disks, Path};
-use lifesign_tests::change::{Tally, World, accidents, play_with};
 use lifesign_tests::world::keyring;
 
 use crate::changes::{FOR_EVER, THREE, TWO_AND_WITNESS, reload_all};

@@ -1,4 +1,4 @@
-//! What a server does with a [shared disk](crate::change::storage).
+//! What a server does with a [shared disk](crate::storage).
 
 use lifesign_core::fence::{FenceAction, FenceMethod};
 use lifesign_core::time::Duration;
@@ -9,7 +9,7 @@ use lifesign_node::service::Action;
 
 use super::Member;
 use super::server::Server;
-use crate::change::storage::Command;
+use crate::storage::Command;
 
 impl Member {
     /// Makes the fences of all servers storage fences, if there is a disk.

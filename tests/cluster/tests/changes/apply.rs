@@ -1,9 +1,9 @@
 //! `apply` ends, and says what has happened on each server.
 
+use lifesign_cluster_tests::WITNESS;
 use lifesign_core::engine::ChangeObstacle;
 use lifesign_core::time::Duration;
 use lifesign_node::apply::{Application, Outcome, Refusal, Stage};
-use lifesign_tests::change::WITNESS;
 
 use super::*;
 
@@ -98,7 +98,7 @@ fn the_limit_of_a_witness_is_named() {
     let [limit, needed] = [30, 50].map(Duration::from_millis);
     world.hosts[WITNESS].limit = Some(limit);
     serves(&mut world, 200, 0);
-    let witness = lifesign_tests::change::files::witness_id();
+    let witness = lifesign_cluster_tests::files::witness_id();
     let why = Refusal::Cluster(ChangeObstacle::ShortPromise(witness, limit, needed));
     assert_eq!(applied(&mut world, LONGER_PROMISES).refusals[0].1, why);
 }

@@ -10,7 +10,7 @@ use lifesign_node::effect::JobId;
 use lifesign_node::input::Outcome;
 
 use super::{GROUPS, SERVERS, World};
-use crate::random::Random;
+use lifesign_tests::random::Random;
 
 /// The disk.
 #[derive(Debug, Default)]

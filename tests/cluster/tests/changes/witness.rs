@@ -1,6 +1,6 @@
 //! A witness that moves, and one that learns its timing.
 
-use lifesign_tests::change::{DONGLE, SECOND_WITNESS, WITNESS};
+use lifesign_cluster_tests::{DONGLE, SECOND_WITNESS, WITNESS};
 
 use super::*;
 

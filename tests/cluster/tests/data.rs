@@ -1,13 +1,13 @@
 //! No acknowledged write is lost: a replicated database with real nodes, witnesses and firmware.
 
+use lifesign_cluster_tests::database::{LAG_LIMIT, Mode};
+use lifesign_cluster_tests::{DONGLE, SECOND_WITNESS, WITNESS, World, accidents};
 use lifesign_core::group::{Failback, GroupId, Guard};
 use lifesign_core::node::NodeSet;
 use lifesign_core::time::Duration;
 use lifesign_node::Refusal;
 use lifesign_node::alert::Alert;
 use lifesign_node::succession::Bar;
-use lifesign_tests::change::database::{LAG_LIMIT, Mode};
-use lifesign_tests::change::{DONGLE, SECOND_WITNESS, WITNESS, World, accidents};
 
 use crate::changes::{
     FIRST_LEFT, FOR_EVER, GROUP_LEFT, ONE, THREE, TWO_AND_DONGLE, TWO_AND_WITNESS, WITNESS_MOVED,

@@ -24,11 +24,11 @@ use lifesign_node::{Node, Start, Wake};
 
 use super::replica::{MarkWrite, replicate};
 use super::{Disk, Member, derived_keys};
-use crate::change::database::Mode;
-use crate::change::files::{Numbers, Settings, name, witness_id};
-use crate::change::quorum_disk::Port;
-use crate::change::{DONGLE, GROUPS, Parcel, SERVERS, Sent};
-use crate::world::keyring;
+use crate::database::Mode;
+use crate::files::{Numbers, Settings, name, witness_id};
+use crate::quorum_disk::Port;
+use crate::{DONGLE, GROUPS, Parcel, SERVERS, Sent};
+use lifesign_tests::world::keyring;
 
 /// How many texts a server keeps besides that in force.
 const TEXTS: usize = 4;

@@ -1,5 +1,6 @@
 //! What can be said with the derived key of a witness.
 
+use lifesign_cluster_tests::files::witness_id;
 use lifesign_core::admin::{AdminMessage, Stamp};
 use lifesign_core::auth::{Key, KeyId, Keyring, TAG_LEN};
 use lifesign_core::engine::Engine;
@@ -9,7 +10,6 @@ use lifesign_core::frame::{
 use lifesign_core::group::{GroupSet, Token};
 use lifesign_core::node::{BootId, LinkId, MemberName, NodeId};
 use lifesign_node::witness_keys::{Arrival, Room, WitnessKeys, derived_id};
-use lifesign_tests::change::files::witness_id;
 
 use super::*;
 

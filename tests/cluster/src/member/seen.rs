@@ -9,8 +9,8 @@ use lifesign_node::engine::Unrecorded;
 use lifesign_node::verdict::Verdict;
 
 use super::{Member, Process};
-use crate::change::GROUPS;
-use crate::change::files::witness_id;
+use crate::GROUPS;
+use crate::files::witness_id;
 
 impl Member {
     /// Returns the node of a server that runs.
@@ -27,14 +27,14 @@ impl Member {
     }
 
     /// Returns whether its kernel answers for an address.
-    pub(in crate::change) fn answers(&self, address: usize) -> bool {
+    pub(crate) fn answers(&self, address: usize) -> bool {
         let is_up = |(until, addresses): &(Instant, u8)| {
             *until > self.now() && addresses >> address & 1 == 1
         };
         self.leases.iter().any(is_up)
     }
 
-    pub(in crate::change) fn runs(&self, service: usize) -> bool {
+    pub(crate) fn runs(&self, service: usize) -> bool {
         self.running.iter().any(|services| services >> service & 1 == 1)
             || service == 0 && self.database.is_promoted
     }
@@ -60,16 +60,16 @@ impl Member {
         })
     }
 
-    pub(in crate::change) fn version(&self) -> Option<Version> {
+    pub(crate) fn version(&self) -> Option<Version> {
         self.change().map(Change::version)
     }
 
-    pub(in crate::change) fn is_changing(&self) -> bool {
+    pub(crate) fn is_changing(&self) -> bool {
         self.change().is_some_and(|change| change.latest().is_some())
     }
 
     /// Returns whether it has the `latest` settings in force, and on its disk.
-    pub(in crate::change) fn is_settled(&self, latest: Version) -> bool {
+    pub(crate) fn is_settled(&self, latest: Version) -> bool {
         let has_text = self.disk.texts.iter().any(|text| text.digest() == latest.digest);
         self.version() == Some(latest)
             && self.disk.record.is_some_and(|record| record.version == latest)
@@ -78,7 +78,7 @@ impl Member {
     }
 
     /// Returns how it is, for people.
-    pub(in crate::change) fn told(&self) -> String {
+    pub(crate) fn told(&self) -> String {
         let groups = self.node().map(|node| {
             let engine = node.engine();
             let role = |id| (engine.group(id).map(|state| state.role()), engine.obstacle(id));

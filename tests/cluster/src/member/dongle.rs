@@ -15,9 +15,9 @@ use lifesign_firmware::events::Ring;
 use lifesign_firmware::store::Store;
 
 use super::{Member, derived_keys};
-use crate::change::files::{CLUSTER, witness_id};
-use crate::change::{GROUPS, Parcel, SERVERS, Sent};
-use crate::world::dongle::Flash;
+use crate::files::{CLUSTER, witness_id};
+use crate::{GROUPS, Parcel, SERVERS, Sent};
+use lifesign_tests::world::dongle::Flash;
 
 const LINE: usize = line_len(MAX_FRAME_LEN);
 type Firmware = dongle::Dongle<'static, SERVERS, 5, 5, GROUPS, 10, LINE, { LINE - 2 }>;

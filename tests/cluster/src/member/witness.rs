@@ -8,9 +8,9 @@ use lifesign_core::time::Duration;
 use lifesign_core::witness::{Witness, WitnessConfig};
 
 use super::{Member, derived_keys};
-use crate::change::files::{CLUSTER, DEAD, HEARTBEAT, LONGEST, STOP_TIME, name, witness_id};
-use crate::change::{GROUPS, Parcel, SERVERS, Sent, WITNESS};
-use crate::world::keyring;
+use crate::files::{CLUSTER, DEAD, HEARTBEAT, LONGEST, STOP_TIME, name, witness_id};
+use crate::{GROUPS, Parcel, SERVERS, Sent, WITNESS};
+use lifesign_tests::world::keyring;
 
 #[derive(Debug)]
 pub(super) struct QuorumServer {

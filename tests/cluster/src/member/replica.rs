@@ -1,4 +1,4 @@
-//! What a server does for its [database](crate::change::database): commands, stamps and floors.
+//! What a server does for its [database](crate::database): commands, stamps and floors.
 
 use lifesign_core::floor::{GroupName, Mark};
 use lifesign_core::group::GroupId;
@@ -12,7 +12,7 @@ use lifesign_node::stamp::Stamp;
 
 use super::Member;
 use super::server::Server;
-use crate::change::database::{Command, Mode};
+use crate::database::{Command, Mode};
 
 /// Floors or stamps on their way to the disk.
 #[derive(Debug)]
@@ -97,7 +97,7 @@ impl Member {
         self.leases[0].0 = end.unwrap_or(self.leases[0].0);
     }
 
-    pub(in crate::change) fn end_job(&mut self, id: JobId, outcome: Outcome) {
+    pub(crate) fn end_job(&mut self, id: JobId, outcome: Outcome) {
         let ended = Input::Ended(id, outcome, Said::default());
         self.server().into_iter().for_each(|server| server.later(0, ended.clone()));
     }
