@@ -4,7 +4,7 @@ use std::path::Path;
 
 use lifesign_control::protocol::Response;
 use lifesign_host::agreement::{Known, Loaded};
-use lifesign_host::config::change::{effects, needs_stop};
+use lifesign_host::config::change::effects;
 use lifesign_net::config_transfer::id_of;
 use lifesign_net::link::Link;
 use lifesign_node::apply::{self, FileId, Refusal, TIMEOUT};
@@ -84,17 +84,11 @@ impl Daemon {
                        lifesign on one after the other";
             return Err(why.to_owned());
         }
-        let in_force = &self.agreement.in_force;
-        let stop = needs_stop(&in_force.numbered.settings, &known.agreed);
-        if let Some(what) = stop.filter(|_| known.digest() != in_force.digest()) {
-            return Err(format!("{what} can change only while lifesign is stopped on all nodes"));
-        }
-        let candidate = known.candidate(self.node.id, self.overshoot())?;
-        let names = in_force.agreed.with_members_of(&known.agreed);
-        match self.node.core.obstacle_to(in_force.compare(&known), &candidate) {
-            None => Ok(known),
-            Some(obstacle) => Err(wording::change::obstacle(obstacle, &names)),
-        }
+        self.agreement.judge(&known, &self.node.core).map_err(|refusal| {
+            let names = self.agreement.in_force.agreed.with_members_of(&known.agreed);
+            wording::change::refusal(&refusal, &names)
+        })?;
+        Ok(known)
     }
 
     /// Has a file that was found good put into the place of that of this server.

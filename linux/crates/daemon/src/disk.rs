@@ -8,6 +8,7 @@ use lifesign_core::time::{Duration, Instant};
 use lifesign_host::agreement::Agreement;
 use lifesign_host::config::Config;
 use lifesign_host::process::executor::message::Request;
+use lifesign_host::state::active_config::AgreedFile;
 use lifesign_host::state::admin::{self, Keep, Kept};
 use lifesign_host::state::floors::FloorFiles;
 use lifesign_host::state::promises::LongestPromise;
@@ -35,6 +36,7 @@ pub(super) struct Disk {
     floors: Vec<(GroupName, Mark)>,
     floor_files: FloorFiles,
     reservation: Reservation,
+    active_config: AgreedFile,
     admin_file: Keep,
     admin_state: Kept,
 }
@@ -68,6 +70,7 @@ impl Disk {
             floors,
             floor_files,
             reservation,
+            active_config: AgreedFile::new(&settings.state_dir, name),
             admin_file,
             admin_state,
         })
@@ -95,7 +98,9 @@ impl Disk {
     pub(super) fn save(&self, save: Save, agreement: &Agreement, node: &mut Node, jobs: &mut Jobs) {
         let file = match save {
             Save::Tokens(token) => Some(self.reservation.file(token)),
-            Save::Record(record) => Some(agreement.file(record, node.core.last_read())),
+            Save::Record(record) => {
+                Some(self.active_config.file(&agreement.to_save(record, node.core.last_read())))
+            }
             Save::AdminState(_) => {
                 node.engine().admin_state().map(|state| self.admin_file.file(state, &node.settings))
             }

@@ -255,7 +255,7 @@ impl Daemon {
             Received::Settings(text) => {
                 let known = loaded.and_then(|loaded| self.known(&text, &loaded));
                 let (agreement, running) = self.agreeing();
-                let error = known.and_then(|known| agreement.follow(known, running)).err();
+                let error = known.and_then(|known| agreement.offer(known, None, running)).err();
                 if error.is_some() {
                     self.texts.rests_until = self.node.now + REST;
                 }

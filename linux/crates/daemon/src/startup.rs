@@ -69,8 +69,7 @@ pub(crate) fn run_once(options: &Options) -> Result<Option<&'static str>, StartE
     let (recorder, writer) = recording::open(&settings, &name, &options.file).map_err(refused)?;
     let reservation = Reservation::new(&settings.state_dir, &name);
     let reserved = reservation.load().map_err(refused)?;
-    let agreed = AgreedFile::new(&settings.state_dir, &name);
-    let (memory, forgotten) = recall(&agreed, reserved);
+    let (memory, forgotten) = recall(&AgreedFile::new(&settings.state_dir, &name), reserved);
     let mut file = Loaded { users: find_users(&settings, me), ..Loaded::new(settings, source) };
     file.names.iter_mut().for_each(WitnessName::look_up);
     let outset = Outset::new(&file, (me, &name), memory, |text| remembered(text, &name))?;
@@ -81,7 +80,7 @@ pub(crate) fn run_once(options: &Options) -> Result<Option<&'static str>, StartE
     let disk = disk.map_err(StartError::Refused)?;
     configure(&outset, obtainable(running.enforcer)?)?;
     let boot = draw_boot()?;
-    let means = Means { boot, file, notifier, instance, keys, disk, agreed };
+    let means = Means { boot, file, notifier, instance, keys, disk };
     let mut daemon = prepare((outset, running), means, (recorder, writer), options)?;
     let unknown = daemon.disk.warnings();
     for text in advice.into_iter().chain(warnings).chain(forgotten).chain(unknown) {
@@ -125,7 +124,6 @@ struct Means {
     instance: SingleInstance,
     keys: ServerKeys,
     disk: Disk,
-    agreed: AgreedFile,
     /// The file, which need not be what is in force.
     file: Loaded,
 }
@@ -133,7 +131,7 @@ struct Means {
 /// Starts the daemon's processes, touches the kernel, and makes each part of the daemon.
 fn prepare(
     (outset, settings): (Outset, Config),
-    Means { boot, mut notifier, instance, keys, disk, agreed, file }: Means,
+    Means { boot, mut notifier, instance, keys, disk, file }: Means,
     (recorder, writer): (Recorder, Writer),
     options: &Options,
 ) -> Result<Daemon, StartError> {
@@ -172,7 +170,7 @@ fn prepare(
         jobs,
         executor: executor.process,
         disk,
-        agreement: Agreement::new(outset, &node.name(), overshoot_of(addresses.enforcer()), agreed),
+        agreement: Agreement::new(outset, &node.name(), overshoot_of(addresses.enforcer())),
         texts,
         elsewhere: Elsewhere::default(),
         given: Given::default(),

@@ -22,7 +22,7 @@ pub use self::numbered_config::{Known, Unfit};
 pub use self::startup_config::Outset;
 use crate::config::Config;
 use crate::config::numbers::member_name;
-use crate::state::active_config::{Agreed, AgreedFile, LastRead, Text};
+use crate::state::active_config::{Agreed, LastRead, Text};
 
 /// How many texts are kept that were proposed and then replaced, and how many bytes of them. A
 /// change to one of them may have begun without this server's hearing of it.
@@ -50,7 +50,6 @@ pub struct Agreement {
     name: String,
     /// By how much its kernel lease may overshoot.
     overshoot: Duration,
-    file: AgreedFile,
     /// The settings in force, with this server's own part of its file.
     pub in_force: Known,
     /// The file that it has read, if it says something else.
@@ -64,10 +63,10 @@ pub struct Agreement {
 
 impl Agreement {
     /// Returns what the node `name` knows at its start.
-    pub fn new(outset: Outset, name: &str, overshoot: Duration, file: AgreedFile) -> Self {
+    pub fn new(outset: Outset, name: &str, overshoot: Duration) -> Self {
         let Outset { me, in_force, texts: spare, .. } = outset;
         let name = name.to_owned();
-        Self { me, name, overshoot, file, in_force, read: None, spare, marked: None }
+        Self { me, name, overshoot, in_force, read: None, spare, marked: None }
     }
 
     fn me(&self) -> (NodeId, &str) {
@@ -107,8 +106,8 @@ impl Agreement {
         [Some(&self.in_force), self.read.as_ref()].into_iter().flatten()
     }
 
-    /// Returns the file with a record and the texts, by path and contents.
-    pub fn file(&self, record: Record, (digest, epoch): (u32, u32)) -> (String, Vec<u8>) {
+    /// Returns what is to be saved with a record.
+    pub fn to_save(&self, record: Record, (digest, epoch): (u32, u32)) -> Agreed {
         let named = [Some(record.version.digest), record.accepted.map(|next| next.digest)];
         let (mut texts, mut room) = (vec![self.in_force.text()], SPARE_BYTES);
         for text in self.read.iter().map(Known::text).chain(self.spare.iter().cloned()) {
@@ -117,6 +116,6 @@ impl Agreement {
                 texts.extend((room > 0 || named.contains(&Some(text.digest))).then_some(text));
             }
         }
-        self.file.file(&Agreed { record, read: LastRead { digest, epoch }, texts })
+        Agreed { record, read: LastRead { digest, epoch }, texts }
     }
 }

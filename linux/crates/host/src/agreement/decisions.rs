@@ -4,12 +4,13 @@ use lifesign_core::change::Version;
 use lifesign_core::engine::Engine;
 use lifesign_core::time::{Duration, Instant};
 use lifesign_node::Node;
+use lifesign_node::apply::Refusal;
 use lifesign_node::engine::Driven;
 use lifesign_node::reload::Proposal;
 
 use super::{Agreement, Known, Loaded, Unfit, names};
 use crate::config::Config;
-use crate::config::change::{Change, Circumstances, Needs, Waiting, moves};
+use crate::config::change::{Change, Circumstances, Needs, Waiting, moves, needs_stop};
 use crate::state::active_config::Text;
 use crate::state::promises::LongestPromise;
 
@@ -32,6 +33,18 @@ impl Agreement {
     /// Returns a file with numbers that follow those of the active configuration.
     pub fn numbered(&self, file: &Loaded) -> Result<Known, Unfit> {
         self.in_force.followed_by(file, self.me())
+    }
+
+    /// Returns why the cluster, as it is now, cannot take a file that is applied.
+    pub fn judge(&self, file: &Known, node: &Node<impl Driven>) -> Result<(), Refusal> {
+        let stop = needs_stop(&self.in_force.numbered.settings, &file.agreed);
+        if let Some(what) = stop.filter(|_| file.digest() != self.in_force.digest()) {
+            let why = format!("{what} can change only while lifesign is stopped on all nodes");
+            return Err(Refusal::Said(why));
+        }
+        let candidate = file.candidate(self.me, self.overshoot).map_err(Refusal::Said)?;
+        let obstacle = node.obstacle_to(self.in_force.compare(file), &candidate);
+        obstacle.map_or(Ok(()), |obstacle| Err(Refusal::Cluster(obstacle)))
     }
 
     /// Returns the configuration of a text with its numbers, if it has the digest that it claims.
@@ -97,6 +110,11 @@ impl Agreement {
         waiting: Vec<Waiting>,
         to: Running<'_, impl Driven>,
     ) -> Vec<Waiting> {
+        if !file.numbered.numbers.leave_to(self.me()) {
+            // It starts again once the members propose such a file.
+            let what = "the number of this node".to_owned();
+            return vec![Waiting { what, needs: Needs::Restart }];
+        }
         let proposal = to.node.propose(self.in_force.compare(&file));
         let Proposal::Offer { epoch, is_outdated, is_other } = proposal else { return waiting };
         if let Err(what) = self.offer(file, Some(epoch), to) {
@@ -109,13 +127,20 @@ impl Agreement {
     }
 
     /// Gives the node a configuration that it has read first in an `epoch`, or got from another
-    /// node. Returns whether it has taken it.
+    /// node. Returns whether it has taken it. If that gives the members other numbers than this
+    /// process does, the node starts again instead.
     pub fn offer(
         &mut self,
         known: Known,
         epoch: Option<u32>,
         to: Running<'_, impl Driven>,
     ) -> Result<bool, String> {
+        let numbers = &known.numbered.numbers;
+        if !self.in_force.numbered.numbers.fit(numbers) || !numbers.leave_to(self.me()) {
+            self.read = Some(known);
+            to.node.renumber(to.now);
+            return Ok(false);
+        }
         let candidate = known.candidate(self.me, self.overshoot)?;
         to.promises.raise(known.numbered.settings.timing.longest_promise)?;
         let file = self.in_force.compare(&known);
@@ -132,18 +157,6 @@ impl Agreement {
              can have"
                 .to_owned()
         })
-    }
-
-    /// Goes on with a configuration from another node that is active, or about to be. If it gives
-    /// the members other numbers than this process does, the node starts again with it.
-    pub fn follow(&mut self, known: Known, to: Running<'_, impl Driven>) -> Result<(), String> {
-        let (own, other) = (&self.in_force.numbered.numbers, &known.numbered.numbers);
-        if own.fit(other) && other.node(&self.name).is_none_or(|place| place == self.me) {
-            return self.offer(known, None, to).map(drop);
-        }
-        self.read = Some(known);
-        to.node.renumber(to.now);
-        Ok(())
     }
 
     /// Activates the configuration on which the nodes have agreed. Returns whether it was known.

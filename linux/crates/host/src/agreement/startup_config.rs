@@ -49,8 +49,8 @@ impl Outset {
         let text = texts.iter().find(|text| text.digest == record.version.digest);
         let Some(text) = text.or_else(|| texts.first()) else { return first(Some(record), false) };
         let numbers = text.numbers.after(&Numbers::of(&file.settings)).ok();
-        // A server that was taken out may be in the file again.
-        let place = text.numbers.node(name).or_else(|| numbers.as_ref()?.node(name));
+        let next = texts.iter().find(|it| record.accepted.is_some_and(|to| to.digest == it.digest));
+        let place = own_number(name, [Some(text), next], numbers.as_ref());
         let me = (place.unwrap_or(me), name);
         let plain = numbers.filter(|_| file.names.is_empty()).map(|it| Known::new(file, it, me));
         // An earlier release took witnesses and services from the file, and kept an older text.
@@ -120,4 +120,12 @@ fn take_own_part(in_force: &mut Known, own: &Known, me: NodeId) {
         Circumstances { me, up: GroupSet::EMPTY, overshoot: Duration::ZERO, authorities: &[] };
     let (file, _) = moves::without_moves(&own.agreed, &in_force.agreed);
     in_force.numbered.settings = Change::new(&in_force.agreed, &file, &here).settings;
+}
+
+/// Returns the number of the node `name` by the active text and the accepted one. A node that was
+/// removed may be in its `file` again.
+fn own_number(name: &str, texts: [Option<&Text>; 2], file: Option<&Numbers>) -> Option<NodeId> {
+    let fits = |me: &NodeId| texts.iter().flatten().all(|text| text.numbers.leave_to((*me, name)));
+    let listed = texts.iter().flatten().find_map(|text| text.numbers.node(name));
+    listed.or_else(|| file?.node(name).into_iter().chain(NodeId::all()).find(fits))
 }

@@ -48,7 +48,7 @@ fn start(file: &str, memory: Memory) -> Outset {
 
 fn agreement(active: &str) -> Agreement {
     let outset = start(active, memory(active, &[active]));
-    Agreement::new(outset, "alpha", Duration::ZERO, AgreedFile::new(Path::new("/none"), "alpha"))
+    Agreement::new(outset, "alpha", Duration::ZERO)
 }
 
 #[test]

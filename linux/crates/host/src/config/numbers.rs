@@ -116,6 +116,13 @@ impl Numbers {
             && fit(&self.groups, &others.groups)
     }
 
+    /// Returns whether the node `name` can go on with the number `me`. One that was removed keeps
+    /// running, and its number is free for another node.
+    pub fn leave_to(&self, (me, name): (NodeId, &str)) -> bool {
+        let is_vacant = self.nodes.get(me.index()).is_none_or(String::is_empty);
+        self.node(name).map_or(is_vacant, |place| place == me)
+    }
+
     /// Returns the number of the server called `name`.
     #[must_use]
     pub fn node(&self, name: &str) -> Option<NodeId> {

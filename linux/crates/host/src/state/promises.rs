@@ -109,12 +109,22 @@ impl LongestPromise {
 
 /// What [`LongestPromise`] offers to the inner crates alone.
 pub trait LongestPromiseExt {
+    /// Returns that of a simulated voter, which has no file.
+    #[cfg(feature = "__tests")]
+    fn without_file(longest: Duration) -> Self;
+
     /// Returns the file that says `longest`, by path and contents, for a voter that knows itself
     /// when to write it.
     fn file(&self, longest: Duration) -> (String, Vec<u8>);
 }
 
 impl LongestPromiseExt for LongestPromise {
+    #[cfg(feature = "__tests")]
+    fn without_file(longest: Duration) -> Self {
+        let path = PathBuf::new();
+        Self { path, longest, saved: longest, is_saving: false, retry: Instant::ZERO }
+    }
+
     fn file(&self, longest: Duration) -> (String, Vec<u8>) {
         (self.path.to_string_lossy().into_owned(), contents(longest))
     }
