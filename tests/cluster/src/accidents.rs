@@ -39,7 +39,11 @@ pub fn play_with(seed: u64, files: &[usize]) -> Result<u64, String> {
         match random.below(8) {
             0 if has_changes => {
                 let file = random.pick(files);
-                (0..SERVERS).for_each(|server| world.hosts[server].reload(file));
+                for server in 0..SERVERS {
+                    if !world.would_found_a_cluster(server, file) {
+                        world.hosts[server].reload(file);
+                    }
+                }
             }
             _ if round == loss && !has_changes => lose(&mut world, server, &mut random),
             _ => befall(&mut world, server, &mut random),

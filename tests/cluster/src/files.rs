@@ -1,16 +1,10 @@
 //! Files of settings between which a cluster changes: who votes, and which group has which address
 //! and which service.
 
-use lifesign_core::change::{Digest, Version};
-use lifesign_core::config::{Config, Timing};
-use lifesign_core::engine::Candidate;
-use lifesign_core::frame::LinkClass;
-use lifesign_core::group::{Failback, GroupConfig, GroupId, GroupSet, Guard, MAX_GROUPS};
-use lifesign_core::node::{ClusterId, MAX_LINKS, MemberName, NodeId, NodeSet};
-use lifesign_core::quorum::{Module, Quorum};
-use lifesign_core::time::Duration;
-use lifesign_node::reload;
+use lifesign_core::node::{ClusterId, MemberName, NodeId};
+use lifesign_host::config::safety::cluster_id;
 
+use super::texts::{CLUSTER, NAMES};
 use super::{DONGLE, GROUPS, SECOND_WITNESS, SERVERS, WITNESS};
 
 /// One file.
@@ -35,7 +29,7 @@ pub struct File {
 }
 
 impl File {
-    const fn has_witness(&self) -> bool {
+    pub(crate) const fn has_witness(&self) -> bool {
         self.witness.is_some() || self.has_disk
     }
 }
@@ -110,9 +104,6 @@ pub const LONGEST: u64 = 50;
 /// With the guard `stop`, a watchdog resets a server whose services outlast its authority so long.
 pub const STOP_TIME: u64 = 10;
 
-/// The cluster.
-pub const CLUSTER: ClusterId = ClusterId(7);
-
 /// A file, and the hosts of it that a person has declared gone, one bit each.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Settings {
@@ -120,6 +111,12 @@ pub struct Settings {
     pub file: usize,
     /// The hosts.
     pub gone: u8,
+}
+
+/// Returns the id of the cluster.
+#[must_use]
+pub fn cluster() -> ClusterId {
+    cluster_id(CLUSTER)
 }
 
 /// Returns the number that every witness has.
@@ -134,53 +131,8 @@ pub const fn witness_id() -> NodeId {
 /// Returns the name of a host in frames.
 #[must_use]
 pub fn name(host: usize) -> MemberName {
-    match host < SERVERS {
-        true => MemberName([u8::try_from(host + 1).unwrap_or(0); 4]),
-        false => MemberName::of(witness_id(), ""),
-    }
-}
-
-/// The numbers that one process gives to hosts: in the order in which it met them.
-#[derive(Clone, Debug, Default)]
-pub struct Numbers(Vec<usize>);
-
-impl Numbers {
-    /// Returns the number of a host, which gets a new one when it is met for the first time.
-    ///
-    /// # Panics
-    /// If there are more hosts than a cluster can have.
-    pub fn of(&mut self, host: usize) -> NodeId {
-        if host >= SERVERS {
-            return witness_id();
-        }
-        let at = self.0.iter().position(|known| *known == host).unwrap_or_else(|| {
-            self.0.push(host);
-            self.0.len() - 1
-        });
-        NodeId::at(at).expect("a few hosts")
-    }
-
-    /// Returns the host that is the server with this number.
-    #[must_use]
-    pub fn host(&self, server: NodeId) -> usize {
-        self.0[server.index()]
-    }
-
-    /// Returns whether the others mean somebody else by these numbers. While settings have never
-    /// changed, they may speak version 1, which has the places in the file.
-    #[must_use]
-    pub fn contradict(&self, version: Version) -> bool {
-        let file = Settings::with(version.digest).filter(|_| version.epoch == 0);
-        file.is_some_and(|file| !self.0.starts_with(file.text().servers))
-    }
-
-    /// Returns which host has which number and name, `me` apart.
-    #[must_use]
-    pub fn names(&self, me: usize) -> Vec<(NodeId, MemberName)> {
-        let mut numbers = self.clone();
-        let hosts = self.0.iter().copied().chain([WITNESS]).filter(|host| *host != me);
-        hosts.map(|host| (numbers.of(host), name(host))).collect()
-    }
+    let id = NodeId::at(host).filter(|_| host < SERVERS).unwrap_or_else(witness_id);
+    MemberName::of(id, NAMES[host])
 }
 
 impl Settings {
@@ -188,18 +140,6 @@ impl Settings {
     #[must_use]
     pub const fn of(file: usize) -> Self {
         Self { file, gone: 0 }
-    }
-
-    /// Returns the settings with this digest.
-    #[must_use]
-    pub fn with([file, gone, ..]: Digest) -> Option<Self> {
-        Some(Self { file: usize::from(file).checked_sub(1)?, gone })
-    }
-
-    /// Returns their digest.
-    #[must_use]
-    pub fn digest(self) -> Digest {
-        [u8::try_from(self.file + 1).unwrap_or(0), self.gone, 0, 0]
     }
 
     /// Returns their file.
@@ -219,84 +159,5 @@ impl Settings {
         let servers = || self.members().filter(|host| *host < SERVERS);
         let votes = 2 * servers().filter(|host| is_meant(*host)).count();
         votes + usize::from(self.text().witness.is_some_and(&is_meant)) > servers().count()
-    }
-
-    /// Returns how they differ from those `in_force`.
-    #[must_use]
-    pub fn compared(self, in_force: Self, numbers: &mut Numbers) -> reload::File {
-        let (mut file, old, new) = (reload::File::default(), in_force.text(), self.text());
-        (file.digest, file.id) =
-            (u32::from_le_bytes(self.digest()), (self.file as u64).to_le_bytes());
-        file.plain = file.digest;
-        let gone = (0..=DONGLE).filter(|host| self.gone >> host & 1 == 1);
-        file.terms.gone = gone.map(|host| numbers.of(host)).collect();
-        let is_other = (old.witness, old.has_disk) != (new.witness, new.has_disk);
-        if old.has_witness() && new.has_witness() && is_other {
-            file.terms.replaced.insert(witness_id());
-        }
-        let groups = GroupId::all().zip(old.services.into_iter().zip(new.services));
-        file.terms.restarted = groups.filter(|(_, (old, new))| old != new).map(|it| it.0).collect();
-        file
-    }
-
-    /// Returns them for a server that gives the members these numbers. A server that is no member
-    /// has no vote, and may hold nothing.
-    ///
-    /// # Panics
-    /// If the file is not sound.
-    #[must_use]
-    pub fn candidate(
-        self,
-        guard: Guard,
-        me: usize,
-        numbers: &mut Numbers,
-    ) -> Candidate<MAX_GROUPS, MAX_LINKS> {
-        let (file, millis) = (self.text(), Duration::from_millis);
-        let quorum = self.quorum(me, numbers);
-        let servers = self.members().filter(|host| *host < SERVERS);
-        let servers: Vec<NodeId> = servers.map(|host| numbers.of(host)).collect();
-        let promise = millis(file.promise + if guard == Guard::Stop { STOP_TIME + 2 } else { 0 });
-        let group = |order| GroupConfig {
-            guard,
-            promise,
-            // Clocks are wrong by up to 3 %, and the kernel looks at them once in a millisecond.
-            authority: Duration::from_micros(file.promise * 970_000 / 1030 - 1000),
-            order,
-            failback: Failback::Off,
-            with: None,
-            apart: GroupSet::EMPTY,
-        };
-        let orders = [servers.iter().copied().collect(), servers.iter().rev().copied().collect()];
-        let wire = (file.witness == Some(DONGLE)).then_some(LinkClass::Serial);
-        let config = Config {
-            cluster: CLUSTER,
-            me: numbers.of(me),
-            quorum,
-            links: [LinkClass::Udp].into_iter().chain(wire).collect(),
-            timing: Timing {
-                heartbeat: millis(HEARTBEAT * file.slowness),
-                dead: millis(DEAD * file.slowness),
-                longest_promise: promise,
-                settle: millis(DEAD * file.slowness),
-                dispute: promise,
-                offer: promise,
-            },
-            groups: orders.into_iter().map(group).collect(),
-            digest: u32::from_le_bytes(self.digest()),
-        };
-        let absent = GroupId::all().zip(file.addresses).filter(|(_, addresses)| *addresses == 0);
-        Candidate {
-            config: Config::new(config).expect("sound settings"),
-            absent: absent.map(|it| it.0).collect(),
-        }
-    }
-
-    fn quorum(self, me: usize, numbers: &mut Numbers) -> Quorum {
-        let (file, mut votes) = (self.text(), [0; SERVERS]);
-        let known: NodeSet = file.servers.iter().chain([&me]).map(|it| numbers.of(*it)).collect();
-        self.members().filter(|it| *it < SERVERS).for_each(|it| votes[numbers.of(it).index()] = 1);
-        let (modules, witnesses) = ([Module::Majority, Module::Witness], file.has_witness());
-        let quorum = Quorum::new(&votes, witnesses.into(), &modules[..=witnesses.into()], false);
-        quorum.expect("a sound quorum").without(NodeSet::first(SERVERS).difference(known))
     }
 }

@@ -2,8 +2,9 @@
 //! witness moves, votes, addresses and services do, and an operator makes mistakes.
 //! Who answers for an address and who runs a service is judged, whatever group they belong to.
 //!
-//! Each host runs the real node, witness or firmware, with a clock, a disk and numbers for the
-//! others of its own. The time goes in steps of a millisecond.
+//! Each host runs the real node, witness or firmware, with a clock and a disk of its own. The files
+//! are TOML, and the daemon's code decides which of them is active. The time goes in steps of a
+//! millisecond.
 
 pub mod accidents;
 pub mod database;
@@ -14,17 +15,19 @@ mod oracle;
 pub mod quorum_disk;
 pub mod recoveries;
 pub mod storage;
+mod texts;
 
 use std::collections::{BTreeMap, VecDeque};
 
-use lifesign_core::change::Version;
+use lifesign_core::change::{Digest, Version};
 use lifesign_core::group::Guard;
 use lifesign_core::node::BootId;
+use lifesign_host::state::active_config::Text;
 use lifesign_node::effect::Note;
 
 use self::database::{Ledger, Mode};
 use self::files::Settings;
-pub use self::member::{Disk, Member};
+pub use self::member::{Disk, Member, Tight};
 use self::operator::Operator;
 pub use self::operator::{Tally, play, play_with};
 use self::quorum_disk::Disks;
@@ -49,8 +52,8 @@ enum Sent {
     /// A note of this start of a server.
     Note(BootId, Note),
     /// The question for a text, and the answer.
-    Want(Settings),
-    Text(Settings),
+    Want(Digest),
+    Text(Box<Text>),
     /// A fence agent has the host start anew.
     Reset,
 }
@@ -78,7 +81,7 @@ pub struct World {
     /// The latest settings in force.
     pub latest: Version,
     /// Which settings each epoch has.
-    epochs: BTreeMap<u32, Settings>,
+    epochs: BTreeMap<u32, (Digest, Settings)>,
     /// Whether `recover` may run on both sides, so that an epoch can have two settings.
     pub has_forks: bool,
     /// What the client of the database knows.
@@ -99,6 +102,7 @@ impl World {
         let mut random = Random::new(seed);
         let hosts =
             (0..HOSTS).map(|host| Member::new(host, file, guard, random.below(100_000) * 1000));
+        let digest = texts::installed(file, guard).digest();
         Self {
             hosts: hosts.collect(),
             guard,
@@ -109,8 +113,8 @@ impl World {
             loss: 0,
             delay: 1,
             operator: None,
-            latest: Version { epoch: 0, digest: Settings::of(file).digest() },
-            epochs: [(0, Settings::of(file))].into(),
+            latest: Version { epoch: 0, digest },
+            epochs: [(0, (digest, Settings::of(file)))].into(),
             has_forks: false,
             ledger: Ledger::default(),
             shared: None,

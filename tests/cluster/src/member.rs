@@ -1,6 +1,8 @@
 //! One host: a clock, a disk, a kernel, and the process that it runs.
 
 mod dongle;
+mod engine;
+mod files;
 mod orders;
 mod replica;
 mod seen;
@@ -8,22 +10,27 @@ mod server;
 mod shared;
 mod witness;
 
+use std::collections::BTreeMap;
+
 use lifesign_core::auth::{Key, Keyring};
-use lifesign_core::change::{Record, Version};
+use lifesign_core::change::{Digest, Record, Version};
 use lifesign_core::floor::{GroupName, Mark};
 use lifesign_core::group::{Failback, Guard, Token};
 use lifesign_core::node::BootId;
 use lifesign_core::time::{Duration, Instant};
+use lifesign_host::state::active_config::{LastRead, Text};
 use lifesign_node::stamp::Stamp;
 use lifesign_node::witness_keys::derived_id;
 
 use self::dongle::Dongle;
+pub use self::engine::Tight;
 use self::server::Server;
 use self::witness::QuorumServer;
 use super::database::{Database, Mode};
 use super::files::{STOP_TIME, Settings, witness_id};
 use super::quorum_disk::Port;
 use super::storage::Initiator;
+use super::texts::installed;
 use super::{DONGLE, GROUPS, Parcel, SERVERS};
 use lifesign_tests::random::Random;
 use lifesign_tests::world::dongle::Flash;
@@ -42,17 +49,14 @@ pub struct Disk {
     /// The file that lies there.
     pub file: usize,
     pub(super) record: Option<Record>,
-    /// Whether it was lost, is that of a server that is not in the first file, or was written by an
-    /// earlier release.
+    /// Whether it was lost, or written by an earlier release.
     pub(super) is_lost: bool,
-    is_spare: bool,
     is_upgraded: bool,
     reserved: Token,
     longest: Duration,
-    /// The digest of the file that was read last, and in which epoch.
-    read: (u32, u32),
+    read: LastRead,
     /// The settings that the server ran with, and others that it has known lately.
-    texts: Vec<Settings>,
+    texts: Vec<Text>,
     flash: Option<Box<Flash>>,
     /// The floors of a server or a quorum server.
     pub floors: Vec<(GroupName, Mark)>,
@@ -73,8 +77,8 @@ pub struct Member {
     pub is_full: bool,
     /// Whether its fence agents fail.
     pub cannot_fence: bool,
-    /// A digest of its services that the digest of its file does not cover.
-    pub services_digest: u8,
+    /// What its daemons have proposed or fetched, for the oracles.
+    pub(super) offered: BTreeMap<Digest, Settings>,
     /// The longest promise that its file allows, as a quorum server.
     pub limit: Option<Duration>,
     /// Whether it runs the program of an earlier release, which speaks version 1 alone.
@@ -117,20 +121,23 @@ pub struct Member {
 
 impl Member {
     pub(super) fn new(host: usize, file: usize, guard: Guard, clock: u64) -> Self {
-        let settings = Settings::of(file);
-        let is_spare = !settings.members().any(|member| member == host);
+        let mut disk = Disk { file, ..Disk::default() };
         // A single server meets nobody, so it begins as one that was given its file by `apply`.
-        let version = Version { epoch: 0, digest: settings.digest() };
-        let record = settings.members().eq([host]).then_some(Record { version, accepted: None });
+        if Settings::of(file).members().eq([host]) {
+            let known = installed(file, guard);
+            let version = Version { epoch: 0, digest: known.digest() };
+            disk.record = Some(Record { version, accepted: None });
+            (disk.read.digest, disk.texts) = (known.plain(), vec![known.text()]);
+        }
         Self {
             host,
             guard,
             process: None,
-            disk: Disk { file, record, is_spare, texts: vec![settings], ..Disk::default() },
+            disk,
             refuses: false,
             is_full: false,
             cannot_fence: false,
-            services_digest: 0,
+            offered: BTreeMap::new(),
             limit: None,
             is_earlier: false,
             latency: 1,
@@ -225,11 +232,11 @@ impl Member {
         }
         if self.process.is_none() && now >= self.off && matches!(self.port, Port::Idle) {
             let boot = BootId::new(random.bits());
-            self.process = Some(match self.host {
-                ..SERVERS => Process::Server(self.start_server(boot)),
-                DONGLE => Process::Dongle(self.start_dongle(boot)),
-                _ => Process::Witness(self.start_witness(boot)),
-            });
+            self.process = match self.host {
+                ..SERVERS => self.start_server(boot).map(Process::Server),
+                DONGLE => Some(Process::Dongle(self.start_dongle(boot))),
+                _ => Some(Process::Witness(self.start_witness(boot))),
+            };
         }
     }
 

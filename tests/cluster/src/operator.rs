@@ -3,6 +3,7 @@
 //!
 //! He keeps to the exceptions of the guarantee, and to nothing else.
 
+use lifesign_core::change::Digest;
 use lifesign_core::group::Guard;
 
 use super::files::{FILES, Settings, WITH_DISK};
@@ -101,7 +102,7 @@ impl Operator {
             0..=2 if world.hosts[server].apply(file) => return,
             0..=3 if world.hosts[server].call_off() => return,
             4 => (file, 1 << server),
-            5 => (old.map_or(file, |old| old.file), 1 << server),
+            5 => (old.map_or(file, |(_, old)| old.file), 1 << server),
             _ => (file, 0b1111),
         };
         self.tally.strays += u64::from(left != 0b1111);
@@ -133,7 +134,7 @@ impl Operator {
             return;
         };
         // It is an exception if too few others remember a change that the backup does not know.
-        let is_remembered = |(epoch, settings): (&u32, &Settings)| {
+        let is_remembered = |(epoch, (_, settings)): (&u32, &(Digest, Settings))| {
             let later =
                 |it: usize| world.hosts[it].disk.record.filter(|it| it.version.epoch > *epoch);
             settings.is_quorum(|other| other != host && later(other).is_some())
@@ -149,9 +150,7 @@ impl Operator {
 }
 
 fn deliver(world: &mut World, server: usize, errand: &Errand) {
-    // Servers that have never met the others would begin a cluster of their own.
-    let is_blank = |server: &usize| world.hosts[*server].disk.record.is_none();
-    let is_apart = is_blank(&server) && FILES[errand.file].servers.iter().all(is_blank);
+    let is_apart = world.would_found_a_cluster(server, errand.file);
     let host = &mut world.hosts[server];
     if is_apart || host.is_earlier || (host.disk.is_lost && host.disk.record.is_none()) {
         return;
@@ -229,7 +228,7 @@ pub fn play_with(seed: u64, files: Vec<usize>, tally: &mut Tally) -> Result<(), 
     world.pass(4000)?;
     *tally = world.operator.take().map_or(*tally, |operator| operator.tally);
     tally.changes += u64::from(world.latest.epoch);
-    let witnesses: Vec<_> = world.epochs.values().map(|it| it.text().witness).collect();
+    let witnesses: Vec<_> = world.epochs.values().map(|(_, it)| it.text().witness).collect();
     let has_moved = |pair: &&[Option<usize>]| pair[0].zip(pair[1]).is_some_and(|it| it.0 != it.1);
     tally.moved_witnesses += witnesses.windows(2).filter(has_moved).count() as u64;
     repair(&mut world, tally)

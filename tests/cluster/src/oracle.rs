@@ -21,7 +21,15 @@ impl World {
 
     /// Returns the latest settings.
     pub(super) fn in_force(&self) -> Settings {
-        self.epochs[&self.latest.epoch]
+        self.epochs[&self.latest.epoch].1
+    }
+
+    /// Returns whether a server that starts with this file would be in a quorum of members without
+    /// memory. They can begin a cluster of their own: an exception of the guarantee.
+    pub(super) fn would_found_a_cluster(&self, server: usize, file: usize) -> bool {
+        let is_blank = |host: usize| self.hosts[host].disk.record.is_none();
+        let runs = |it: usize| it == server || it >= SERVERS || self.hosts[it].disk.file == file;
+        is_blank(server) && Settings::of(file).is_quorum(|it| is_blank(it) && runs(it))
     }
 
     /// Returns whether all addresses and services of the latest settings are up, and no others.
@@ -57,19 +65,28 @@ impl World {
     }
 
     pub(super) fn judge(&mut self) -> Result<(), String> {
-        for version in self.hosts.iter().filter_map(Member::version).filter(|it| it.epoch > 0) {
-            let settings = Settings::with(version.digest).ok_or("an epoch has no settings")?;
-            if self.has_forks {
-                if version.epoch >= self.latest.epoch {
-                    self.latest = version;
-                    self.epochs.insert(version.epoch, settings);
+        for host in 0..self.hosts.len() {
+            let Some(version) = self.hosts[host].version().filter(|it| it.epoch > 0) else {
+                continue;
+            };
+            let known = self.epochs.get(&version.epoch).map(|(digest, _)| *digest);
+            if known != Some(version.digest) {
+                if known.is_some() && !self.has_forks {
+                    return Err(format!(
+                        "epoch {} has two settings {}",
+                        version.epoch,
+                        self.told()
+                    ));
                 }
-            } else if *self.epochs.entry(version.epoch).or_insert(settings) != settings {
-                return Err(format!("epoch {} has two settings {}", version.epoch, self.told()));
-            } else if (version.epoch - 1, version.digest) == (self.latest.epoch, self.latest.digest)
-            {
+                let mut hosts = [&self.hosts[host]].into_iter().chain(&self.hosts);
+                let settings = hosts.find_map(|it| it.offered.get(&version.digest));
+                let settings = *settings.ok_or("an epoch has no settings")?;
+                self.epochs.insert(version.epoch, (version.digest, settings));
+            }
+            let is_repeated = version.digest == self.latest.digest && !self.has_forks;
+            if is_repeated && version.epoch - 1 == self.latest.epoch {
                 return Err(format!("a change that is over has begun again {}", self.told()));
-            } else if version.epoch > self.latest.epoch {
+            } else if version.epoch >= self.latest.epoch {
                 self.latest = version;
             }
         }

@@ -5,7 +5,7 @@ use lifesign_core::group::{GroupId, Role, Token};
 use lifesign_core::node::BootId;
 use lifesign_core::quorum_disk::{AREA_BLOCKS, Block, CONTENT_LEN, Label, Request};
 
-use super::files::{CLUSTER, name};
+use super::files::{cluster, name};
 use super::{GROUPS, SERVERS, World};
 use lifesign_tests::random::Random;
 
@@ -78,7 +78,7 @@ impl Disks {
     #[must_use]
     pub fn prepared(id: u64, servers: [usize; 2]) -> Vec<Block> {
         let mut blocks = vec![[0; CONTENT_LEN]; AREA_BLOCKS.into()];
-        blocks[0] = Label::new(CLUSTER, servers.map(name), BootId::new(id)).to_block();
+        blocks[0] = Label::new(cluster(), servers.map(name), BootId::new(id)).to_block();
         blocks
     }
 

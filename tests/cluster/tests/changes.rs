@@ -15,6 +15,7 @@ pub(crate) const THREE: usize = 1;
 const FOUR_AND_WITNESS: usize = 4;
 pub(crate) const FIRST_LEFT: usize = 5;
 const SECOND_REPLACED: usize = 7;
+const OTHER_ORDER_AND_WITNESS: usize = 8;
 pub(crate) const ONE: usize = 9;
 const ADDRESS_MOVES: usize = 10;
 pub(crate) const GROUP_LEFT: usize = 12;
@@ -90,15 +91,20 @@ fn serves(world: &mut World, millis: u64, epoch: u32) {
 #[test]
 fn a_change_takes_a_few_heartbeats_and_costs_nobody_an_answer() {
     for (before, after) in [(TWO_AND_WITNESS, THREE), (THREE, TWO_AND_WITNESS), (ONE, THREE)] {
-        let mut world = running(before, Guard::Address);
+        // A single server needs the votes of those that come, so they run already.
+        let mut world = running(if before == ONE { THREE } else { before }, Guard::Address);
+        reload_all(&mut world, before);
         // The third server leaves in one of the changes, so it must hold nothing.
-        world.restart(2, 50);
+        if before == THREE {
+            world.restart(2, 50);
+        }
         live(&mut world, 200, "before");
+        let epoch = world.latest.epoch;
         reload_all(&mut world, after);
         let holders = |world: &World| [world.answering(0), world.answering(1)];
         let held = holders(&world);
         assert!(held.iter().all(|holders| holders.len() == 1), "{before}: {held:?}");
-        while world.latest.epoch == 0 {
+        while world.latest.epoch == epoch {
             live(&mut world, 1, "a calm change");
             assert_eq!(holders(&world), held, "{before} to {after} at {} ms", world.now);
             assert!(world.now < 500, "{before} to {after}: {}", world.told());
@@ -148,17 +154,16 @@ fn what_the_next_settings_take_away_is_stopped_before_they_count() {
     assert_eq!(world.latest.epoch, 1, "{}", world.told());
 }
 
-/// Servers that are new take no part by themselves, however many they are.
+/// New servers that have heard the cluster take no part by themselves, however many they are.
 #[test]
 fn new_servers_do_not_outvote_a_running_one() {
-    let mut world = World::new(7, ONE, Guard::Address);
+    let mut world = running(ONE, Guard::Address);
+    world.hosts[0].latency = 1000;
+    reload_all(&mut world, THREE);
+    live(&mut world, 15, "they meet");
     world.part(0b00001);
-    (1..3).for_each(|server| world.hosts[server].reload(THREE));
-    for server in 1..3 {
-        world.restart(server, 1);
-    }
     live(&mut world, 400, "two new servers are alone");
-    assert_eq!([world.answering(0), world.answering(1)], [[0], [0]]);
+    assert!((0..2).all(|address| world.answering(address).iter().all(|host| *host == 0)));
 }
 
 /// Two administrators change the settings at once, and a server dies at any moment of it.
@@ -175,6 +180,12 @@ fn of_two_changes_at_once_one_comes_first_everywhere() {
             live(&mut world, moment, "the first file");
             reload_all(&mut world, SECOND_REPLACED);
             world.restart(dies, 30);
+            if dies == 1 {
+                // It starts only with a file that lists it.
+                world.hosts[dies].reload(THREE);
+                live(&mut world, 100, "it starts again");
+                world.hosts[dies].reload(SECOND_REPLACED);
+            }
             live(&mut world, 400, &format!("{dies} dies after {moment} ms"));
             assert!(world.is_at_rest(), "{dies} after {moment} ms: {}", world.told());
         }

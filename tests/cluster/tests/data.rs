@@ -537,11 +537,14 @@ fn nothing_is_demoted_for_a_replica_that_lags_and_is_not_stale_yet() {
 #[test]
 fn servers_that_replace_the_only_one_do_not_begin_with_no_data() {
     let world = &mut running(ONE, Guard::Stop, Mode::Synchronous);
-    reload_all(world, FIRST_LEFT);
-    live(world, LONG);
+    (1..3).for_each(|server| world.hosts[server].database.is_stalled = true);
+    for file in [THREE, FIRST_LEFT] {
+        reload_all(world, file);
+        live(world, LONG);
+    }
     (0..3).for_each(|server| world.restart(server, 5));
     expect(world, None);
-    assert_eq!(world.latest.epoch, 1);
+    assert_eq!(world.latest.epoch, 2);
     reload_all(world, ONE);
     live(world, LONG);
     world.hosts[0].order(|node, id, now| node.order_lossy_takeover(id, now));

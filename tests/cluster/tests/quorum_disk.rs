@@ -5,7 +5,7 @@ mod model;
 use std::collections::HashSet;
 
 use lifesign_cluster_tests::database::Mode;
-use lifesign_cluster_tests::files::{CLUSTER, DEAD, LONGEST, WITH_DISK, name, witness_id};
+use lifesign_cluster_tests::files::{DEAD, LONGEST, WITH_DISK, cluster, name, witness_id};
 use lifesign_cluster_tests::quorum_disk::{Disks, Path};
 use lifesign_cluster_tests::{Tally, World, accidents, play_with};
 use lifesign_core::admin::AdminCommand;
@@ -400,7 +400,7 @@ fn nothing_is_written_to_a_disk_that_is_not_for_these_servers() {
     let wrong = [
         ([0; CONTENT_LEN], Fault::Unlabelled(NoLabel::Missing)),
         (label(ClusterId(8), 1), Fault::OtherCluster),
-        (label(CLUSTER, 2), Fault::OtherServers),
+        (label(cluster(), 2), Fault::OtherServers),
     ];
     for (block, expected) in wrong {
         let world = &mut pair();
@@ -442,7 +442,7 @@ fn a_copy_of_the_disk_is_noticed_while_the_servers_hear_each_other() {
 fn no_frame_from_the_network_speaks_for_the_disk() {
     let (world, link, mut buffer) = (&mut pair(), LinkId::new(0).unwrap(), [0; MAX_FRAME_LEN]);
     let (class, sender, key, boot) = (LinkClass::Udp, witness_id(), KeyId(0), BootId::new(9));
-    let header = Header { class, link, sender, key, cluster: CLUSTER, boot, sequence: 1 };
+    let header = Header { class, link, sender, key, cluster: cluster(), boot, sequence: 1 };
     let len = frame::encode(&header, &<Body>::default(), &keyring(), &mut buffer);
     let heard = world.hosts[0].order(|node, _, now| node.handle_frame(link, &buffer[..len], now));
     assert_eq!(heard, Some(Err(Rejected::Stranger)));
@@ -488,6 +488,9 @@ fn a_change_needs_both_servers_and_a_lost_one_is_replaced_by_recovery() {
     assert_eq!(world.hosts[0].recover(0b10), Ok(()));
     world.hosts[2].repair(0);
     [0, 2].into_iter().for_each(|server| world.hosts[server].reload(SECOND_REPLACED));
+    // The new server starts again for its number, and the holder cannot wait that long for its vote.
+    live(world, 300);
+    assert!(world.is_served(), "{}", world.told());
     stays(world, 400);
     assert_eq!(fault(world, 0), Some(Fault::OtherServers), "{}", world.told());
     world.disks.blocks[0] = Disks::prepared(2, [0, 2]);

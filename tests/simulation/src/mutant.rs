@@ -33,6 +33,7 @@ const LINUX_TESTS: &[(Crate, &str)] = &[
     (Crate::Net, "virtual_ip::interface_choice::tests::a"),
     (Crate::Net, "connections::"),
     (Crate::Net, "gateway::"),
+    (Crate::Host, "agreement::"),
     (Crate::Host, "process::agent::"),
     (Crate::Host, "process::executor::"),
     (Crate::Host, "config::"),

@@ -15,7 +15,7 @@ use lifesign_firmware::events::Ring;
 use lifesign_firmware::store::Store;
 
 use super::{Member, derived_keys};
-use crate::files::{CLUSTER, witness_id};
+use crate::files::{cluster, witness_id};
 use crate::{GROUPS, Parcel, SERVERS, Sent};
 use lifesign_tests::world::dongle::Flash;
 
@@ -48,7 +48,7 @@ impl Member {
         let (keys, mut extension) = (derived_keys(), Extension::default());
         extension.is_derived = true;
         let settings = Settings {
-            cluster: CLUSTER,
+            cluster: cluster(),
             me: witness_id(),
             heartbeat_ms: 3,
             dead_ms: 10,

@@ -3,13 +3,13 @@
 use lifesign_core::engine::{Engine, RecoveryRefusal};
 use lifesign_core::group::GroupId;
 use lifesign_core::time::Instant;
-use lifesign_node::engine::Unrecorded;
+use lifesign_net::config_transfer::id_of;
 use lifesign_node::input::Input;
 use lifesign_node::{Node, apply};
 
 use super::server::Server;
-use super::{Member, Process};
-use crate::files::Settings;
+use super::{Member, Process, Tight};
+use crate::texts::NAMES;
 use lifesign_tests::world::keyring;
 
 impl Member {
@@ -26,11 +26,11 @@ impl Member {
 
     /// Gives the server a file for all servers, and returns whether it has begun with it.
     pub fn apply(&mut self, file: usize) -> bool {
-        let now = self.now();
+        let (now, file) = (self.now(), self.parsed(file));
         self.server().is_some_and(|server| {
             let has_begun = server.node.begin_apply(false, now).is_ok();
             if has_begun {
-                let read = server.judge(file).map(|()| (file as u64).to_le_bytes());
+                let read = server.judge(file).map(|()| id_of(&file.source));
                 server.later(0, Input::Apply(apply::Input::Read(read)));
             }
             has_begun
@@ -40,7 +40,7 @@ impl Member {
     /// Gives the node an order about the first group, if it runs.
     pub fn order<T>(
         &mut self,
-        order: impl FnOnce(&mut Node<Unrecorded>, GroupId, Instant) -> T,
+        order: impl FnOnce(&mut Node<Tight>, GroupId, Instant) -> T,
     ) -> Option<T> {
         let now = self.now();
         Some(order(&mut self.server()?.node, GroupId::new(0)?, now))
@@ -60,21 +60,26 @@ impl Member {
     /// Declares hosts gone, one bit each.
     ///
     /// # Errors
-    /// Why that is refused, if the server runs.
+    /// Why the engine refuses that, if it is what does.
     pub fn recover(&mut self, gone: u8) -> Result<(), Option<RecoveryRefusal>> {
-        let (now, own, host) = (self.now(), self.disk.file, self.host);
+        let (now, file) = (self.now(), self.server().ok_or(None)?.file);
+        let file = self.parsed(file);
         let server = self.server().ok_or(None)?;
-        let is_known = server.node.engine().settings_in_force().1;
-        let before = if is_known { server.in_force } else { Settings::of(own) };
-        // As in the daemon: who was gone stays so, but for a server that declares others gone.
-        let all = (before.gone | gone) & !(u8::from(gone != 0) << host);
-        let settings = Settings { gone: all, ..before };
-        let gone = server.compare(Settings { gone, ..before }).terms.gone;
-        if let Some(refusal) = server.node.engine().recovery_refusal(gone) {
+        let gone = NAMES.iter().enumerate().filter(|(host, _)| gone >> host & 1 == 1);
+        let names: Vec<String> = gone.map(|(_, name)| (*name).to_owned()).collect();
+        let members = server.config.members().filter(|it| names.iter().any(|name| name == it.1));
+        let engine = server.node.engine();
+        if let Some(refusal) = engine.recovery_refusal(members.map(|it| it.0).collect()) {
             return Err(Some(refusal));
         }
-        server.offer(settings, None, now);
+        let known = server.agreement.recovered(&names, engine.settings_in_force().1, file);
+        let known = known.map_err(|_| None)?;
+        let (agreement, running) = server.agreeing(now);
+        if agreement.offer(known.clone(), None, running) != Ok(true) {
+            return Err(None);
+        }
         server.node.recover(now);
+        self.reveal(&known);
         Ok(())
     }
 
@@ -84,7 +89,7 @@ impl Member {
     /// If anything is lost.
     pub(crate) fn remember(&mut self) {
         let Some(server) = self.server() else { return };
-        let engine = server.node.engine_mut().get_mut();
+        let engine = server.node.engine_mut().0.get_mut();
         let parts = (&*engine, engine.supplement(), engine.agreement(), engine.floor_snapshot());
         let bytes = postcard::to_extend(&parts, Vec::new()).expect("a state can be written");
         let (read, supplement, agreement, floors): (Engine, _, _, _) =

@@ -42,7 +42,7 @@ impl Member {
         match *effect {
             _ if self.mode.is_none() => return false,
             Effect::Run(id, Job::Replica(_, task, servers)) => {
-                let hosts = servers.iter().fold(0, |all, it| all | 1 << server.numbers.host(it));
+                let hosts = servers.iter().fold(0, |all, it| all | 1 << server.host_of(it));
                 self.database.begin(id, Command::Task(task, hosts), time);
             }
             Effect::Run(id, Job::Service(it, _)) if it.group.index() == 0 => {

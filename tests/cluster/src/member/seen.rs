@@ -5,19 +5,23 @@ use lifesign_core::group::GroupId;
 use lifesign_core::node::NodeId;
 use lifesign_core::time::Instant;
 use lifesign_node::Node;
-use lifesign_node::engine::Unrecorded;
 use lifesign_node::verdict::Verdict;
 
-use super::{Member, Process};
+use super::server::Server;
+use super::{Member, Process, Tight};
 use crate::GROUPS;
 use crate::files::witness_id;
 
 impl Member {
     /// Returns the node of a server that runs.
     #[must_use]
-    pub fn node(&self) -> Option<&Node<Unrecorded>> {
+    pub fn node(&self) -> Option<&Node<Tight>> {
+        self.running_server().map(|server| &server.node)
+    }
+
+    fn running_server(&self) -> Option<&Server> {
         let Some(Process::Server(server)) = &self.process else { return None };
-        Some(&server.node)
+        Some(server)
     }
 
     /// Returns whether its status is GOOD.
@@ -42,14 +46,15 @@ impl Member {
     /// Returns whether a quorum disk supports its claim of a group.
     #[must_use]
     pub fn has_vote_of_disk(&self, group: GroupId) -> bool {
-        let Some(Process::Server(server)) = &self.process else { return false };
+        let Some(server) = self.running_server() else { return false };
         let engine = server.node.engine();
         let state = engine.group(group).filter(|it| it.role().token().is_some());
         let since = state.and_then(|it| it.support().of(witness_id()));
-        let authority = engine.config().groups[group.index()].authority;
+        let authority = engine.config().groups.get(group.index()).map(|it| it.authority);
         // What was sent before a change may count for less.
         let since = since.filter(|since| *since > server.agreed);
-        server.in_force.text().has_disk && since.is_some_and(|it| self.now() < it + authority)
+        let is_fresh = since.zip(authority).is_some_and(|(it, span)| self.now() < it + span);
+        server.config.quorum_disk().is_some() && is_fresh
     }
 
     fn change(&self) -> Option<&Change> {
@@ -70,7 +75,7 @@ impl Member {
 
     /// Returns whether it has the `latest` settings in force, and on its disk.
     pub(crate) fn is_settled(&self, latest: Version) -> bool {
-        let has_text = self.disk.texts.iter().any(|text| text.digest() == latest.digest);
+        let has_text = self.disk.texts.iter().any(|text| text.digest == latest.digest);
         self.version() == Some(latest)
             && self.disk.record.is_some_and(|record| record.version == latest)
             && !self.is_changing()
@@ -90,6 +95,14 @@ impl Member {
         });
         let change =
             self.change().map(|it| (it.version(), it.latest(), it.has_accepted(), it.is_new()));
-        format!("{}: file {}, {change:?} {}", self.host, self.disk.file, groups.unwrap_or_default())
+        let numbers = self.running_server().map(|server| {
+            let (me, members) = (server.node.engine().config().me, server.config.members());
+            format!(
+                "is {me:?} of {:?}, ",
+                members.map(|it| (it.0.number(), it.1)).collect::<Vec<_>>()
+            )
+        });
+        let (numbers, groups) = (numbers.unwrap_or_default(), groups.unwrap_or_default());
+        format!("{}: file {}, {change:?} {numbers}{groups}", self.host, self.disk.file)
     }
 }

@@ -37,7 +37,7 @@ impl Member {
                 initiator.begin(id, Command::Status);
             }
             Effect::Run(id, Job::Fence(_, target, ..)) => {
-                initiator.begin(id, Command::Preempt(server.numbers.host(target)));
+                initiator.begin(id, Command::Preempt(server.host_of(target)));
             }
             Effect::Run(id, Job::PowerOn(..)) => initiator.begin(id, Command::Register),
             Effect::Cancel(id) if initiator.cancel(id) => {

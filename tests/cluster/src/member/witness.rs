@@ -8,7 +8,7 @@ use lifesign_core::time::Duration;
 use lifesign_core::witness::{Witness, WitnessConfig};
 
 use super::{Member, derived_keys};
-use crate::files::{CLUSTER, DEAD, HEARTBEAT, LONGEST, STOP_TIME, name, witness_id};
+use crate::files::{DEAD, HEARTBEAT, LONGEST, STOP_TIME, cluster, name, witness_id};
 use crate::{GROUPS, Parcel, SERVERS, Sent, WITNESS};
 use lifesign_tests::world::keyring;
 
@@ -25,7 +25,7 @@ impl Member {
     pub(super) fn start_witness(&mut self, boot: BootId) -> Box<QuorumServer> {
         let (now, millis) = (self.now(), Duration::from_millis);
         let config = WitnessConfig {
-            cluster: CLUSTER,
+            cluster: cluster(),
             me: witness_id(),
             class: LinkClass::Udp,
             longest_promise: millis(LONGEST + STOP_TIME + 2),

@@ -95,13 +95,12 @@ fn a_guarded_group_does_not_end_while_its_holder_hangs_unfenced() {
 #[test]
 fn servers_whose_services_differ_under_one_digest_do_not_agree() {
     let mut world = World::new(7, TWO_AND_WITNESS, Guard::Stop);
-    world.hosts[1].services_digest = 1;
+    world.hosts[1].disk.file = SERVICES_MOVE;
     live(&mut world, 300, "the first meeting");
     assert!(world.running(0).is_empty() && world.running(1).is_empty(), "{}", world.told());
 
     let mut world = running(TWO_AND_WITNESS, Guard::Stop);
-    world.hosts[1].services_digest = 1;
-    world.hosts[1].lose_disk(TWO_AND_WITNESS, 0);
+    world.hosts[1].lose_disk(SERVICES_MOVE, 0);
     serves(&mut world, 300, 0);
     assert!(!world.hosts[0].says_good() && !world.hosts[1].says_good());
     world.restart(0, FOR_EVER);
@@ -118,5 +117,18 @@ fn a_new_group_starts_at_once_on_the_server_that_it_prefers() {
         reload_all(&mut world, TWO_AND_WITNESS);
         serves(&mut world, 35, 1);
         assert_eq!(world.answering(1), [1], "{slow} takes {latency} ms");
+    }
+}
+
+/// It keeps running, with a number that is free from then on.
+#[test]
+fn a_removed_server_speaks_for_nobody_else_and_can_be_added_again() {
+    for file in [THREE, SECOND_REPLACED, FOUR_AND_WITNESS] {
+        let mut world = running(OTHER_ORDER_AND_WITNESS, Guard::Address);
+        assert!(world.hosts[0].apply(TWO_AND_WITNESS));
+        serves(&mut world, 300, 1);
+        reload_all(&mut world, file);
+        serves(&mut world, 600, 2);
+        assert!(world.is_at_rest() && world.hosts[0].says_good(), "{}", world.told());
     }
 }

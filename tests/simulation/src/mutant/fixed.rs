@@ -150,6 +150,16 @@ pub const SET: &[Kill] = &[
         "changes::mistakes::a_file_that_comes_by_a_restart_is_a_proposal_from_the_first_meeting",
     ),
     kill(
+        "file-beats-memory",
+        Layer::Clusters,
+        "changes::mistakes::a_server_that_was_away_keeps_what_it_has_fetched",
+    ),
+    kill(
+        "removed-node-keeps-its-number",
+        Layer::Clusters,
+        "changes::mistakes::a_removed_server_speaks_for_nobody_else_and_can_be_added_again",
+    ),
+    kill(
         "alone-before-the-floor",
         Layer::Clusters,
         "data::the_primary_goes_on_alone_only_when_a_quorum_remembers_that",

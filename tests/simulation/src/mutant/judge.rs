@@ -73,6 +73,13 @@ impl Crate {
     }
 }
 
+/// How the paths of those files of `linux` begin that decide which configuration is active.
+const AGREEMENT: [&str; 3] = [
+    "linux/crates/host/src/agreement",
+    "linux/crates/host/src/config/change",
+    "linux/crates/host/src/config/numbers",
+];
+
 impl Layer {
     /// The layers in their order.
     pub const ALL: [Self; 14] = [
@@ -101,7 +108,8 @@ impl Layer {
             Self::Node => is_node,
             Self::Firmware => file.starts_with("firmware/"),
             Self::Dongle => file.starts_with("firmware/") || file.starts_with("core/src/witness"),
-            Self::Scenarios | Self::Clusters | Self::Swarm => !is_shell,
+            Self::Clusters => !is_shell || AGREEMENT.iter().any(|path| file.starts_with(path)),
+            Self::Scenarios | Self::Swarm => !is_shell,
             Self::Units | Self::Exhaustive => !is_shell && !is_node,
         }
     }

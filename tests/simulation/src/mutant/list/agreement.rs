@@ -13,6 +13,24 @@ pub(super) const MUTANTS: &[Mutant] = &[
         }],
     ),
     caught(
+        "file-beats-memory",
+        "A node starts with the configuration that it remembers as active, whatever its file says.",
+        &[Change {
+            file: "linux/crates/host/src/agreement/startup_config.rs",
+            find: "Memory::Agreed(agreed) => *agreed,",
+            replace: "Memory::Agreed(agreed) => Agreed { texts: Vec::new(), ..*agreed },",
+        }],
+    ),
+    caught(
+        "removed-node-keeps-its-number",
+        "A removed node that still runs does not go on with a number that another node gets.",
+        &[Change {
+            file: "linux/crates/host/src/config/numbers.rs",
+            find: "self.node(name).map_or(is_vacant, |place| place == me)",
+            replace: "self.node(name).is_none_or(|place| place == me)",
+        }],
+    ),
+    caught(
         "witness-key-on-a-server",
         "Only its witness uses a derived key.",
         &[Change {

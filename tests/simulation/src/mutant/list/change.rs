@@ -88,9 +88,9 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "new-member-counts",
         "A server without memory takes no part until it was told what is in force.",
         &[Change {
-            file: "core/src/engine/settings.rs",
-            find: "self.member.change = Change::of_new_member(self.member.voter.ready() + forgotten);",
-            replace: "let _unused = (forgotten, Change::of_new_member);",
+            file: "core/src/change.rs",
+            find: "Self { memory: Memory::New(from), ..Self::default() }",
+            replace: "Self::default()",
         }],
     ),
     caught(
