@@ -1,12 +1,12 @@
 //! What the kernel and the supervisor have of each group on this node: addresses and their leases,
 //! routes and rules, and how its services are stopped.
 
-mod history;
 mod interfaces;
 mod leases;
 mod moves;
 mod reconfiguration;
 mod routing;
+mod takeovers;
 mod timeline;
 
 use lifesign_core::frame::MAX_FRAME_LEN;
@@ -19,9 +19,9 @@ use lifesign_net::virtual_ip::Addresses;
 use lifesign_node::effect::Supervision;
 use lifesign_node::witness_keys::Room;
 
-use self::history::History;
 use self::moves::Moves;
 use self::routing::RoutingState;
+use self::takeovers::History;
 use self::timeline::Timeline;
 use super::alert::Alert;
 use super::node::Node;

@@ -8,7 +8,7 @@ use lifesign_core::time::{Duration, Instant};
 use lifesign_host::state::history::Holder;
 use lifesign_node::outlook;
 
-use super::history::last_heard;
+use super::takeovers::last_heard;
 use super::{Groups, Timeline};
 use crate::node::Node;
 
