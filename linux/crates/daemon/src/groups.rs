@@ -21,7 +21,6 @@ use lifesign_node::witness_keys::Room;
 
 use self::moves::Moves;
 use self::routing::RoutingState;
-use self::takeovers::History;
 use self::timeline::Timeline;
 use super::alert::Alert;
 use super::node::Node;
@@ -48,7 +47,6 @@ struct Group {
     started_by: Vec<(usize, Service)>,
     supervision: Supervision,
     /// How it has come to this node.
-    history: History,
     moves: Moves,
     /// The adapters of its addresses that have no carrier.
     without_carrier: Vec<String>,

@@ -1,14 +1,17 @@
-//! How each group has come to its present holder, as far as this server has seen it.
+//! How each group has come to its present holder, as far as this node has seen it. The status, the
+//! history and the counts of takeovers all have it from here.
 
+use lifesign_control::report::HistoryReport;
 use lifesign_control::report::overview::Move;
 use lifesign_core::engine::Condition;
 use lifesign_core::group::{GroupId, Reason, Role};
-use lifesign_core::node::{BootId, NodeId};
+use lifesign_core::node::{BootId, LinkId, NodeId};
+use lifesign_core::peer::Session;
 use lifesign_core::time::{Duration, Instant};
 use lifesign_host::state::history::Holder;
 use lifesign_node::outlook;
 
-use super::takeovers::last_heard;
+use super::takeovers::{Cause, Takeovers};
 use super::{Groups, Timeline};
 use crate::node::Node;
 
@@ -36,8 +39,9 @@ pub(super) struct Moves {
     last: Option<(NodeId, NodeId, Instant, String)>,
     /// What the timeline was last told.
     noted: Seen,
-    /// Since when nobody has held it, if this server knows.
-    down_since: Option<Instant>,
+    /// When the holder has ended, until the timeline has its successor or has lost sight of it.
+    ended: Option<Instant>,
+    takeovers: Takeovers,
 }
 
 /// Who holds a group.
@@ -54,6 +58,16 @@ enum Seen {
 const TAKEOVER: Duration = Duration::from_millis(3000);
 
 impl Moves {
+    fn observe(&mut self, id: GroupId, timeline: &mut Timeline, node: &Node) {
+        self.look(id, node);
+        if node.settings.groups().any(|(used, _)| used == id) {
+            self.note(id, timeline, node);
+        }
+        if self.holder.is_some_and(|(holder, _, end)| holder != node.id && end.is_none()) {
+            self.takeovers.down_since = None;
+        }
+    }
+
     fn look(&mut self, id: GroupId, node: &Node) {
         let engine = node.engine();
         let boot = |server| match engine.member().peers.session(server) {
@@ -69,6 +83,12 @@ impl Moves {
                 Condition::Alive(other) if other != boot => End::Restarted,
                 Condition::Alive(_) | Condition::Unmet => End::Released,
             };
+            if end.is_none() {
+                let last_sign = last_heard(node, before).filter(|_| seen == End::Silent);
+                let last_sign = last_sign.unwrap_or(node.now);
+                self.ended.get_or_insert(last_sign);
+                self.takeovers.end(last_sign);
+            }
             let end = end.map_or(seen, |end| end.max(seen));
             self.holder = Some((before, boot, Some(end)));
             if let Some((to, ..)) = present {
@@ -85,26 +105,21 @@ impl Moves {
 
     /// Tells the timeline what has changed since the last look.
     fn note(&mut self, id: GroupId, timeline: &mut Timeline, node: &Node) {
-        if let Seen::Node(before, boot) = self.noted
-            && self.down_since.is_none()
-            && self.holder != Some((before, boot, None))
-        {
-            let is_lost = matches!(node.engine().condition(before), Condition::Lost(_));
-            self.down_since = last_heard(node, before).filter(|_| is_lost).or(Some(node.now));
-        }
         let seen = match self.holder {
             Some((holder, boot, None)) => Seen::Node(holder, boot),
-            _ if node.now.since(self.down_since.unwrap_or(node.started)) < TAKEOVER => return,
+            _ if node.now.since(self.ended.unwrap_or(node.started)) < TAKEOVER => return,
             _ if outlook::is_unheld(node.engine(), id) => Seen::Nobody,
             _ => Seen::Unknown,
         };
-        if seen == self.noted && (self.down_since.is_none() || !matches!(seen, Seen::Node(..))) {
+        if seen == self.noted && (self.ended.is_none() || !matches!(seen, Seen::Node(..))) {
             return;
         }
-        let since = self.down_since.unwrap_or(node.now);
+        // A start that has failed is an entry of its own, and a voter may have heard the holder.
+        let began = self.ended.and_then(|ended| Some(ended).max(self.takeovers.down_since));
+        let since = began.unwrap_or(node.now);
         let (holder, cause) = match (seen, self.holder) {
             (Seen::Node(to, _), _) => {
-                let outage = self.down_since.take().map(|since| node.now.since(since));
+                let outage = began.map(|since| node.now.since(since));
                 let why = self.last.as_ref().filter(|_| outage.is_some()).map(|it| it.3.clone());
                 let holder = Holder::Node(node.settings.name_of(to));
                 ((holder, node.now), (why.unwrap_or_default(), outage))
@@ -115,13 +130,21 @@ impl Moves {
                 ((Holder::Nobody, since), (why, None))
             }
             (Seen::Nobody, _) => ((Holder::Nobody, since), (String::new(), None)),
-            (Seen::Unknown, _) => ((Holder::Unknown, since), (String::new(), None)),
+            (Seen::Unknown, _) => {
+                ((Holder::Unknown, self.ended.unwrap_or(since)), (String::new(), None))
+            }
         };
         // What happens out of sight may end the outage.
-        self.down_since = (seen == Seen::Nobody).then_some(since);
+        self.ended = (seen == Seen::Nobody).then_some(since);
         self.noted = seen;
         timeline.note(node.group_name(id.index()), holder, cause, node);
     }
+}
+
+/// Returns when `peer` was last heard on any link.
+fn last_heard(node: &Node, peer: NodeId) -> Option<Instant> {
+    let peer = node.engine().member().peers.get(peer)?;
+    LinkId::all().filter_map(|link| peer.link(link)?.expectation.heard()).max()
 }
 
 fn sentence(end: End, holder: &str) -> String {
@@ -137,11 +160,53 @@ fn sentence(end: End, holder: &str) -> String {
 impl Groups {
     pub(crate) fn look_at_holders(&mut self, node: &Node) {
         for (id, group) in GroupId::all().zip(&mut self.all) {
-            group.moves.look(id, node);
-            if node.settings.groups().any(|(used, _)| used == id) {
-                group.moves.note(id, &mut self.timeline, node);
+            group.moves.observe(id, &mut self.timeline, node);
+        }
+    }
+
+    /// Notes what becomes of a group, now that the engine has another role for this node.
+    pub(crate) fn note_role(&mut self, id: GroupId, (role, reason): (Role, Reason), node: &Node) {
+        let Some(group) = self.all.get_mut(id.index()) else { return };
+        let (takeovers, now) = (&mut group.moves.takeovers, node.engine().now());
+        match role {
+            Role::Claiming(_) => {
+                Cause::of_claim(reason).into_iter().for_each(|it| takeovers.take(it));
+            }
+            Role::Starting(_) if takeovers.cause.is_none() => {
+                let holder = node.engine().group(id).and_then(|state| state.last_holder());
+                takeovers.take(Cause::of_last_holder(holder, node.id));
+            }
+            Role::Holding { .. } => {
+                // The old holder may have ended in this very turn.
+                group.moves.observe(id, &mut self.timeline, node);
+                group.moves.takeovers.started(now);
+            }
+            Role::Stopping(_) => takeovers.stopping(reason, now),
+            Role::Idle => takeovers.cause = None,
+            Role::Starting(_) | Role::Stuck(_) => {}
+        }
+    }
+
+    /// Looks whether voters still promise a group to a holder that this node does not hear: what
+    /// the newest frame of a voter says was so a dead time ago, and the promise was asked for
+    /// before.
+    pub(crate) fn look_at_silent_holders(&mut self, node: &Node, now: Instant) {
+        let peers = &node.engine().member().peers;
+        for ((id, group), settings) in GroupId::all().zip(&mut self.all).zip(&node.settings.groups)
+        {
+            let Some((holder, _, Some(End::Silent))) = group.moves.holder else { continue };
+            let is_promised = |session: &Session| {
+                session.body.voter_status(id).is_some_and(|status| status.to == Some(holder))
+            };
+            if peers.session(holder).is_none() && peers.sessions().any(|(_, it)| is_promised(it)) {
+                group.moves.takeovers.vouch(now - settings.promise - peers.dead());
             }
         }
+    }
+
+    /// Returns what the status says of how a group has come to this node.
+    pub(crate) fn history_report(&self, id: GroupId) -> Option<HistoryReport> {
+        self.all.get(id.index()).map(|group| group.moves.takeovers.report())
     }
 
     /// Keeps the `text` of this server's reason for a new role, if it explains a move.

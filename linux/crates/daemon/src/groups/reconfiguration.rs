@@ -71,7 +71,7 @@ impl Groups {
             let Some(group) = self.all.get_mut(id.index()) else { continue };
             if old.name != new.name {
                 self.supervisor.set_name(id, new);
-                (group.history, group.moves) = Default::default();
+                group.moves = Default::default();
                 let events = [Alert::Disputed(id), Alert::Unguarded(id), Alert::Addresses(id)];
                 node.journal.end(|alert| events.contains(alert));
             }
