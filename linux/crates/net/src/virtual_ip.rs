@@ -92,7 +92,6 @@ pub use self::mac::MacPlan;
 pub use self::neighbour_questions::Learned;
 pub use self::place::ServiceAddress;
 #[doc(hidden)]
-pub use self::released::{Seat, Seats};
 pub use self::take_down::TakeDown;
 
 use lifesign_os::clock;

@@ -5,7 +5,7 @@ use core::net::IpAddr;
 
 use lifesign_core::network::Origin;
 use lifesign_core::node::{LinkId, MAX_LINKS, NodeId};
-use lifesign_net::virtual_ip::{Seats, ServiceAddress, same_subnet};
+use lifesign_net::virtual_ip::{NetworkAdapters, ServiceAddress, same_subnet};
 use serde::{Deserialize, Serialize};
 use toml::Spanned;
 
@@ -41,8 +41,8 @@ impl Config {
 
     /// Returns where the service addresses of each network may sit on `node`.
     #[must_use]
-    pub fn seats(&self, node: NodeId) -> Vec<Seats> {
-        let seats = |network: &Network| Seats {
+    pub fn seats(&self, node: NodeId) -> Vec<NetworkAdapters> {
+        let seats = |network: &Network| NetworkAdapters {
             adapters: self.adapters_on(network, node),
             services: self.origins(network, node),
             ask: network.ask.clone(),

@@ -1,12 +1,10 @@
-//! Names of released versions, which stay valid.
+//! Methods of released versions, which only this crate can give to its type.
 
 use lifesign_core::network::Origin;
 use lifesign_core::time::Instant;
 
 use super::error::Error;
 use super::{AdapterStatus, Addresses};
-
-pub use super::{AdapterStatus as Seat, NetworkAdapters as Seats};
 
 #[doc(hidden)]
 impl Addresses {
