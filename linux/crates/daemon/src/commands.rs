@@ -4,17 +4,15 @@ use lifesign_core::fence::{AgentAnswer, FenceAction};
 use lifesign_core::group::{GroupId, Token};
 use lifesign_core::node::NodeId;
 use lifesign_core::time::Duration;
-use lifesign_host::config::Service;
 use lifesign_host::config::action::Action as GroupAction;
 use lifesign_host::config::health_check::{Check, Probe};
 use lifesign_host::config::model::agent::SYSTEMCTL;
-use lifesign_host::config::{self, reservation};
+use lifesign_host::config::{self, Service, reservation};
 use lifesign_host::process::agent::convention::Convention;
 use lifesign_host::process::agent::fence::{self, fences_of};
 use lifesign_host::process::agent::{self, Action, Call, database_protocol, promotable, unit};
 use lifesign_host::process::executor::GRACE;
-use lifesign_host::process::executor::message::invocation;
-use lifesign_host::process::executor::message::{self, Command, last_words};
+use lifesign_host::process::executor::message::{self, Command, Run, invocation, last_words};
 use lifesign_host::process::http_helper;
 use lifesign_host::process::probe::Try;
 use lifesign_node::actions::State;
@@ -42,7 +40,7 @@ pub(super) fn work(job: Job, service: Option<&Service>, node: &Node) -> Option<W
     let names = |group: GroupId| (node.group_name(group.index()), node.name());
     let agent =
         |server: NodeId, device: u8| fences_of(&node.settings, server).get(usize::from(device));
-    let mut command = match job {
+    let mut run = match job {
         Job::Service(command, token) => of_service(service?, command, token, &names(command.group)),
         Job::Sweep(command) => of_service(service?, command, Token(0), &names(command.group)),
         Job::Check(group, at, watch) => {
@@ -50,41 +48,42 @@ pub(super) fn work(job: Job, service: Option<&Service>, node: &Node) -> Option<W
         }
         Job::Action(group, it, state) => {
             let lost_weight = node.core.group(group)?.checks().lost_weight();
-            Some(of_action(node.action(group, it)?, (state, lost_weight), names(group)))
+            Some(of_action(node.action(group, it)?, (state, lost_weight), names(group)).into())
         }
         Job::Replica(id, task, servers) => {
             let (service, (group, name)) = (service?, names(id));
             let token = node.engine().group(id)?.largest_token();
             let limit = agent::limit(service, task.action(), Duration::ZERO);
             let call = Call { group: &group, node: &name, token, limit };
-            let mut command = promotable::command(service, task, &call)?;
+            let mut run = agent::run(service, task.action(), Some(task), &call)?;
             let servers: Vec<_> = servers.iter().map(|it| node.settings.name_of(it)).collect();
-            command.environment.extend(promotable::about(task, &servers));
+            run.command.environment.extend(promotable::about(task, &servers));
             if task == Task::Follow && service.database().is_some() {
                 let file = progress::path(&node.settings, id).display().to_string();
-                command.environment.push((database_protocol::PROGRESS.to_owned(), file));
+                run.command.environment.push((database_protocol::PROGRESS.to_owned(), file));
             }
-            Some(command)
+            Some(run)
         }
-        Job::Fence(_, server, _, order) => agent(server, order.means)?.command(
-            order.deed,
-            &node.settings.name_of(server),
-            order.limit,
-        ),
+        Job::Fence(_, server, _, order) => {
+            let name = node.settings.name_of(server);
+            agent(server, order.means)?.command(order.deed, &name, order.limit).map(Run::from)
+        }
         Job::PowerOn(server, device) => {
             let agent = agent(server, device)?;
-            agent.command(FenceAction::On, &node.settings.name_of(server), agent.limit)
+            agent
+                .command(FenceAction::On, &node.settings.name_of(server), agent.limit)
+                .map(Run::from)
         }
         _ => None,
     }?;
     if let Job::Service(ServiceCommand { group, .. }, _) | Job::Replica(group, ..) = job {
         let group = node.settings.groups.get(group.index());
         let group = group.filter(|_| service.is_some_and(|it| it.replica.is_some()));
-        command
+        run.command
             .environment
             .extend(group.iter().flat_map(|it| database_protocol::environment(&node.settings, it)));
     }
-    Some(Work::Run(command))
+    Some(Work::Run(run))
 }
 
 /// Returns the command of a service, with the names of its group and of this node.
@@ -93,13 +92,10 @@ pub(super) fn of_service(
     command: ServiceCommand,
     token: Token,
     (group, node): &(String, String),
-) -> Option<Command> {
+) -> Option<Run> {
     let limit = agent::limit(service, command.action, command.elapsed);
     let call = Call { group, node, token, limit };
-    if let Some(task) = command.force {
-        return promotable::command(service, task, &call);
-    }
-    agent::command(service, command.action, &call)
+    agent::run(service, command.action, command.force, &call)
 }
 
 /// Returns how a job ends for which the settings have no command.
@@ -262,5 +258,5 @@ fn of_check(check: &Check, watch: Duration, node: &Node, names: (String, String)
         let call = http_helper::Call { address: address.clone(), timeout: *limit };
         call.put_into(&mut command, http_helper::Method::Get);
     }
-    Work::Run(command)
+    Work::Run(command.into())
 }

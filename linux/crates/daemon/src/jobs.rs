@@ -4,7 +4,7 @@ use std::os::fd::{AsFd, BorrowedFd};
 
 use lifesign_core::group::GroupId;
 use lifesign_core::time::Duration;
-use lifesign_host::process::executor::message::{Command, Reply, Request};
+use lifesign_host::process::executor::message::{Reply, Request, Run};
 use lifesign_host::process::executor::{Executor, ExecutorExt, SubmitError};
 use lifesign_node::effect::{self, JobId, Save};
 
@@ -56,7 +56,7 @@ pub(super) enum Job {
 #[derive(Debug)]
 pub(super) enum Work {
     /// It runs a program.
-    Run(Command),
+    Run(Run),
     /// It carries out an order of [`loading`](super::loading).
     Order(Vec<u8>),
 }
@@ -93,8 +93,16 @@ impl Jobs {
         job: Job,
         request: impl FnOnce(u32) -> Request,
     ) -> Result<(), SubmitError> {
+        self.hand_over(job, |executor, id| executor.submit_long(&request(id)))
+    }
+
+    fn hand_over(
+        &mut self,
+        job: Job,
+        submit: impl FnOnce(&mut Executor, u32) -> Result<(), SubmitError>,
+    ) -> Result<(), SubmitError> {
         self.last = self.last.wrapping_add(1);
-        self.executor.submit_long(&request(self.last))?;
+        submit(&mut self.executor, self.last)?;
         self.under_way.push((self.last, job));
         Ok(())
     }
@@ -104,10 +112,10 @@ impl Jobs {
     /// # Errors
     /// Nothing was asked for.
     pub(super) fn submit_work(&mut self, job: Job, work: Work) -> Result<(), SubmitError> {
-        self.submit(job, |id| match work {
-            Work::Run(command) => Request::Run { id, command },
-            Work::Order(order) => Request::Work { id, order },
-        })
+        match work {
+            Work::Run(run) => self.hand_over(job, |executor, id| executor.submit_run(id, run)),
+            Work::Order(order) => self.submit(job, |id| Request::Work { id, order }),
+        }
     }
 
     /// Returns a job that has ended, and how. A reply that has come in parts is whole.

@@ -49,10 +49,10 @@ use lifesign_core::time::Duration;
 use lifesign_os::error_text;
 
 use self::convention::{Convention, Judgement};
+use super::executor::message::Run;
 use crate::config::model::agent::OCF_ROOTS;
 use crate::config::{Config, Group, Service};
-use crate::process::executor::message::invocation;
-use crate::process::executor::message::{Command, Outcome};
+use crate::process::executor::message::{Command, Outcome, invocation};
 use crate::process::executor::{GRACE, OUTPUT_LEN_MAX};
 
 pub use lifesign_node::service::Action;
@@ -161,7 +161,6 @@ pub fn command(service: &Service, action: Action, call: &Call<'_>) -> Option<Com
     environment.extend(own.map(|(name, value)| (name.to_owned(), value)));
     if service.replica.is_some() {
         promotable::adapt(&mut environment, action, call.node);
-        environment.extend(promotable::in_turn(service, call).filter(|_| action.is_change()));
     }
     Some(Command {
         environment,
@@ -169,6 +168,23 @@ pub fn command(service: &Service, action: Action, call: &Call<'_>) -> Option<Com
         grace_us: GRACE.as_micros(),
         output_len_max: OUTPUT_LEN,
         ..invocation(command)
+    })
+}
+
+/// Returns what the executor runs for `action` of `service`, or for a `task` of its replica instead.
+pub fn run(
+    service: &Service,
+    action: Action,
+    task: Option<promotable::Task>,
+    call: &Call<'_>,
+) -> Option<Run> {
+    let (command, action) = match task {
+        Some(task) => (promotable::command(service, task, call)?, task.action()),
+        None => (command(service, action, call)?, action),
+    };
+    Some(Run {
+        command,
+        turn: promotable::turn(service, task, call).filter(|_| action.is_change()),
     })
 }
 

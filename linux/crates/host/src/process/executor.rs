@@ -36,7 +36,7 @@ use nix::unistd::Pid;
 
 pub use lifesign_os::socket_pair::pair;
 
-use self::message::{Command, Outcome, Reply, Request};
+use self::message::{Command, Outcome, Reply, Request, Run};
 use self::running::Running;
 pub use self::running::run_to_end;
 pub use self::running::stdin;
@@ -209,9 +209,20 @@ impl Executor {
 pub trait ExecutorExt {
     /// Does what [`Executor::submit`] does, also for a request that has whole files in it.
     fn submit_long(&mut self, request: &Request) -> Result<(), SubmitError>;
+
+    /// Does what [`Executor::submit`] does, for a command that may wait for its turn.
+    fn submit_run(&mut self, id: u32, run: Run) -> Result<(), SubmitError>;
 }
 
 impl ExecutorExt for Executor {
+    fn submit_run(&mut self, id: u32, Run { command, turn }: Run) -> Result<(), SubmitError> {
+        let request = Request::Run { id, command };
+        let Some(turn) = turn else { return self.submit(&request) };
+        let bytes = postcard::to_slice(&(request, turn), &mut self.buffer);
+        let sent = send(self.socket.as_raw_fd(), bytes.map_err(|_| SubmitError::TooLong)?, AT_ONCE);
+        self.submitted(sent)
+    }
+
     fn submit_long(&mut self, request: &Request) -> Result<(), SubmitError> {
         let result = self.submit(request);
         let has_files = matches!(request, Request::Persist { .. } | Request::Work { .. });
@@ -278,7 +289,7 @@ const _: () = assert!(3 * OUTPUT_LEN_MAX < MESSAGE_LEN_MAX, "each byte may becom
 /// who waits too.
 #[must_use]
 pub fn run_here(command: &Command) -> (Outcome, String) {
-    let mut running = match Running::start(command, clock::now()) {
+    let mut running = match Running::start(command, None, clock::now()) {
         Ok(running) => running,
         Err(error) => return (Outcome::NotStarted(error_text(&error)), String::new()),
     };

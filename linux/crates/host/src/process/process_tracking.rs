@@ -22,34 +22,41 @@ use nix::sys::memfd::{MFdFlags, memfd_create};
 use nix::sys::signal::{SigSet, Signal, killpg, raise};
 use nix::sys::wait::{WaitPidFlag, WaitStatus, waitpid};
 use nix::unistd::{AccessFlags, Pid, access};
+use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
 use self::list::List;
 use self::table::Process;
 use crate::config::model::agent::OURSELVES;
-use crate::process::executor::{GRACE, PATH};
+use crate::process::executor::{GRACE, PATH, message};
 
-/// An entry of a command's environment that no program sees: how the paths of the replica's lists
-/// begin.
-pub(crate) const IN_TURN: &str = "=in-turn";
-/// Another one: the replica's processes are killed first.
-pub(crate) const KILL: &str = "=kill";
+/// That a command changes a replica, and so waits for its turn.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Turn {
+    /// How the paths of the replica's lists begin.
+    pub(crate) stem: String,
+    /// Whether the replica's processes are killed first.
+    pub(crate) kills: bool,
+}
 
 /// The inherited descriptor: above those that scripts choose, and below the usual limit.
 const MARKER: i32 = 347;
 const POLL: Duration = Duration::from_millis(10);
 
-/// Returns the call of `in-turn` for a command, if its `environment` asks for one. A program that
-/// is missing gets none, so that its start fails like that of any other.
-pub(crate) fn wrap(words: &[String], environment: &[(String, String)]) -> Option<Vec<String>> {
-    let entry = |name| environment.iter().find(|entry| entry.0 == name).map(|entry| &*entry.1);
-    let (stem, program) = (entry(IN_TURN)?, words.first()?);
-    let kill = entry(KILL).map(|_| "--kill");
-    let folders = if program.contains('/') { "/" } else { entry("PATH").unwrap_or(PATH) };
-    let mut places = folders.split(':').map(|folder| Path::new(folder).join(program));
-    let is_there = places.any(|path| path.is_file() && access(&path, AccessFlags::X_OK).is_ok());
-    let head = [OURSELVES, "in-turn"].into_iter().chain(kill).chain([stem, "--"]);
-    (is_there || kill.is_some()).then(|| head.map(str::to_owned).chain(words.to_vec()).collect())
+impl Turn {
+    /// Returns the call of `in-turn` for a command. A program that is missing gets none, so that
+    /// its start fails like that of any other.
+    pub(crate) fn wrap(&self, command: &message::Command) -> Option<Vec<String>> {
+        let program = command.arguments.first()?;
+        let path = command.environment.iter().find(|(name, _)| name == "PATH");
+        let folders = if program.contains('/') { "/" } else { path.map_or(PATH, |it| &it.1) };
+        let mut places = folders.split(':').map(|folder| Path::new(folder).join(program));
+        let is_there = places.any(|it| it.is_file() && access(&it, AccessFlags::X_OK).is_ok());
+        let kill = self.kills.then_some("--kill");
+        let head = [OURSELVES, "in-turn"].into_iter().chain(kill).chain([&*self.stem, "--"]);
+        let words = head.map(str::to_owned).chain(command.arguments.iter().cloned());
+        (is_there || self.kills).then(|| words.collect())
+    }
 }
 
 /// Runs a command of the replica whose lists begin with `stem`, and ends as it does.

@@ -36,10 +36,10 @@ use lifesign_os::{clock, realtime, sys};
 use self::overdue::{Ends, Overdue};
 use self::update::{Untold, Update};
 use crate::config::{Group, Service};
-use crate::process::agent::promotable::{self, Task};
+use crate::process::agent::promotable::Task;
 use crate::process::agent::{self, Action, Call};
-use crate::process::executor::message::{Command, Outcome, Reply, Request};
-use crate::process::executor::{self, Executor, GRACE, MESSAGE_LEN_MAX, Started};
+use crate::process::executor::message::{Outcome, Reply, Request, Run};
+use crate::process::executor::{self, Executor, ExecutorExt, GRACE, MESSAGE_LEN_MAX, Started};
 use crate::process::watchdog::feeder::Feeding;
 
 /// What the daemon tells its supervisor.
@@ -393,11 +393,8 @@ impl Stopping<'_> {
         let mut is_done = |action| {
             let limit = agent::limit(service, action, clock::now().since(began));
             let call = Call { group: &group.name, node: self.node, token, limit };
-            let command = match force.filter(|_| action == Action::Stop) {
-                Some(task) => promotable::command(service, task, &call),
-                None => agent::command(service, action, &call),
-            };
-            let answer = command.and_then(|command| self.run(command));
+            let run = agent::run(service, action, force.filter(|_| action == Action::Stop), &call);
+            let answer = run.and_then(|run| self.run(run));
             answer.is_some_and(|(outcome, output)| {
                 let judgement = agent::judge(service, action, (&outcome, &output));
                 judgement.is_good || (was_missing && judgement.is_missing)
@@ -407,12 +404,12 @@ impl Stopping<'_> {
     }
 
     /// Runs a command and returns how it ended, if that comes to be known in time.
-    fn run(&mut self, command: Command) -> Option<(Outcome, String)> {
+    fn run(&mut self, run: Run) -> Option<(Outcome, String)> {
         use std::os::fd::AsFd;
         self.id += 1;
-        let limit = Duration::from_micros(command.limit_us) + GRACE.times(4);
+        let limit = Duration::from_micros(run.command.limit_us) + GRACE.times(4);
         let deadline = clock::now() + limit;
-        self.executor.submit(&Request::Run { id: self.id, command }).ok()?;
+        self.executor.submit_run(self.id, run).ok()?;
         while clock::now() < deadline && !self.executor.is_gone() {
             while let Some(reply) = self.executor.poll_reply() {
                 if let Reply::Done { id, outcome, output, .. } = reply

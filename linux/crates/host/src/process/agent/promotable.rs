@@ -12,9 +12,8 @@ pub use lifesign_node::replica::Task;
 use super::convention::Judgement;
 use super::{Action, Call, Kind, ocf, pacemaker};
 use crate::config::Service;
-use crate::process::executor::message::invocation;
-use crate::process::executor::message::{Command, Outcome};
-use crate::process::process_tracking;
+use crate::process::executor::message::{Command, Outcome, invocation};
+use crate::process::process_tracking::Turn;
 
 /// Tells a promotable service where this machine keeps its state.
 pub(super) fn settle(service: &mut Service, state_dir: &Path) {
@@ -32,13 +31,11 @@ pub(super) fn has_ocf_agent(service: &Service) -> bool {
     service.agent.as_ref().is_some_and(|agent| matches!(agent.kind, Kind::Ocf { .. }))
 }
 
-/// Returns the entry of its environment that makes a command wait for its turn.
-pub(super) fn in_turn(service: &Service, call: &Call<'_>) -> Option<(String, String)> {
+/// Returns the turn for which a command waits that changes the replica of `service`.
+pub(super) fn turn(service: &Service, task: Option<Task>, call: &Call<'_>) -> Option<Turn> {
     let state_dir = service.replica.as_ref()?.state_dir.as_ref()?.display();
-    Some((
-        process_tracking::IN_TURN.to_owned(),
-        format!("{state_dir}/{}.{}", call.node, call.group),
-    ))
+    let stem = format!("{state_dir}/{}.{}", call.node, call.group);
+    Some(Turn { stem, kills: task == Some(Task::Kill) })
 }
 
 /// Returns what the monitor of a promotable service has found.
@@ -63,7 +60,7 @@ pub fn score(output: &str) -> Option<u64> {
 }
 
 /// Returns what to run for `task` of `service`, if it has a command for it.
-pub fn command(service: &Service, task: Task, call: &Call<'_>) -> Option<Command> {
+pub(super) fn command(service: &Service, task: Task, call: &Call<'_>) -> Option<Command> {
     let replica = service.replica.as_ref()?;
     let own = match task {
         Task::Copy => replica.copy.as_ref()?,
@@ -82,9 +79,6 @@ pub fn command(service: &Service, task: Task, call: &Call<'_>) -> Option<Command
         Command { arguments, secrets, ..super::command(service, task.action(), call)? };
     if task == Task::Follow {
         command.limit_us = replica.follow_limit.map_or(u64::MAX, |limit| limit.as_micros());
-    }
-    if task == Task::Kill {
-        command.environment.push((process_tracking::KILL.to_owned(), String::new()));
     }
     let told = if task == Task::Kill { Task::Stop } else { task };
     name_action(&mut command.environment, told.word());

@@ -10,6 +10,7 @@ use serde::{Deserialize, Serialize};
 use super::identity::Identity;
 use crate::config;
 use crate::config::model::agent::OURSELVES;
+use crate::process::process_tracking::Turn;
 
 /// What a client asks of the executor.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -90,6 +91,19 @@ pub struct Command {
     pub stays: bool,
     /// Whether that is killed as well where there is a limit.
     pub ends_all: bool,
+}
+
+/// A command, and the turn that it waits for. That follows the [`Request`] in its packet.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Run {
+    pub command: Command,
+    pub turn: Option<Turn>,
+}
+
+impl From<Command> for Run {
+    fn from(command: Command) -> Self {
+        Self { command, turn: None }
+    }
 }
 
 /// Something that a command is told and that stands in a file which only root may read. It is read

@@ -19,7 +19,7 @@ use super::message::{Command, Outcome};
 use super::secret::{self, Veil};
 use super::{INPUT_LEN_MAX, OUTPUT_LEN_MAX, PATH};
 use crate::process::executor::identity::IdentityExt;
-use crate::process::process_tracking;
+use crate::process::process_tracking::Turn;
 
 /// A command that has been started and has not been reported yet.
 #[derive(Debug)]
@@ -73,9 +73,9 @@ impl Running {
     /// # Errors
     ///
     /// Why it was not started.
-    pub(super) fn start(command: &Command, now: Instant) -> io::Result<Self> {
+    pub(super) fn start(command: &Command, turn: Option<&Turn>, now: Instant) -> io::Result<Self> {
         let told = secret::read(command)?;
-        let wrapped = process_tracking::wrap(&command.arguments, &command.environment);
+        let wrapped = turn.and_then(|turn| turn.wrap(command));
         // The wrapper kills its command after one grace.
         let grace = Duration::from_micros(command.grace_us).times(1 + u64::from(wrapped.is_some()));
         let words = wrapped.as_ref().unwrap_or(&command.arguments);
@@ -238,7 +238,7 @@ impl Running {
 
 /// Runs a command without an executor, and returns how it has ended with its output.
 pub fn run_to_end(command: &Command) -> (Outcome, String) {
-    let mut running = match Running::start(command, clock::now()) {
+    let mut running = match Running::start(command, None, clock::now()) {
         Ok(running) => running,
         Err(error) => return (Outcome::NotStarted(error.to_string()), String::new()),
     };
@@ -259,8 +259,7 @@ pub(crate) fn bare<S: AsRef<OsStr>>(
 ) -> process::Command {
     let mut command = process::Command::new(lifesign_os::program::path(program));
     command.arg0(program).args(arguments).env_clear().env("PATH", PATH).env("LC_ALL", "C");
-    let variables = environment.iter().filter(|(name, _)| !name.starts_with('='));
-    command.envs(variables.map(|(name, value)| (name, value)));
+    command.envs(environment.iter().map(|(name, value)| (name, value)));
     command.current_dir("/").process_group(0);
     sys::start_with_default_signals(&mut command);
     command
@@ -346,7 +345,7 @@ mod tests {
             let (_, said) = run_to_end(&command);
             assert_eq!(said, "65533\n65532\n65532 65531\n");
         } else {
-            let error = Running::start(&command, clock::now()).unwrap_err();
+            let error = Running::start(&command, None, clock::now()).unwrap_err();
             assert_eq!(error.kind(), io::ErrorKind::PermissionDenied);
         }
     }

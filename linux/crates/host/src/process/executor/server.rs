@@ -19,9 +19,10 @@ use nix::sys::eventfd::{EfdFlags, EventFd};
 use nix::sys::socket::{MsgFlags, recv, send};
 
 use super::MESSAGE_LEN_MAX;
-use super::message::{Command, Outcome, Reply, Request};
+use super::message::{Outcome, Reply, Request, Run};
 use super::running::Running;
 use super::work::{self, Work, Worker};
+use crate::process::process_tracking::Turn;
 
 /// Serves `clients` until all of them have closed their end, ends what still runs, and returns.
 ///
@@ -159,8 +160,10 @@ impl Server {
                     Ok(0) | Err(_) => self.clients[index].close(),
                     // What cannot be read was not written by our other end; there is no id to
                     // answer to.
-                    Ok(len) => match postcard::from_bytes(&buffer[..len]) {
-                        Ok(request) => self.handle(index, request, now),
+                    Ok(len) => match postcard::take_from_bytes(&buffer[..len]) {
+                        Ok((request, turn)) => {
+                            self.handle(index, request, postcard::from_bytes(turn).ok(), now);
+                        }
                         Err(_) => self.clients[index].close(),
                     },
                 }
@@ -168,9 +171,9 @@ impl Server {
         }
     }
 
-    fn handle(&mut self, client: usize, request: Request, now: Instant) {
+    fn handle(&mut self, client: usize, request: Request, turn: Option<Turn>, now: Instant) {
         match request {
-            Request::Run { id, command } => self.run(client, id, &command, now),
+            Request::Run { id, command } => self.run(client, id, &Run { command, turn }, now),
             Request::Persist { id, path, contents } => {
                 let job = Job { client, id, path: path.into(), contents };
                 if let Err(failure) = self.files.submit(job) {
@@ -197,9 +200,9 @@ impl Server {
         }
     }
 
-    fn run(&mut self, client: usize, id: u32, command: &Command, now: Instant) {
+    fn run(&mut self, client: usize, id: u32, run: &Run, now: Instant) {
         let started = if self.commands.len() < COMMANDS_MAX {
-            Running::start(command, now).map_err(|error| error.to_string())
+            Running::start(&run.command, run.turn.as_ref(), now).map_err(|error| error.to_string())
         } else {
             Err(format!("{COMMANDS_MAX} commands are running already"))
         };
