@@ -389,7 +389,9 @@ impl Trial {
         self.ask(name, &["status"]).starts_with("GOOD")
     }
 
-    fn alerts(&self, name: &str) -> Vec<Alert> {
+    /// Returns the alerts of `name`.
+    #[must_use]
+    pub fn alerts(&self, name: &str) -> Vec<Alert> {
         let all = self.status(name)["alerts"].as_array().cloned().unwrap_or_default();
         all.into_iter().map(|it| serde_json::from_value(it).expect("an alert")).collect()
     }
@@ -406,17 +408,12 @@ impl Trial {
         self.alerts(name).iter().any(|it| kinds.contains(&it.kind))
     }
 
-    /// Returns whether an alert of this kind shows `text`, which is written as in JSON.
+    /// Returns whether an alert of this kind shows `text`, which is written as in JSON. That is for
+    /// what a test has put there, such as the output of its script, and for tests of a diagnosis.
     #[must_use]
     pub fn alert_says(&self, name: &str, kind: AlertKind, text: &str) -> bool {
         let alerts = self.alerts(name);
         alerts.iter().any(|it| it.kind == kind && json!(it.text).to_string().contains(text))
-    }
-
-    /// Returns whether any alert of `name` shows `text`, which is written as in JSON.
-    #[must_use]
-    pub fn any_alert_says(&self, name: &str, text: &str) -> bool {
-        self.alerts(name).iter().any(|it| json!(it.text).to_string().contains(text))
     }
 
     /// Returns whether `name` takes part and hears all others.

@@ -3,6 +3,7 @@
 #[path = "postgres/agent.rs"]
 mod agent;
 
+use lifesign_control::report::AlertKind;
 use lifesign_system_tests::postgres::{PATIENT, Site, TABLE, accidents, client, printed};
 use lifesign_system_tests::sandbox;
 use lifesign_tests::needs;
@@ -89,7 +90,9 @@ fn the_audit_finds_what_a_forced_takeover_loses_and_the_manual_gets_it_back() {
         let lost = site.lost_at(client::ADDRESS);
         assert!(!lost.is_empty());
         site.trial.repair(current);
-        site.await_that("the loser asks", |site| site.trial.any_alert_says(current, "--lose-data"));
+        site.await_that("the loser asks", |site| {
+            site.trial.has_alert(current, AlertKind::ReplicaOverruled, "db")
+        });
         site.trial.order(current, &["standby", "db", "--lose-data"]);
         site.await_that("the loser follows", |site| site.trial.is_good(current));
         site.shell(current, printed("Data that is set aside", "sh"));
@@ -112,7 +115,9 @@ fn missing_data_and_a_lowered_commit_are_alerts_that_end_by_themselves() {
         site.shell(standby, "mv /var/lib/postgresql/15 /var/lib/postgresql/late");
         site.trial.repair(standby);
         let data = format!("/var/lib/postgresql/{}/main", site.version);
-        site.await_that("it names the data", |site| site.trial.any_alert_says(standby, &data));
+        site.await_that("it names the data", |site| {
+            site.trial.alert_says(standby, AlertKind::ReplicaFailed, &data)
+        });
         assert_eq!(site.shell(standby, "ls /var/lib/postgresql"), "late");
         site.shell(standby, "mv /var/lib/postgresql/late /var/lib/postgresql/15");
         assert_eq!(site.await_good(), primary);
@@ -120,7 +125,7 @@ fn missing_data_and_a_lowered_commit_are_alerts_that_end_by_themselves() {
         site.sql(primary, "ALTER DATABASE template1 SET synchronous_commit = off");
         for node in [primary, standby] {
             site.await_that("it names the setting", |site| {
-                site.trial.any_alert_says(node, "template1 RESET")
+                site.trial.alert_says(node, AlertKind::ReplicaDegraded, "template1")
             });
         }
         site.sql(primary, "ALTER DATABASE template1 RESET synchronous_commit");

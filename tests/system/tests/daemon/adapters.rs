@@ -175,9 +175,8 @@ fn a_port_that_falls_silent_moves_the_address_and_nothing_else() {
             trial.verdicts("alpha") == ["port", "well"]
                 && trial.verdicts("beta") == ["peer", "well"]
         });
-        let said = "network front: eth0 receives nothing, although peers are alive";
         trial.await_that("there is an alert", |trial| {
-            trial.alert_says("alpha", AlertKind::InterfaceFailed, said)
+            trial.has_alert("alpha", AlertKind::InterfaceFailed, "eth0")
         });
         trial.expect_to_stay("alpha", 1_000);
         assert_eq!(serving(trial, "beta"), Some(STANDBY), "nothing moves at the peer");
@@ -387,9 +386,8 @@ fn an_adapter_that_is_renamed_pulled_out_and_put_back_is_used_again() {
         trial.cluster_mut().lab_mut().take_adapter("alpha", SERVICE).expect("an adapter");
         await_answers(trial, "alpha", STANDBY);
         assert_eq!(trial.verdicts("alpha"), ["no-carrier", "well"]);
-        let said = "network front: eth0 is gone";
         trial.await_that("it is told", |trial| {
-            trial.alert_says("alpha", AlertKind::InterfaceFailed, said)
+            trial.has_alert("alpha", AlertKind::InterfaceFailed, "eth0")
         });
         let returned =
             trial.cluster_mut().lab_mut().return_adapter("alpha", SERVICE, "10.77.0.1/24");

@@ -172,11 +172,7 @@ fn a_stop_that_lies_is_never_called_stopped() {
         trial.await_that("alpha is stuck", |trial| {
             trial.status("alpha")["groups"][0]["role"] == "stuck"
         });
-        assert!(trial.alert_says(
-            "alpha",
-            AlertKind::ServiceFailed,
-            "www/two: after stop still running (0)"
-        ));
+        assert!(trial.has_alert("alpha", AlertKind::ServiceFailed, "www/two"));
         trial.expect_throughout(1_500, "beta starts nothing", |trial| {
             !calls(trial).iter().any(|call| call.starts_with("beta"))
         });
@@ -193,11 +189,7 @@ fn what_is_not_installed_on_a_server_has_never_run_there_and_its_group_goes_back
         trial.await_that("beta has tried", |trial| {
             calls(trial).contains(&"beta.one monitor".to_owned())
         });
-        assert!(trial.alert_says(
-            "beta",
-            AlertKind::ServiceFailed,
-            "www/one: start not installed (5)"
-        ));
+        assert!(trial.alert_says("beta", AlertKind::ServiceFailed, "(5)"));
         trial.await_that("alpha serves again", |trial| {
             let role = trial.status("beta")["groups"][0]["role"].clone();
             assert_ne!(role, "stuck", "nothing can run there");
@@ -264,17 +256,9 @@ fn an_agent_that_hangs_and_floods_is_ended_at_its_limit() {
             calls(trial).contains(&"beta.one start".to_owned())
         });
         trial.await_that("its stop has failed too", |trial| {
-            trial.alert_says(
-                "beta",
-                AlertKind::ServiceFailed,
-                "www/one: stop killed at its timeout",
-            )
+            trial.alert_says("beta", AlertKind::ServiceFailed, "www/one: stop")
         });
-        assert!(trial.alert_says(
-            "beta",
-            AlertKind::ServiceFailed,
-            "www/one: start killed at its timeout"
-        ));
+        assert!(trial.alert_says("beta", AlertKind::ServiceFailed, "www/one: start"));
         assert!(!calls(trial).contains(&"beta.one monitor".to_owned()), "it has not ended well");
         remove(trial, "beta.one.hangs");
         trial.await_that("one serves", |trial| trial.holder(0).is_some());

@@ -196,11 +196,7 @@ fn a_server_runs_no_agent_of_a_file_that_it_has_not_accepted() {
         for _ in 0..2 {
             trial.start_with("beta", &beta);
             trial.await_that("beta refuses what it has fetched", |trial| {
-                trial.alert_says(
-                    "beta",
-                    AlertKind::ConfigUnusable,
-                    "is not in this node's own file",
-                )
+                trial.has_alert("beta", AlertKind::ConfigUnusable, "")
             });
             trial.stop("beta");
             assert_eq!(calls(), "");

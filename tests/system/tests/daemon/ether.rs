@@ -38,10 +38,8 @@ fn a_firewall_that_shuts_everything_moves_nothing() {
             shut(trial, name);
         }
         for (name, peer) in [("alpha", "beta"), ("beta", "alpha")] {
-            let lost =
-                format!("redundancy is lost: {peer} is heard only on links without IP (wire)");
             trial.await_that("it is told", |trial| {
-                trial.alert_says(name, AlertKind::RedundancyLost, &lost)
+                trial.has_alert(name, AlertKind::RedundancyLost, peer)
             });
             trial.await_that("the quorum server is lost", |trial| {
                 trial.peer(name, trial::WITNESS)["state"] == "lost"
@@ -67,9 +65,8 @@ fn a_firewall_that_shuts_everything_moves_nothing() {
 fn who_has_no_address_left_takes_its_service_address_again_and_serves() {
     wired(Setup::pair(), |trial| {
         trial.run_on("alpha", "ip address flush dev eth0");
-        let lost = "redundancy is lost: alpha is heard only on links without IP (wire)";
         trial.await_that("it is told", |trial| {
-            trial.alert_says("beta", AlertKind::RedundancyLost, lost)
+            trial.has_alert("beta", AlertKind::RedundancyLost, "alpha")
         });
         trial.await_that("the quorum server is lost", |trial| {
             trial.peer("alpha", trial::WITNESS)["state"] == "lost"
@@ -89,11 +86,7 @@ fn a_daemon_that_is_killed_says_farewell_without_ip() {
             shut(trial, name);
         }
         trial.await_that("IP is gone", |trial| {
-            trial.alert_says(
-                "beta",
-                AlertKind::RedundancyLost,
-                "gamma is heard only on links without IP",
-            )
+            trial.has_alert("beta", AlertKind::RedundancyLost, "gamma")
         });
         trial.kill("gamma");
         for name in ["alpha", "beta"] {

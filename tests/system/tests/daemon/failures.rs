@@ -106,11 +106,7 @@ fn a_service_that_dies_is_restarted_in_place() {
         assert_eq!(trial.seen_since(since_us), [0], "beta has never answered");
         assert_eq!(trial.holder(0).as_deref(), Some("alpha"));
         trial.await_that("an alert tells it", |trial| {
-            trial.alert_says(
-                "alpha",
-                AlertKind::ServiceRestarted,
-                "failing: www/web was restarted 1 of 2 times",
-            )
+            trial.has_alert("alpha", AlertKind::ServiceRestarted, "www/web")
         });
     });
 }

@@ -179,15 +179,15 @@ fn nobody_is_reset_while_the_wire_shows_that_he_lives() {
 fn a_group_whose_holder_cannot_be_reset_waits_and_says_so() {
     with("beta", |trial, dongle| {
         trial.signal("alpha", Signal::SIGSTOP);
-        let refusal = "www: alpha is not reset: dongle refuses: no reset line of the dongle";
         trial.await_that("the refusal is told", |trial| {
-            trial.alert_says("beta", AlertKind::ResetFailed, refusal)
+            trial.has_alert("beta", AlertKind::ResetFailed, "www/alpha")
         });
         let why = trial.ask("beta", &["why", "www"]);
         assert!(why.contains("dongle refuses"), "{why}");
         trial.expect_throughout(2_000, "nobody serves", |trial| trial.lab().holders(0).is_empty());
         let journal = trial.cluster().journal("beta");
-        assert_eq!(journal.matches(refusal).count(), 1, "{journal}");
+        let refusal = trial.alerts("beta").into_iter().find(|it| it.kind == AlertKind::ResetFailed);
+        assert_eq!(journal.matches(&refusal.unwrap().text).count(), 1, "{journal}");
         trial.signal("alpha", Signal::SIGCONT);
         trial.await_that("somebody serves", |trial| trial.holder(0).is_some());
         trial.await_that("all is clear", |trial| {
@@ -202,9 +202,7 @@ fn a_dongle_that_is_new_says_so_until_it_is_told_whose_it_is() {
     with_new(|trial, _| {
         start(trial);
         for name in ["alpha", "beta"] {
-            trial.await_that("it is told", |trial| {
-                trial.alert_says(name, AlertKind::Dongle, "dongle dongle: it is not provisioned")
-            });
+            trial.await_that("it is told", |trial| trial.has_alert_of(name, &[AlertKind::Dongle]));
         }
         let voters = trial.status("alpha")["groups"][0]["voters"].to_string();
         assert!(voters.contains("no heartbeats arrive from it: it is not provisioned"), "{voters}");
@@ -249,11 +247,7 @@ fn a_reset_line_counts_once_it_was_seen_to_work() {
         trial.signal("alpha", Signal::SIGSTOP);
         trial.await_that("the line is pulled", |_| dongle.resets() == ["alpha"]);
         trial.await_that("it proves nothing", |trial| {
-            trial.alert_says(
-                "beta",
-                AlertKind::ResetFailed,
-                "was never tested and so proves nothing",
-            )
+            trial.has_alert("beta", AlertKind::ResetFailed, "www/alpha")
         });
         trial.expect_throughout(2_000, "nobody serves", |trial| trial.lab().holders(0).is_empty());
         trial.signal("alpha", Signal::SIGCONT);

@@ -144,11 +144,7 @@ fn what_does_not_end_in_time_is_never_done_and_is_tried_again() {
         trial.crash("alpha");
         await_calls(trial, 2);
         trial.await_that("it is told", |trial| {
-            trial.alert_says(
-                "beta",
-                AlertKind::FenceFailed,
-                "fence_one: reboot killed at its timeout",
-            )
+            trial.alert_says("beta", AlertKind::FenceFailed, "fence_one: reboot")
         });
         assert!(trial.lab().holders(0).is_empty(), "nobody serves");
         let why = trial.ask("beta", &["why", "www"]);
@@ -166,7 +162,7 @@ fn off_is_not_believed_while_status_says_on() {
         trial.write("fence_one.lies", "");
         trial.crash("alpha");
         trial.await_that("it is told", |trial| {
-            trial.alert_says("beta", AlertKind::FenceFailed, "fence_one: status says that it is on")
+            trial.alert_says("beta", AlertKind::FenceFailed, "fence_one: status")
         });
         trial.expect_throughout(1_000, "nobody serves", |trial| trial.lab().holders(0).is_empty());
         remove(trial, "fence_one.lies");

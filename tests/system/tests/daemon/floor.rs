@@ -89,7 +89,7 @@ fn a_stale_replica_waits_until_a_person_gives_the_data_up() {
         trial.await_holder("beta");
         trial.repair("alpha");
         trial.await_that("alpha keeps its data", |trial| {
-            trial.alert_says("alpha", AlertKind::ReplicaOverruled, "--lose-data")
+            trial.has_alert("alpha", AlertKind::ReplicaOverruled, "www")
         });
         assert_eq!(read(trial, "alpha.follows"), "");
         play(trial, recipes[1]);

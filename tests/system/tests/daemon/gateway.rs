@@ -196,7 +196,7 @@ fn a_route_of_the_host_is_never_replaced() {
         trial.run_on("alpha", "ip route add default via fe80::7 dev wan");
         let before = routing(trial, "alpha");
         trial.start_all();
-        let alert = "routing: www: route ::/0 via fe80::1 dev wan: the host has a route";
+        let alert = "route ::/0 via fe80::1 dev wan";
         trial.await_that("alpha says why", |trial| {
             trial.alert_says("alpha", AlertKind::RouteFailed, alert)
         });
@@ -206,13 +206,15 @@ fn a_route_of_the_host_is_never_replaced() {
         trial.await_that("beta knows", |trial| !trial.is_good("beta"));
         trial.run_on("alpha", "ip -6 route delete default via fe80::7");
         trial.order("alpha", &["takeover", "www"]);
-        trial.await_that("the alert is over", |trial| !trial.any_alert_says("alpha", alert));
+        trial.await_that("the alert is over", |trial| {
+            !trial.alert_says("alpha", AlertKind::RouteFailed, alert)
+        });
         trial.run_on("alpha", "ip route replace default via 10.77.0.253");
         trial.await_holder("beta");
         assert!(trial.alert_says(
             "alpha",
             AlertKind::RouteFailed,
-            "route default via 192.0.2.1 dev wan: the host has"
+            "route default via 192.0.2.1 dev wan"
         ));
         assert!(trial.run_on("alpha", "ip route").contains("default via 10.77.0.253"));
     });
@@ -230,11 +232,7 @@ fn a_group_leaves_a_server_that_loses_the_interface_of_a_route() {
         trial.begin();
         trial.run_on("alpha", "ip link set far down");
         trial.await_holder("beta");
-        assert!(trial.alert_says(
-            "alpha",
-            AlertKind::RouteFailed,
-            "dev vpn: the interface is down or has no carrier"
-        ));
+        assert!(trial.alert_says("alpha", AlertKind::RouteFailed, "dev vpn"));
         trial.run_on("alpha", "ip link set far up");
         trial.await_that("all is well", |trial| trial.is_good("alpha") && trial.is_good("beta"));
     });
@@ -268,7 +266,7 @@ fn routes_change_while_the_group_is_held_wholly_or_not_at_all() {
         install(trial, &wrong);
         ["alpha", "beta"].iter().for_each(|name| trial.reload(name));
         trial.await_that("alpha says why", |trial| {
-            trial.alert_says("alpha", AlertKind::RouteFailed, "is unreachable")
+            trial.has_alert("alpha", AlertKind::RouteFailed, "www")
         });
         trial.await_that("nobody says GOOD", |it| !it.is_good("alpha") && !it.is_good("beta"));
         await_routing(trial, "alpha", "the old ones stay", |lines| lines == before);

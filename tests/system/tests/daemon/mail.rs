@@ -1,13 +1,12 @@
 //! Real daemons whose notices go by mail: through msmtp to a mail server that does not always take
 //! them.
 
-use std::fs;
 use std::io::{self, BufRead, BufReader, Write};
 use std::net::{TcpListener, TcpStream};
 use std::os::unix::fs::{PermissionsExt, symlink};
 use std::sync::mpsc::{Receiver, Sender, channel};
-use std::thread;
 use std::time::Duration;
+use std::{fs, thread};
 
 use lifesign_control::report::AlertKind;
 use lifesign_system_tests::trial::{self, Setup, WITNESS};
@@ -113,11 +112,7 @@ fn a_real_mailer_delivers_every_state_once_and_in_order() {
         trial.cluster_mut().set_wrapper(&wrapper);
         trial.begin();
         trial.await_that("it is told that no mail server is there", |trial| {
-            trial.alert_says(
-                "alpha",
-                AlertKind::NotifyFailed,
-                "mail to operator@example.org: exit status 7",
-            )
+            trial.alert_says("alpha", AlertKind::NotifyFailed, "operator@example.org")
         });
         let machine = trial.cluster_mut().lab_mut().machine(WITNESS);
         let mails = serve(machine.within(|| TcpListener::bind("10.77.0.9:2525")).unwrap());

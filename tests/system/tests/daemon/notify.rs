@@ -1,11 +1,10 @@
 //! Real daemons that tell others what happens: in order, at least once, the last state in any case.
 
-use std::fs;
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::TcpListener;
 use std::os::unix::fs::PermissionsExt;
 use std::sync::mpsc::{Receiver, channel};
-use std::thread;
+use std::{fs, thread};
 
 use lifesign_control::report::AlertKind;
 use lifesign_system_tests::trial::{self, Setup, Trial, WITNESS};
@@ -125,7 +124,7 @@ fn what_does_not_arrive_is_an_alert_and_the_last_state_arrives_at_last() {
     tried(HOOKED, |trial| {
         trial.write("deaf", "");
         trial.begin();
-        let said = "hook: exit status 4 (\\\"nobody listens\\\"); retried until it is delivered";
+        let said = "nobody listens";
         trial.await_that("it is told", |trial| {
             trial.alert_says("alpha", AlertKind::NotifyFailed, said)
         });
@@ -180,11 +179,7 @@ fn a_web_server_is_posted_what_happens_until_it_takes_it() {
     tried(target, |trial| {
         trial.begin();
         trial.await_that("it is told that nobody is there", |trial| {
-            trial.alert_says(
-                "alpha",
-                AlertKind::NotifyFailed,
-                "notify: http://10.77.0.9:8099: connection refused",
-            )
+            trial.alert_says("alpha", AlertKind::NotifyFailed, "http://10.77.0.9:8099")
         });
         let listener = trial
             .cluster_mut()

@@ -162,7 +162,7 @@ fn a_disk_that_hangs_is_gone_or_is_another_is_reported_and_costs_nothing() {
         await_good(trial);
         signal(Signal::SIGKILL);
         expect(trial, "alpha", "its I/O process has ended");
-        assert!(!trial.any_alert_says("alpha", "executor"));
+        assert!(!trial.has_alert_of("alpha", &[AlertKind::ExecutorDead]));
         assert_eq!(token(trial, "alpha"), before);
     });
 }

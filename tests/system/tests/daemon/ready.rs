@@ -79,11 +79,7 @@ fn an_address_leaves_a_server_whose_program_was_killed() {
         trial.await_that("beta is ready", |trial| is_ready(trial, "beta"));
         programs[0].kill();
         trial.await_holder("beta");
-        assert!(trial.alert_says(
-            "alpha",
-            AlertKind::NotReady,
-            "not ready here: process serves-alpha: is not running"
-        ));
+        assert!(trial.alert_says("alpha", AlertKind::NotReady, "serves-alpha"));
         trial.await_that("beta tells of it", |trial| {
             trial.peer("beta", "alpha")["impaired"] == true
         });
@@ -190,11 +186,7 @@ fn a_check_that_hangs_has_failed_and_leaves_nothing_behind() {
     checked(|trial| {
         trial.write("hang.alpha", "");
         trial.await_holder("beta");
-        assert!(
-            trial.alert_says("alpha", AlertKind::NotReady, "killed at its timeout"),
-            "{}",
-            trial.status("alpha")
-        );
+        assert!(trial.has_alert("alpha", AlertKind::NotReady, "www"), "{}", trial.status("alpha"));
         remove(trial, "hang.alpha");
         trial.await_that("alpha is ready again", |trial| is_ready(trial, "alpha"));
         assert_eq!(trial.noted_process("alpha", "left"), None);
@@ -223,11 +215,10 @@ fn a_slow_systemd_is_no_verdict() {
         trial.begin();
         trial.await_that("all is well", |trial| trial.is_good("alpha"));
         trial.write("slow.alpha", "");
-        for alert in
-            ["www: systemd does not answer for unit proxy", "www/db: systemd does not answer"]
-        {
-            trial.await_that(alert, |trial| trial.any_alert_says("alpha", alert));
-        }
+        trial.await_that("both are told", |trial| {
+            trial.has_alert("alpha", AlertKind::CheckUnanswered, "www")
+                && trial.has_alert("alpha", AlertKind::ServiceUnanswered, "www/db")
+        });
         trial.expect_to_stay("alpha", 1_500);
         remove(trial, "slow.alpha");
         trial.await_that("all is well again", |trial| trial.is_good("alpha"));

@@ -188,9 +188,7 @@ fn the_survivor_of_a_lost_site_serves_and_the_site_comes_back() {
         trial.await_holder("alpha");
         let (starts, last) = recipes[1].trim_end().rsplit_once('\n').unwrap();
         play(trial, starts);
-        trial.await_that("beta knows", |trial| {
-            trial.alert_says("beta", AlertKind::NoVote, "beta was declared gone")
-        });
+        trial.await_that("beta knows", |trial| trial.has_alert("beta", AlertKind::NoVote, "beta"));
         trial.expect_to_stay("alpha", 1000);
         assert_eq!(epoch(trial, "alpha"), 1000);
         play(trial, last);
@@ -256,6 +254,10 @@ fn one_rotation_leaves_the_witness_a_key_that_no_server_takes() {
         trial.kill("alpha");
         trial.await_holder("beta");
         assert_eq!(trial.status(WITNESS)["clusters"][0]["nodes"][0]["state"], "left");
-        assert!(!trial.any_alert_says("beta", "frames"), "{}", trial.ask("beta", &["status"]));
+        assert!(
+            !trial.has_alert_of("beta", &[AlertKind::WrongSignatures]),
+            "{}",
+            trial.ask("beta", &["status"])
+        );
     });
 }

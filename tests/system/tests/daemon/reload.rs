@@ -85,8 +85,7 @@ fn a_wrong_file_changes_nothing_and_is_told_until_it_is_right() {
         let line = fs::read_to_string(trial.settings()).unwrap();
         let line = line.lines().position(|line| line.contains("look-1")).unwrap() + 1;
         change(trial, &[("monitor = [", "montior = ["), ("stop-1", "stop-2")]);
-        let alert =
-            format!("the old configuration stays active: {}:{line}: ", trial.settings().display());
+        let alert = format!("{}:{line}: ", trial.settings().display());
         trial.await_that("the mistake is told", |trial| {
             trial.alert_says("alpha", AlertKind::FileWrong, &alert)
         });

@@ -128,11 +128,7 @@ fn the_farewell_of_a_killed_daemon_goes_over_the_cable_too() {
     wired(|trial, _| {
         trial.lab().cut("alpha", "beta");
         trial.await_that("lost redundancy is told", |trial| {
-            trial.alert_says(
-                "beta",
-                AlertKind::RedundancyLost,
-                "redundancy is lost: alpha is heard only on links without IP",
-            )
+            trial.has_alert("beta", AlertKind::RedundancyLost, "alpha")
         });
         trial.kill("alpha");
         trial.await_holder("beta");

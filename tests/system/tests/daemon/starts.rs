@@ -51,7 +51,17 @@ fn a_daemon_without_any_network_runs_and_takes_part_once_there_is_one() {
         rename(trial, "later0", "eth0");
         trial.run_on("alpha", "ip address add 10.77.0.1/24 dev eth0");
         trial.await_ready();
-        trial.await_that("no alert is left", |trial| !trial.any_alert_says("alpha", "interface"));
+        trial.await_that("no alert is left", |trial| {
+            !trial.has_alert_of(
+                "alpha",
+                &[
+                    AlertKind::LinkWaits,
+                    AlertKind::InterfaceMissing,
+                    AlertKind::InterfaceLost,
+                    AlertKind::NoCarrier,
+                ],
+            )
+        });
         trial.order("alpha", &["takeover", "www"]);
         trial.await_holder("alpha");
     });

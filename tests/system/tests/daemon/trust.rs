@@ -4,6 +4,7 @@ use std::fs;
 use std::os::unix::fs::PermissionsExt;
 
 use lifesign::state::recording;
+use lifesign_control::report::AlertKind;
 use lifesign_system_tests::trial::{self, Setup, Trial};
 use lifesign_tests::needs;
 
@@ -132,8 +133,8 @@ fn neither_an_unknown_user_nor_another_server_makes_it_root() {
     trial::run(PROGRAM, Setup::pair().with_services(&run_by("no-such")), |trial| {
         let text = fs::read_to_string(trial.settings()).unwrap();
         start_apart(trial, &text);
-        for alert in ["command /bin/sh", "notify: /bin/sh"] {
-            trial.await_that(alert, |trial| trial.any_alert_says("beta", alert));
+        for kind in [AlertKind::NotReady, AlertKind::NotifyFailed] {
+            trial.await_that("it is told", |trial| trial.alert_says("beta", kind, "no-such"));
         }
         let status = trial.status("beta").to_string();
         assert!(status.contains("has no user") && !status.contains("of root"), "{status}");

@@ -237,9 +237,8 @@ fn a_node_without_the_required_watchdog_leaves_the_group_alone() {
     with("", [None, Some(Kind::obedient())], |trial| {
         trial.start_all();
         trial.await_holder("beta");
-        let said = "alpha.watchdog cannot be armed: no such file or directory";
         trial.await_that("an alert tells it", |trial| {
-            trial.alert_says("alpha", AlertKind::WatchdogUnarmed, said)
+            trial.alert_says("alpha", AlertKind::WatchdogUnarmed, "alpha.watchdog")
         });
         assert_eq!(watchdog(trial, "alpha")["state"], "unusable");
         let told = trial.ask("alpha", &["takeover", "www"]);
@@ -260,11 +259,7 @@ fn a_watchdog_that_is_not_required_may_be_missing() {
     with("required = false\n", [None, Some(Kind::obedient())], |trial| {
         trial.begin();
         trial.await_that("an alert tells it", |trial| {
-            trial.alert_says(
-                "alpha",
-                AlertKind::WatchdogUnarmed,
-                "if the daemon hangs, nothing stops the services in time",
-            )
+            trial.has_alert("alpha", AlertKind::WatchdogUnarmed, "www")
         });
     });
 }

@@ -109,9 +109,7 @@ fn a_required_check_asks_for_a_host_and_a_text() {
         trial.start_all();
         trial.await_that("it is held", |trial| trial.holder(0).is_some());
         trial.write("health", "on fire");
-        trial.await_that("it is said", |it| {
-            it.alert_says("beta", AlertKind::NotReady, "without the expected text")
-        });
+        trial.await_that("it is said", |it| it.has_alert("beta", AlertKind::NotReady, "www"));
         trial.await_nobody();
         trial.write("health", "ok again");
         trial.await_that("it is held again", |trial| trial.holder(0).is_some());

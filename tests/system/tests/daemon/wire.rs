@@ -55,13 +55,9 @@ fn a_link_that_works_one_way_is_named() {
         let since_us = trial.lab().now_us();
         let port = |name: &str| trial.lab().port(name, 1);
         trial.lab().switch().set_loss(port("alpha"), port("beta"), ALL_PPM);
-        for name in ["alpha", "beta"] {
+        for (name, peer) in [("alpha", "beta"), ("beta", "alpha")] {
             trial.await_that("it is named", |trial| {
-                trial.alert_says(
-                    name,
-                    AlertKind::OneWay,
-                    "one way: alpha to beta is lost on link lan1",
-                )
+                trial.has_alert(name, AlertKind::OneWay, &format!("{peer}/lan1"))
             });
         }
         assert_eq!(trial.seen_since(since_us), [0], "the other link is enough");

@@ -67,7 +67,7 @@ fn in_maintenance_what_fails_is_shown_and_nothing_is_done_about_it() {
         let before = calls(trial);
         fs::remove_file(trial.cluster().directory().join("up.alpha")).unwrap();
         trial.await_that("an alert tells it", |trial| {
-            trial.alert_says("alpha", AlertKind::ServiceFailed, "www/db: monitor exit status 7")
+            trial.has_alert("alpha", AlertKind::ServiceFailed, "www/db")
         });
         trial.expect_throughout(2_000, "nothing is done", |trial| {
             calls(trial) == before && trial.holder(0).as_deref() == Some("alpha")

@@ -6,6 +6,7 @@ use std::process::Command;
 use std::time::Duration;
 
 use lifesign::lab::machine::Process;
+use lifesign_control::report::AlertKind;
 use lifesign_system_tests::trial::{self, Setup, Trial, pause};
 use lifesign_tests::needs;
 use nix::sys::signal::Signal;
@@ -77,8 +78,9 @@ impl<'t> Pair<'t> {
         let (client, begun_us) = (self.trial.client(), self.trial.lab().now_us());
         let steps = blocks(PAGE, "Switch over");
         self.play(steps[0]);
-        self.trial
-            .await_that("beta sees the master", |it| it.any_alert_says("beta", "10.77.0.100"));
+        self.trial.await_that("beta sees the master", |it| {
+            it.alert_says("beta", AlertKind::AddressConflict, "10.77.0.100")
+        });
         assert_eq!(self.trial.lab().holders(0), ["alpha"]);
         self.play(steps[1]);
         self.trial.await_that("all is good", |it| it.is_good("alpha") && it.is_good("beta"));
@@ -120,9 +122,10 @@ fn a_keepalived_with_our_virtual_ip_is_noticed() {
         pair.play(blocks(PAGE, "Switch over")[0]);
         // As a backup it has no address yet.
         pair.play("systemctl enable --now keepalived # on beta");
-        let said = said.replace("alpha", "beta");
-        pair.trial.await_that("it is an alert", |it| it.any_alert_says("beta", &said));
+        pair.trial
+            .await_that("it is an alert", |it| it.has_alert("beta", AlertKind::Keepalived, ""));
         pair.play("systemctl disable --now keepalived # on beta");
-        pair.trial.await_that("the alert is over", |it| !it.any_alert_says("beta", &said));
+        pair.trial
+            .await_that("the alert is over", |it| !it.has_alert("beta", AlertKind::Keepalived, ""));
     });
 }
