@@ -49,8 +49,9 @@ impl Outset {
         let text = texts.iter().find(|text| text.digest == record.version.digest);
         let Some(text) = text.or_else(|| texts.first()) else { return first(Some(record), false) };
         let numbers = text.numbers.after(&Numbers::of(&file.settings)).ok();
-        let next = texts.iter().find(|it| record.accepted.is_some_and(|to| to.digest == it.digest));
-        let place = own_number(name, [Some(text), next], numbers.as_ref());
+        // The second text is the one for whose numbers it has started again, if it has.
+        let next = texts.get(1).map(|next| &next.numbers);
+        let place = own_number(name, &text.numbers, next, numbers.as_ref());
         let me = (place.unwrap_or(me), name);
         let plain = numbers.filter(|_| file.names.is_empty()).map(|it| Known::new(file, it, me));
         // An earlier release took witnesses and services from the file, and kept an older text.
@@ -122,10 +123,16 @@ fn take_own_part(in_force: &mut Known, own: &Known, me: NodeId) {
     in_force.numbered.settings = Change::new(&in_force.agreed, &file, &here).settings;
 }
 
-/// Returns the number of the node `name` by the active text and the accepted one. A node that was
-/// removed may be in its `file` again.
-fn own_number(name: &str, texts: [Option<&Text>; 2], file: Option<&Numbers>) -> Option<NodeId> {
-    let fits = |me: &NodeId| texts.iter().flatten().all(|text| text.numbers.leave_to((*me, name)));
-    let listed = texts.iter().flatten().find_map(|text| text.numbers.node(name));
-    listed.or_else(|| file?.node(name).into_iter().chain(NodeId::all()).find(fits))
+/// Returns the number of the node `name`. One that is not in the `active` configuration takes a free
+/// one, if possible that which suits the `next` configuration or its `file`.
+fn own_number(
+    name: &str,
+    active: &Numbers,
+    next: Option<&Numbers>,
+    file: Option<&Numbers>,
+) -> Option<NodeId> {
+    let listed = [Some(active), next, file].into_iter().filter_map(|it| it?.node(name));
+    let numbers = listed.chain(NodeId::all().filter(|it| !it.is_witness()));
+    let free = numbers.filter(|me| active.leave_to((*me, name)));
+    free.min_by_key(|me| next.is_some_and(|next| !next.leave_to((*me, name))))
 }

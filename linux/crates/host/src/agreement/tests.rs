@@ -112,3 +112,24 @@ fn a_recovery_takes_the_file_only_without_the_active_text() {
         assert_eq!(recovered(false, &file), Err(Unrecoverable::NotListed));
     }
 }
+
+#[test]
+fn a_removed_node_starts_with_a_number_that_the_next_configuration_leaves_to_it() {
+    let with = |names: &[&str]| {
+        let nodes: String = names.iter().map(|it| format!("[[node]]\nname = '{it}'\n")).collect();
+        let members = (1..).zip(names).map(|(at, it)| format!("{it} = '10.0.0.{at}'\n"));
+        format!(
+            "version = 1\ncluster = 'c'\nkey_file = '/k'\n{nodes}\
+             [[link]]\nname = 'lan'\ninterface = 'eth0'\n[link.members]\n{}",
+            members.collect::<String>()
+        )
+    };
+    let (active, own) = (with(&["a", "b"]), with(&["a", "b", "alpha"]));
+    for (next, number) in [
+        (with(&["a", "b"]), 2),
+        (with(&["a", "b", "c"]), 3),
+        (with(&["a", "b", "c", "d", "alpha"]), 4),
+    ] {
+        assert_eq!(start(&own, memory(&active, &[&active, &next])).me.number(), number, "{next}");
+    }
+}
