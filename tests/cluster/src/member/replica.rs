@@ -13,6 +13,7 @@ use lifesign_node::stamp::Stamp;
 use super::Member;
 use super::server::Server;
 use crate::database::{Command, Mode};
+use crate::texts::host_of;
 
 /// Floors or stamps on their way to the disk.
 #[derive(Debug)]
@@ -42,7 +43,9 @@ impl Member {
         match *effect {
             _ if self.mode.is_none() => return false,
             Effect::Run(id, Job::Replica(_, task, servers)) => {
-                let hosts = servers.iter().fold(0, |all, it| all | 1 << server.host_of(it));
+                // A node that was removed has no name, so a command finds no replica by it.
+                let hosts = servers.iter().filter_map(|it| host_of(&server.config, it));
+                let hosts = hosts.fold(0, |all, host| all | 1 << host);
                 self.database.begin(id, Command::Task(task, hosts), time);
             }
             Effect::Run(id, Job::Service(it, _)) if it.group.index() == 0 => {

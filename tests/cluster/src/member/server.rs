@@ -64,10 +64,6 @@ impl Server {
         addresses_of(&self.config.groups[group])
     }
 
-    pub(super) fn host_of(&self, node: NodeId) -> usize {
-        host_of(&self.config, node).expect("a node with a name")
-    }
-
     fn hear(&mut self, (from, parcel): Parcel, sent: &mut Vec<Parcel>, now: Instant) {
         match parcel {
             Sent::Frame(bytes) if from < SERVERS || witness_of(&self.config) == Some(from) => {
@@ -252,7 +248,8 @@ impl Member {
             }
             Job::Fence(..) if self.cannot_fence => outcome = Outcome::Fence(AgentAnswer::Failed),
             Job::Fence(_, target, ..) => {
-                sent.push((server.host_of(target), Sent::Reset));
+                let target = host_of(&server.config, target).expect("a fence for a known node");
+                sent.push((target, Sent::Reset));
                 outcome = Outcome::Fence(AgentAnswer::Done);
             }
             _ => {}

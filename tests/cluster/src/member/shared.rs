@@ -10,6 +10,7 @@ use lifesign_node::service::Action;
 use super::Member;
 use super::server::Server;
 use crate::storage::Command;
+use crate::texts::host_of;
 
 impl Member {
     /// Makes the fences of all servers storage fences, if there is a disk.
@@ -37,7 +38,8 @@ impl Member {
                 initiator.begin(id, Command::Status);
             }
             Effect::Run(id, Job::Fence(_, target, ..)) => {
-                initiator.begin(id, Command::Preempt(server.host_of(target)));
+                let target = host_of(&server.config, target).expect("a fence for a known node");
+                initiator.begin(id, Command::Preempt(target));
             }
             Effect::Run(id, Job::PowerOn(..)) => initiator.begin(id, Command::Register),
             Effect::Cancel(id) if initiator.cancel(id) => {
