@@ -1,4 +1,4 @@
-//! The operating system, as the rest of the crate sees it.
+//! The operating system, as the other crates see it.
 //!
 //! | module | what it is |
 //! |---|---|

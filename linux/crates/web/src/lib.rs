@@ -1,6 +1,7 @@
-//! The web page of a daemon or a quorum server: all of the program `lifesign-web`.
+//! All that speaks HTTP: the web page and the metrics of `lifesign-web`, and the client of health
+//! checks and webhooks.
 //!
-//! The program is one of its own because the daemon locks its whole program in memory. It asks the
+//! None of it is in the daemon, which locks its whole program in memory. `lifesign-web` asks the
 //! daemon at the control socket, and once for all browsers.
 //!
 //! | module | what it is |
@@ -13,7 +14,7 @@
 //! | `site` | what is answered to each path |
 //! | `probe` | what load balancers are answered |
 //! | `page` | the present state as HTML |
-//! | [`client`] | the program `lifesign-http`, which is apart for the same reason |
+//! | [`client`] | `lifesign get` and `lifesign post`, which the daemon runs |
 //! | [`http`], [`webhook`] | the HTTP client, and the requests that post a notice |
 //! | [`metrics`] | the present state for monitoring systems |
 #![cfg(any(test, feature = "__internal"))]
