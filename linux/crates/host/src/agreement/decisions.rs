@@ -110,11 +110,6 @@ impl Agreement {
         waiting: Vec<Waiting>,
         to: Running<'_, impl Driven>,
     ) -> Vec<Waiting> {
-        if !file.numbered.numbers.leave_to(self.me()) {
-            // It starts again once the members propose such a file.
-            let what = "the number of this node".to_owned();
-            return vec![Waiting { what, needs: Needs::Restart }];
-        }
         let proposal = to.node.propose(self.in_force.compare(&file));
         let Proposal::Offer { epoch, is_outdated, is_other } = proposal else { return waiting };
         if let Err(what) = self.offer(file, Some(epoch), to) {

@@ -84,7 +84,8 @@ impl Known {
     /// Returns a file that follows these settings, which are in force.
     pub fn followed_by(&self, file: &Loaded, me: (NodeId, &str)) -> Result<Self, Unfit> {
         let (own, mark) = (&self.numbered.numbers, mark_of(file, Some(self))?);
-        let numbers = own.after(&Numbers::of(&file.settings)).map_err(Unfit::NoRoom)?;
+        let numbers = own.clone().with_node(me).after(&Numbers::of(&file.settings));
+        let numbers = numbers.map_err(Unfit::NoRoom)?;
         if let Some((group, service)) = moves::swapped_service(&self.agreed, &file.settings) {
             return Err(Unfit::Swapped {
                 group: group.name.clone(),

@@ -123,6 +123,15 @@ impl Numbers {
         self.node(name).map_or(is_vacant, |place| place == me)
     }
 
+    /// Returns these numbers with that of the running node `name`, if it is not among them.
+    pub fn with_node(mut self, (me, name): (NodeId, &str)) -> Self {
+        if self.node(name).is_none() && self.leave_to((me, name)) {
+            self.nodes.resize(self.nodes.len().max(me.index() + 1), String::new());
+            name.clone_into(&mut self.nodes[me.index()]);
+        }
+        self
+    }
+
     /// Returns the number of the server called `name`.
     #[must_use]
     pub fn node(&self, name: &str) -> Option<NodeId> {
