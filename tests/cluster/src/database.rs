@@ -207,6 +207,7 @@ impl World {
                 self.ledger.promotions += u64::from(own.is_promoted);
                 good_if(own.is_promoted)
             }
+            Command::Task(Task::Follow | Task::CaughtUp, 0) => good_if(false),
             Command::Task(Task::Follow, hosts) => {
                 good_if(self.follow(host, hosts.trailing_zeros() as usize))
             }

@@ -252,7 +252,9 @@ fn repair(world: &mut World, tally: &mut Tally) -> Result<(), String> {
         if !world.is_served() && servers().any(|it| world.hosts[it].says_good()) {
             return Err(format!("GOOD, and not served {}", world.told()));
         }
-        if remedy == 1 {
+        if remedy == 3 {
+            break;
+        } else if remedy == 1 {
             tally.recoveries += u64::from(servers().any(|it| world.hosts[it].recover(0).is_ok()));
             continue;
         }
