@@ -5,7 +5,7 @@
 //! privilege. What is in it dies with the process that built it.
 //!
 //! ```no_run
-//! use lifesign::lab::laboratory::{Lab, MachinePlan, Plan, Role};
+//! use lifesign_lab::laboratory::{Lab, MachinePlan, Plan, Role};
 //!
 //! # fn main() -> Result<(), Box<dyn std::error::Error>> {
 //! let plan = Plan::new()

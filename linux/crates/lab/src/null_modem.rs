@@ -15,7 +15,7 @@
 //! take when it arrives is lost, as in a real receiver.
 //!
 //! ```no_run
-//! use lifesign::lab::null_modem::{End, Faults, Side, Wire};
+//! use lifesign_lab::null_modem::{End, Faults, Side, Wire};
 //!
 //! let [alpha, beta] = ["/run/x/alpha", "/run/x/beta"].map(|path| End::Terminal(path.into()));
 //! let wire = Wire::join(alpha, beta, Some(115_200))?;

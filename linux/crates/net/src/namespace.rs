@@ -5,7 +5,7 @@
 //! fresh namespaces, as an ordinary user or as root, and reports what the new process found.
 //!
 //! ```no_run
-//! use lifesign::lab::namespace::{self, Users};
+//! use lifesign_net::namespace::{self, Users};
 //!
 //! // #[test]
 //! fn an_address_answers() {

@@ -8,8 +8,8 @@
 //! Nothing here waits. One descriptor tells when there is something to read:
 //!
 //! ```no_run
-//! use lifesign::net::address::{Addresses, ServiceAddress, lease::EnforcerChoice};
-//! use lifesign::system::clock;
+//! use lifesign_net::virtual_ip::{Addresses, ServiceAddress, lease::EnforcerChoice};
+//! use lifesign_os::clock;
 //! use lifesign_core::time::Duration;
 //!
 //! let ip = [10, 77, 0, 100].into();
@@ -21,7 +21,7 @@
 //! // Readable: handle_readable. Due: handle_timeout. After each: poll_event, poll_timeout.
 //! addresses.renew(0, deadline + Duration::from_millis(5), clock::now())?;
 //! addresses.release(0)?;
-//! # Ok::<(), lifesign::net::address::error::Error>(())
+//! # Ok::<(), lifesign_net::virtual_ip::error::Error>(())
 //! ```
 
 pub mod arp;
