@@ -1,5 +1,5 @@
-//! The [files](crate::files) as TOML, and what the hosts, addresses and services of a parsed one are
-//! in the simulation.
+//! The [files](crate::files) as TOML, and what the hosts, addresses and services of a parsed one
+//! are in the simulation.
 
 use std::net::IpAddr;
 use std::sync::OnceLock;

@@ -488,7 +488,7 @@ fn a_change_needs_both_servers_and_a_lost_one_is_replaced_by_recovery() {
     assert_eq!(world.hosts[0].recover(0b10), Ok(()));
     world.hosts[2].repair(0);
     [0, 2].into_iter().for_each(|server| world.hosts[server].reload(SECOND_REPLACED));
-    // The new server starts again for its number, and the holder cannot wait that long for its vote.
+    // The new server starts again for its number, and the holder does not wait for that.
     live(world, 300);
     assert!(world.is_served(), "{}", world.told());
     stays(world, 400);
