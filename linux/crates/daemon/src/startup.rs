@@ -6,7 +6,7 @@ use lifesign_core::engine::Engine;
 use lifesign_core::group::Token;
 use lifesign_core::node::{BootId, NodeId, NodeSet};
 use lifesign_core::time::{Duration, Instant};
-use lifesign_host::agreement::{Agreement, Loaded, Outset, Unfit};
+use lifesign_host::agreement::{Agreement, Loaded, Outset, Unstartable};
 use lifesign_host::config::Config;
 use lifesign_host::config::key::ServerKeys;
 use lifesign_host::config::witness_names::WitnessName;
@@ -72,7 +72,11 @@ pub(crate) fn run_once(options: &Options) -> Result<Option<&'static str>, StartE
     let (memory, forgotten) = recall(&AgreedFile::new(&settings.state_dir, &name), reserved);
     let mut file = Loaded { users: find_users(&settings, me), ..Loaded::new(settings, source) };
     file.names.iter_mut().for_each(WitnessName::look_up);
-    let outset = Outset::new(&file, (me, &name), memory, |text| remembered(text, &name))?;
+    let outset = Outset::new(&file, (me, &name), memory, |text| remembered(text, &name));
+    let outset = outset.map_err(|why| match why {
+        Unstartable::File(unfit) => refused(unfit),
+        Unstartable::ActiveText(error) => error,
+    })?;
     let running = outset.running();
     // The keys depend on the name that the cluster has in force.
     let keys = ServerKeys::load(&running).map_err(refused)?;
@@ -95,12 +99,6 @@ fn recall(file: &AgreedFile, reserved: Token) -> (Memory, Option<String>) {
     match file.recall(reserved) {
         Ok(memory) => (memory, None),
         Err(error) => (Memory::Empty, Some(error.to_string())),
-    }
-}
-
-impl From<Unfit> for StartError {
-    fn from(unfit: Unfit) -> Self {
-        refused(unfit)
     }
 }
 

@@ -19,7 +19,7 @@ use lifesign_core::time::Duration;
 pub use self::decisions::{Running, Unrecoverable};
 pub use self::loaded::{Loaded, Users};
 pub use self::numbered_config::{Known, Unfit};
-pub use self::startup_config::Outset;
+pub use self::startup_config::{Outset, Unstartable};
 use crate::config::Config;
 use crate::config::numbers::member_name;
 use crate::state::active_config::{Agreed, LastRead, Text};

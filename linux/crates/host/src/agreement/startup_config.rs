@@ -26,17 +26,24 @@ pub struct Outset {
     is_empty: bool,
 }
 
+/// Why a node has no configuration to start with.
+#[derive(Debug)]
+pub enum Unstartable<E> {
+    File(Unfit),
+    ActiveText(E),
+}
+
 impl Outset {
     /// Chooses between the `file` of the server `name` and what is in force as far as it remembers.
     /// `parse` reads a text.
-    pub fn new<E: From<Unfit>>(
+    pub fn new<E>(
         file: &Loaded,
         (me, name): (NodeId, &str),
         memory: Memory,
         parse: impl FnOnce(&str) -> Result<Loaded, E>,
-    ) -> Result<Self, E> {
+    ) -> Result<Self, Unstartable<E>> {
         let first = |record, is_empty| {
-            let in_force = Known::first(file, (me, name))?;
+            let in_force = Known::first(file, (me, name)).map_err(Unstartable::File)?;
             let last_read = LastRead { digest: in_force.plain(), epoch: 0 };
             Ok(Self { me, in_force, read: None, last_read, texts: Vec::new(), record, is_empty })
         };
@@ -59,7 +66,10 @@ impl Outset {
         let mut in_force = match plain.filter(|it| is_earlier && it.digest() == text.digest) {
             Some(own) => own,
             None if text.source == file.source => Known::new(file, text.numbers.clone(), me),
-            None => Known::new(&parse(&text.source)?, text.numbers.clone(), me),
+            None => {
+                let active = parse(&text.source).map_err(Unstartable::ActiveText)?;
+                Known::new(&active, text.numbers.clone(), me)
+            }
         };
         let own = in_force.followed_by(file, me).ok();
         let digest = own.as_ref().map_or(last.digest, Known::plain);
