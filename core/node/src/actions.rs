@@ -4,41 +4,16 @@
 //! They run one at a time, in order, and once whatever comes of them. None is ended. An action for
 //! [`State::Master`] begins only while the group is still held here.
 
+pub(crate) mod state;
+
 use alloc::collections::VecDeque;
 
 use lifesign_core::time::{Duration, Instant};
 
-use crate::config::{ActionConfig, Fingerprint};
+use crate::config::ActionConfig;
+use crate::fingerprint::Fingerprint;
 
-/// The state of a group on one node, in the terms of VRRP.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-#[non_exhaustive]
-pub enum State {
-    /// The node holds the group.
-    Master,
-    /// It does not, and could.
-    Backup,
-    /// It does not, and a health check, an interface or a service has failed.
-    Fault,
-    /// Its daemon stops.
-    Stop,
-}
-
-impl State {
-    /// Every state.
-    pub const ALL: [Self; 4] = [Self::Master, Self::Backup, Self::Fault, Self::Stop];
-
-    /// Returns its name.
-    #[must_use]
-    pub const fn word(self) -> &'static str {
-        match self {
-            Self::Master => "MASTER",
-            Self::Backup => "BACKUP",
-            Self::Fault => "FAULT",
-            Self::Stop => "STOP",
-        }
-    }
-}
+pub use self::state::State;
 
 /// The most changes that wait behind a slow action. Beyond that the oldest is dropped.
 const MAX_WAITING: usize = 16;

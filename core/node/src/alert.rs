@@ -4,11 +4,11 @@ use lifesign_core::group::GroupId;
 use lifesign_core::node::{LinkId, NodeId};
 use lifesign_core::quorum_disk::Fault;
 
-use crate::election::Objection;
-use crate::replica::Task;
+use crate::election::objection::Objection;
+use crate::replica::task::Task;
 use crate::replication::State;
 use crate::reset_line::Status;
-use crate::service::Action;
+use crate::service::action::Action;
 
 /// The kind of a problem, with its subject. Services and health checks are named by their indices.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -8,22 +8,12 @@ use lifesign_core::floor::GroupName;
 use lifesign_core::group::{GroupId, Guard};
 use lifesign_core::node::{LinkId, NodeId, NodeSet};
 use lifesign_core::time::Duration;
-use serde::{Deserialize, Serialize};
 
-use crate::actions::State;
+use crate::actions::state::State;
 use crate::failures::Budget;
-use crate::service::Probes;
+use crate::service::action::Probes;
 
-/// Stands for a part of the configuration that a node only compares with an earlier one, such as a
-/// command line.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub struct Fingerprint(u64);
-
-impl From<u64> for Fingerprint {
-    fn from(bits: u64) -> Self {
-        Self(bits)
-    }
-}
+pub use crate::fingerprint::Fingerprint;
 
 /// The configuration of one server.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]

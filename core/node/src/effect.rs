@@ -17,15 +17,15 @@ use lifesign_core::reset::{Arm, Step};
 use lifesign_core::time::{Duration, Instant};
 
 use crate::apply::{self, FileId, Refusal};
-use crate::config::Fingerprint;
-use crate::fencing::Attempt;
+use crate::fencing::attempt::Attempt;
+use crate::fingerprint::Fingerprint;
 use crate::reload::Restart;
-use crate::replica::{Task, Verdict};
+use crate::replica::task::{Task, Verdict};
 use crate::replication::Report;
 use crate::reset_line::Status;
-use crate::service::Action;
+use crate::service::action::Action;
 use crate::standing::Standing;
-use crate::sweep::Fate;
+use crate::sweep::finding::Fate;
 use crate::watchdog::Limit;
 
 /// Something to carry out.

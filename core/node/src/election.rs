@@ -3,22 +3,14 @@
 //! Scores are compared only then, because only then has the group's guard made certain that the old
 //! holder writes no more. The quorum has chosen one candidate, so equal scores are no dispute.
 
+pub(crate) mod objection;
+
 use lifesign_core::group::Token;
 use lifesign_core::node::NodeId;
 
 use crate::standing::{ReplicaRole, Standing};
 
-/// What speaks against a promotion; the later, the graver.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-#[non_exhaustive]
-pub enum Objection {
-    /// This server has not said yet what matters.
-    Unanswered(NodeId),
-    /// The replica of this server may be promoted.
-    Promoted(NodeId),
-    /// With this score, the replica of this server is more advanced.
-    Ahead(u64, NodeId),
-}
+pub use self::objection::Objection;
 
 /// Returns the gravest objection of `others` to a candidate with `token`, and with the score `own`
 /// if the service has scores.

@@ -19,7 +19,7 @@ use alloc::vec::Vec;
 
 use lifesign_core::time::{Duration, Instant};
 
-use crate::service::Action;
+use crate::service::action::Action;
 
 /// The service and the command that have failed, unless it was a route, and what they have said.
 type Cause = (Option<(usize, Action)>, String);

@@ -7,13 +7,15 @@
 //! names a group, and agents begin only while this server holds that with authority. So of two
 //! servers that make such requests against each other, one survives.
 
+pub(crate) mod attempt;
+
 use alloc::string::String;
 use alloc::vec::Vec;
 
 use lifesign_core::engine::{Condition, Engine};
 use lifesign_core::fence::{AgentAnswer, FenceAction, FenceOperation, Stage};
 use lifesign_core::group::{GroupId, Role, Token};
-use lifesign_core::node::{BootId, LinkId, LinkSet, NodeId, NodeSet};
+use lifesign_core::node::{BootId, LinkSet, NodeId, NodeSet};
 use lifesign_core::reset::{self, Arm, ResetAnswer};
 use lifesign_core::time::{Duration, Instant};
 
@@ -22,6 +24,8 @@ use crate::config::{Config, DongleConfig};
 use crate::effect::{Effect, Effects, Job, News};
 use crate::input::Outcome;
 use crate::reset_line::{Reset, ResetLines, Status};
+
+pub use self::attempt::{Attempt, Means};
 
 /// How many times a step is repeated before the dongle counts as silent.
 const SILENT_AFTER: u64 = 5;
@@ -68,38 +72,6 @@ pub struct Target {
     is_running: bool,
     /// The agent was told to end, because the server is back.
     is_cancelled: bool,
-}
-
-/// What tries to fence a server.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-#[non_exhaustive]
-pub enum Means {
-    /// The agent of this device.
-    Agent(u8),
-    /// The dongle on this link, with what it has made of it.
-    Dongle(LinkId, Status),
-    /// A person who has made certain that it is off.
-    Operator,
-}
-
-/// An attempt to fence a server that is over.
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
-#[non_exhaustive]
-pub struct Attempt {
-    /// The server.
-    pub server: NodeId,
-    /// For which group.
-    pub group: GroupId,
-    /// What has tried it.
-    pub by: Means,
-    /// Whether it has worked.
-    pub is_fenced: bool,
-    /// What an agent has said.
-    pub said: String,
-    /// When it ended.
-    pub at: Instant,
-    /// How long it took.
-    pub took: Duration,
 }
 
 fn new_operation((server, boot): Start, config: &Config) -> FenceOperation {

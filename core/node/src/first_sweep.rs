@@ -10,7 +10,8 @@ use lifesign_core::time::Instant;
 
 use crate::config::{Config, GroupConfig};
 use crate::effect::ServiceCommand;
-use crate::sweep::{Fate, Finding, Occasion, Pass};
+use crate::sweep::finding::{Fate, Finding};
+use crate::sweep::{Occasion, Pass};
 
 /// The sweep that is under way.
 #[derive(Clone, Debug)]

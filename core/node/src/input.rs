@@ -13,9 +13,9 @@ use crate::apply;
 use crate::config::Config;
 use crate::effect::{JobId, Lease, Note, Save};
 use crate::interface::InterfaceConfig;
-use crate::replica::Found;
+use crate::replica::task::Found;
 use crate::stamp::Identity;
-use crate::sweep::Finding;
+use crate::sweep::finding::Finding;
 use crate::watchdog::Device;
 
 /// Something that has happened, or the answer to an [`Effect`](crate::effect::Effect).

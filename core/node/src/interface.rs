@@ -16,7 +16,7 @@ use lifesign_core::node::{NodeId, NodeSet};
 use lifesign_core::peer::Session;
 use lifesign_core::time::{Duration, Instant};
 
-use crate::config::Fingerprint;
+use crate::fingerprint::Fingerprint;
 
 /// For how long a group that nobody took is kept before it is offered again.
 const KEEP: Duration = Duration::from_millis(60_000);

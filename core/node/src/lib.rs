@@ -54,6 +54,7 @@ pub mod election;
 pub mod engine;
 pub mod failures;
 pub mod fencing;
+mod fingerprint;
 pub mod first_sweep;
 pub mod input;
 pub mod interface;

@@ -16,7 +16,7 @@
 
 use alloc::vec::Vec;
 
-use crate::service::{Action, Probes};
+use crate::service::action::{Action, Probes};
 
 /// Something to do for a group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

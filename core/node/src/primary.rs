@@ -24,7 +24,7 @@ use self::follower::{Follower, Stage};
 use self::scores::Scores;
 use crate::config::ReplicaConfig;
 use crate::input::Outcome;
-use crate::replica::{Found, Task};
+use crate::replica::task::{Found, Task};
 use crate::replication::{Peer, PrimaryReport, Report, Ticket};
 
 /// For how many intervals a demoted primary waits until the others have its last score.

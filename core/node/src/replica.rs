@@ -4,6 +4,7 @@
 //! once; if the replica is not as it should be after all that could help, it rests for an interval.
 
 mod copy;
+pub(crate) mod task;
 
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -14,86 +15,17 @@ use lifesign_core::time::{Duration, Instant};
 
 use self::copy::DataCopy;
 use crate::config::ReplicaConfig;
-use crate::election::{self, Objection};
+use crate::election::objection::Objection;
+use crate::election::{self};
 use crate::input::Outcome;
 use crate::primary::Primary;
 use crate::replication::{PrimaryReport, Report};
-use crate::service::Action;
 use crate::standing::{ReplicaRole, Score, Standing};
+
+pub use self::task::{Found, Task, Verdict};
 
 /// How long a candidate that is behind may take to advance at all.
 const CATCH_UP: Duration = Duration::from_millis(200);
-
-/// What is done with a replica besides the steps of its group.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-#[non_exhaustive]
-pub enum Task {
-    /// It is asked how it is.
-    Monitor,
-    /// It is started, unpromoted.
-    Start,
-    /// It is stopped.
-    Stop,
-    /// It is demoted.
-    Demote,
-    /// It is told where the promoted one is.
-    Follow,
-    /// It is asked how advanced it is.
-    Score,
-    /// Its processes are killed, because it could not be stopped.
-    Kill,
-    /// It is asked which copy of the data it has.
-    Copy,
-    /// It is to acknowledge only what certain other replicas have.
-    WaitFor,
-    /// The promoted one is asked whether another replica has all that was written until now.
-    CaughtUp,
-}
-
-impl Task {
-    /// Returns the word that commands find in their environment.
-    #[must_use]
-    pub const fn word(self) -> &'static str {
-        match self {
-            Self::Monitor => "monitor",
-            Self::Start => "start",
-            Self::Stop => "stop",
-            Self::Demote => "demote",
-            Self::Follow => "follow",
-            Self::Score => "score",
-            Self::Kill => "kill",
-            Self::Copy => "copy",
-            Self::WaitFor => "wait_for",
-            Self::CaughtUp => "caught_up",
-        }
-    }
-
-    /// Returns the action whose limit it has.
-    #[must_use]
-    pub const fn action(self) -> Action {
-        match self {
-            Self::Monitor | Self::Score | Self::Copy | Self::CaughtUp => Action::Monitor,
-            Self::Start | Self::Follow | Self::WaitFor => Action::Start,
-            Self::Stop | Self::Demote | Self::Kill => Action::Stop,
-        }
-    }
-}
-
-/// What the monitor of a promotable service has found.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-#[non_exhaustive]
-pub enum Found {
-    /// It does not run.
-    Down,
-    /// It runs, and could be promoted.
-    Unpromoted,
-    /// It is promoted.
-    Promoted,
-    /// It has failed.
-    Failed,
-    /// It has failed, and may be promoted.
-    FailedPromoted,
-}
 
 /// What surrounds a replica.
 #[derive(Clone, Copy, Debug)]
@@ -129,20 +61,6 @@ impl Situation<'_> {
             _ => self.others.iter().filter_map(of).max(),
         }
     }
-}
-
-/// What becomes of a candidate.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-#[non_exhaustive]
-pub enum Verdict {
-    /// It is not known yet.
-    Wait,
-    /// It is promoted.
-    Promote,
-    /// It does not run, does not say how advanced it is, or is stale.
-    Unfit,
-    /// It leaves the group to another server.
-    Yield(Objection),
 }
 
 /// The replica of one promotable service on this server.

@@ -13,7 +13,7 @@ use lifesign_core::node::{BootId, NodeId};
 use lifesign_core::time::{Duration, Instant};
 use serde::{Deserialize, Serialize};
 
-use crate::config::Fingerprint;
+use crate::fingerprint::Fingerprint;
 use crate::stamp::Source;
 
 /// Names one copy of the data for as long as it follows one promotion.

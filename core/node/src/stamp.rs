@@ -3,7 +3,7 @@
 use lifesign_core::floor::Mark;
 use serde::{Deserialize, Serialize};
 
-use crate::config::Fingerprint;
+use crate::fingerprint::Fingerprint;
 
 /// What the command `copy` says of a replica's data. Without one it is the default.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]

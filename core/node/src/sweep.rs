@@ -3,6 +3,8 @@
 //!
 //! Services are asked from the last to the first, the order in which they stop.
 
+pub(crate) mod finding;
+
 use alloc::vec::Vec;
 
 use lifesign_core::group::GroupId;
@@ -10,21 +12,9 @@ use lifesign_core::time::Instant;
 
 use crate::config::{GroupConfig, ServiceConfig, Site};
 use crate::effect::ServiceCommand;
-use crate::service::{Action, Probes};
+use crate::service::action::{Action, Probes};
 
-/// What a command has shown of a service. A stop that has succeeded shows that it is down.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
-pub enum Finding {
-    /// It does not run.
-    Down,
-    /// It runs, or is on its way.
-    Runs,
-    /// The command has failed, or has not ended in time.
-    Unknown,
-    /// There is no way to ask it.
-    Mute,
-}
+pub use self::finding::{Fate, Finding};
 
 /// Why a sweep is made, which decides what counts as a reason to stop a service.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -35,18 +25,6 @@ pub(crate) enum Occasion {
     FirstStart,
     /// The group may have been up here. What cannot be asked is stopped too.
     Suspicion,
-}
-
-/// What has become of a service that was not found to be down.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-#[non_exhaustive]
-pub enum Fate {
-    /// It was stopped.
-    Stopped,
-    /// It was stopped, and its monitor succeeds all the same: that tells nothing on a standby.
-    AlwaysWell,
-    /// It may still run.
-    Stuck,
 }
 
 /// Which command of which service comes next.

@@ -3,7 +3,7 @@
 use lifesign_core::group::{GroupId, Role};
 
 use super::Node;
-use crate::actions::State;
+use crate::actions::state::State;
 use crate::effect::{Effect, Job, JobId};
 use crate::engine::Driven;
 

@@ -11,7 +11,7 @@ use super::Node;
 use crate::effect::News;
 use crate::engine::{Call, Driven};
 use crate::outlook;
-use crate::replica::Task;
+use crate::replica::task::Task;
 
 /// For how long a person's consent to a loss of data holds, beyond the wait for promises.
 const FORCE_LIMIT: Duration = Duration::from_millis(60_000);

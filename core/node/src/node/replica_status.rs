@@ -7,7 +7,7 @@ use lifesign_core::node::{NodeId, NodeSet};
 
 use super::Node;
 use crate::alert::Alert;
-use crate::election::Objection;
+use crate::election::objection::Objection;
 use crate::engine::Driven;
 use crate::outlook::holder;
 use crate::replication::{FollowerReport, PrimaryReport, Progress, Report, State};

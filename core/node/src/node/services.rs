@@ -9,8 +9,9 @@ use crate::engine::Driven;
 use crate::failures::Remedy;
 use crate::input::{Outcome, Said};
 use crate::lifecycle::{Progress, Step};
-use crate::replica::Task;
-use crate::service::{Action, Judged};
+use crate::replica::task::Task;
+use crate::service::Judged;
+use crate::service::action::Action;
 
 impl<E: Driven> Node<E> {
     pub(super) fn run_service(&mut self, id: GroupId, at: usize, action: Action) {

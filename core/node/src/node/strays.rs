@@ -10,8 +10,9 @@ use crate::effect::{Job, News};
 use crate::engine::Driven;
 use crate::first_sweep::Swept;
 use crate::input::Outcome;
-use crate::service::Action;
-use crate::sweep::{Fate, Finding, Occasion, Pass, is_local};
+use crate::service::action::Action;
+use crate::sweep::finding::{Fate, Finding};
+use crate::sweep::{Occasion, Pass, is_local};
 
 /// The sweeps of one group.
 #[derive(Clone, Debug, Default, Hash)]
