@@ -14,9 +14,9 @@
 use lifesign_core::node::NodeId;
 use lifesign_core::time::Duration;
 use lifesign_host::config::action::{Action, Trigger};
-use lifesign_host::config::command::Command;
 use lifesign_host::config::model::agent::{self, OURSELVES, Parameter};
 use lifesign_host::config::model::built_in::{BuiltIn, CLUSTER, DISK, parameter_of};
+use lifesign_host::config::model::command::Command;
 use lifesign_host::config::model::{Witness, service};
 use lifesign_host::config::{self, Config, health_check, reservation};
 use serde::de::DeserializeOwned;

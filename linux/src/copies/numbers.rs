@@ -8,9 +8,9 @@ use lifesign_core::group::GroupSet;
 use lifesign_core::node::NodeId;
 use lifesign_core::time::Duration;
 use lifesign_host::config::mistake::Mistakes;
-use lifesign_host::config::numbers;
 use lifesign_host::config::routing::{self, GroupRoute};
 use lifesign_host::config::safety::UnsafeError;
+use lifesign_host::config::{document, numbers};
 use lifesign_host::state::active_config::{self, LastRead};
 use lifesign_host::state::tokens::StateError;
 use lifesign_net::gateway::entry::Entry;
@@ -95,7 +95,8 @@ pub struct Routing {
 
 impl Routing {
     pub fn parse(path: &str, source: &str) -> Result<Self, Mistakes> {
-        let groups = routing::parse_alone(path, source)?.into_iter().filter(|it| !it.1.is_empty());
+        let groups =
+            document::parse_routes(path, source)?.into_iter().filter(|it| !it.1.is_empty());
         let entries = |routes: Vec<GroupRoute>| routes.into_iter().map(|it| it.entry).collect();
         Ok(Self { groups: groups.map(|(name, routes)| (name, entries(routes))).collect() })
     }

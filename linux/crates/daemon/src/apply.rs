@@ -12,9 +12,10 @@ use lifesign_node::input::Input;
 
 use super::files::Given;
 use super::jobs::{Job, Work};
-use super::loading::{Intent, Order, read_outcome, read_reply};
+use super::loading::read_outcome;
 use super::options::Options;
 use super::{Daemon, wording};
+use crate::order::{Intent, Order, read_reply};
 
 impl Daemon {
     /// Begins to bring a file to all servers, or only has them judge it.

@@ -23,10 +23,10 @@ use lifesign_node::stamp::Identity;
 use lifesign_node::sweep::Finding;
 
 use super::jobs::Work;
-use super::loading::Order;
 use super::node::Node;
 use super::node_config::{CHECK_GRACE, fingerprint};
 use super::progress;
+use crate::order::Order;
 
 /// How much of the output of a check is kept, in bytes.
 const CHECK_OUTPUT_LEN: u32 = 1024;
@@ -217,7 +217,7 @@ fn check(group: GroupId, at: usize, node: &Node) -> Option<&Check> {
 }
 
 /// Returns a command that knows the names of its group and of this node.
-fn of_group(own: &config::command::Command, (group, node): (String, String)) -> Command {
+fn of_group(own: &config::model::command::Command, (group, node): (String, String)) -> Command {
     let environment = [("LIFESIGN_GROUP", group), ("LIFESIGN_NODE", node)];
     Command {
         environment: environment.map(|(name, value)| (name.to_owned(), value)).into(),
@@ -245,8 +245,10 @@ fn of_check(check: &Check, watch: Duration, node: &Node, names: (String, String)
     let own = match probe {
         Probe::Command(command) => command.clone(),
         Probe::Disk(disk) => reservation::check(&node.settings.cluster, disk),
-        Probe::Unit(unit) => config::command::Command::new([SYSTEMCTL, "is-active", "--", unit]),
-        Probe::Http(_) => config::command::Command::default(),
+        Probe::Unit(unit) => {
+            config::model::command::Command::new([SYSTEMCTL, "is-active", "--", unit])
+        }
+        Probe::Http(_) => config::model::command::Command::default(),
         Probe::Process(_) | Probe::Tcp(_) | Probe::File(_) | Probe::Adapter(_) => {
             let attempt = Try { probe: probe.clone(), me: node.id, limit: *limit, watch };
             return Work::Order(Order::Try(attempt).to_bytes());

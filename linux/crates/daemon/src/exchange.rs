@@ -15,10 +15,11 @@ use super::Daemon;
 use super::alert::Alert;
 use super::config_transfer::{PATIENCE, Purpose, Received};
 use super::jobs::{Job, Work};
-use super::loading::{Intent, Order, Outcome, read_outcome};
+use super::loading::{Outcome, read_outcome};
 use super::notes::Said;
 use super::options::Options;
 use super::wording::change;
+use crate::order::{Intent, Order};
 
 /// How long a text rests that could not be used.
 const REST: Duration = Duration::from_millis(10_000);

@@ -5,8 +5,8 @@ use lifesign_os::log::Level;
 
 use super::Daemon;
 use super::jobs::{Job, Work};
-use super::loading::{Order, read_reply};
 use super::node::Node;
+use crate::order::{Order, read_reply};
 
 impl Daemon {
     /// Has the file written, if it is time.

@@ -7,8 +7,8 @@ use lifesign_host::process::keepalived::{self, Rival};
 
 use super::alert::Alert;
 use super::jobs::{Job, Jobs, Work};
-use super::loading::{Order, read_reply};
 use super::node::Node;
+use crate::order::{Order, read_reply};
 
 /// Every how many seconds the executor looks for one.
 const INTERVAL_S: u64 = 3;

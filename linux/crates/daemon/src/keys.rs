@@ -7,7 +7,7 @@ use lifesign_node::input::Input;
 use super::Daemon;
 use super::alert::Alert;
 use super::jobs::{Job, Work};
-use super::loading::{KeyFiles, KeyOrder, Order, read_reply};
+use crate::order::{KeyFiles, KeyOrder, Order, read_reply};
 
 impl Daemon {
     /// Has the files read, in place of a reading that is under way.

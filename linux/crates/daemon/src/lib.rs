@@ -58,6 +58,7 @@ mod node_config;
 mod notes;
 mod operators;
 pub mod options;
+mod order;
 mod overview;
 mod preflight;
 mod prerequisites;

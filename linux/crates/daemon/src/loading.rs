@@ -6,8 +6,7 @@
 //! loaded once this server has accepted what it says.
 
 use std::fs;
-use std::net::IpAddr;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use lifesign_core::group::Token;
 use lifesign_core::node::NodeId;
@@ -19,88 +18,19 @@ use lifesign_host::config::{Config, LoadError, key};
 use lifesign_host::process::agent::inspect::Lack;
 use lifesign_host::process::agent::{Places, unit};
 use lifesign_host::process::keepalived;
-use lifesign_host::process::probe::Try;
 use lifesign_host::state::promises::LongestPromise;
 use lifesign_host::state::tested_lines::TestedLines;
 use lifesign_net::config_transfer::{FileId, id_of};
 use lifesign_net::link::LinkSpec;
 use lifesign_os::{error_text, persist};
 use nix::unistd::{AccessFlags, access};
-use serde::de::DeserializeOwned;
-use serde::{Deserialize, Serialize};
 
 use super::companions::clients::find_users;
 use super::link_trial::LinkTrial;
 use super::options::{self, Options, StartError, refused};
 use super::stop_time::longest_end;
 use super::{preflight, progress};
-
-/// What is to be done.
-#[derive(Clone, Debug, Serialize, Deserialize)]
-pub(super) enum Order {
-    /// Parse a text. Nothing that it names is run, read or written.
-    Parse(Box<Options>),
-    /// Read a file and judge it, for which its agents are run.
-    Load {
-        /// What the command line has said, and the name of this node in any case.
-        options: Box<Options>,
-        /// By how much the kernel lease may overshoot.
-        overshoot: Duration,
-        intent: Intent,
-        /// The links that this server runs with.
-        running: Vec<LinkSpec>,
-    },
-    /// Put a text into the place of a file, which stays beside it.
-    Install(PathBuf, String),
-    /// Undo that, if the file still has this text.
-    Restore(PathBuf, FileId),
-    /// Look these names up again.
-    LookUp(Vec<WitnessName>),
-    /// Read the keys, and which reset lines work.
-    Keys(KeyOrder),
-    /// Try a check, which has nothing to do with a file; [`read_answer`] reads what comes of it.
-    Try(Try),
-    /// Read how far a `follow` has come.
-    Progress(PathBuf),
-    /// Look for a keepalived that has one of these virtual IPs.
-    FindKeepalived(Vec<IpAddr>),
-    /// Replace a file. Unlike `Request::Persist`, this keeps no token and no floor waiting.
-    Save(PathBuf, Vec<u8>),
-}
-
-/// Why a file is loaded.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) enum Intent {
-    /// It is this server's own.
-    Reload,
-    /// The others have agreed on it.
-    Follow,
-    /// It may take the place of this file. Nothing is written.
-    Judge(PathBuf),
-}
-
-impl Order {
-    /// Returns the order as the executor gets it.
-    pub(super) fn to_bytes(&self) -> Vec<u8> {
-        written(self)
-    }
-}
-
-/// Where the keys are, and the reset lines that were tested.
-#[derive(Clone, Debug, Serialize, Deserialize)]
-pub(super) struct KeyOrder {
-    pub(super) key_file: PathBuf,
-    pub(super) state_dir: PathBuf,
-    pub(super) node: String,
-}
-
-/// What was read there, or in one line why it could not. Not `Debug`, since it has the secrets.
-#[derive(Serialize, Deserialize)]
-pub(super) struct KeyFiles {
-    pub(super) keys: Result<String, String>,
-    /// The names of the servers whose lines work.
-    pub(super) tested_lines: Result<Vec<String>, String>,
-}
+use crate::order::{Intent, KeyFiles, KeyOrder, Order, read_reply, written};
 
 impl KeyOrder {
     fn read(&self) -> KeyFiles {
@@ -138,10 +68,6 @@ pub(super) fn work(order: &[u8]) -> Vec<u8> {
     written(&outcome)
 }
 
-fn written(outcome: &impl Serialize) -> Vec<u8> {
-    postcard::to_extend(outcome, Vec::new()).unwrap_or_default()
-}
-
 fn install(path: &Path, text: &[u8]) -> Result<(), String> {
     let path = std::path::absolute(path).map_err(|error| error_text(&error))?;
     persist::prepare(&path, text).and_then(|()| persist::install(&path))
@@ -160,11 +86,6 @@ fn restore(path: &Path, file: FileId) -> Result<(), String> {
 /// Returns what has come of an order from all that the executor has said.
 pub(super) fn read_outcome(said: &[u8]) -> Outcome {
     read_reply(said)?
-}
-
-/// Reads all that the executor has said, or says in one line why that cannot be done.
-pub(super) fn read_reply<T: DeserializeOwned>(said: &[u8]) -> Result<T, String> {
-    postcard::from_bytes(said).map_err(|error| format!("the executor reported {error}"))
 }
 
 /// Returns what has come of a check: whether it is well, and what there is to say.

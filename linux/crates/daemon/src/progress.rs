@@ -14,7 +14,7 @@ use lifesign_node::replica::Task;
 use lifesign_os::persist::with_ending;
 
 use super::jobs::{Job, Jobs, Work};
-use super::loading::Order;
+use crate::order::Order;
 
 const PERIOD: Duration = Duration::from_millis(500);
 const MOST_LETTERS: usize = 80;

@@ -19,10 +19,11 @@ use lifesign_os::log::Level;
 
 use super::alert::Alert;
 use super::jobs::{Job, Work};
-use super::loading::{Intent, Order, read_outcome};
+use super::loading::read_outcome;
 use super::options::Options;
 use super::startup::overshoot_of;
 use super::{Daemon, node_config};
+use crate::order::{Intent, Order};
 
 impl Daemon {
     /// Has the file of settings read again.

@@ -10,8 +10,8 @@ use lifesign_os::clock;
 
 use super::Daemon;
 use super::jobs::{Job, Work};
-use super::loading::{Order, read_reply};
 use super::node::Node;
+use crate::order::{Order, read_reply};
 
 /// How often the name of a silent witness is looked up.
 const LOOKUP: Duration = Duration::from_millis(10_000);

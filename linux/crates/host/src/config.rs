@@ -13,8 +13,8 @@
 //! | `table` | a TOML table, read key by key |
 //! | [`value`] | durations, percentages, addresses, names |
 //! | [`profile`] | defaults for all durations |
-//! | `document` | the top level of the file, and its timing |
-//! | `members` | nodes and witnesses |
+//! | `document`, `timing` | the top level of the file, and its timing |
+//! | `node`, `members` | nodes and witnesses, and how other tables name them |
 //! | `quorum_disk` | a witness that is a disk |
 //! | `link` | links, and below it each kind of them |
 //! | `network` | networks with several adapters |
@@ -35,7 +35,7 @@
 //! | [`health_check`] | what has to work on a server for a group |
 //! | `action` | commands that run when the state of a group changes |
 //! | [`webhook`], `http` | the URL of a check or a webhook, and the keys beside it |
-//! | [`command`] | a command with its `user`, `secrets` and `nodes` |
+//! | `command` | a command with its `user`, `secrets` and `nodes` |
 //! | `keepalived` | the syntax of keepalived.conf |
 //! | `redact` | what may be a password, and is not shown |
 //! | [`change`] | what of a changed file may be in force at once |
@@ -57,10 +57,10 @@ mod built_in;
 pub mod callers;
 pub mod change;
 pub mod client;
-pub mod command;
+mod command;
 pub(crate) mod database;
 pub mod digest_extension;
-mod document;
+pub mod document;
 pub mod fence;
 pub mod fields;
 mod group;
@@ -77,6 +77,7 @@ mod members;
 pub mod mistake;
 pub mod model;
 pub mod network;
+mod node;
 pub mod notify;
 pub mod numbers;
 mod placement;
@@ -92,6 +93,7 @@ pub mod safety;
 pub mod sample;
 mod service;
 mod table;
+mod timing;
 mod transition;
 pub mod value;
 pub mod watchdog;
@@ -109,7 +111,6 @@ use self::mistake::Mistakes;
 
 pub use self::callers::Callers;
 pub use self::client::Client;
-pub use self::document::written as written_span;
 pub use self::link::ether::EtherLinkSettings;
 pub use self::link::serial::SerialLinkSettings;
 pub use self::link::udp::UdpLinkSettings;
@@ -119,6 +120,7 @@ pub use self::model::service::Service;
 pub use self::model::{Config, Node};
 pub use self::network::Network;
 pub use self::notify::{EventKind, Target, Way};
+pub use self::value::written as written_span;
 pub use self::watchdog::Watchdog;
 
 impl Config {

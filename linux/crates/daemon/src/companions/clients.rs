@@ -207,7 +207,7 @@ impl Program {
 
     fn command(&self, node: &str, cluster: &str) -> Command {
         // Its user was looked up when the file was read.
-        let own = config::command::Command { user: None, ..self.settings.command.clone() };
+        let own = config::model::command::Command { user: None, ..self.settings.command.clone() };
         let told = [("LIFESIGN_NODE", node), ("LIFESIGN_CLUSTER", cluster)];
         Command {
             environment: told.map(|(name, value)| (name.to_owned(), value.to_owned())).into(),
@@ -409,9 +409,9 @@ mod tests {
     fn a_user_that_was_not_looked_up_is_not_root() {
         let client = Client {
             name: "mon".to_owned(),
-            command: config::command::Command {
+            command: config::model::command::Command {
                 user: Some("nobody".into()),
-                ..config::command::Command::new(["/mon"])
+                ..config::model::command::Command::new(["/mon"])
             },
             stop_limit: QUICK,
         };

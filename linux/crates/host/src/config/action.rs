@@ -6,14 +6,15 @@ use serde::{Deserialize, Serialize};
 use toml::Spanned;
 use toml::de::DeValue;
 
-use super::command::{self, Command};
-use super::document::unknown_word;
+use super::command::{self};
 use super::members::Members;
 use super::mistake::Mistakes;
 use super::model::built_in::UnknownWord;
 use super::table::{Table, parsed_of};
 use super::value;
 use crate::config::Group;
+use crate::config::model::command::Command;
+use crate::config::table::unknown_word;
 
 /// The most actions of one group.
 pub(crate) const MAX_ACTIONS: usize = 256;

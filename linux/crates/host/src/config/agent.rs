@@ -4,13 +4,14 @@ use core::ops::Range;
 
 use toml::Spanned;
 
-use super::document::unknown_word;
 use super::members::Members;
 use super::mistake::{Mistakes, did_you_mean};
 use super::model::agent::{Agent, Kind, Parameter};
 use super::model::built_in::UnknownWord;
 use super::table::{Misfit, Table, printable};
 use super::{built_in, value};
+use crate::config::table::unknown_word;
+use crate::config::value::is_file_name;
 
 /// The most bytes that one service's parameters, or arguments, may have.
 const MOST_BYTES: usize = 8 * 1024;
@@ -234,14 +235,6 @@ fn script(text: &str, misfit: impl Fn(&str) -> Misfit) -> Result<String, Misfit>
         return Err(misfit("a script is a name or an absolute path"));
     }
     Ok(text.to_owned())
-}
-
-pub(super) fn is_file_name(text: &str) -> bool {
-    let is_plain = |letter: char| letter.is_ascii_alphanumeric() || "_.+-".contains(letter);
-    !text.is_empty()
-        && text.len() <= 64
-        && !text.starts_with(['.', '-'])
-        && text.chars().all(is_plain)
 }
 
 /// Returns whether `text` can be the name of a unit, as systemd.unit(5) has it.

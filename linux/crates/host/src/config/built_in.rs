@@ -5,17 +5,14 @@ use lifesign_net::virtual_ip::ServiceAddress;
 use toml::Spanned;
 use toml::de::DeValue;
 
-use super::Service;
 use super::members::Members;
 use super::mistake::{Mistakes, did_you_mean};
 use super::model::agent::{Agent, Kind, Parameter};
-use super::model::built_in::Fault;
 use super::model::built_in::dns::Plan;
 use super::model::built_in::route::RoutePlan;
-use super::model::built_in::{BuiltIn, Form, Rule};
-use super::table::{Misfit, parsed_of};
-use super::table::{Table, printable, text_of, wrong_kind};
-use super::{agent, reservation, value};
+use super::model::built_in::{BuiltIn, Fault, Form, Rule};
+use super::table::{Misfit, Table, parsed_of, printable, text_of, wrong_kind};
+use super::{Service, agent, reservation, value};
 
 /// Reads a service's `agent`, which is `built_in`, with its parameters in the order of their names.
 pub(super) fn read(
@@ -101,7 +98,7 @@ fn check_form(form: Form, text: &str) -> Result<(), Misfit> {
         Form::Disk => reservation::check_name(text),
         Form::Address => value::host(text).map(drop),
         Form::Path => value::path(text).map(drop),
-        Form::Name if agent::is_file_name(text) => Ok(()),
+        Form::Name if value::is_file_name(text) => Ok(()),
         Form::Name => {
             Err(Misfit::new("this is not a valid name", "use letters, digits and `_.+-`"))
         }

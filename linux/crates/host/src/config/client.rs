@@ -4,11 +4,12 @@ use lifesign_core::time::Duration;
 use serde::{Deserialize, Serialize};
 use toml::Spanned;
 
-use super::command::{Command, read_command, read_nodes, read_secrets};
+use super::command::{read_command, read_nodes, read_secrets};
 use super::members::{Members, Names};
 use super::mistake::Mistakes;
 use super::table::{Misfit, Table};
 use super::value;
+use crate::config::model::command::Command;
 
 /// A program that is kept running while the daemon runs.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -11,27 +11,14 @@ use super::model::agent::{Agent, Parameter};
 use super::model::built_in::{ADDRESS, BuiltIn, parameter};
 use super::table::Table;
 use super::{Link, Service, replica};
+use crate::config::model::command::COMMAND_KEYS;
 use crate::config::model::service::Replica;
-
-/// The keys of all commands of a service. The agent does their work.
-pub(super) const COMMANDS: [&str; 10] = [
-    "start",
-    "stop",
-    "monitor",
-    "promote",
-    "demote",
-    "follow",
-    "score",
-    "copy",
-    "wait_for",
-    "caught_up",
-];
 
 /// Reads the keys of a service with the agent `database`, but for its parameters.
 pub(super) fn read(table: &mut Table<'_>, database: BuiltIn, mistakes: &mut Mistakes) -> Replica {
     let what = format!("a service with {database}");
     let span = table.value("agent").map(Spanned::span).unwrap_or_default();
-    for key in COMMANDS {
+    for key in COMMAND_KEYS {
         table.refuse(
             key,
             &what,

@@ -1,21 +1,22 @@
-//! The top level of the file, and `[timing]`.
+//! The top level of the file.
 
 use core::net::IpAddr;
 use core::ops::Range;
 use std::path::PathBuf;
 
-use lifesign_core::config::{MAX_PROMISE_MILLIS, Timing};
 use lifesign_core::quorum::{Module, Quorum, QuorumError};
-use lifesign_core::time::Duration;
 use lifesign_net::virtual_ip::lease::{Enforcer, EnforcerChoice};
 use toml::Spanned;
 use toml::de::DeTable;
 
 use super::members::Members;
-use super::mistake::{Mistakes, did_you_mean};
-use super::profile::{Preset, Profile};
+use super::mistake::Mistakes;
+use super::profile::Preset;
+use super::routing::{GroupRoute, Reader};
 use super::table::{Misfit, Table};
-use super::{Config, Group, client, group, members, network, notify, quorum_disk, value, watchdog};
+use super::{Config, Group, client, group, network, node, notify, quorum_disk, value, watchdog};
+use crate::config::table::unknown_word;
+use crate::config::timing::RawTiming;
 
 /// Reads the settings of a server.
 pub(super) fn parse(path: &str, source: &str) -> Result<Config, Mistakes> {
@@ -53,7 +54,7 @@ fn read_top(mut top: Table<'_>, mistakes: &mut Mistakes) -> Option<Config> {
     let profile = top.parsed("profile", mistakes, profile_of);
     let enforcer = top.parsed("enforcer", mistakes, enforcer_of);
     let chain = Chain::read(&mut top, mistakes);
-    let members = members::read(&mut top, mistakes);
+    let members = node::read(&mut top, mistakes);
     let quorum = chain.count(&members, mistakes);
     let preset @ Preset { base, .. } = profile.map_or(Preset::STANDARD, Spanned::into_inner);
     let table = top.table("timing", mistakes);
@@ -181,13 +182,6 @@ fn enforcer_of(text: &str) -> Result<EnforcerChoice, Misfit> {
     })
 }
 
-/// Returns the misfit of a word that is none of `words`.
-pub(super) fn unknown_word(what: &str, text: &str, words: &[&str]) -> Misfit {
-    let known = format!("known: {}", words.join(", "));
-    let hint = did_you_mean(text, words.iter().copied()).unwrap_or(known);
-    Misfit::new(format!("there is no such {what}"), hint)
-}
-
 /// The chain of quorum modules as written.
 #[derive(Debug)]
 struct Chain {
@@ -256,122 +250,13 @@ fn module_of(text: &str) -> Result<Module, Misfit> {
     }
 }
 
-/// The timing as written, completed by the profile, with the places to point at.
-#[derive(Debug)]
-pub(super) struct RawTiming {
-    /// How often a heartbeat is sent.
-    pub(super) heartbeat: Duration,
-    /// L of groups that do not say otherwise.
-    pub(super) promise: Duration,
-    /// In millionths.
-    pub(super) clock_error: u32,
-    dead: Duration,
-    settle: Duration,
-    dispute: Option<Duration>,
-    offer: Option<Duration>,
-    longest_promise: Option<Spanned<Duration>>,
-}
-
-impl RawTiming {
-    fn read(table: Option<Table<'_>>, profile: Preset, mistakes: &mut Mistakes) -> Self {
-        let empty = DeTable::new();
-        let mut table = table.unwrap_or_else(|| Table::new(&empty, 0..0, "`timing`"));
-        let mut span = |key| table.parsed(key, mistakes, value::span);
-        let heartbeat = span("heartbeat");
-        let dead = span("dead");
-        let promise = span("promise");
-        let settle = span("settle");
-        let dispute = span("dispute");
-        let offer = span("offer");
-        let longest_promise = span("longest_promise");
-        let clock_error = table.parsed("clock_error", mistakes, value::percentage);
-        let table_span = table.span();
-        table.finish(mistakes);
-        let or = |value: &Option<Spanned<Duration>>, default| {
-            value.as_ref().map_or(default, |value| *value.get_ref())
+/// Reads the routes of each group in a text whose other keys do not matter.
+pub fn parse_routes(path: &str, source: &str) -> Result<Vec<(String, Vec<GroupRoute>)>, Mistakes> {
+    parse_with(path, source, |mut top, mistakes| {
+        let (mut reader, groups) = (Reader::default(), top.tables("group", usize::MAX, mistakes));
+        let read = |mut it: Table<'_>| {
+            (it.peek("name").unwrap_or_default().to_owned(), reader.read(&mut it, mistakes))
         };
-        let beat = or(&heartbeat, profile.heartbeat);
-        let raw = Self {
-            heartbeat: beat,
-            promise: or(&promise, profile.promise),
-            clock_error: clock_error.map_or(Profile::CLOCK_ERROR, Spanned::into_inner),
-            dead: or(&dead, profile.dead),
-            // Long enough to meet everybody, also where only the heartbeat was made longer.
-            settle: or(&settle, profile.base.settle().max(beat.times(6))),
-            dispute: dispute.map(Spanned::into_inner),
-            offer: offer.map(Spanned::into_inner),
-            longest_promise,
-        };
-        let place = |written: &Option<Spanned<Duration>>| {
-            written
-                .as_ref()
-                .or(heartbeat.as_ref())
-                .map_or_else(|| table_span.clone(), Spanned::span)
-        };
-        raw.check(place(&heartbeat), place(&dead), mistakes);
-        if let Some(promise) = &promise {
-            check_promise(promise, mistakes);
-        }
-        raw
-    }
-
-    fn check(&self, heartbeat: Range<usize>, dead: Range<usize>, mistakes: &mut Mistakes) {
-        if self.heartbeat < SHORTEST_HEARTBEAT {
-            mistakes
-                .add(heartbeat, format!("a heartbeat every {} is too frequent", self.heartbeat))
-                .label(format!("must be at least {SHORTEST_HEARTBEAT}"));
-        }
-        if self.dead < self.heartbeat.times(2) {
-            mistakes
-                .add(dead, "the dead time must be at least two heartbeats")
-                .label(format!("dead is {}, heartbeat is {}", self.dead, self.heartbeat))
-                .hint(format!("write dead = \"{}\" or more", written(self.heartbeat.times(2))));
-        }
-    }
-
-    /// Returns the timing with `longest` as the longest promise that a group asks for.
-    fn complete(&self, longest: Duration, mistakes: &mut Mistakes) -> Timing {
-        let longest_promise = match &self.longest_promise {
-            None => longest,
-            Some(span) => {
-                check_promise(span, mistakes);
-                if *span.get_ref() < longest {
-                    mistakes
-                        .add(span.span(), "the longest promise is shorter than a group's")
-                        .label(format!("a group asks for {longest}"));
-                }
-                *span.get_ref()
-            }
-        };
-        Timing {
-            heartbeat: self.heartbeat,
-            dead: self.dead,
-            longest_promise,
-            settle: self.settle,
-            dispute: self.dispute.unwrap_or_else(|| self.dead.times(3)),
-            offer: self.offer.unwrap_or_else(|| self.heartbeat.times(20).max(SHORTEST_OFFER)),
-        }
-    }
-}
-
-const SHORTEST_HEARTBEAT: Duration = Duration::from_millis(1);
-const SHORTEST_OFFER: Duration = Duration::from_millis(1000);
-
-/// Notes if `promise` does not fit a frame.
-pub(super) fn check_promise(promise: &Spanned<Duration>, mistakes: &mut Mistakes) {
-    let span = *promise.get_ref();
-    if !span.as_micros().is_multiple_of(1000) || span.as_millis() > MAX_PROMISE_MILLIS {
-        mistakes
-            .add(promise.span(), "a promise of this length does not fit in a frame")
-            .label(format!("must be whole milliseconds, at most {MAX_PROMISE_MILLIS} ms"));
-    }
-}
-
-/// Returns a span as it would stand in the file.
-pub fn written(span: Duration) -> String {
-    match span.as_micros() {
-        micros if micros % 1_000_000 == 0 => format!("{}s", micros / 1_000_000),
-        micros if micros % 1000 == 0 => format!("{}ms", micros / 1000),
-        micros => format!("{micros}us"),
-    }
+        Some(groups.into_iter().map(read).collect())
+    })
 }

@@ -8,15 +8,16 @@ use lifesign_core::node::NodeId;
 use lifesign_core::time::Duration;
 use toml::Spanned;
 
-use super::agent::{check_length, is_file_name};
+use super::agent::check_length;
 use super::command::check_secret_file;
-use super::document::unknown_word;
 use super::mistake::Mistakes;
 use super::model::agent::Parameter;
 use super::model::fence::{Fence, Kind, LINE_LIMIT};
 use super::table::{Misfit, Table, printable};
 use super::{Link, Node, value};
 use crate::config::model::fence::KindExt;
+use crate::config::table::unknown_word;
+use crate::config::value::is_file_name;
 
 /// The most agents of one node; the reset line of a dongle may come on top.
 const MOST: usize = MAX_FENCE_DEVICES - 1;

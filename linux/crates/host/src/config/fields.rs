@@ -14,10 +14,10 @@ use lifesign_core::config::Timing;
 use lifesign_core::node::NodeId;
 use lifesign_core::time::Duration;
 
-use super::command::Command;
 use super::model::{Node, Witness};
 use super::programs::Program;
 use super::{Client, Config, Link, LinkKind, Target, Way};
+use crate::config::model::command::Command;
 
 impl Config {
     /// Returns everything on which safety depends, as text: cluster, votes, witnesses, quorum,

@@ -8,7 +8,6 @@ use toml::Spanned;
 use toml::de::DeValue;
 
 use super::callers::Callers;
-use super::document::{RawTiming, check_promise, unknown_word};
 use super::link_local::is_same;
 use super::mac::{self, RawMac};
 use super::members::{Members, Names};
@@ -21,6 +20,8 @@ use super::{
     Group, Network, Service, action, built_in, health_check, network, replica, reservation,
     routing, safety, service, value,
 };
+use crate::config::table::unknown_word;
+use crate::config::timing::{RawTiming, check_promise};
 
 /// What the groups of a file rest on.
 #[derive(Debug)]

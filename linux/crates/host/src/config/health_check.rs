@@ -9,12 +9,13 @@ use lifesign_core::time::Duration;
 use serde::{Deserialize, Serialize};
 use toml::Spanned;
 
-use super::command::{self, Command};
+use super::command::{self};
 use super::members::Members;
 use super::mistake::Mistakes;
 use super::table::{Misfit, Table, usual_name};
 use super::webhook::Address;
 use super::{Group, http, link, value};
+use crate::config::model::command::Command;
 
 /// A check that is tried on every server which may have the group, all the time.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -7,12 +7,13 @@ use serde::{Deserialize, Serialize};
 use toml::Spanned;
 use toml::de::DeValue;
 
-use super::command::{Secret, read_secrets};
-use super::document::unknown_word;
+use super::command::read_secrets;
 use super::mistake::Mistakes;
 use super::table::{Misfit, Table, printable};
 use super::value;
 use super::webhook::Address;
+use crate::config::model::command::Secret;
+use crate::config::table::unknown_word;
 
 /// The most bytes in the URL and the headers of a webhook, and in the `text` of a check.
 const MAX_LEN: usize = 4096;

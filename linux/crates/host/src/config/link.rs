@@ -17,10 +17,10 @@ use toml::Spanned;
 use self::ether::EtherLinkSettings;
 use self::serial::SerialLinkSettings;
 use self::udp::UdpLinkSettings;
-use super::document::unknown_word;
 use super::members::{Members, Names};
 use super::mistake::Mistakes;
 use super::table::Table;
+use crate::config::table::unknown_word;
 
 /// A way to reach peers.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

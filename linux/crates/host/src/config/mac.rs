@@ -5,9 +5,9 @@ use lifesign_net::virtual_ip::mac::{GroupMac, MacOn, written};
 use toml::Spanned;
 
 use super::Group;
-use super::document::unknown_word;
 use super::mistake::Mistakes;
 use super::table::{Misfit, Table};
+use crate::config::table::unknown_word;
 
 /// What a group of a file says of its hardware address.
 #[derive(Debug)]

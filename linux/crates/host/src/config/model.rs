@@ -4,6 +4,7 @@
 //! | module | what it is |
 //! |---|---|
 //! | [`group`], [`service`] | a group, and a service with its replica |
+//! | [`command`], [`parameter`] | a command, and a parameter of an agent |
 //! | [`agent`] | the agent of a service, and the command lines that make it start, stop and answer |
 //! | [`ocf`] | what agents of the Open Cluster Framework find in their environment |
 //! | [`built_in`] | the agents that are part of lifesign, and what they are told |
@@ -11,9 +12,11 @@
 
 pub mod agent;
 pub mod built_in;
+pub mod command;
 pub mod fence;
 pub mod group;
 pub mod ocf;
+pub mod parameter;
 pub mod service;
 
 use core::net::IpAddr;

@@ -9,11 +9,11 @@ use lifesign_net::virtual_ip::{NetworkAdapters, ServiceAddress, same_subnet};
 use serde::{Deserialize, Serialize};
 use toml::Spanned;
 
-use super::document::unknown_word;
 use super::members::{Members, Names, note_stranger};
 use super::mistake::Mistakes;
 use super::table::{Misfit, Table, parsed_of};
 use super::{Config, Link, value};
+use crate::config::table::unknown_word;
 
 /// A network on which every node has an adapter, or several.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -4,11 +4,12 @@ use lifesign_core::time::Duration;
 use serde::{Deserialize, Serialize};
 use toml::Spanned;
 
-use super::command::{self, Command};
+use super::command::{self};
 use super::mistake::Mistakes;
 use super::table::{Misfit, Table};
 use super::webhook::Address;
 use super::{http, value};
+use crate::config::model::command::Command;
 
 /// What a notice is about.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -99,7 +100,7 @@ fn read_events(table: &mut Table<'_>, mistakes: &mut Mistakes) -> Vec<EventKind>
         super::table::parsed_of(word, "events", mistakes, |text| {
             let known = EventKind::ALL.map(EventKind::word);
             let found = EventKind::ALL.into_iter().find(|kind| kind.word() == text);
-            found.ok_or_else(|| super::document::unknown_word("event", text, &known))
+            found.ok_or_else(|| super::table::unknown_word("event", text, &known))
         })
     });
     kinds.map(Spanned::into_inner).collect()

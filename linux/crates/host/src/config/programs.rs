@@ -10,13 +10,12 @@ use std::path::Path;
 use lifesign_core::node::NodeId;
 
 use super::action::Action;
-use super::command::Command;
 use super::health_check::{Check, Probe};
 use super::model::agent::Parameter;
 use super::model::fence::{Fence, Kind};
 use super::webhook::Address;
-use super::{Client, Group, Target, Way};
-use super::{Config, Link, Node, Service};
+use super::{Client, Config, Group, Link, Node, Service, Target, Way};
+use crate::config::model::command::Command;
 
 /// A part of the configuration that has something run.
 #[derive(Clone, Copy, Debug)]

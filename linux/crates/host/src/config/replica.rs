@@ -7,12 +7,13 @@ use std::mem::replace;
 use lifesign_core::node::NodeId;
 use toml::Spanned;
 
-use super::command::{Command, read_command};
+use super::command::read_command;
 use super::members::Members;
 use super::mistake::Mistakes;
 use super::model::agent::{Agent, Convention};
 use super::table::Table;
 use super::{Service, database, value};
+use crate::config::model::command::Command;
 use crate::config::model::service::Replica;
 
 /// What an agent does by itself.

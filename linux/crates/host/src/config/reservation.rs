@@ -3,15 +3,15 @@
 use lifesign_core::group::Guard;
 use lifesign_core::time::Duration;
 
-use super::command::Command;
 use super::health_check::{Check, Probe};
 use super::members::Members;
 use super::mistake::Mistakes;
 use super::model::agent::{Agent, Parameter};
-use super::model::built_in::{BuiltIn, CLUSTER, parameter};
-use super::model::built_in::{DISK, Operation};
+use super::model::built_in::{BuiltIn, CLUSTER, DISK, Operation, parameter};
+use super::model::command::COMMAND_KEYS;
 use super::table::{Misfit, Table};
-use super::{Group, Service, built_in, database};
+use super::{Group, Service, built_in};
+use crate::config::model::command::Command;
 
 /// How often each server asks for the keys of a disk, and how long the answer may take.
 const CHECK_INTERVAL: Duration = Duration::from_millis(3000);
@@ -29,7 +29,7 @@ pub(super) fn read(
     mistakes: &mut Mistakes,
 ) -> Agent {
     let others = ["arguments", "check_level", "promotable", "restarts"];
-    for key in database::COMMANDS.into_iter().chain(others) {
+    for key in COMMAND_KEYS.into_iter().chain(others) {
         table.refuse(key, &format!("a service with {fence}"), "leave it out", mistakes);
     }
     let mut agent = built_in::read(table, fence, members, mistakes);

@@ -12,10 +12,10 @@ use serde::{Deserialize, Serialize};
 use toml::Spanned;
 
 use self::table_names::TableNames;
+use super::Config;
 use super::mistake::Mistakes;
 use super::safety::first_word;
 use super::table::{Table, parsed_of};
-use super::{Config, document};
 use crate::config::Group;
 
 /// The most routes, and the most rules, of one group.
@@ -91,17 +91,6 @@ pub fn digest<'g>(groups: impl Iterator<Item = (&'g str, &'g [GroupRoute])>, res
     let text: String =
         groups.map(|(name, it)| format!("group {name}\n{}", agreement(it))).collect();
     if text.is_empty() { rest } else { first_word(&format!("routing {rest:08x}\n{text}")) }
-}
-
-/// Reads the routes of each group in a text whose other keys do not matter.
-pub fn parse_alone(path: &str, source: &str) -> Result<Vec<(String, Vec<GroupRoute>)>, Mistakes> {
-    document::parse_with(path, source, |mut top, mistakes| {
-        let (mut reader, groups) = (Reader::default(), top.tables("group", usize::MAX, mistakes));
-        let read = |mut it: Table<'_>| {
-            (it.peek("name").unwrap_or_default().to_owned(), reader.read(&mut it, mistakes))
-        };
-        Some(groups.into_iter().map(read).collect())
-    })
 }
 
 /// Returns on what of the routes of a group servers must agree. Interfaces and the numbers of named

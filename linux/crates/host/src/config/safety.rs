@@ -10,9 +10,9 @@ use lifesign_core::node::{ClusterId, NodeId};
 use lifesign_core::time::Duration;
 use sha2::{Digest, Sha256};
 
-use super::document::RawTiming;
 use super::line::Overload;
 use super::{Config, Group, Link, Service, Watchdog};
+use crate::config::timing::RawTiming;
 
 /// K of `valid_lft`; from this on, no absolute deadline in the kernel is assumed.
 const VALID_LFT_OVERSHOOT: Duration = Duration::from_millis(1000);

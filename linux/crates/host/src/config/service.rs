@@ -3,13 +3,14 @@
 use lifesign_core::time::Duration;
 use toml::Spanned;
 
-use super::command::{self, Command, read_command};
+use super::command::{self, read_command};
 use super::members::{Members, Names};
 use super::mistake::Mistakes;
 use super::model::agent::{Agent, Places, instance};
 use super::model::built_in::{BuiltIn, LIMITS_MS, Role};
 use super::table::Table;
 use super::{Service, agent, built_in, database, replica, reservation, value};
+use crate::config::model::command::Command;
 use crate::config::model::service::LeftOut;
 
 /// The most services of one group.

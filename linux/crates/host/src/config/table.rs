@@ -454,3 +454,10 @@ fn shortened(text: &str) -> String {
     }
     short
 }
+
+/// Returns the misfit of a word that is none of `words`.
+pub(super) fn unknown_word(what: &str, text: &str, words: &[&str]) -> Misfit {
+    let known = format!("known: {}", words.join(", "));
+    let hint = did_you_mean(text, words.iter().copied()).unwrap_or(known);
+    Misfit::new(format!("there is no such {what}"), hint)
+}

@@ -302,6 +302,23 @@ pub fn service_address_said(text: &str) -> Result<ServiceAddress, String> {
     service_address(text).map_err(Misfit::into_said)
 }
 
+pub(super) fn is_file_name(text: &str) -> bool {
+    let is_plain = |letter: char| letter.is_ascii_alphanumeric() || "_.+-".contains(letter);
+    !text.is_empty()
+        && text.len() <= 64
+        && !text.starts_with(['.', '-'])
+        && text.chars().all(is_plain)
+}
+
+/// Returns a span as it would stand in the file.
+pub fn written(span: Duration) -> String {
+    match span.as_micros() {
+        micros if micros % 1_000_000 == 0 => format!("{}s", micros / 1_000_000),
+        micros if micros % 1000 == 0 => format!("{}ms", micros / 1000),
+        micros => format!("{micros}us"),
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

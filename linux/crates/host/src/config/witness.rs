@@ -19,13 +19,14 @@ use lifesign_core::time::Duration;
 use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 
-use super::document::{check_promise, parse_with, profile_of, read_version};
+use super::document::{parse_with, profile_of, read_version};
 use super::members::Names;
 use super::mistake::Mistakes;
 use super::profile::Preset;
 use super::safety::cluster_id;
 use super::table::{Misfit, Table, parsed_of};
 use super::{LoadError, read, value};
+use crate::config::timing::check_promise;
 
 /// The settings of a quorum server, without a contradiction.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -171,7 +171,7 @@ pub fn command(service: &Service, action: Action, call: &Call<'_>) -> Option<Com
     })
 }
 
-/// Returns what the executor runs for `action` of `service`, or for a `task` of its replica instead.
+/// Returns what the executor runs for `action` of `service`, or else for a `task` of its replica.
 pub fn run(
     service: &Service,
     action: Action,

@@ -8,7 +8,8 @@ use std::time::UNIX_EPOCH;
 use super::error::{At, Error, Result, parse};
 use super::files;
 use super::history::{self, History};
-use super::instance::{Instance, OLDEST_VERSION};
+use super::instance::Instance;
+use crate::database::postgres::error::OLDEST_VERSION;
 
 /// A file of ours: the contents of the data directory are being moved aside.
 pub(super) const MOVING: &str = "moving";

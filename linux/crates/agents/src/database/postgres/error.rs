@@ -8,7 +8,6 @@ use std::path::{Path, PathBuf};
 use lifesign_os::error_text;
 
 use super::super::request::RequestError;
-use super::instance::{OLDEST_VERSION, OWN_ENDING};
 
 pub(super) type Result<T> = core::result::Result<T, Error>;
 
@@ -209,3 +208,9 @@ pub(super) fn complaint(output: &str) -> String {
 pub(super) fn parse<T: core::str::FromStr>(said: &str) -> Result<T> {
     said.trim().parse().map_err(|_| Error::Unexpected { said: said.to_owned() })
 }
+
+/// The first with the role `pg_checkpoint`.
+pub(super) const OLDEST_VERSION: u32 = 15;
+
+/// What the name of our directory has after that of the data directory.
+pub(super) const OWN_ENDING: &str = ".lifesign";

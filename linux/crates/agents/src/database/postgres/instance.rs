@@ -12,11 +12,7 @@ use nix::unistd::{User, geteuid, initgroups, setgid, setuid};
 use super::config::Config;
 use super::error::{At, Error, Result, complaint, parse};
 use super::{Request, files};
-
-/// The first with the role `pg_checkpoint`.
-pub(super) const OLDEST_VERSION: u32 = 15;
-/// What the name of our directory has after that of the data directory.
-pub(super) const OWN_ENDING: &str = ".lifesign";
+use crate::database::postgres::error::OWN_ENDING;
 
 /// What PostgreSQL calls a database cluster.
 #[derive(Debug)]

@@ -14,8 +14,9 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
 use super::error::{At, Error, Result};
-use super::instance::{Instance, OWN_ENDING};
+use super::instance::Instance;
 use super::{files, overlay, poll};
+use crate::database::postgres::error::OWN_ENDING;
 
 /// What `postmaster.pid` says.
 #[derive(Debug)]

@@ -3,8 +3,8 @@
 
 use serde::Serialize;
 
-use crate::config::command::{Command, Secret};
 use crate::config::model::agent::{Agent, Convention, Kind};
+use crate::config::model::command::{Command, Secret};
 use crate::config::model::service::{Replica, Service};
 
 /// How a service is started. Where that differs, another program may be meant.

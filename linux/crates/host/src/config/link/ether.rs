@@ -8,10 +8,9 @@ use serde::{Deserialize, Serialize};
 use toml::Spanned;
 
 use super::{Link, interface};
-use crate::config::document::unknown_word;
 use crate::config::members::Members;
 use crate::config::mistake::Mistakes;
-use crate::config::table::Table;
+use crate::config::table::{Table, unknown_word};
 
 /// Raw Ethernet on one adapter of each node. Witnesses are not on it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

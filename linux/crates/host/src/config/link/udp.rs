@@ -9,11 +9,10 @@ use serde::{Deserialize, Serialize};
 use toml::Spanned;
 
 use super::{Link, family, interface};
-use crate::config::document::unknown_word;
 use crate::config::members::Members;
 use crate::config::mistake::Mistakes;
 use crate::config::model::DnsName;
-use crate::config::table::{Table, parsed_of};
+use crate::config::table::{Table, parsed_of, unknown_word};
 use crate::config::value;
 use crate::config::witness_names::is_host_name;
 

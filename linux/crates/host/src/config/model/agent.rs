@@ -14,7 +14,9 @@ use serde::{Deserialize, Serialize};
 use super::built_in::{BuiltIn, Operation, Role};
 use super::ocf;
 use super::service::Service;
-use crate::config::command::Command;
+use crate::config::model::command::Command;
+
+pub use crate::config::model::parameter::Parameter;
 
 /// An agent as the settings name it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -56,17 +58,6 @@ pub enum Kind {
     },
     /// An agent that is part of lifesign.
     BuiltIn(BuiltIn),
-}
-
-/// One thing that an agent is told of a service.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Parameter {
-    /// Its name.
-    pub name: String,
-    /// Its value.
-    pub value: String,
-    /// Where its name stands in the settings, in bytes.
-    pub span: Range<usize>,
 }
 
 impl fmt::Display for Kind {

@@ -9,8 +9,9 @@ use core::str::FromStr;
 
 use serde::{Deserialize, Serialize};
 
-use super::agent::{OURSELVES, Parameter};
-use crate::config::command::Command;
+use crate::config::model::command::Command;
+use crate::config::model::parameter::Parameter;
+use lifesign_os::program::OURSELVES;
 
 /// Which built-in agent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -11,8 +11,8 @@ use lifesign_core::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use super::Config;
-use super::agent::Parameter;
 use crate::config::Link;
+use crate::config::model::parameter::Parameter;
 
 /// One way to make certain that a node is silent, as the settings name it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -3,7 +3,8 @@
 //!
 //! Without `OCF_ROOT` an agent ends with code 2.
 
-use super::agent::{Parameter, Places};
+use super::agent::Places;
+use crate::config::model::parameter::Parameter;
 
 /// In which an agent finds how deeply it is to look.
 pub(crate) const CHECK_LEVEL: &str = "OCF_CHECK_LEVEL";

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::agent::{Agent, Convention, Kind};
 use super::built_in::{BuiltIn, DISK, Role, parameter};
-use crate::config::command::Command;
+use crate::config::model::command::Command;
 use crate::config::safety::first_word;
 
 /// A program that is started, watched and stopped by commands.

@@ -7,7 +7,7 @@ use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 
 use super::{URLS, names_secret, private_parts, starred};
-use crate::config::database::COMMANDS;
+use crate::config::model::command::COMMAND_KEYS;
 
 /// The tables that name programs.
 const PROGRAMS: [&str; 6] = ["service", "ready", "action", "notify", "client", "fence"];
@@ -71,7 +71,7 @@ impl Finder<'_> {
                 _ if matches!(outer, Context::Secret | Context::Command) => Context::Secret,
                 _ if is_own && key == "parameters" => Context::Plain,
                 _ if TOLD.contains(&key) || names_secret(key) => Context::Secret,
-                _ if key == "command" || COMMANDS.contains(&key) => Context::Command,
+                _ if key == "command" || COMMAND_KEYS.contains(&key) => Context::Command,
                 _ if URLS.contains(&key) => Context::Url,
                 _ if PROGRAMS.contains(&key) => Context::Program,
                 DeValue::Array(_) | DeValue::Table(_) if is_told => Context::Secret,

@@ -8,7 +8,7 @@ use std::{fs, io};
 use lifesign_os::error_text;
 use lifesign_os::persist::{with_ending, write_new};
 
-use crate::config::command::Command;
+use crate::config::model::command::Command;
 use crate::process::executor::PATH;
 
 const SCRIPT: &str = include_str!("pacemaker.sh");

@@ -238,10 +238,10 @@ pub fn last_words(output: &str) -> String {
 
 /// Returns the arguments and secrets with which a command of the configuration is run. `lifesign
 /// run-as` looks its user up, which may take long.
-pub fn invocation(command: &config::command::Command) -> Command {
-    let config::command::Command { words, user, secrets, nodes: _ } = command;
+pub fn invocation(command: &config::model::command::Command) -> Command {
+    let config::model::command::Command { words, user, secrets, nodes: _ } = command;
     let prefix = user.iter().flat_map(|user| [OURSELVES, "run-as", "--user", user, "--"]);
-    let secret = |it: &config::command::Secret| Secret {
+    let secret = |it: &config::model::command::Secret| Secret {
         name: it.name.clone(),
         path: it.path.clone(),
         place: Place::Environment,

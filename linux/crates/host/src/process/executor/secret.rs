@@ -108,7 +108,7 @@ const VEILED: &str = "***";
 
 #[cfg(test)]
 mod tests {
-    use crate::config::command;
+    use crate::config::model::command;
     use crate::process::executor::message::{Secret, invocation};
     use std::fs;
     use std::os::unix::fs::PermissionsExt;

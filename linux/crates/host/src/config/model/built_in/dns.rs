@@ -9,7 +9,7 @@ use std::path::PathBuf;
 use lifesign_core::time::Duration;
 
 use super::Fault;
-use crate::config::model::agent::Parameter;
+use crate::config::model::parameter::Parameter;
 use crate::config::value;
 
 pub use self::domain_name::DomainName;

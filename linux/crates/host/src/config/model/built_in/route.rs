@@ -5,8 +5,8 @@ use std::net::IpAddr;
 use lifesign_core::time::Duration;
 
 use super::Fault;
-use crate::config::model::agent::Parameter;
 use crate::config::model::built_in::BuiltIn;
+use crate::config::model::parameter::Parameter;
 use crate::config::{Service, value};
 
 /// What the settings say of a route.

@@ -7,14 +7,12 @@ use lifesign_core::node::NodeId;
 use nix::unistd::{AccessFlags, access};
 
 use super::Inspector;
-use crate::config::Config;
-use crate::config::Service;
-use crate::config::command::Secret;
-use crate::config::health_check::Check;
-use crate::config::health_check::Probe;
+use crate::config::health_check::{Check, Probe};
+use crate::config::model::command::Secret;
+use crate::config::model::parameter::Parameter;
 use crate::config::programs::Program;
 use crate::config::webhook::Address;
-use crate::process::agent::Parameter;
+use crate::config::{Config, Service};
 use crate::process::executor::PATH;
 use crate::process::executor::identity::Identity;
 use crate::process::executor::secret::first_line;

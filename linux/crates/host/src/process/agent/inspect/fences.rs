@@ -12,7 +12,7 @@ use lifesign_core::node::NodeId;
 use super::{Inspector, Subject, check_parameters, deprecated};
 use crate::config::Config;
 use crate::config::model::fence::KindExt;
-use crate::process::agent::Parameter;
+use crate::config::model::parameter::Parameter;
 use crate::process::agent::fence::{Fence, Kind};
 use crate::process::agent::metadata::Metadata;
 use crate::process::executor::secret::first_line;

@@ -7,7 +7,7 @@ use std::thread::{self, JoinHandle};
 use lifesign_test_runner::files::Folder;
 
 use super::*;
-use crate::process::agent::Parameter;
+use crate::config::model::parameter::Parameter;
 use crate::process::agent::built_in::tsig::{self, BADTIME};
 
 const KEY: &str = "key lifesign { algorithm hmac-sha256; secret \"c2VjcmV0LXNlY3JldA==\"; };";
