@@ -133,8 +133,8 @@ fn take_own_part(in_force: &mut Known, own: &Known, me: NodeId) {
     in_force.numbered.settings = Change::new(&in_force.agreed, &file, &here).settings;
 }
 
-/// Returns the number of the node `name`. One that is not in the `active` configuration takes a free
-/// one, if possible that which suits the `next` configuration or its `file`.
+/// Returns the number of the node `name`. One that is not in the `active` configuration takes a
+/// free one, if possible that which suits the `next` configuration or its `file`.
 fn own_number(
     name: &str,
     active: &Numbers,
