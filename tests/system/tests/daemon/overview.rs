@@ -112,3 +112,25 @@ fn a_move_is_one_entry_of_the_history_and_outlives_a_restart() {
         assert_eq!(history(trial, "beta")[before], moves[0]);
     });
 }
+
+#[test]
+fn an_outage_without_a_quorum_has_no_length_in_the_history() {
+    trial::run(PROGRAM, Setup::pair(), |trial| {
+        trial.begin();
+        trial.await_that("alpha knows that it holds", |it| {
+            history(it, "alpha").last().is_some_and(|last| last.0["node"] == "alpha")
+        });
+        let before = history(trial, "alpha").len();
+        for (one, other) in [("alpha", "beta"), ("alpha", trial::WITNESS), ("beta", trial::WITNESS)]
+        {
+            trial.lab().cut(one, other);
+        }
+        trial.await_that("it has lost sight", |it| history(it, "alpha").len() > before);
+        trial.lab().heal();
+        trial.await_that("a holder is back", |it| {
+            history(it, "alpha").last().is_some_and(|last| last.0["node"].is_string())
+        });
+        let entries = history(trial, "alpha").split_off(before);
+        assert!(entries.iter().all(|(.., outage_ms)| outage_ms.is_none()), "{entries:?}");
+    });
+}

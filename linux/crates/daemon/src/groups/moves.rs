@@ -41,6 +41,8 @@ pub(super) struct Moves {
     noted: Seen,
     /// When the holder has ended, until the timeline has its successor or has lost sight of it.
     ended: Option<Instant>,
+    /// Whether this node has seen that end, and all since then.
+    is_watched: bool,
     takeovers: Takeovers,
 }
 
@@ -119,8 +121,8 @@ impl Moves {
         let since = began.unwrap_or(node.now);
         let (holder, cause) = match (seen, self.holder) {
             (Seen::Node(to, _), _) => {
-                let outage = began.map(|since| node.now.since(since));
-                let why = self.last.as_ref().filter(|_| outage.is_some()).map(|it| it.3.clone());
+                let outage = began.filter(|_| self.is_watched).map(|since| node.now.since(since));
+                let why = self.last.as_ref().filter(|_| began.is_some()).map(|it| it.3.clone());
                 let holder = Holder::Node(node.settings.name_of(to));
                 ((holder, node.now), (why.unwrap_or_default(), outage))
             }
@@ -136,6 +138,8 @@ impl Moves {
         };
         // What happens out of sight may end the outage.
         self.ended = (seen == Seen::Nobody).then_some(since);
+        self.is_watched =
+            matches!(seen, Seen::Node(..)) || (self.is_watched && seen == Seen::Nobody);
         self.noted = seen;
         timeline.note(node.group_name(id.index()), holder, cause, node);
     }
