@@ -4,7 +4,7 @@
 use std::process::ExitCode;
 
 use lifesign_agents::{Reply, Request};
-use lifesign_host::config::model::built_in::{BuiltIn, CLUSTER, DISK};
+use lifesign_host::config::model::built_in::{BuiltIn, CLUSTER, DISK, Operation};
 use lifesign_host::process::agent::{ocf, unit};
 use lifesign_host::process::executor::identity;
 use lifesign_host::process::process_tracking;
@@ -15,7 +15,9 @@ use super::{fail, print_text};
 
 /// Runs a built-in agent. Its last line is its answer, or why it has failed.
 pub(super) fn main(args: &AgentArgs) -> ExitCode {
-    run(args, |why| eprintln!("{why}"))
+    // What keeps a check from going on is its finding.
+    let is_check = args.action == Operation::Check;
+    run(args, if is_check { print_text } else { |why| eprintln!("{why}") })
 }
 
 pub(super) fn replica(args: &AgentArgs) -> ExitCode {
