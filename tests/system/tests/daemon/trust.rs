@@ -133,7 +133,7 @@ fn neither_an_unknown_user_nor_another_server_makes_it_root() {
     trial::run(PROGRAM, Setup::pair().with_services(&run_by("no-such")), |trial| {
         let text = fs::read_to_string(trial.settings()).unwrap();
         start_apart(trial, &text);
-        for kind in [AlertKind::NotReady, AlertKind::NotifyFailed] {
+        for kind in [AlertKind::WeightLost, AlertKind::NotifyFailed] {
             trial.await_that("it is told", |trial| trial.alert_says("beta", kind, "no-such"));
         }
         let status = trial.status("beta").to_string();

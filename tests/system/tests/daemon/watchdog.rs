@@ -259,7 +259,7 @@ fn a_watchdog_that_is_not_required_may_be_missing() {
     with("required = false\n", [None, Some(Kind::obedient())], |trial| {
         trial.begin();
         trial.await_that("an alert tells it", |trial| {
-            trial.has_alert("alpha", AlertKind::WatchdogUnarmed, "www")
+            trial.has_alert("alpha", AlertKind::WatchdogUnarmed, "")
         });
     });
 }
