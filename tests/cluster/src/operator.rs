@@ -25,7 +25,7 @@ pub struct Tally {
     pub lost_disks: u64,
     /// A disk was restored.
     pub restored_disks: u64,
-    /// A cluster needed `lifesign recover` in the end.
+    /// A cluster needed `lifesign recover` in the end, or a restart of its witness.
     pub recoveries: u64,
 }
 
@@ -257,6 +257,12 @@ fn repair(world: &mut World, tally: &mut Tally) -> Result<(), String> {
         } else if remedy == 1 {
             tally.recoveries += u64::from(servers().any(|it| world.hosts[it].recover(0).is_ok()));
             continue;
+        }
+        // Nodes refuse a start of the witness that another machine has displaced meanwhile.
+        let witness = in_force.text().witness.filter(|_| remedy == 2);
+        if let Some(witness) = witness.filter(|it| !world.hosts[*it].is_settled(latest)) {
+            world.restart(witness, 2);
+            tally.recoveries += 1;
         }
         // Whoever has a file of former days may know none of the members.
         for server in servers() {

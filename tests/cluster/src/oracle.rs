@@ -56,9 +56,10 @@ impl World {
     pub fn told(&self) -> String {
         let hosts: Vec<String> = self.hosts.iter().map(Member::told).collect();
         format!(
-            "at {} ms with {:?} and {:?}:\n{}",
+            "at {} ms with {:?}, {:?} and {:?}:\n{}",
             self.now,
             self.guard,
+            self.in_force(),
             self.latest,
             hosts.join("\n")
         )
