@@ -255,7 +255,12 @@ fn repair(world: &mut World, tally: &mut Tally) -> Result<(), String> {
         if remedy == 3 {
             break;
         } else if remedy == 1 {
-            tally.recoveries += u64::from(servers().any(|it| world.hosts[it].recover(0).is_ok()));
+            // A server whose file does not list it cannot start, and is declared gone.
+            let is_gone = |it: &usize| !FILES[world.hosts[*it].disk.file].servers.contains(it);
+            let off = (0..SERVERS).filter(is_gone).filter(|it| world.hosts[*it].node().is_none());
+            let gone = off.fold(0, |all, host| all | 1 << host);
+            tally.recoveries +=
+                u64::from(servers().any(|it| world.hosts[it].recover(gone).is_ok()));
             continue;
         }
         // Nodes refuse a start of the witness that another machine has displaced meanwhile.

@@ -9,6 +9,7 @@ use lifesign_node::{Node, apply};
 
 use super::server::Server;
 use super::{Member, Process, Tight};
+use crate::HOSTS;
 use crate::texts::NAMES;
 use lifesign_tests::world::keyring;
 
@@ -65,11 +66,11 @@ impl Member {
         let (now, file) = (self.now(), self.server().ok_or(None)?.file);
         let file = self.parsed(file);
         let server = self.server().ok_or(None)?;
-        let gone = NAMES.iter().enumerate().filter(|(host, _)| gone >> host & 1 == 1);
-        let names: Vec<String> = gone.map(|(_, name)| (*name).to_owned()).collect();
-        let members = server.config.members().filter(|it| names.iter().any(|name| name == it.1));
+        let is_gone = |name: &str| (0..HOSTS).any(|it| gone >> it & 1 == 1 && NAMES[it] == name);
+        let members = || server.config.members().filter(|(_, name)| is_gone(name));
+        let names: Vec<String> = members().map(|(_, name)| name.to_owned()).collect();
         let engine = server.node.engine();
-        if let Some(refusal) = engine.recovery_refusal(members.map(|it| it.0).collect()) {
+        if let Some(refusal) = engine.recovery_refusal(members().map(|(id, _)| id).collect()) {
             return Err(Some(refusal));
         }
         let known = server.agreement.recovered(&names, engine.settings_in_force().1, file);
