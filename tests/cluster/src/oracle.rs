@@ -28,7 +28,7 @@ impl World {
     /// memory. They can begin a cluster of their own: an exception of the guarantee.
     pub(super) fn would_found_a_cluster(&self, server: usize, file: usize) -> bool {
         let is_blank = |host: usize| self.hosts[host].disk.record.is_none();
-        let runs = |it: usize| it == server || it >= SERVERS || self.hosts[it].disk.file == file;
+        let runs = |it: usize| it == server || it >= SERVERS || self.hosts[it].has_file(file);
         is_blank(server) && Settings::of(file).is_quorum(|it| is_blank(it) && runs(it))
     }
 

@@ -6,6 +6,8 @@ mod keys;
 mod mistakes;
 mod witness;
 
+use std::panic::{AssertUnwindSafe, catch_unwind};
+
 use lifesign_cluster_tests::{Tally, World, play};
 use lifesign_core::group::Guard;
 
@@ -35,7 +37,9 @@ fn play_until(changes: u64, first: u64) -> Tally {
     let changes = number("LIFESIGN_CHANGES").unwrap_or(changes);
     let (mut tally, first) = (Tally::default(), number("LIFESIGN_SEED").unwrap_or(first));
     for seed in first..first + changes.div_ceil(3) {
-        play(seed, &mut tally).unwrap_or_else(|wrong| panic!("seed {seed}: {wrong}"));
+        let played = catch_unwind(AssertUnwindSafe(|| play(seed, &mut tally)));
+        let played = played.unwrap_or_else(|_| Err("a panic".to_owned()));
+        played.unwrap_or_else(|wrong| panic!("seed {seed}: {wrong}"));
         if tally.changes >= changes {
             return tally;
         }
@@ -152,6 +156,22 @@ fn what_the_next_settings_take_away_is_stopped_before_they_count() {
     assert_eq!(world.latest.epoch, 0, "{}", world.told());
     live(&mut world, 60, "after that");
     assert_eq!(world.latest.epoch, 1, "{}", world.told());
+}
+
+#[test]
+fn a_holder_that_sleeps_through_the_removal_of_its_group_stops_it_and_forgets_it() {
+    let mut world = running(TWO_AND_WITNESS, Guard::Address);
+    assert_eq!(world.running(1), [1]);
+    world.hosts[1].reload(GROUP_LEFT);
+    live(&mut world, 20, "the holder has read the file");
+    world.hosts[1].pause(world.now + 300);
+    live(&mut world, 100, "the holder is lost");
+    world.hosts[0].reload(GROUP_LEFT);
+    live(&mut world, 150, "a change without it");
+    assert_eq!((world.latest.epoch, world.running(1)), (1, vec![1]), "{}", world.told());
+    serves(&mut world, 300, 1);
+    assert_eq!(world.hosts[1].groups(), ["first"]);
+    assert!(world.hosts[1].says_good(), "{}", world.told());
 }
 
 /// New servers that have heard the cluster take no part by themselves, however many they are.

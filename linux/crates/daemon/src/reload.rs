@@ -65,7 +65,7 @@ impl Daemon {
         if self.node.quorum_disk.follow(&self.reload.file) {
             self.configure_node();
         }
-        let waiting = match self.agreement.numbered(&self.reload.file) {
+        self.reload.waiting = match self.agreement.numbered(&self.reload.file) {
             Ok(_) if self.node.quorum_disk.needs_restart_for(&self.reload.file) => {
                 vec![Waiting { what: "the quorum disk".to_owned(), needs: Needs::Restart }]
             }
@@ -75,9 +75,6 @@ impl Daemon {
             }
             Err(unfit) => vec![Waiting { what: unfit.to_string(), needs: Needs::ClusterStop }],
         };
-        self.node
-            .handle(Input::WaitsForGroup(waiting.iter().any(|it| it.needs == Needs::GroupStart)));
-        self.reload.waiting = waiting;
         self.adopt();
         if is_new {
             self.tell_taken_up();

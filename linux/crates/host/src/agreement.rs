@@ -83,9 +83,8 @@ impl Agreement {
     /// Returns the settings with which the parts of the daemon work, while the votes of the `next`
     /// ones are counted.
     pub fn running(&self, next: Option<Digest>) -> Config {
-        let settings = self.in_force.numbered.settings.clone().with_room();
+        let settings = self.in_force.joined_with(self.read.as_ref());
         let Some(read) = &self.read else { return settings };
-        let settings = settings.with_members_of(&read.numbered.settings);
         // For settings that need a stop, all groups are down instead: their addresses cannot
         // change.
         if next == Some(read.digest()) && !self.in_force.compare(read).needs_stop {

@@ -2,7 +2,6 @@
 
 use lifesign_core::time::Instant;
 use lifesign_host::agreement::{Agreement, Known, Loaded, Running};
-use lifesign_host::config::change::Needs;
 use lifesign_host::state::active_config::Text;
 use lifesign_net::config_transfer::id_of;
 use lifesign_node::apply::{self, FileId, Refusal};
@@ -48,10 +47,8 @@ impl Member {
     pub(super) fn take_up(&mut self, server: &mut Server) {
         let known = server.agreement.numbered(self.parsed(server.file)).expect("files that fit");
         let (agreement, running) = server.agreeing(self.now());
-        let waiting = agreement.take_up_own(known, running);
+        agreement.take_up_own(known, running);
         server.agreement.read.iter().for_each(|read| self.reveal(read));
-        let waits = waiting.iter().any(|it| it.needs == Needs::GroupStart);
-        server.node.handle(Input::WaitsForGroup(waits), self.now());
         self.adopt(server);
     }
 

@@ -11,6 +11,7 @@ use super::server::Server;
 use super::{Member, Process, Tight};
 use crate::GROUPS;
 use crate::files::witness_id;
+use crate::texts::settings_of;
 
 impl Member {
     /// Returns the node of a server that runs.
@@ -22,6 +23,19 @@ impl Member {
     fn running_server(&self) -> Option<&Server> {
         let Some(Process::Server(server)) = &self.process else { return None };
         Some(server)
+    }
+
+    /// Returns the names of the groups that a running server has.
+    #[must_use]
+    pub fn groups(&self) -> Vec<&str> {
+        let groups = self.running_server().into_iter().flat_map(|it| it.config.groups());
+        groups.map(|(_, group)| group.name.as_str()).collect()
+    }
+
+    /// Returns whether a server runs with a file, or would start with it.
+    pub(crate) fn has_file(&self, file: usize) -> bool {
+        let active = |it: &Server| settings_of(&it.agreement.in_force, self.guard).file;
+        self.disk.file == file || self.running_server().map(active) == Some(file)
     }
 
     /// Returns whether its status is GOOD.

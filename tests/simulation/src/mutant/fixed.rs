@@ -160,6 +160,11 @@ pub const SET: &[Kill] = &[
         "changes::mistakes::a_removed_server_speaks_for_nobody_else_and_can_be_added_again",
     ),
     kill(
+        "removed-group-is-forgotten-while-up",
+        Layer::Clusters,
+        "changes::a_holder_that_sleeps_through_the_removal_of_its_group_stops_it_and_forgets_it",
+    ),
+    kill(
         "alone-before-the-floor",
         Layer::Clusters,
         "data::the_primary_goes_on_alone_only_when_a_quorum_remembers_that",

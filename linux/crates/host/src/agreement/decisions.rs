@@ -2,10 +2,12 @@
 
 use lifesign_core::change::Version;
 use lifesign_core::engine::Engine;
+use lifesign_core::group::GroupSet;
 use lifesign_core::time::{Duration, Instant};
 use lifesign_node::Node;
 use lifesign_node::apply::Refusal;
 use lifesign_node::engine::Driven;
+use lifesign_node::input::Input;
 use lifesign_node::reload::Proposal;
 
 use super::{Agreement, Known, Loaded, Unfit, names};
@@ -72,6 +74,7 @@ impl Agreement {
         } else {
             self.marked = (marked.digest() != file.digest()).then(|| (marked.digest(), false));
         }
+        let has_removed_groups = self.in_force.forget_removed_groups(groups_up(to.node));
         let (own, moved) = moves::without_moves(&file.agreed, &self.in_force.agreed);
         let Change { settings, mut waiting } = self.change(&own, to.node, Change::new);
         let in_force = &mut self.in_force;
@@ -80,6 +83,8 @@ impl Agreement {
         if file.digest() == in_force.digest() {
             (in_force.agreed, in_force.file) = (file.agreed.clone(), file.file.clone());
         }
+        let waits = has_removed_groups || waiting.iter().any(|it| it.needs == Needs::GroupStart);
+        to.node.handle(Input::WaitsForGroup(waits), to.now);
         self.propose(file, waiting, to)
     }
 
@@ -92,10 +97,9 @@ impl Agreement {
     ) -> Change {
         let groups = node.engine().config().groups.iter();
         let authorities: Vec<Duration> = groups.map(|group| group.authority).collect();
-        let up = node.groups().filter(|(_, group)| group.lifecycle().is_up());
         let here = Circumstances {
             me: self.me,
-            up: up.map(|(id, _)| id).collect(),
+            up: groups_up(node),
             overshoot: self.overshoot,
             authorities: &authorities,
         };
@@ -182,4 +186,8 @@ impl Agreement {
         }
         Ok(known.marked(gone, self.me()))
     }
+}
+
+fn groups_up(node: &Node<impl Driven>) -> GroupSet {
+    node.groups().filter(|(_, group)| group.lifecycle().is_up()).map(|(id, _)| id).collect()
 }

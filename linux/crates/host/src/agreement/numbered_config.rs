@@ -4,24 +4,25 @@ use core::fmt;
 
 use lifesign_core::change::Digest;
 use lifesign_core::engine::{Candidate, Terms};
+use lifesign_core::group::{GroupId, GroupSet};
 use lifesign_core::node::NodeId;
 use lifesign_core::time::Duration;
 use lifesign_net::config_transfer::id_of;
 use lifesign_node::reload::File;
 
 use super::Loaded;
-use crate::config::Config;
 use crate::config::change::{moves, needs_stop};
 use crate::config::digest_extension::Mark;
 use crate::config::numbers::{Numbered, Numbers};
 use crate::config::witness_names::WitnessName;
+use crate::config::{Config, Group};
 use crate::state::active_config::Text;
 
 /// Settings with their text.
 #[derive(Clone, Debug)]
 pub struct Known {
-    /// While it is in force, this server's own part of
-    /// its file goes into it, and a group that is up keeps its services.
+    /// While it is in force, this server's own part of its file goes into it, and a group that is
+    /// up keeps its services, even if it was removed.
     pub numbered: Numbered,
     /// The settings with their numbers, as the text has them.
     pub agreed: Config,
@@ -69,6 +70,35 @@ impl Known {
         };
         let numbered = Numbered::new(&settings, numbers, me);
         Self { agreed: numbered.settings.clone(), numbered, file: file.clone() }
+    }
+
+    /// Returns these settings with room for more, and with the members of those that were `read`.
+    pub(super) fn joined_with(&self, read: Option<&Self>) -> Config {
+        let settings = self.numbered.settings.clone().with_room();
+        match read {
+            Some(read) => settings.with_members_of(&read.agreed),
+            None => settings,
+        }
+    }
+
+    /// Forgets the groups that were removed while they were up here, unless they are still `up`.
+    /// Returns whether any is.
+    pub(super) fn forget_removed_groups(&mut self, up: GroupSet) -> bool {
+        let (own, agreed) = (&mut self.numbered.settings.groups, &self.agreed.groups);
+        let mut is_any_up = false;
+        for (id, group) in GroupId::all().zip(own.iter_mut()) {
+            let vacant = Group::vacant(group.promise);
+            let successor = agreed.get(id.index()).unwrap_or(&vacant);
+            if group.name != successor.name && up.contains(id) {
+                is_any_up = true;
+            } else if group.name != successor.name {
+                group.clone_from(successor);
+            }
+        }
+        if !is_any_up {
+            own.truncate(agreed.len());
+        }
+        is_any_up
     }
 
     /// Returns a file that follows no other.

@@ -99,11 +99,7 @@ impl Outset {
 
     /// Returns the settings that the parts of the daemon begin with.
     pub fn running(&self) -> Config {
-        let settings = self.in_force.numbered.settings.clone().with_room();
-        match &self.read {
-            Some(read) => settings.with_members_of(&read.agreed),
-            None => settings,
-        }
+        self.in_force.joined_with(self.read.as_ref())
     }
 
     /// Returns the longest promise that this server may make by any of these settings.

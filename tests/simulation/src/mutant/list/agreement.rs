@@ -31,6 +31,15 @@ pub(super) const MUTANTS: &[Mutant] = &[
         }],
     ),
     caught(
+        "removed-group-is-forgotten-while-up",
+        "A node that has missed the removal of a group still stops its services.",
+        &[Change {
+            file: "linux/crates/host/src/config/change/active.rs",
+            find: "count.max(next.groups.len())",
+            replace: "count.min(0).max(next.groups.len())",
+        }],
+    ),
+    caught(
         "witness-key-on-a-server",
         "Only its witness uses a derived key.",
         &[Change {

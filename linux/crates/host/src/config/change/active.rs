@@ -27,6 +27,10 @@ impl Change {
         let needs = Needs::Restart;
         let differing = differs.into_iter().filter(|(differs, _)| *differs);
         waiting.extend(differing.map(|(_, what)| Waiting { what: what.to_owned(), needs }));
+        // The last groups may have been removed, and be up all the same.
+        let count = here.up.iter().last().map_or(0, |id| id.index() + 1);
+        let vacant = Group::vacant(next.timing.longest_promise);
+        settings.groups.resize(count.max(next.groups.len()), vacant);
         let groups = settings.groups.iter_mut().zip(&own.groups);
         for (id, (group, own)) in GroupId::all().zip(groups) {
             let is_up = here.up.contains(id);
