@@ -416,6 +416,11 @@ impl Trial {
         alerts.iter().any(|it| it.kind == kind && json!(it.text).to_string().contains(text))
     }
 
+    /// Waits until an alert of this kind names its `cause`, which only its text shows.
+    pub fn await_diagnosis(&self, name: &str, kind: AlertKind, cause: &str) {
+        self.await_that(cause, |trial| trial.alert_says(name, kind, cause));
+    }
+
     /// Returns whether `name` takes part and hears all others.
     #[must_use]
     pub fn is_complete(&self, name: &str) -> bool {
@@ -480,7 +485,10 @@ impl Drop for Trial {
             eprintln!("group {group} at {now_us} us: {holders:?} answer; last seen: {last:?}");
         }
         if thread::panicking() && self.cluster.daemon(DONGLE).is_ok() {
-            eprintln!("--- {DONGLE}\n{}", self.cluster.journal(DONGLE));
+            // The lights blink all the time, and would push the other journals out of a report.
+            let journal = self.cluster.journal(DONGLE);
+            let lines: Vec<_> = journal.lines().filter(|it| !it.contains("USERLED")).collect();
+            eprintln!("--- {DONGLE}\n{}", lines.join("\n"));
         }
         for (name, _) in self.setup.members() {
             // A frozen daemon would keep its machine from ending.

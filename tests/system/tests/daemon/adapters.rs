@@ -178,6 +178,7 @@ fn a_port_that_falls_silent_moves_the_address_and_nothing_else() {
         trial.await_that("there is an alert", |trial| {
             trial.has_alert("alpha", AlertKind::InterfaceFailed, "eth0")
         });
+        trial.await_diagnosis("alpha", AlertKind::InterfaceFailed, "receives nothing");
         trial.expect_to_stay("alpha", 1_000);
         assert_eq!(serving(trial, "beta"), Some(STANDBY), "nothing moves at the peer");
         port.set(trial, false);
@@ -389,6 +390,7 @@ fn an_adapter_that_is_renamed_pulled_out_and_put_back_is_used_again() {
         trial.await_that("it is told", |trial| {
             trial.has_alert("alpha", AlertKind::InterfaceFailed, "eth0")
         });
+        trial.await_diagnosis("alpha", AlertKind::InterfaceFailed, "is gone");
         let returned =
             trial.cluster_mut().lab_mut().return_adapter("alpha", SERVICE, "10.77.0.1/24");
         returned.expect("an adapter");

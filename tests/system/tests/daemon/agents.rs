@@ -173,6 +173,7 @@ fn a_stop_that_lies_is_never_called_stopped() {
             trial.status("alpha")["groups"][0]["role"] == "stuck"
         });
         assert!(trial.has_alert("alpha", AlertKind::ServiceFailed, "www/two"));
+        trial.await_diagnosis("alpha", AlertKind::ServiceFailed, "still running");
         trial.expect_throughout(1_500, "beta starts nothing", |trial| {
             !calls(trial).iter().any(|call| call.starts_with("beta"))
         });
@@ -259,6 +260,8 @@ fn an_agent_that_hangs_and_floods_is_ended_at_its_limit() {
             trial.alert_says("beta", AlertKind::ServiceFailed, "www/one: stop")
         });
         assert!(trial.alert_says("beta", AlertKind::ServiceFailed, "www/one: start"));
+        trial.await_diagnosis("beta", AlertKind::ServiceFailed, "start killed at its timeout");
+        trial.await_diagnosis("beta", AlertKind::ServiceFailed, "stop killed at its timeout");
         assert!(!calls(trial).contains(&"beta.one monitor".to_owned()), "it has not ended well");
         remove(trial, "beta.one.hangs");
         trial.await_that("one serves", |trial| trial.holder(0).is_some());

@@ -198,6 +198,7 @@ fn a_server_runs_no_agent_of_a_file_that_it_has_not_accepted() {
             trial.await_that("beta refuses what it has fetched", |trial| {
                 trial.has_alert("beta", AlertKind::ConfigUnusable, "")
             });
+            trial.await_diagnosis("beta", AlertKind::ConfigUnusable, "own file");
             trial.stop("beta");
             assert_eq!(calls(), "");
         }
@@ -355,6 +356,33 @@ fn a_server_joins_with_two_commands_and_another_one_leaves() {
         trial.expect_throughout(1500, "alpha is no quorum", |trial| trial.holder(0).is_none());
         trial.repair("gamma");
         trial.await_that("it is held again", |trial| trial.holder(0).is_some());
+    });
+}
+
+/// Beta gets another number than its file suggests, so its daemon has to restart itself.
+#[test]
+fn a_server_joins_though_its_program_was_deleted() {
+    trial::run(PROGRAM, Setup::three(), |trial| {
+        let three = fs::read_to_string(trial.settings()).unwrap();
+        for name in ["alpha", "gamma"] {
+            trial.write(&format!("{name}.toml"), &without_node(&three, "beta"));
+            let file = path(trial, name);
+            trial.start_with(name, &file);
+        }
+        trial.await_that("it is held", |trial| trial.holder(0).is_some());
+        apply(trial, "alpha", &three, &[]);
+        assert_eq!(epoch(trial, "alpha"), 1);
+        let script = "#!/bin/sh\ncp \"$1\" \"$0.copy\" && exec 9<\"$0.copy\" && rm \"$0.copy\"\n\
+                      shift\nexec /proc/self/fd/9 \"$@\"\n";
+        trial.write_script("deleted", script);
+        let wrapper = trial.cluster().directory().join("deleted");
+        trial.cluster_mut().set_wrapper(&wrapper);
+        trial.start("beta");
+        trial.await_that("beta ends", |trial| trial.cluster().journal("beta").contains("restarts"));
+        trial.await_that("it is back, with the active configuration", |trial| {
+            trial.status("beta")["settings"]["known"] == true && epoch(trial, "beta") == 1
+        });
+        trial.await_ready();
     });
 }
 

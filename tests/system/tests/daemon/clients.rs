@@ -118,6 +118,7 @@ fn whoever_dies_at_once_is_given_up_and_whoever_says_so_is_left_alone() {
         kill(Pid::from_raw(id), Signal::SIGKILL).unwrap();
         trial.await_that("it runs again", |trial| count(trial, "alpha.good start") == 2);
         assert!(trial.has_alert("alpha", AlertKind::ClientFailed, "good"));
+        trial.await_diagnosis("alpha", AlertKind::ClientFailed, "signal 9");
         assert_eq!(trial.holder(0).as_deref(), Some("alpha"));
     });
 }

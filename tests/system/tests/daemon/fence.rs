@@ -182,6 +182,7 @@ fn a_group_whose_holder_cannot_be_reset_waits_and_says_so() {
         trial.await_that("the refusal is told", |trial| {
             trial.has_alert("beta", AlertKind::ResetFailed, "www/alpha")
         });
+        trial.await_diagnosis("beta", AlertKind::ResetFailed, "no reset line");
         let why = trial.ask("beta", &["why", "www"]);
         assert!(why.contains("dongle refuses"), "{why}");
         trial.expect_throughout(2_000, "nobody serves", |trial| trial.lab().holders(0).is_empty());
@@ -203,6 +204,7 @@ fn a_dongle_that_is_new_says_so_until_it_is_told_whose_it_is() {
         start(trial);
         for name in ["alpha", "beta"] {
             trial.await_that("it is told", |trial| trial.has_alert_of(name, &[AlertKind::Dongle]));
+            trial.await_diagnosis(name, AlertKind::Dongle, "not provisioned");
         }
         let voters = trial.status("alpha")["groups"][0]["voters"].to_string();
         assert!(voters.contains("no heartbeats arrive from it: it is not provisioned"), "{voters}");
@@ -249,6 +251,7 @@ fn a_reset_line_counts_once_it_was_seen_to_work() {
         trial.await_that("it proves nothing", |trial| {
             trial.has_alert("beta", AlertKind::ResetFailed, "www/alpha")
         });
+        trial.await_diagnosis("beta", AlertKind::ResetFailed, "never tested");
         trial.expect_throughout(2_000, "nobody serves", |trial| trial.lab().holders(0).is_empty());
         trial.signal("alpha", Signal::SIGCONT);
         trial.await_that("somebody serves", |trial| trial.holder(0).is_some());

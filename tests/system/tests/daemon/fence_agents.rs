@@ -146,6 +146,7 @@ fn what_does_not_end_in_time_is_never_done_and_is_tried_again() {
         trial.await_that("it is told", |trial| {
             trial.alert_says("beta", AlertKind::FenceFailed, "fence_one: reboot")
         });
+        trial.await_diagnosis("beta", AlertKind::FenceFailed, "timeout");
         assert!(trial.lab().holders(0).is_empty(), "nobody serves");
         let why = trial.ask("beta", &["why", "www"]);
         assert!(why.contains("alpha could still be holding the group"), "{why}");
@@ -164,6 +165,7 @@ fn off_is_not_believed_while_status_says_on() {
         trial.await_that("it is told", |trial| {
             trial.alert_says("beta", AlertKind::FenceFailed, "fence_one: status")
         });
+        trial.await_diagnosis("beta", AlertKind::FenceFailed, "it is on");
         trial.expect_throughout(1_000, "nobody serves", |trial| trial.lab().holders(0).is_empty());
         remove(trial, "fence_one.lies");
         trial.await_holder("beta");

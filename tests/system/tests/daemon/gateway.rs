@@ -200,6 +200,7 @@ fn a_route_of_the_host_is_never_replaced() {
         trial.await_that("alpha says why", |trial| {
             trial.alert_says("alpha", AlertKind::RouteFailed, alert)
         });
+        trial.await_diagnosis("alpha", AlertKind::RouteFailed, "the host has a route");
         trial.await_holder("beta");
         assert_eq!(routing(trial, "alpha"), before, "those before it were deleted again");
         assert!(!trial.run_on("alpha", "ip address").contains("192.0.2.2"));
@@ -233,6 +234,7 @@ fn a_group_leaves_a_server_that_loses_the_interface_of_a_route() {
         trial.run_on("alpha", "ip link set far down");
         trial.await_holder("beta");
         assert!(trial.alert_says("alpha", AlertKind::RouteFailed, "dev vpn"));
+        trial.await_diagnosis("alpha", AlertKind::RouteFailed, "no carrier");
         trial.run_on("alpha", "ip link set far up");
         trial.await_that("all is well", |trial| trial.is_good("alpha") && trial.is_good("beta"));
     });
@@ -268,6 +270,7 @@ fn routes_change_while_the_group_is_held_wholly_or_not_at_all() {
         trial.await_that("alpha says why", |trial| {
             trial.has_alert("alpha", AlertKind::RouteFailed, "www")
         });
+        trial.await_diagnosis("alpha", AlertKind::RouteFailed, "unreachable");
         trial.await_that("nobody says GOOD", |it| !it.is_good("alpha") && !it.is_good("beta"));
         await_routing(trial, "alpha", "the old ones stay", |lines| lines == before);
         trial.write("new.toml", &good);

@@ -114,6 +114,7 @@ fn a_real_mailer_delivers_every_state_once_and_in_order() {
         trial.await_that("it is told that no mail server is there", |trial| {
             trial.alert_says("alpha", AlertKind::NotifyFailed, "operator@example.org")
         });
+        trial.await_diagnosis("alpha", AlertKind::NotifyFailed, "exit status 7");
         let machine = trial.cluster_mut().lab_mut().machine(WITNESS);
         let mails = serve(machine.within(|| TcpListener::bind("10.77.0.9:2525")).unwrap());
         let next = || mails.recv_timeout(Duration::from_secs(60)).unwrap();

@@ -128,6 +128,7 @@ fn what_does_not_arrive_is_an_alert_and_the_last_state_arrives_at_last() {
         trial.await_that("it is told", |trial| {
             trial.alert_says("alpha", AlertKind::NotifyFailed, said)
         });
+        trial.await_diagnosis("alpha", AlertKind::NotifyFailed, "exit status 4");
         trial.order("beta", &["takeover", "www"]);
         trial.await_holder("beta");
         assert!(words(trial, "alpha").is_empty());
@@ -181,6 +182,7 @@ fn a_web_server_is_posted_what_happens_until_it_takes_it() {
         trial.await_that("it is told that nobody is there", |trial| {
             trial.alert_says("alpha", AlertKind::NotifyFailed, "http://10.77.0.9:8099")
         });
+        trial.await_diagnosis("alpha", AlertKind::NotifyFailed, "connection refused");
         let listener = trial
             .cluster_mut()
             .lab_mut()

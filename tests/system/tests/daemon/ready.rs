@@ -80,6 +80,7 @@ fn an_address_leaves_a_server_whose_program_was_killed() {
         programs[0].kill();
         trial.await_holder("beta");
         assert!(trial.alert_says("alpha", AlertKind::NotReady, "serves-alpha"));
+        trial.await_diagnosis("alpha", AlertKind::NotReady, "not running");
         trial.await_that("beta tells of it", |trial| {
             trial.peer("beta", "alpha")["impaired"] == true
         });
@@ -187,6 +188,7 @@ fn a_check_that_hangs_has_failed_and_leaves_nothing_behind() {
         trial.write("hang.alpha", "");
         trial.await_holder("beta");
         assert!(trial.has_alert("alpha", AlertKind::NotReady, "www"), "{}", trial.status("alpha"));
+        trial.await_diagnosis("alpha", AlertKind::NotReady, "timeout");
         remove(trial, "hang.alpha");
         trial.await_that("alpha is ready again", |trial| is_ready(trial, "alpha"));
         assert_eq!(trial.noted_process("alpha", "left"), None);

@@ -189,6 +189,7 @@ fn the_survivor_of_a_lost_site_serves_and_the_site_comes_back() {
         let (starts, last) = recipes[1].trim_end().rsplit_once('\n').unwrap();
         play(trial, starts);
         trial.await_that("beta knows", |trial| trial.has_alert("beta", AlertKind::NoVote, "beta"));
+        trial.await_diagnosis("beta", AlertKind::NoVote, "declared gone");
         trial.expect_to_stay("alpha", 1000);
         assert_eq!(epoch(trial, "alpha"), 1000);
         play(trial, last);

@@ -240,6 +240,7 @@ fn a_node_without_the_required_watchdog_leaves_the_group_alone() {
         trial.await_that("an alert tells it", |trial| {
             trial.alert_says("alpha", AlertKind::WatchdogUnarmed, "alpha.watchdog")
         });
+        trial.await_diagnosis("alpha", AlertKind::WatchdogUnarmed, "no such file");
         assert_eq!(watchdog(trial, "alpha")["state"], "unusable");
         let told = trial.ask("alpha", &["takeover", "www"]);
         assert!(told.contains("its watchdog") && told.contains("cannot be armed"), "{told}");
@@ -261,6 +262,7 @@ fn a_watchdog_that_is_not_required_may_be_missing() {
         trial.await_that("an alert tells it", |trial| {
             trial.has_alert("alpha", AlertKind::WatchdogUnarmed, "")
         });
+        trial.await_diagnosis("alpha", AlertKind::WatchdogUnarmed, "nothing stops the services");
     });
 }
 

@@ -110,6 +110,7 @@ fn a_required_check_asks_for_a_host_and_a_text() {
         trial.await_that("it is held", |trial| trial.holder(0).is_some());
         trial.write("health", "on fire");
         trial.await_that("it is said", |it| it.has_alert("beta", AlertKind::NotReady, "www"));
+        trial.await_diagnosis("beta", AlertKind::NotReady, "expected text");
         trial.await_nobody();
         trial.write("health", "ok again");
         trial.await_that("it is held again", |trial| trial.holder(0).is_some());

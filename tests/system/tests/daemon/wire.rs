@@ -59,6 +59,7 @@ fn a_link_that_works_one_way_is_named() {
             trial.await_that("it is named", |trial| {
                 trial.has_alert(name, AlertKind::OneWay, &format!("{peer}/lan1"))
             });
+            trial.await_diagnosis(name, AlertKind::OneWay, "alpha to beta");
         }
         assert_eq!(trial.seen_since(since_us), [0], "the other link is enough");
         trial.lab().heal();

@@ -69,6 +69,7 @@ fn in_maintenance_what_fails_is_shown_and_nothing_is_done_about_it() {
         trial.await_that("an alert tells it", |trial| {
             trial.has_alert("alpha", AlertKind::ServiceFailed, "www/db")
         });
+        trial.await_diagnosis("alpha", AlertKind::ServiceFailed, "exit status 7");
         trial.expect_throughout(2_000, "nothing is done", |trial| {
             calls(trial) == before && trial.holder(0).as_deref() == Some("alpha")
         });
