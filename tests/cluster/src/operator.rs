@@ -269,6 +269,7 @@ fn repair(world: &mut World, tally: &mut Tally) -> Result<(), String> {
             world.restart(witness, 2);
             tally.recoveries += 1;
         }
+        start_new_members(world);
         // Whoever has a file of former days may know none of the members.
         for server in servers() {
             if !world.hosts[server].is_settled(latest) {
@@ -278,4 +279,16 @@ fn repair(world: &mut World, tally: &mut Tally) -> Result<(), String> {
         }
     }
     Err(format!("not at rest {}", world.told()))
+}
+
+/// Starts the servers that a change under way makes members, and whose files do not list them.
+fn start_new_members(world: &mut World) {
+    let coming = world.in_force().members().find_map(|it| world.hosts[it].coming());
+    let offered = |digest| world.hosts.iter().find_map(|it| it.offered.get(&digest).copied());
+    let Some(next) = coming.and_then(offered) else { return };
+    for server in next.members().filter(|it| *it < SERVERS) {
+        if world.hosts[server].node().is_none() && !world.would_found_a_cluster(server, next.file) {
+            world.hosts[server].reload(next.file);
+        }
+    }
 }

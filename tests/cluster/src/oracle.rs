@@ -66,6 +66,9 @@ impl World {
     }
 
     pub(super) fn judge(&mut self) -> Result<(), String> {
+        if let Some(host) = self.hosts.iter().position(Member::has_foreign_number) {
+            return Err(format!("{host} has the number of another server {}", self.told()));
+        }
         for host in 0..self.hosts.len() {
             let Some(version) = self.hosts[host].version().filter(|it| it.epoch > 0) else {
                 continue;

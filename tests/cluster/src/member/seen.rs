@@ -1,6 +1,6 @@
 //! What is seen of a host from outside.
 
-use lifesign_core::change::{Change, Version};
+use lifesign_core::change::{Change, Digest, Version};
 use lifesign_core::group::GroupId;
 use lifesign_core::node::NodeId;
 use lifesign_core::time::Instant;
@@ -11,7 +11,7 @@ use super::server::Server;
 use super::{Member, Process, Tight};
 use crate::GROUPS;
 use crate::files::witness_id;
-use crate::texts::settings_of;
+use crate::texts::{host_of, settings_of};
 
 impl Member {
     /// Returns the node of a server that runs.
@@ -83,8 +83,21 @@ impl Member {
         self.change().map(Change::version)
     }
 
+    /// Returns the digest of the change that is under way.
+    pub(crate) fn coming(&self) -> Option<Digest> {
+        Some(self.change()?.latest()?.digest)
+    }
+
     pub(crate) fn is_changing(&self) -> bool {
-        self.change().is_some_and(|change| change.latest().is_some())
+        self.coming().is_some()
+    }
+
+    /// Returns whether a server runs with a number that its configuration gives to another one.
+    pub(crate) fn has_foreign_number(&self) -> bool {
+        self.running_server().is_some_and(|server| {
+            let owner = host_of(&server.config, server.node.engine().config().me);
+            owner.is_some_and(|owner| owner != self.host)
+        })
     }
 
     /// Returns whether it has the `latest` settings in force, and on its disk.

@@ -123,11 +123,12 @@ fn a_new_group_starts_at_once_on_the_server_that_it_prefers() {
 /// It keeps running, with a number that is free from then on.
 #[test]
 fn a_removed_server_speaks_for_nobody_else_and_can_be_added_again() {
-    for file in [THREE, SECOND_REPLACED, FOUR_AND_WITNESS] {
+    let changes = [(THREE, 4), (SECOND_REPLACED, 4), (SECOND_REPLACED, 3), (FOUR_AND_WITNESS, 4)];
+    for (file, readers) in changes {
         let mut world = running(OTHER_ORDER_AND_WITNESS, Guard::Address);
         assert!(world.hosts[0].apply(TWO_AND_WITNESS));
         serves(&mut world, 300, 1);
-        reload_all(&mut world, file);
+        (0..readers).for_each(|server| world.hosts[server].reload(file));
         serves(&mut world, 600, 2);
         assert!(world.is_at_rest() && world.hosts[0].says_good(), "{}", world.told());
     }
