@@ -281,14 +281,21 @@ fn repair(world: &mut World, tally: &mut Tally) -> Result<(), String> {
     Err(format!("not at rest {}", world.told()))
 }
 
-/// Starts the servers that a change under way makes members, and whose files do not list them.
+/// Adds the servers that a change under way makes members as the manual says: with its file, and
+/// without memory of another cluster.
 fn start_new_members(world: &mut World) {
     let coming = world.in_force().members().find_map(|it| world.hosts[it].coming());
     let offered = |digest| world.hosts.iter().find_map(|it| it.offered.get(&digest).copied());
     let Some(next) = coming.and_then(offered) else { return };
     for server in next.members().filter(|it| *it < SERVERS) {
-        if world.hosts[server].node().is_none() && !world.would_found_a_cluster(server, next.file) {
+        let is_blank = |it: usize| it == server || world.hosts[it].disk.record.is_none();
+        if world.is_foreign(server) && !next.is_quorum(is_blank) {
+            world.hosts[server].lose_disk(next.file, world.now + 2);
+        } else if world.hosts[server].coming() != coming
+            && !world.would_found_a_cluster(server, next.file)
+        {
             world.hosts[server].reload(next.file);
+            world.restart(server, 2);
         }
     }
 }

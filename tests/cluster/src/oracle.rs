@@ -24,12 +24,19 @@ impl World {
         self.epochs[&self.latest.epoch].1
     }
 
-    /// Returns whether a server that starts with this file would be in a quorum of members without
-    /// memory. They can begin a cluster of their own: an exception of the guarantee.
+    /// Returns whether all that a host remembers is a meeting with others outside the cluster.
+    pub(super) fn is_foreign(&self, host: usize) -> bool {
+        let version = self.hosts[host].disk.record.map(|it| it.version);
+        version.is_some_and(|it| it.epoch == 0 && it.digest != self.epochs[&0].0)
+    }
+
+    /// Returns whether a server that starts with this file would be in a quorum of members that
+    /// have never met the cluster. They can begin another one: an exception of the guarantee.
     pub(super) fn would_found_a_cluster(&self, server: usize, file: usize) -> bool {
         let is_blank = |host: usize| self.hosts[host].disk.record.is_none();
         let runs = |it: usize| it == server || it >= SERVERS || self.hosts[it].has_file(file);
-        is_blank(server) && Settings::of(file).is_quorum(|it| is_blank(it) && runs(it))
+        let would_join = |it: usize| is_blank(it) && runs(it) || self.is_foreign(it);
+        is_blank(server) && Settings::of(file).is_quorum(would_join)
     }
 
     /// Returns whether all addresses and services of the latest settings are up, and no others.
