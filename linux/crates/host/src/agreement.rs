@@ -24,10 +24,11 @@ use crate::config::Config;
 use crate::config::numbers::member_name;
 use crate::state::active_config::{Agreed, LastRead, Text};
 
-/// How many texts are kept that were proposed and then replaced, and how many bytes of them. A
-/// change to one of them may have begun without this server's hearing of it.
-const SPARE_TEXTS: usize = 3;
+/// How many bytes are kept of the texts that were proposed and then replaced. A change to one of
+/// them may have begun without this server's hearing of it, and cannot end without the text.
 const SPARE_BYTES: usize = 64 << 10;
+/// So many stay in memory, however long they are.
+const SPARE_TEXTS: usize = 3;
 
 /// Returns who is who in frames, or nobody if two names look the same there.
 fn names(settings: &Config, me: NodeId) -> Names {
@@ -77,7 +78,13 @@ impl Agreement {
     fn keep(&mut self, known: &Known) {
         self.spare.retain(|text| text.digest != known.digest());
         self.spare.insert(0, known.text());
-        self.spare.truncate(SPARE_TEXTS);
+        let mut room = SPARE_BYTES;
+        let fits = |text: &&Text| {
+            room = room.saturating_sub(text.source.len());
+            room > 0
+        };
+        let count = self.spare.iter().take_while(fits).count();
+        self.spare.truncate(count.max(SPARE_TEXTS));
     }
 
     /// Returns the settings with which the parts of the daemon work, while the votes of the `next`

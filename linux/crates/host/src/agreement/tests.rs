@@ -133,3 +133,16 @@ fn a_removed_node_starts_with_a_number_that_the_next_configuration_leaves_to_it(
         assert_eq!(start(&own, memory(&active, &[&active, &next])).me.number(), number, "{next}");
     }
 }
+
+#[test]
+fn replaced_texts_are_kept_as_far_as_there_is_room() {
+    for (padding, kept) in [(0, 10), (SPARE_BYTES, SPARE_TEXTS)] {
+        let mut agreement = agreement(EXAMPLE);
+        let text =
+            |host| edited("10.77.0.100", &format!("10.77.0.{host}")) + "#" + &"-".repeat(padding);
+        let all: Vec<Known> = (101..111).map(|host| known(&text(host))).collect();
+        all.iter().for_each(|it| agreement.keep(it));
+        let latest = all.iter().rev().take_while(|it| agreement.text(it.digest()).is_some());
+        assert_eq!(latest.count(), kept);
+    }
+}
