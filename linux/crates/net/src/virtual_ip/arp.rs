@@ -56,6 +56,13 @@ pub struct Heard {
     pub is_answer: bool,
 }
 
+impl Heard {
+    /// Whether it answers a [`probe`].
+    pub(super) const fn is_probe_reply(&self) -> bool {
+        self.is_answer && self.target.is_unspecified()
+    }
+}
+
 /// Reads a frame; `None` where it is not ARP for IPv4 over Ethernet.
 pub fn read(bytes: &[u8]) -> Option<Heard> {
     let ethernet = EthernetFrame::new_checked(bytes).ok()?;

@@ -23,7 +23,8 @@
 //! An address that another machine announces on its interface, by ARP or by neighbour discovery, is
 //! closed at once: its deadline becomes the time of that. So a machine that was paused, whose
 //! clocks stood still, falls silent when it comes to what has arrived meanwhile. [`word::extend`]
-//! tells when it is opened again.
+//! tells when it is opened again. An answer to an ARP probe and a solicited advertisement announce
+//! nothing: every node asks for them all the time, and the last holder's may come late.
 //!
 //! ARP for an address of a group with a MAC address leaves from that MAC address alone.
 //!
@@ -38,11 +39,11 @@ use super::subject::Subject;
 
 pub(super) use self::assembler::Instruction;
 use self::assembler::{
-    Assembler, BUFFER, CALL, CALL_BOOT_TIME, CONTEXT, FRAME, JUMP_EQUAL, JUMP_EQUAL_REGISTER,
-    JUMP_LESS_REGISTER, JUMP_NOT_EQUAL, JUMP_NOT_EQUAL_REGISTER, JUMP_NOT_LESS_REGISTER, KEY,
-    LOAD_BYTE, LOAD_DOUBLE, LOAD_WORD, Label, MOVE, MOVE_IMMEDIATE, PACKET_ARRIVED_ON,
-    PACKET_INTERFACE, PACKET_PRIORITY, PACKET_PROTOCOL, PACKET_TC_INDEX, PACKET_TYPE, PASS, RECORD,
-    STORE_DOUBLE, STORE_WORD,
+    AND_IMMEDIATE, Assembler, BUFFER, CALL, CALL_BOOT_TIME, CONTEXT, FRAME, JUMP_EQUAL,
+    JUMP_EQUAL_REGISTER, JUMP_LESS_REGISTER, JUMP_NOT_EQUAL, JUMP_NOT_EQUAL_REGISTER,
+    JUMP_NOT_LESS_REGISTER, KEY, LOAD_BYTE, LOAD_DOUBLE, LOAD_HALF, LOAD_WORD, Label, MOVE,
+    MOVE_IMMEDIATE, OR, PACKET_ARRIVED_ON, PACKET_INTERFACE, PACKET_PRIORITY, PACKET_PROTOCOL,
+    PACKET_TC_INDEX, PACKET_TYPE, PASS, RECORD, STORE_DOUBLE, STORE_WORD,
 };
 use self::word::{ARRIVALS, Field, OWN_MACS};
 
@@ -140,15 +141,17 @@ impl ProgramWriter<'_> {
     }
 
     fn judge_arp(&mut self) {
-        self.code.load_network(ARP_SENDER, 4);
         if self.role == Role::Egress {
+            self.code.load_network(ARP_SENDER, 4);
             self.drop_arp_from_other_macs();
             self.find_ipv4(0, PASS);
             return self.judge_advertised();
         }
         let request = self.code.label();
-        self.find_ipv4(0, request);
+        self.code.load_network(ARP_OPERATION, ARP_LEN - ARP_OPERATION);
+        self.find_ipv4(OPERATION_TO_SENDER, request);
         self.stamp();
+        self.pass_probe_reply();
         self.close_for_others();
         self.code.place(request);
         if self.role == Role::Ingress {
@@ -157,6 +160,19 @@ impl ProgramWriter<'_> {
         self.code.load_network(ARP_TARGET, 4);
         self.find_ipv4(0, PASS);
         self.judge_received();
+    }
+
+    /// Lets ARP pass that answers a probe. It is loaded from its operation on.
+    fn pass_probe_reply(&mut self) {
+        let other = self.code.label();
+        self.code.emit(LOAD_BYTE, 1, FRAME, BUFFER + 1, 0);
+        self.code.jump(JUMP_NOT_EQUAL, 1, ARP_REPLY, other);
+        // In halves, since the kernel refuses loads from the stack that are not aligned.
+        self.code.emit(LOAD_HALF, 1, FRAME, BUFFER + OPERATION_TO_TARGET, 0);
+        self.code.emit(LOAD_HALF, 2, FRAME, BUFFER + OPERATION_TO_TARGET + 2, 0);
+        self.code.emit(OR, 1, 2, 0, 0);
+        self.code.jump(JUMP_EQUAL, 1, 0, PASS);
+        self.code.place(other);
     }
 
     fn judge_ipv6(&mut self) {
@@ -196,6 +212,9 @@ impl ProgramWriter<'_> {
             return self.judge_advertised();
         }
         self.stamp();
+        self.code.emit(LOAD_BYTE, 1, FRAME, BUFFER + DISCOVERY_FLAGS, 0);
+        self.code.emit(AND_IMMEDIATE, 1, 0, 0, SOLICITED);
+        self.code.jump(JUMP_NOT_EQUAL, 1, 0, PASS);
         self.close_for_others();
     }
 
@@ -340,8 +359,13 @@ const VERDICT_DROP: u32 = 2;
 /// The `tc_index` of packets that arrived with a service address as their source.
 const STAMP: u32 = 0x4c53;
 
+const ARP_OPERATION: u32 = 6;
 const ARP_SENDER: u32 = 14;
 const ARP_TARGET: u32 = 24;
+const ARP_LEN: u32 = 28;
+const ARP_REPLY: u32 = 2;
+const OPERATION_TO_SENDER: i16 = 8;
+const OPERATION_TO_TARGET: i16 = 18;
 const IPV4_HEADER_LEN: u32 = 20;
 const IPV4_SOURCE: i16 = 12;
 const IPV4_DESTINATION: i16 = 16;
@@ -350,6 +374,8 @@ const IPV6_NEXT_HEADER: i16 = 6;
 const IPV6_SOURCE: i16 = 8;
 const IPV6_DESTINATION: i16 = 24;
 const DISCOVERY_LEN: u32 = 24;
+const DISCOVERY_FLAGS: i16 = 4;
+const SOLICITED: u32 = 0x40;
 const DISCOVERY_TARGET: i16 = 8;
 const ICMPV6: u32 = 58;
 const NEIGHBOUR_SOLICITATION: u32 = 135;

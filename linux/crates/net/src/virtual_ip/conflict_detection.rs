@@ -8,6 +8,8 @@
 //!   ones may be lost in a switch that is still learning. Another announcement follows whenever
 //!   another machine claims the address, at most once a second (RFC 5227 section 2.4).
 //! - `Questions` from the address make neighbours learn where it is.
+//! - Answers to a *rehearsal*, in which every node asks for the address, are no claims. Those of
+//!   ARP look like answers to a probe, so they count once a probe has been sent.
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
@@ -173,6 +175,10 @@ impl ConflictDetection {
                 self.questions = None;
                 Some(Outcome::Learned(learned))
             }
+            Word::ProbeReply(mac) if self.is_held || is_own(mac) => None,
+            Word::ProbeReply(mac) => {
+                self.probe.take_if(|probe| probe.done > 0).map(|_| Outcome::Conflict(mac))
+            }
             Word::Claim(mac) | Word::Probe(mac) if is_own(mac) => None,
             // Whoever has it by then may be a member that has taken it over.
             Word::Claim(_) | Word::Probe(_) if self.is_over(now_us) => None,
@@ -193,6 +199,11 @@ impl ConflictDetection {
     /// Whether a probe is under way.
     pub(crate) const fn is_probing(&self) -> bool {
         self.probe.is_some()
+    }
+
+    /// Whether a probe has begun, and has sent nothing yet.
+    pub(super) fn is_about_to_probe(&self) -> bool {
+        self.probe.is_some_and(|probe| probe.done == 0)
     }
 
     /// Returns when [`handle_timeout`](Self::handle_timeout) next has work.
@@ -226,6 +237,8 @@ enum Word {
     Claim(Mac),
     /// Someone asks whether it is free.
     Probe(Mac),
+    /// It is at this hardware address, in reply to an ARP probe.
+    ProbeReply(Mac),
     /// A neighbour answers a question from it.
     Answer(IpAddr),
 }
@@ -240,10 +253,18 @@ pub(crate) fn subjects(bytes: &[u8]) -> [Option<IpAddr>; 2] {
     arp.or_else(ndp).map_or([None; 2], |both| both.map(Some))
 }
 
+/// Returns whether a frame is of the kind that answers a rehearsal.
+pub(super) fn answers_rehearsal(bytes: &[u8]) -> bool {
+    arp::read(bytes).is_some_and(|heard| heard.is_probe_reply())
+        || ndp::read(bytes).is_some_and(|heard| heard.is_solicited)
+}
+
 /// Reads what a frame of ARP says about `ip`.
 fn read_arp(ip: Ipv4Addr, bytes: &[u8]) -> Option<Word> {
     let heard = arp::read(bytes)?;
-    if heard.sender == ip {
+    if heard.sender == ip && heard.is_probe_reply() {
+        Some(Word::ProbeReply(heard.mac))
+    } else if heard.sender == ip {
         Some(Word::Claim(heard.mac))
     } else if heard.target != ip {
         None
@@ -257,7 +278,7 @@ fn read_arp(ip: Ipv4Addr, bytes: &[u8]) -> Option<Word> {
 fn read_ndp(ip: Ipv6Addr, bytes: &[u8]) -> Option<Word> {
     let heard = ndp::read(bytes)?;
     if heard.is_advertisement && heard.target == ip {
-        Some(Word::Claim(heard.mac))
+        (!heard.is_solicited).then_some(Word::Claim(heard.mac))
     } else if heard.is_advertisement && heard.destination == ip {
         Some(Word::Answer(heard.target.into()))
     } else if heard.source.is_unspecified() && heard.target == ip {
@@ -430,6 +451,22 @@ mod tests {
             assert_eq!(detection.poll_timeout(), Some(20_000_000));
             assert_eq!(at(&mut detection, 20_999_999), None);
             assert_eq!(at(&mut detection, 21_000_000), Some(Outcome::Conflict(FOREIGN)));
+        }
+    }
+
+    #[test]
+    fn an_answer_to_a_rehearsal_is_no_claim() {
+        for ip in addresses() {
+            let answer = match ip {
+                IpAddr::V4(ip) => arp::answer(FOREIGN, ip, OWN, Ipv4Addr::UNSPECIFIED).to_vec(),
+                IpAddr::V6(ip) => ndp::answer(FOREIGN, ip, OWN, "fe80::7".parse().unwrap()),
+            };
+            assert!(answers_rehearsal(&answer) && !answers_rehearsal(&claim(ip, FOREIGN)));
+            let mut detection = ConflictDetection::new(ip);
+            detection.announce(0);
+            run(&mut detection);
+            assert_eq!(detection.handle_frame(&answer, is_own, 20_000_000), None);
+            assert_eq!(detection.poll_timeout(), None, "no defence");
         }
     }
 

@@ -19,6 +19,7 @@ impl Addresses {
         }
         self.follow_routes(now);
         self.keep_up(now);
+        self.hear_before_probe(now);
         let (begun, mut neighbourhood) = (clock::now(), Neighbourhood::default());
         for at in 0..self.slots.len() {
             let Some(slot) = self.slots.get_mut(at).filter(|it| it.challenger.is_none()) else {

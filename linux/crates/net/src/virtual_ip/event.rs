@@ -5,7 +5,7 @@ use std::net::IpAddr;
 use lifesign_core::time::Instant;
 use lifesign_os::clock;
 
-use super::conflict_detection::{Outcome, subjects};
+use super::conflict_detection::{Outcome, answers_rehearsal, subjects};
 use super::interface_set::AdapterSet;
 use super::neighbour_questions::Learned;
 use super::netlink::{Adapter, Installed};
@@ -322,17 +322,29 @@ impl Addresses {
         is_gone
     }
 
-    /// Takes in frames.
-    pub(super) fn hear(&mut self, now: Instant) {
+    /// Takes in the frames that came before a probe, so that none is taken for its answer.
+    pub(super) fn hear_before_probe(&mut self, now: Instant) {
+        if self.slots.iter().any(|slot| slot.detection.is_about_to_probe()) {
+            for _ in 0..BURSTS_OF_A_QUEUE {
+                if !self.hear(now) {
+                    break;
+                }
+            }
+        }
+    }
+
+    /// Takes in frames, and returns whether more may wait.
+    pub(super) fn hear(&mut self, now: Instant) -> bool {
         let own: Vec<[u8; 6]> = self.adapters.iter().filter_map(|adapter| adapter.mac).collect();
         // Who has a group's hardware address is this machine only while it holds the group.
         let moving = self.group_macs();
         let (mut outcomes, mut source_routing) = (Vec::new(), Vec::new());
         let (slots, adapter_sets) = (&mut self.slots, &mut self.adapter_sets);
-        self.wires.hear(|index, frame| {
+        let has_more = self.wires.hear(|index, frame| {
             adapter_sets.iter_mut().for_each(|set| set.hear(index, frame, now));
             let is_source = |mac: &&[u8; 6]| frame.get(6..12) == Some(&mac[..]);
-            source_routing.extend(moving.iter().find(is_source).map(|mac| (index, *mac)));
+            let source = moving.iter().find(is_source).filter(|_| !answers_rehearsal(frame));
+            source_routing.extend(source.map(|mac| (index, *mac)));
             let subjects = subjects(frame);
             for (at, slot) in slots.iter_mut().enumerate() {
                 if subjects.contains(&Some(slot.service.ip)) && slot.hears(index) {
@@ -347,6 +359,7 @@ impl Addresses {
             self.handle_outcome(at, Some(outcome), now);
         }
         source_routing.into_iter().for_each(|(index, mac)| self.handle_source(index, mac, now));
+        has_more
     }
 
     /// Makes an event of what came of frames or time.
@@ -420,3 +433,5 @@ impl Addresses {
 
 /// The most events that wait to be taken.
 const MAX_EVENTS: usize = 4 * MAX_ADDRESSES;
+/// How many bursts empty the queue of a socket, unless a flood fills it again.
+const BURSTS_OF_A_QUEUE: usize = 16;

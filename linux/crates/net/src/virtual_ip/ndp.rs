@@ -49,6 +49,13 @@ pub fn question(mac: Mac, ip: Ipv6Addr, to: Option<Mac>, neighbour: Ipv6Addr) ->
     }
 }
 
+/// Returns the answer to `to_ip` at `to` that `ip` is at `mac`.
+#[cfg(test)]
+pub(super) fn answer(mac: Mac, ip: Ipv6Addr, to: Mac, to_ip: Ipv6Addr) -> Vec<u8> {
+    let (flags, lladdr) = (NdiscNeighborFlags::SOLICITED, Some(lladdr(mac)));
+    frame(mac, ip, to, to_ip, NdiscRepr::NeighborAdvert { flags, target_addr: ip, lladdr })
+}
+
 /// What a frame of neighbour discovery says.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Heard {
@@ -62,6 +69,8 @@ pub(crate) struct Heard {
     pub(crate) target: Ipv6Addr,
     /// Whether it says that `target` is at `mac`.
     pub(crate) is_advertisement: bool,
+    /// Whether it says so to one machine that has asked.
+    pub(crate) is_solicited: bool,
 }
 
 /// Reads a frame; `None` where it is not a valid solicitation or advertisement.
@@ -90,7 +99,10 @@ pub(crate) fn read(bytes: &[u8]) -> Option<Heard> {
     };
     let named = lladdr.and_then(|lladdr| Mac::try_from(lladdr.as_bytes()).ok());
     let mac = named.unwrap_or_else(|| ethernet.src_addr().0);
-    Some(Heard { mac, source, destination, target, is_advertisement })
+    let is_solicited = is_advertisement
+        && !destination.is_multicast()
+        && icmp.neighbor_flags().contains(NdiscNeighborFlags::SOLICITED);
+    Some(Heard { mac, source, destination, target, is_advertisement, is_solicited })
 }
 
 /// Returns the kernel's filter: advertisements of or to one of `addresses`, probes for one of them,

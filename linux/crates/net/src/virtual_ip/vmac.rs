@@ -319,7 +319,11 @@ impl Addresses {
         let group = vmac.group;
         let is_sent_here =
             || self.slots.iter().any(|slot| slot.group == group && slot.index() == Some(index));
-        let mut members = self.slots.iter().filter(|slot| slot.group == group);
+        // What came before a probe may be from the last holder.
+        let mut members = self
+            .slots
+            .iter()
+            .filter(|slot| slot.group == group && !slot.detection.is_about_to_probe());
         if members.any(|slot| slot.detection.is_probing()) {
             for slot in self.slots.iter_mut().filter(|slot| slot.group == group) {
                 slot.detection.stop_probing();

@@ -152,18 +152,23 @@ impl Wires {
     }
 
     /// Hands over frames with the number of their adapter, at most [`BURST`] of each socket.
-    pub(crate) fn hear(&mut self, mut handle: impl FnMut(u32, &[u8])) {
+    /// Returns whether more may wait.
+    pub(crate) fn hear(&mut self, mut handle: impl FnMut(u32, &[u8])) -> bool {
+        let mut has_more = false;
         for (index, wire) in &self.wires {
             for socket in wire.sockets() {
-                for _ in 0..BURST {
+                for count in 1..=BURST {
                     match socket.receive(&mut self.buffer) {
                         Ok(Some(len)) => handle(*index, self.buffer.get(..len).unwrap_or(&[])),
                         // An adapter that went down says so once, and reading it clears that.
+                        Err(Errno::ENETDOWN) => {}
                         Ok(None) | Err(_) => break,
                     }
+                    has_more |= count == BURST;
                 }
             }
         }
+        has_more
     }
 }
 

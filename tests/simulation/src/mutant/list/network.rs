@@ -135,6 +135,15 @@ pub(super) const MUTANTS: &[Mutant] = &[
         }],
     ),
     caught(
+        "probe-reply-closes",
+        "An answer to an ARP probe closes no lease.",
+        &[Change {
+            file: "linux/crates/net/src/virtual_ip/bpf.rs",
+            find: "self.pass_probe_reply();",
+            replace: "let _ = Self::pass_probe_reply;",
+        }],
+    ),
+    caught(
         "older-support-opens-again",
         "What another machine has announced is opened by support alone that was asked for later.",
         &[Change {

@@ -178,6 +178,7 @@ pub(super) const PACKET_TC_INDEX: i16 = 44;
 pub(super) const MOVE: u8 = 0xbf;
 pub(super) const MOVE_IMMEDIATE: u8 = 0xb7;
 pub(super) const ADD_IMMEDIATE: u8 = 0x07;
+pub(super) const AND_IMMEDIATE: u8 = 0x57;
 pub(super) const LOAD_BYTE: u8 = 0x71;
 pub(super) const LOAD_HALF: u8 = 0x69;
 pub(super) const LOAD_WORD: u8 = 0x61;

@@ -60,6 +60,7 @@ impl Machine<'_> {
             MOVE => right,
             MOVE_IMMEDIATE => wide,
             ADD_IMMEDIATE => left.wrapping_add(wide),
+            AND_IMMEDIATE => left & wide,
             SHIFT_LEFT => left << i.immediate,
             OR => left | right,
             LOAD_BYTE => self.load(from, 1),

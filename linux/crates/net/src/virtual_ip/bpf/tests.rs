@@ -187,6 +187,26 @@ fn an_address_that_another_machine_announces_is_closed_at_once() {
     assert_eq!(after(neighbour(136, "fd00::9"), stranger), [1000; 3]);
 }
 
+/// Whether an arriving packet closes one of the addresses.
+fn closes(mut host: Host, mut packet: Packet) -> bool {
+    (0..3).for_each(|place| _ = host.set(place, Field::Deadline, NOW + 1));
+    assert!(host.passes(Ingress, &mut packet), "it is heard");
+    (0..3).any(|place| host.words[Field::Deadline.of(place)] == NOW)
+}
+
+#[test]
+fn an_answer_to_a_rehearsal_closes_nothing() {
+    let closes = |frame: &[u8]| closes(Host::new(), packet(frame));
+    assert!(!closes(&arp(2, FIRST, [0; 4])));
+    assert!(closes(&arp(1, FIRST, [0; 4])));
+    assert!(closes(&arp(2, FIRST, [10, 77, 0, 0])) && closes(&arp(2, FIRST, [0, 0, 0, 1])));
+    for (flags, is_announcement) in [(0x40, false), (0xe0, false), (0x20, true), (0xa0, true)] {
+        let mut frame = neighbour(136, SIX);
+        frame[14 + 40 + 4] = flags;
+        assert_eq!(closes(&frame), is_announcement, "{flags:#x}");
+    }
+}
+
 #[test]
 fn ipv6_follows_the_same_rule() {
     let to = ipv6("fd00::9", SIX, 17, &[0; 8]);
