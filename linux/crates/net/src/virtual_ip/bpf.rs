@@ -26,6 +26,9 @@
 //! tells when it is opened again. An answer to an ARP probe and a solicited advertisement announce
 //! nothing: every node asks for them all the time, and the last holder's may come late.
 //!
+//! A frame with the tag of a VLAN passes the programs of the parent interface too. There it
+//! announces nothing, and has none of the parent's link-local addresses.
+//!
 //! ARP for an address of a group with a MAC address leaves from that MAC address alone.
 //!
 //! Every other packet passes on to the next program, as do packets too short to have the fields,
@@ -152,7 +155,7 @@ impl ProgramWriter<'_> {
         self.find_ipv4(OPERATION_TO_SENDER, request);
         self.stamp();
         self.pass_probe_reply();
-        self.close_for_others();
+        self.close_for_others(ARP_LEN);
         self.code.place(request);
         if self.role == Role::Ingress {
             return self.code.go(PASS);
@@ -215,7 +218,7 @@ impl ProgramWriter<'_> {
         self.code.emit(LOAD_BYTE, 1, FRAME, BUFFER + DISCOVERY_FLAGS, 0);
         self.code.emit(AND_IMMEDIATE, 1, 0, 0, SOLICITED);
         self.code.jump(JUMP_NOT_EQUAL, 1, 0, PASS);
-        self.close_for_others();
+        self.close_for_others(IPV6_HEADER_LEN + DISCOVERY_LEN + MAC_OPTION_LEN);
     }
 
     /// Decides on a packet to the address that was found.
@@ -321,10 +324,10 @@ impl ProgramWriter<'_> {
     }
 
     /// Closes the address that was found, if another machine speaks for it on its interface. The
-    /// packet passes.
-    fn close_for_others(&mut self) {
+    /// packet passes. One that this process has written is `len` bytes long.
+    fn close_for_others(&mut self, len: u32) {
         let home = self.code.label();
-        self.code.emit(LOAD_WORD, 1, CONTEXT, PACKET_INTERFACE, 0);
+        self.load_segment(1);
         self.load(2, Field::Base);
         self.code.jump_register(JUMP_EQUAL_REGISTER, 1, 2, home);
         self.load(2, Field::Seat);
@@ -336,6 +339,7 @@ impl ProgramWriter<'_> {
             self.code.emit(LOAD_DOUBLE, 1, 2, at, 0);
             self.code.jump_register(JUMP_EQUAL_REGISTER, KEY, 1, PASS);
         }
+        self.pass_own_trailer(len);
         self.code.emit(CALL, 0, 0, 0, CALL_BOOT_TIME);
         self.code.emit(STORE_DOUBLE, RECORD, 0, Field::Deadline.offset(), 0);
         self.code.go(PASS);
@@ -374,6 +378,7 @@ const IPV6_NEXT_HEADER: i16 = 6;
 const IPV6_SOURCE: i16 = 8;
 const IPV6_DESTINATION: i16 = 24;
 const DISCOVERY_LEN: u32 = 24;
+const MAC_OPTION_LEN: u32 = 8;
 const DISCOVERY_FLAGS: i16 = 4;
 const SOLICITED: u32 = 0x40;
 const DISCOVERY_TARGET: i16 = 8;

@@ -26,6 +26,8 @@ pub(crate) struct ConflictDetection {
     /// When the lease ends, beyond which nothing is said in the name of the address.
     until_us: Option<u64>,
     announcements: Option<Schedule>,
+    /// When an announcement is due besides those.
+    once_us: Option<u64>,
     probe: Option<Schedule>,
     probe_window_us: u64,
     defended_us: Option<u64>,
@@ -59,6 +61,7 @@ impl ConflictDetection {
             is_router: false,
             until_us: None,
             announcements: None,
+            once_us: None,
             probe: None,
             probe_window_us: 0,
             defended_us: None,
@@ -77,6 +80,11 @@ impl ConflictDetection {
         self.probe = None;
         self.is_held = true;
         self.announcements = Some(Schedule { start_us: now_us, done: 0 });
+    }
+
+    /// Has an address that is held announced one more time.
+    pub(super) fn announce_once(&mut self, now_us: u64) {
+        self.once_us = self.is_held.then_some(now_us);
     }
 
     /// Announces the address as that of a router from here on, or not.
@@ -125,14 +133,17 @@ impl ConflictDetection {
             self.fall_silent();
             return None;
         }
-        while self.announcement_due_us().is_some_and(|due| due <= now_us) {
+        let is_scheduled = self.announcement_due_us().is_some_and(|due| due <= now_us);
+        if is_scheduled {
+            step(&mut self.announcements, now_us, announcement_us);
+        }
+        if self.once_us.take().is_some() || is_scheduled {
             match self.ip {
                 IpAddr::V4(ip) => {
                     arp::announcements(mac, ip).iter().for_each(|frame| send(frame));
                 }
                 IpAddr::V6(ip) => send(&ndp::announcement(mac, ip, self.is_router)),
             }
-            step(&mut self.announcements, now_us, announcement_us);
         }
         if self.probe_due_us().is_some_and(|due| due <= now_us) {
             if self.probe.is_some_and(|probe| probe.done == PROBES) {
@@ -209,7 +220,10 @@ impl ConflictDetection {
     /// Returns when [`handle_timeout`](Self::handle_timeout) next has work.
     pub(crate) fn poll_timeout(&self) -> Option<u64> {
         let questions = self.questions.as_ref().map(Questions::due_us);
-        [self.announcement_due_us(), self.probe_due_us(), questions].into_iter().flatten().min()
+        [self.announcement_due_us(), self.once_us, self.probe_due_us(), questions]
+            .into_iter()
+            .flatten()
+            .min()
     }
 
     /// Whether the lease has ended.

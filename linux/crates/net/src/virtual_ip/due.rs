@@ -2,6 +2,7 @@
 
 use lifesign_core::time::{Duration, Instant};
 use lifesign_os::clock;
+use nix::errno::Errno;
 
 use super::conflict_detection::Outcome;
 use super::refresh::Neighbourhood;
@@ -62,6 +63,19 @@ impl Addresses {
 }
 
 impl Slot {
+    /// Returns what sends its frames on adapter `index`.
+    pub(super) fn sender<'a>(
+        &self,
+        wires: &'a Wires,
+        index: u32,
+    ) -> impl Fn(&[u8]) -> Result<(), Errno> + use<'a> {
+        let (ip, has_group_mac) = (self.service.ip, self.vmac.is_some());
+        move |frame| match has_group_mac {
+            true => wires.send(index, ip, &[frame, &wires.trailer()].concat()),
+            false => wires.send(index, ip, frame),
+        }
+    }
+
     /// Sends what is due; returns how many frames the adapter did not take. Where there are no
     /// Ethernet frames, as on loopback, there are no neighbours, and the times pass in silence.
     pub(super) fn speak(&mut self, wires: &Wires, now_us: u64) -> (u64, Option<Outcome>) {
@@ -69,12 +83,12 @@ impl Slot {
             return (0, None);
         };
         let mac = self.choose_adapter().map(|(_, mac)| mac);
-        let ip = self.service.ip;
+        let send = self.sender(wires, index);
         // Between the wake-up and here this process may have been stopped.
         let now_us = now_us.max(clock::now().as_micros());
         let mut unsent = 0;
         let outcome = self.detection.handle_timeout(mac.unwrap_or_default(), now_us, |frame| {
-            unsent += u64::from(mac.is_some() && wires.send(index, ip, frame).is_err());
+            unsent += u64::from(mac.is_some() && send(frame).is_err());
         });
         (unsent, outcome)
     }

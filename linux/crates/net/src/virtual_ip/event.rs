@@ -5,11 +5,12 @@ use std::net::IpAddr;
 use lifesign_core::time::Instant;
 use lifesign_os::clock;
 
-use super::conflict_detection::{Outcome, answers_rehearsal, subjects};
+use super::conflict_detection::{Outcome, subjects};
 use super::interface_set::AdapterSet;
 use super::neighbour_questions::Learned;
 use super::netlink::{Adapter, Installed};
 use super::place::{Place, ServiceAddress, same_subnet};
+use super::vmac::Sent;
 use super::{Addresses, Error, MAX_ADDRESSES};
 
 /// News about a service address or its adapter.
@@ -340,11 +341,13 @@ impl Addresses {
         let moving = self.group_macs();
         let (mut outcomes, mut source_routing) = (Vec::new(), Vec::new());
         let (slots, adapter_sets) = (&mut self.slots, &mut self.adapter_sets);
+        let trailer = self.wires.trailer();
         let has_more = self.wires.hear(|index, frame| {
             adapter_sets.iter_mut().for_each(|set| set.hear(index, frame, now));
             let is_source = |mac: &&[u8; 6]| frame.get(6..12) == Some(&mac[..]);
-            let source = moving.iter().find(is_source).filter(|_| !answers_rehearsal(frame));
-            source_routing.extend(source.map(|mac| (index, *mac)));
+            let source = moving.iter().find(is_source);
+            source_routing
+                .extend(source.and_then(|mac| Some((index, *mac, Sent::of(frame, trailer)?))));
             let subjects = subjects(frame);
             for (at, slot) in slots.iter_mut().enumerate() {
                 if subjects.contains(&Some(slot.service.ip)) && slot.hears(index) {
@@ -358,7 +361,9 @@ impl Addresses {
         for (at, outcome) in outcomes {
             self.handle_outcome(at, Some(outcome), now);
         }
-        source_routing.into_iter().for_each(|(index, mac)| self.handle_source(index, mac, now));
+        for (index, mac, sent) in source_routing {
+            self.handle_source(index, mac, sent, now);
+        }
         has_more
     }
 

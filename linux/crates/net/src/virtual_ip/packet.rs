@@ -16,7 +16,8 @@ pub(crate) struct PacketSocket {
 }
 
 impl PacketSocket {
-    /// Opens a socket on adapter `index` that hears what passes `filter`.
+    /// Opens a socket on adapter `index` that hears what passes `filter`, unless it is for another
+    /// host, for a VLAN, or for another interface upon this one.
     ///
     /// # Errors
     /// [`Error::Call`]: not permitted without `CAP_NET_RAW`; no such device.
@@ -26,7 +27,7 @@ impl PacketSocket {
         // Without a protocol it hears nothing until the filter stands and it is bound.
         let socket =
             socket::socket(AddressFamily::Packet, SockType::Raw, flags, None).map_err(failed())?;
-        attach(&socket, filter).map_err(failed())?;
+        attach(&socket, &[&only_of(index), filter].concat()).map_err(failed())?;
         sys::bind_packet(socket.as_fd(), ethertype, index).map_err(failed())?;
         Ok(Self { socket })
     }
@@ -93,6 +94,21 @@ impl Operation {
     pub(crate) const fn end(heard: bool) -> Self {
         Self { code: RETURN, if_true: 0, if_false: 0, value: if heard { u32::MAX } else { 0 } }
     }
+}
+
+/// Returns operations that end with "not heard" unless the frame is for adapter `index` itself.
+///
+/// The kernel has removed the tag of a VLAN by then. If the VLAN has an interface, the frame is of
+/// that one, and yet comes to the sockets of the parent. If not, it counts as for another host.
+fn only_of(index: u32) -> [Operation; 5] {
+    let known = |what: libc::c_int| Operation::word((libc::SKF_AD_OFF + what).cast_unsigned());
+    [
+        known(libc::SKF_AD_IFINDEX),
+        Operation::equal(index, 0, 2),
+        known(libc::SKF_AD_PKTTYPE),
+        Operation::equal(libc::PACKET_OTHERHOST.into(), 0, 1),
+        Operation::end(false),
+    ]
 }
 
 /// Lets a socket hear only what passes `filter`.

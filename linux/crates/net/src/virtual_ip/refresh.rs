@@ -88,8 +88,9 @@ impl Slot {
         let mut others: Vec<Asked> = named.map(|ip| Asked { ip, mac: known(ip) }).collect();
         others.extend(neighbours.iter().map(|it| Asked { ip: it.ip, mac: Some(it.mac) }));
         let now_us = now_us.max(clock::now().as_micros());
+        let send = self.sender(wires, index);
         self.detection.ask(&others, mac, now_us, |frame| {
-            counters.frames_unsent += u64::from(wires.send(index, ip, frame).is_err());
+            counters.frames_unsent += u64::from(send(frame).is_err());
         });
     }
 }

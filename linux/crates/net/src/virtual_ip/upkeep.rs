@@ -99,15 +99,16 @@ impl Addresses {
 
     /// Has the lease know which hardware addresses are this machine's. Those of groups are not:
     /// from them the holder elsewhere announces. But on networks of several adapters this machine
-    /// hears itself from there.
+    /// hears itself from there, and on those that reflect.
     pub(super) fn keep_own_macs(&self) {
         let is_shared = self.adapter_sets.iter().any(AdapterSet::is_shared);
-        let moving = if is_shared { Vec::new() } else { self.group_macs() };
+        let moving = if is_shared { Vec::new() } else { self.unreflected_macs() };
         // The lease has no room for those of all containers.
         let (home, others): (Vec<_>, Vec<_>) =
             self.adapters.iter().partition(|it| self.guarded.contains(&it.index));
         let own = home.into_iter().chain(others).filter_map(|adapter| adapter.mac);
-        self.lease.know_own(own.filter(|mac| !moving.contains(mac)));
+        let own = own.filter(|mac| !moving.contains(mac));
+        self.lease.know_own(std::iter::once(self.wires.trailer()).chain(own));
     }
 
     /// Sets the reverse path filter of macvlans again: udev applies the host's to new interfaces.

@@ -11,6 +11,10 @@
 //! The lease is open before an address is raised. While it is closed no frame leaves from there,
 //! so a machine that was frozen, or on which everything was killed, is silent until it is put
 //! right.
+//!
+//! A port in hairpin mode, or a loop, *reflects* the holder's frames. Those that this process has
+//! written have its [trailer](super::wire::Wires::trailer), but the kernel's have none. So once a
+//! trailer has come back, only an announcement without it is another machine's.
 
 mod leftover;
 
@@ -19,13 +23,14 @@ use lifesign_os::clock;
 use nix::errno::Errno;
 
 use super::arp::Mac;
+use super::conflict_detection::answers_rehearsal;
 use super::error::Error;
 use super::event::AddressEvent;
 use super::interface_set::AdapterSet;
 use super::ipv4_settings::Ipv4Setting;
 use super::mac::{GroupMac, MacOn, Mark};
 use super::place::Place;
-use super::{Addresses, MacPlan, Slot};
+use super::{Addresses, MacPlan, Slot, arp, ndp};
 
 pub(super) use self::leftover::clear;
 use self::leftover::{restore, substitute};
@@ -52,6 +57,36 @@ struct VirtualMac {
     is_raised: bool,
     /// From when on it is told that another machine sends from there.
     tell_from: Instant,
+    /// Whether an own frame has come back since it was raised.
+    is_reflected: bool,
+}
+
+/// What has come from the hardware address of a group.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Sent {
+    /// A frame that this process has written.
+    Own,
+    /// An announcement that it has not written.
+    Announcement,
+    /// Anything else.
+    Other,
+}
+
+impl Sent {
+    /// Returns what a frame is; `None` for an answer to a rehearsal.
+    pub(super) fn of(frame: &[u8], trailer: Mac) -> Option<Self> {
+        if answers_rehearsal(frame) {
+            None
+        } else if frame.windows(trailer.len()).any(|bytes| bytes == trailer) {
+            Some(Self::Own)
+        } else if arp::read(frame).is_some_and(|heard| heard.sender == heard.target)
+            || ndp::read(frame).is_some_and(|heard| heard.is_advertisement)
+        {
+            Some(Self::Announcement)
+        } else {
+            Some(Self::Other)
+        }
+    }
 }
 
 impl VirtualMacs {
@@ -62,7 +97,15 @@ impl VirtualMacs {
         let vmac = |(at, (group, mac))| {
             let subject = subject + at;
             let (made, tell_from) = (Vec::new(), Instant::ZERO);
-            VirtualMac { group, mac, subject, made, is_raised: false, tell_from }
+            VirtualMac {
+                group,
+                mac,
+                subject,
+                made,
+                is_raised: false,
+                tell_from,
+                is_reflected: false,
+            }
         };
         let vmacs = macs.enumerate().map(vmac).collect();
         Self { mark: Mark::new(plan.cluster), vmacs, is_cleared: false }
@@ -305,20 +348,33 @@ impl Addresses {
         let Some(vmac) = self.vmacs.as_mut().and_then(|vmacs| vmacs.of_mut(group)) else {
             return Ok(());
         };
-        if !std::mem::take(&mut vmac.is_raised) || vmac.mac.on == MacOn::Macvlan {
+        let is_replaced = std::mem::take(&mut vmac.is_raised) && vmac.mac.on == MacOn::Adapter;
+        if std::mem::take(&mut vmac.is_reflected) {
+            self.keep_own_macs();
+        }
+        if !is_replaced {
             return Ok(());
         }
         restore(&mut self.netlink, self.source_routing.mark()).map(drop)
     }
 
-    /// Takes in that a frame came in on adapter `index` whose source is a group's hardware address:
-    /// from another machine, as what this one sends does not come back where it was sent.
-    pub(super) fn handle_source(&mut self, index: u32, mac: Mac, now: Instant) {
+    /// Takes in that a frame came in on adapter `index` whose source is a group's hardware address.
+    pub(super) fn handle_source(&mut self, index: u32, mac: Mac, sent: Sent, now: Instant) {
         let mut vmacs = self.vmacs.iter_mut().flat_map(|vmacs| &mut vmacs.vmacs);
         let Some(vmac) = vmacs.find(|vmac| vmac.mac.address == mac) else { return };
         let group = vmac.group;
         let is_sent_here =
             || self.slots.iter().any(|slot| slot.group == group && slot.index() == Some(index));
+        if sent == Sent::Own {
+            if vmac.is_raised && is_sent_here() && !std::mem::replace(&mut vmac.is_reflected, true)
+            {
+                self.keep_own_macs();
+            }
+            return;
+        }
+        if sent == Sent::Other && vmac.is_reflected {
+            return;
+        }
         // What came before a probe may be from the last holder.
         let mut members = self
             .slots
@@ -331,6 +387,10 @@ impl Addresses {
             self.tell(AddressEvent::MacConflict { group, mac });
         } else if vmac.is_raised && is_sent_here() && now.has_reached(vmac.tell_from) {
             vmac.tell_from = now + TELL_AGAIN;
+            // These wait for the end of the challenge, and show whether the network reflects now.
+            for slot in self.slots.iter_mut().filter(|slot| slot.group == group) {
+                slot.detection.announce_once(now.as_micros());
+            }
             if let (Ok(slots), Ok(places)) = (self.members(group), self.leased(group)) {
                 self.challenge((&slots, &places), mac, now);
             }
@@ -376,6 +436,12 @@ impl Addresses {
     /// Whether a hardware address is that of a group, wherever it is held.
     pub(super) fn group_macs(&self) -> Vec<Mac> {
         self.vmacs.iter().flat_map(VirtualMacs::macs).collect()
+    }
+
+    /// Returns the hardware addresses of groups from which this machine has not heard itself.
+    pub(super) fn unreflected_macs(&self) -> Vec<Mac> {
+        let vmacs = self.vmacs.iter().flat_map(|vmacs| &vmacs.vmacs);
+        vmacs.filter(|vmac| !vmac.is_reflected).map(|vmac| vmac.mac.address).collect()
     }
 
     /// Returns the adapter that all addresses of `group` belong to; `None` where the group has no

@@ -1,6 +1,7 @@
 //! The raw sockets on all adapters with service addresses, behind one descriptor.
 
 use std::collections::BTreeMap;
+use std::hash::{BuildHasher, RandomState};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::os::fd::{AsFd, BorrowedFd};
 
@@ -26,6 +27,7 @@ pub(crate) struct Wires {
     /// falls into that moment asks again only after a second.
     memberships: BTreeMap<usize, Vec<Socket>>,
     buffer: Vec<u8>,
+    trailer: Mac,
 }
 
 /// The sockets on one adapter, for the kinds of addresses there are.
@@ -46,7 +48,16 @@ impl Wires {
         let monitor = Monitor::open()?;
         epoll.add(&monitor, EpollEvent::new(EpollFlags::EPOLLIN, 0)).map_err(failed())?;
         let (wires, memberships) = (BTreeMap::new(), BTreeMap::new());
-        Ok(Self { epoll, monitor, wires, memberships, buffer: vec![0; LONGEST_FRAME] })
+        let [_, _, mut trailer @ ..] = RandomState::new().hash_one(()).to_ne_bytes();
+        // As a multicast address it is the source of no frame.
+        trailer[0] |= 1;
+        Ok(Self { epoll, monitor, wires, memberships, buffer: vec![0; LONGEST_FRAME], trailer })
+    }
+
+    /// Returns the random bytes with which this process pads its frames from a group's MAC address.
+    /// Nothing else tells them from another holder's, if the network sends them back.
+    pub(super) const fn trailer(&self) -> Mac {
+        self.trailer
     }
 
     /// Hears of routes too, from here on.

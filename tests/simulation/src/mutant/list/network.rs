@@ -144,6 +144,15 @@ pub(super) const MUTANTS: &[Mutant] = &[
         }],
     ),
     caught(
+        "reflection-hides-a-holder",
+        "Where own frames come back, another holder's announcement still closes the lease.",
+        &[Change {
+            file: "linux/crates/net/src/virtual_ip/vmac.rs",
+            find: "if sent == Sent::Other && vmac.is_reflected {",
+            replace: "if vmac.is_reflected {",
+        }],
+    ),
+    caught(
         "older-support-opens-again",
         "What another machine has announced is opened by support alone that was asked for later.",
         &[Change {

@@ -64,10 +64,10 @@ impl Assembler {
         }
     }
 
-    /// Copies bytes of the Ethernet header to [`BUFFER`]; a shorter packet passes.
-    pub(super) fn load_ethernet(&mut self, offset: u32, len: u32) {
+    /// Copies bytes of the Ethernet frame to [`BUFFER`]; jumps if it is too short.
+    pub(super) fn load_ethernet(&mut self, offset: u32, len: u32, short: Label) {
         self.call_copy(CALL_LOAD_BYTES, offset, len);
-        self.jump(JUMP_NOT_EQUAL, 0, 0, PASS);
+        self.jump(JUMP_NOT_EQUAL, 0, 0, short);
     }
 
     /// Copies bytes to [`BUFFER`] that are counted from the network header, whatever is in front of
@@ -170,6 +170,8 @@ pub(super) const BUFFER: i16 = -40;
 pub(super) const PACKET_LEN: i16 = 0;
 pub(super) const PACKET_TYPE: i16 = 4;
 pub(super) const PACKET_PROTOCOL: i16 = 16;
+pub(super) const PACKET_HAS_TAG: i16 = 20;
+pub(super) const PACKET_TAG: i16 = 24;
 pub(super) const PACKET_PRIORITY: i16 = 32;
 pub(super) const PACKET_ARRIVED_ON: i16 = 36;
 pub(super) const PACKET_INTERFACE: i16 = 40;
@@ -187,6 +189,7 @@ pub(super) const LOAD_CONSTANT: u8 = 0x18;
 pub(super) const STORE_WORD: u8 = 0x63;
 pub(super) const STORE_DOUBLE: u8 = 0x7b;
 pub(super) const SHIFT_LEFT: u8 = 0x67;
+pub(super) const MULTIPLY: u8 = 0x2f;
 pub(super) const OR: u8 = 0x4f;
 pub(super) const JUMP: u8 = 0x05;
 pub(super) const JUMP_EQUAL: u8 = 0x15;

@@ -8,10 +8,11 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use super::super::netlink::LOOPBACK;
 use super::super::subject::Subject;
 use super::assembler::{
-    BUFFER, CALL, CALL_BOOT_TIME, CONTEXT, FRAME, JUMP_EQUAL_REGISTER, JUMP_LESS,
-    JUMP_LESS_REGISTER, JUMP_NOT_EQUAL, JUMP_NOT_EQUAL_32, JUMP_NOT_EQUAL_REGISTER, KEY, KEY_LOW,
-    LOAD_DOUBLE, LOAD_HALF, LOAD_WORD, Label, MOVE_IMMEDIATE, OR, PACKET_INTERFACE,
-    PACKET_PRIORITY, RECORD, SHIFT_LEFT, STORE_WORD,
+    AND_IMMEDIATE, BUFFER, CALL, CALL_BOOT_TIME, CONTEXT, FRAME, JUMP_EQUAL, JUMP_EQUAL_REGISTER,
+    JUMP_LESS, JUMP_LESS_REGISTER, JUMP_NOT_EQUAL, JUMP_NOT_EQUAL_32, JUMP_NOT_EQUAL_REGISTER, KEY,
+    KEY_LOW, LOAD_DOUBLE, LOAD_HALF, LOAD_WORD, Label, MOVE_IMMEDIATE, MULTIPLY, OR,
+    PACKET_HAS_TAG, PACKET_INTERFACE, PACKET_PRIORITY, PACKET_TAG, PASS, RECORD, SHIFT_LEFT,
+    STORE_WORD,
 };
 use super::word::{self, Field};
 use super::{ProgramWriter, Role, VERDICT_DROP, translated_priority};
@@ -113,7 +114,7 @@ impl<'a> ProgramWriter<'a> {
         self.code.place(found);
     }
 
-    /// Loads the interface into register 3. On egress, register 0 gets the time if that interface
+    /// Loads the segment into register 3. On egress, register 0 gets the time if the interface
     /// is loopback, else the end of time.
     fn prepare_link_local(&mut self) {
         if self.role == Role::Egress {
@@ -124,7 +125,20 @@ impl<'a> ProgramWriter<'a> {
             self.code.emit(CALL, 0, 0, 0, CALL_BOOT_TIME);
             self.code.place(prepared);
         }
-        self.code.emit(LOAD_WORD, 3, CONTEXT, PACKET_INTERFACE, 0);
+        self.load_segment(3);
+    }
+
+    /// Loads the packet's interface, with the id of its VLAN in the upper half: so a tagged frame
+    /// is of no interface. Overwrites register 2, and has no jump for the verifier to follow.
+    pub(super) fn load_segment(&mut self, register: u8) {
+        self.code.emit(LOAD_WORD, register, CONTEXT, PACKET_TAG, 0);
+        self.code.emit(AND_IMMEDIATE, register, 0, 0, VLAN_ID);
+        // Older kernels remove a tag by clearing only this flag.
+        self.code.emit(LOAD_WORD, 2, CONTEXT, PACKET_HAS_TAG, 0);
+        self.code.emit(MULTIPLY, register, 2, 0, 0);
+        self.code.emit(SHIFT_LEFT, register, 0, 0, 32);
+        self.code.emit(LOAD_WORD, 2, CONTEXT, PACKET_INTERFACE, 0);
+        self.code.emit(OR, register, 2, 0, 0);
     }
 
     /// Jumps to `found` if the packet is on the interface of a link-local address. Packets on
@@ -165,7 +179,24 @@ impl<'a> ProgramWriter<'a> {
 
     /// Loads the source of the frame into [`KEY`], as [`word::of_mac`] has it.
     pub(super) fn load_source_mac(&mut self) {
-        self.code.load_ethernet(SOURCE_MAC, 6);
+        self.load_mac(SOURCE_MAC, PASS);
+    }
+
+    /// Lets a frame pass that has this process's trailer behind a packet of `len` bytes.
+    pub(super) fn pass_own_trailer(&mut self, len: u32) {
+        let other = self.code.label();
+        self.load_mac(ETHERNET_HEADER_LEN + len, other);
+        // Padding is no trailer, even while the map has none.
+        self.code.jump(JUMP_EQUAL, KEY, 0, other);
+        self.code.load_pointer(2, self.map, 0);
+        self.code.emit(LOAD_DOUBLE, 1, 2, 0, 0);
+        self.code.jump_register(JUMP_EQUAL_REGISTER, KEY, 1, PASS);
+        self.code.place(other);
+    }
+
+    /// Loads six bytes of the frame into [`KEY`]; jumps if it is too short.
+    fn load_mac(&mut self, offset: u32, short: Label) {
+        self.code.load_ethernet(offset, 6, short);
         self.code.emit(LOAD_WORD, KEY, FRAME, BUFFER, 0);
         self.code.emit(LOAD_HALF, KEY_LOW, FRAME, BUFFER + 4, 0);
         self.code.emit(SHIFT_LEFT, KEY_LOW, 0, 0, 32);
@@ -184,3 +215,6 @@ fn halves(address: Ipv6Addr) -> [u64; 2] {
 }
 
 const SOURCE_MAC: u32 = 6;
+const ETHERNET_HEADER_LEN: u32 = 14;
+/// The bits of a tag that name the VLAN. If they are 0, the tag only gives a priority.
+const VLAN_ID: u32 = 0xfff;

@@ -208,6 +208,34 @@ fn an_answer_to_a_rehearsal_closes_nothing() {
 }
 
 #[test]
+fn a_frame_of_a_vlan_is_not_of_the_parent_interface() {
+    for (has_tag, tag, is_native) in [(true, 10, false), (true, 0xf000, true), (false, 10, true)] {
+        let tagged = |frame: &[u8]| Packet { has_tag, tag, ..packet(frame) };
+        for frame in [arp(1, FIRST, FIRST), neighbour(136, SIX)] {
+            assert_eq!(closes(Host::new(), tagged(&frame)), is_native, "{tag}");
+        }
+        for role in Role::ALL {
+            let mut host = Host::of(&["fe80::1".parse::<IpAddr>().unwrap().into()]);
+            let mut local = tagged(&ipv6("fe80::1", "fe80::1", 17, &[]));
+            assert_eq!(host.passes(role, &mut local), !is_native, "{role:?}, {tag}");
+            assert!(!Host::new().passes(role, &mut tagged(&ipv6(SIX, SIX, 17, &[]))), "global");
+        }
+    }
+}
+
+#[test]
+fn an_announcement_with_the_own_trailer_closes_nothing() {
+    let six = super::super::ndp::announcement([2; 6], SIX.parse().unwrap(), false);
+    for frame in [arp(1, FIRST, FIRST), six] {
+        for (own, trailer, is_foreign) in [(7, 7, false), (7, 9, true), (0, 0, true)] {
+            let mut host = Host::new();
+            host.words[0] = word::of_mac([own; 6]);
+            assert_eq!(closes(host, packet(&[&frame[..], &[trailer; 6]].concat())), is_foreign);
+        }
+    }
+}
+
+#[test]
 fn ipv6_follows_the_same_rule() {
     let to = ipv6("fd00::9", SIX, 17, &[0; 8]);
     let from = ipv6(SIX, "fd00::9", 17, &[0; 8]);

@@ -34,8 +34,9 @@ impl Field {
     }
 }
 
-/// How many hardware addresses of this machine the map begins with.
-pub(in crate::virtual_ip) const OWN_MACS: usize = 32;
+/// How many hardware addresses of this machine the map begins with. In place of the first stands
+/// the [trailer](super::super::wire::Wires::trailer).
+pub(in crate::virtual_ip) const OWN_MACS: usize = 33;
 /// Enough for a packet that passes a port, a bond, a VLAN and a bridge.
 pub(super) const ARRIVALS: u8 = 5;
 const RECORD_WORDS: usize = Field::Arrivals as usize + ARRIVALS as usize;

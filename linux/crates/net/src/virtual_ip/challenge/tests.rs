@@ -147,3 +147,46 @@ fn answers_to_a_rehearsal_are_no_conflict() {
     assert!(site.survives(&probe_reply(OTHER)) && site.survives(&probe_reply(MOVING)));
     assert!(!site.survives(&arp::announcements(MOVING, SERVICE)[1]));
 }
+
+#[test]
+fn frames_of_a_vlan_are_no_conflict() {
+    let name = "virtual_ip::challenge::tests::frames_of_a_vlan_are_no_conflict";
+    let Some(mut site) = under_test::enter(name).map(Site::open) else { return };
+    let tagged = |mac, id| {
+        let [frame, _] = arp::announcements(mac, SERVICE);
+        [&frame[..12], &[0x81, 0, 0xa0, id], &frame[12..]].concat()
+    };
+    site.acquire();
+    assert!(site.survives(&tagged(OTHER, 10)) && site.survives(&tagged(MOVING, 10)));
+    assert!(!site.survives(&tagged(OTHER, 0)), "a priority is no VLAN");
+}
+
+/// The macvlan stands for the interface of a VLAN too, which not every kernel has.
+#[test]
+fn a_frame_for_an_upper_interface_is_heard_only_there() {
+    let name = "virtual_ip::challenge::tests::a_frame_for_an_upper_interface_is_heard_only_there";
+    let Some(mut site) = under_test::enter(name).map(Site::open) else { return };
+    site.acquire();
+    site.deliver(&arp::answer(OTHER, [10, 77, 0, 9].into(), MOVING, SERVICE));
+    let mut heard = Vec::new();
+    site.addresses.wires.hear(|index, _| heard.push(Some(index)));
+    assert_eq!(heard, [site.addresses.slots[0].seat_index()]);
+}
+
+#[test]
+fn own_frames_that_come_back_are_no_conflict() {
+    let name = "virtual_ip::challenge::tests::own_frames_that_come_back_are_no_conflict";
+    let Some(mut site) = under_test::enter(name).map(Site::open) else { return };
+    let of_kernel = arp::question(MOVING, SERVICE, None, [10, 77, 0, 9].into());
+    let own = site.addresses.place_of(0).unwrap().mac.unwrap();
+    let mut padded = [0; 60];
+    site.acquire();
+    assert!(site.survives(&arp::announcements(own, SERVICE)[0]));
+    await_that("the address is announced", || site.far.receive(&mut padded).unwrap().is_some());
+    assert!(site.survives(&padded) && site.survives(&of_kernel));
+    assert!(!site.survives(&arp::announcements(MOVING, SERVICE)[0]), "another holder's");
+
+    site.addresses.release(0).unwrap();
+    site.acquire();
+    assert!(answers() && !site.survives(&of_kernel), "nothing has come back this time");
+}

@@ -73,14 +73,16 @@ fn installed() -> Vec<u32> {
 /// adapter's own until that is answered for; returns whether the first was by then.
 fn is_answered(at: usize) -> bool {
     let far = CABLES[at].1;
-    let index = cable::index_of(&mut Netlink::open().unwrap(), far).unwrap();
+    let adapters = Netlink::open().unwrap().adapters().unwrap();
+    let adapter = adapters.iter().find(|adapter| adapter.name == far).unwrap();
+    let (index, mac) = (adapter.index, adapter.mac.unwrap());
     let socket = PacketSocket::open(index, arp::ETHERTYPE, &[Operation::end(true)]).unwrap();
     let service: Ipv4Addr = SERVICES[0].parse().unwrap();
     let mut senders = Vec::new();
     let mut buffer = [0; 64];
     while !senders.contains(&own(at)) {
         for ip in [service, own(at)] {
-            cable::send(far, &arp::probe([2, 0, 0, 0, 0, 9], ip)).unwrap();
+            cable::send(far, &arp::probe(mac, ip)).unwrap();
         }
         std::thread::sleep(std::time::Duration::from_millis(2));
         while let Some(len) = socket.receive(&mut buffer).unwrap() {

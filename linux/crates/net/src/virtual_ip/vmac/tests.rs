@@ -262,7 +262,7 @@ fn a_stranger_that_sends_from_the_mac_keeps_it_from_being_taken() {
     addresses.prepare_macs().unwrap();
     addresses.probe(0, Duration::from_millis(5000), clock::now()).unwrap();
     // It speaks of no address of the group.
-    let frame = super::super::arp::probe(MAC, [10, 77, 0, 77].into());
+    let frame = arp::probe(MAC, [10, 77, 0, 77].into());
     stranger.run(move || cable::send("far", &frame).unwrap());
     let event = loop {
         addresses.handle_readable(clock::now());
