@@ -7,7 +7,8 @@
 //! - *Announcements* follow a takeover at once and after 0.1, 1, 3 and 10 seconds, since the first
 //!   ones may be lost in a switch that is still learning. Another announcement follows whenever
 //!   another machine claims the address, at most once a second (RFC 5227 section 2.4).
-//! - `Questions` from the address make neighbours learn where it is.
+//! - `Questions` from the address make neighbours learn where it is. For as long as those are
+//!   repeated, announcements go on with them.
 //! - Answers to a *rehearsal*, in which every node asks for the address, are no claims. Those of
 //!   ARP look like answers to a probe, so they count once a probe has been sent.
 
@@ -159,14 +160,21 @@ impl ConflictDetection {
                 probe.done += 1;
             }
         }
-        let questions = self.questions.as_mut().filter(|asked| asked.due_us() <= now_us)?;
-        let learned = questions.learned();
-        if questions.repeat() {
-            questions.send(mac, send);
-        } else {
-            self.questions = None;
+        let questions = self.questions.as_mut()?;
+        if questions.repeat(mac, now_us, &mut send) && self.announcements.is_none() {
+            self.once_us = Some(now_us);
         }
-        Some(Outcome::Learned(learned))
+        questions.count(mac, now_us, send).map(Outcome::Learned)
+    }
+
+    /// Returns the questions since the takeover.
+    pub(super) const fn questions(&self) -> Option<&Questions> {
+        self.questions.as_ref()
+    }
+
+    /// Returns them to be changed.
+    pub(super) const fn questions_mut(&mut self) -> Option<&mut Questions> {
+        self.questions.as_mut()
     }
 
     /// Takes in a frame that came on the adapter; `is_own` knows this machine's hardware addresses.
@@ -183,7 +191,6 @@ impl ConflictDetection {
         match word {
             Word::Answer(neighbour) => {
                 let learned = self.questions.as_mut()?.handle_answer(neighbour, now_us)?;
-                self.questions = None;
                 Some(Outcome::Learned(learned))
             }
             Word::ProbeReply(mac) if self.is_held || is_own(mac) => None,
@@ -219,7 +226,7 @@ impl ConflictDetection {
 
     /// Returns when [`handle_timeout`](Self::handle_timeout) next has work.
     pub(crate) fn poll_timeout(&self) -> Option<u64> {
-        let questions = self.questions.as_ref().map(Questions::due_us);
+        let questions = self.questions.as_ref().and_then(Questions::due_us);
         [self.announcement_due_us(), self.once_us, self.probe_due_us(), questions]
             .into_iter()
             .flatten()
@@ -566,5 +573,38 @@ mod tests {
         assert_eq!(sent, [1_000_000, 3_000_000], "the other one");
         let learned = Learned { asked: 2, answered: 1, last_answer_us: Some(300) };
         assert_eq!(outcomes, [Outcome::Learned(learned); 3]);
+    }
+
+    #[test]
+    fn who_is_awaited_is_asked_ever_more_seldom_until_it_answers() {
+        for ip in addresses() {
+            let (mut detection, router) = (ConflictDetection::new(ip), neighbour_of(ip));
+            detection.announce(0);
+            detection.ask(&[router], OWN, 0, |frame| assert_eq!(frame[..6], FOREIGN));
+            detection.questions_mut().unwrap().await_only([router.ip].into_iter(), 0);
+            let (mut asked, mut announced, mut outcomes) = (Vec::new(), Vec::new(), Vec::new());
+            while let Some(due) = detection.poll_timeout().filter(|due| *due < 100_000_000) {
+                outcomes.extend(detection.handle_timeout(OWN, due, |frame| {
+                    assert_eq!(frame[0] & 1, 1, "to everybody");
+                    asked.extend(
+                        subjects(frame).contains(&Some(router.ip)).then_some(due / 1_000_000),
+                    );
+                    announced.extend((frame == claim(ip, OWN)).then_some(due / 1_000_000));
+                }));
+            }
+            assert_eq!(asked, [1, 3, 7, 15, 31, 61, 91]);
+            assert_eq!(announced, [0, 0, 1, 3, 10, 15, 31, 61, 91]);
+            assert_eq!(outcomes.len(), 3);
+            let answer = match (router.ip, ip) {
+                (IpAddr::V4(from), IpAddr::V4(to)) => arp::answer(FOREIGN, from, OWN, to).to_vec(),
+                (IpAddr::V6(from), IpAddr::V6(to)) => ndp::answer(FOREIGN, from, OWN, to),
+                _ => panic!("two families"),
+            };
+            let learned = Learned { asked: 1, answered: 1, last_answer_us: Some(92_000_000) };
+            for outcome in [Some(Outcome::Learned(learned)), None] {
+                assert_eq!(detection.handle_frame(&answer, is_own, 92_000_000), outcome);
+            }
+            assert_eq!(detection.poll_timeout(), None);
+        }
     }
 }

@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
+use lifesign_core::time::Instant;
 use lifesign_os::clock;
 use nix::errno::Errno;
 
@@ -12,11 +13,12 @@ use super::neighbour_questions::Asked;
 use super::netlink::{Neighbour, Netlink, read_ip};
 use super::routing::{HEADER_LEN, bits, family, octets};
 use super::wire::Wires;
-use super::{Addresses, Counters, Slot};
+use super::{Addresses, Counters, Slot, is_link_local, same_subnet};
 
 impl Addresses {
     /// Has `hosts` asked from the addresses of `group` whenever it is acquired, whether or not this
-    /// machine has heard of them, so that they learn where those are.
+    /// machine has heard of them, so that they learn where those are. If it is held, new ones are
+    /// asked at once.
     ///
     /// # Errors
     /// [`Error::NoGroup`]
@@ -24,9 +26,37 @@ impl Addresses {
         for slot in self.members(group)? {
             if let Some(slot) = self.slots.get_mut(slot) {
                 slot.refresh = hosts.to_vec();
+                slot.await_neighbours(clock::now().as_micros());
             }
         }
         Ok(())
+    }
+
+    /// Has the addresses that are held await the present router, and no address of this machine.
+    ///
+    /// The router is polled: events would wake this thread for each route of a routing daemon, and
+    /// IPv4 routes may go without one.
+    pub(super) fn follow_routers(&mut self, now: Instant) {
+        let key = |slot: &Slot| {
+            slot.detection
+                .questions()
+                .and(slot.index())
+                .map(|index| (index, slot.service.ip.is_ipv4()))
+        };
+        let routers = self.refresher.exchange_routers(self.slots.iter().filter_map(key));
+        let mut own = BTreeMap::new();
+        for slot in &mut self.slots {
+            let Some(key @ (index, _)) = key(slot) else { continue };
+            if let Some(found) = routers.get(&key).filter(|(time, _)| *time > slot.router.0) {
+                slot.router = *found;
+                slot.await_neighbours(now.as_micros());
+            }
+            if let Some(questions) = slot.detection.questions_mut() {
+                questions.excuse(|ip| {
+                    *own.entry((index, ip)).or_insert_with(|| self.netlink.is_own(index, ip))
+                });
+            }
+        }
     }
 
     /// Hears questions about the addresses of `group` on the adapters that have them.
@@ -92,10 +122,40 @@ impl Slot {
         self.detection.ask(&others, mac, now_us, |frame| {
             counters.frames_unsent += u64::from(send(frame).is_err());
         });
+        self.router = (Instant::from_micros(now_us), router);
+        self.await_neighbours(now_us);
+    }
+
+    /// Awaits the answers of the router and of the hosts in `refresh`. Those in other subnets need
+    /// not answer to this address.
+    fn await_neighbours(&mut self, now_us: u64) {
+        let is_near = |ip: &IpAddr| same_subnet(*ip, self.service.ip, self.service.prefix);
+        let router = self.router.1.filter(|ip| is_near(ip) || is_link_local(*ip));
+        if let Some(questions) = self.detection.questions_mut() {
+            questions
+                .await_only(self.refresh.iter().copied().filter(is_near).chain(router), now_us);
+        }
     }
 }
 
 impl Netlink {
+    /// Returns whether `ip` is an address of this machine; a link-local one, on adapter `index`.
+    /// The kernel looks up a route without its lock of all interfaces.
+    fn is_own(&mut self, index: u32, ip: IpAddr) -> bool {
+        let writer = self.begin(libc::RTM_GETROUTE, 0);
+        writer.put(&[family(ip), bits(ip), 0, 0, 0, 0, 0, 0, 0, 0, 0, 0]);
+        writer.attribute(libc::RTA_DST, &octets(ip));
+        if is_link_local(ip) {
+            writer.attribute(libc::RTA_OIF, &index.to_ne_bytes());
+        }
+        let mut is_local = false;
+        let outcome = self.dump_while("look for a route", libc::RTM_NEWROUTE, |message| {
+            is_local = message.body.get(ROUTE_TYPE) == Some(&libc::RTN_LOCAL);
+            false
+        });
+        outcome.is_ok() && is_local
+    }
+
     /// Returns the router by which adapter `index` reaches what is far away, if there is one.
     ///
     /// The kernel is asked for one route and not for all of them, of which a router has a million.
@@ -125,6 +185,72 @@ impl Netlink {
     }
 }
 
+/// Where the header of a route has its type.
+const ROUTE_TYPE: usize = 7;
 /// Addresses that nobody has.
 const FAR_IPV4: Ipv4Addr = Ipv4Addr::new(192, 0, 2, 1);
 const FAR_IPV6: Ipv6Addr = Ipv6Addr::new(0x2001, 0xdb8, 0, 0, 0, 0, 0, 1);
+
+#[cfg(test)]
+mod tests {
+    use lifesign_core::time::Duration;
+
+    use super::super::ServiceAddress;
+    use super::super::lease::EnforcerChoice;
+    use super::super::neighbour_questions::{Learning, Unlearned};
+    use super::super::netlink::steps::run;
+    use super::super::under_test::{self, await_that};
+    use super::*;
+    use crate::namespace::cable;
+    use crate::namespace::elsewhere::Elsewhere;
+
+    fn host(last: u8) -> IpAddr {
+        [10, 77, 0, last].into()
+    }
+
+    #[track_caller]
+    fn await_unlearned(addresses: &mut Addresses, hosts: &[(u8, bool)]) {
+        let unlearned =
+            |&(last, is_named)| Unlearned { ip: host(100), neighbour: host(last), is_named };
+        await_that("just these are missed", || {
+            addresses.handle_readable(clock::now());
+            addresses.handle_timeout(clock::now());
+            addresses.unlearned(0).into_iter().eq(hosts.iter().map(unlearned))
+        });
+    }
+
+    #[test]
+    fn the_present_router_and_hosts_are_awaited() {
+        let name = "virtual_ip::refresh::tests::the_present_router_and_hosts_are_awaited";
+        let Some(enforcer) = under_test::enter(name) else { return };
+        let other = Elsewhere::open().unwrap();
+        cable::lay_to(&other, ("near", &[(host(1), 24)]), ("far", &[(host(2), 24)])).unwrap();
+        run("ip route add default via 10.77.0.254");
+        run("ip neighbour add 10.77.0.2 lladdr 02:00:00:00:00:09 dev near nud stale");
+        let service = ServiceAddress { ip: host(100), prefix: 24, adapter: String::new() };
+        let mut addresses =
+            Addresses::open(&[vec![service]], EnforcerChoice::Only(enforcer)).unwrap();
+        addresses.refresh(0, &[host(1), host(2), host(3), [10, 78, 0, 3].into()]).unwrap();
+        addresses.acquire(0, clock::now() + Duration::from_millis(600_000), clock::now()).unwrap();
+        assert_eq!(addresses.unlearned(0), []);
+        await_unlearned(&mut addresses, &[(3, true), (254, false)]);
+
+        addresses.refresh(0, &[host(4)]).unwrap();
+        assert_eq!(addresses.unlearned(0).len(), 1, "a new host has a second to answer");
+        run("ip route replace default via 10.77.0.253");
+        await_unlearned(&mut addresses, &[(4, true), (253, false)]);
+        other.run(|| cable::settle("far", &[(host(4), 24)]).unwrap());
+        await_unlearned(&mut addresses, &[(253, false)]);
+        run("ip route delete default");
+        await_unlearned(&mut addresses, &[]);
+
+        run("ip route add default via 10.78.0.254 dev near onlink");
+        for last in [5, 6, 7] {
+            // Time enough to find that router, and to miss it.
+            addresses.refresh(0, &[host(last)]).unwrap();
+            await_unlearned(&mut addresses, &[(last, true)]);
+        }
+        addresses.release(0).unwrap();
+        assert_eq!(addresses.unlearned(0), []);
+    }
+}

@@ -1,10 +1,12 @@
-//! Makes the requests for addresses that may wait: their lifetimes, and the routes to their
-//! subnets.
+//! Makes the requests for addresses that may wait: their lifetimes, the routes to their subnets,
+//! and their routers.
 //!
 //! An address has a lifetime a little longer than its lease, which has to be moved about once a
 //! second. A thread of its own does that, because each such request waits for the kernel's lock of
 //! all interfaces, which others may hold for longer than the lease lasts.
 
+use std::collections::BTreeMap;
+use std::net::IpAddr;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 
@@ -36,7 +38,11 @@ struct Shared {
     failures: AtomicU64,
     /// Locked during each request, so that nothing comes back that has been taken out of here.
     kept: Mutex<Kept>,
+    routers: Mutex<Routers>,
 }
+
+/// By adapter and by whether it is for IPv4: when the router was looked for, and which it was.
+pub(super) type Routers = BTreeMap<(u32, bool), (Instant, Option<IpAddr>)>;
 
 #[derive(Debug)]
 struct Kept {
@@ -63,6 +69,7 @@ impl Refresher {
             are_routes_due: AtomicBool::new(false),
             failures: AtomicU64::new(0),
             kept: Mutex::new(kept),
+            routers: Mutex::default(),
         };
         Ok(Self { shared: Arc::new(shared), worker: None, woken_for: vec![Instant::ZERO; groups] })
     }
@@ -137,6 +144,13 @@ impl Refresher {
         self.worker.iter().for_each(Worker::wake);
     }
 
+    /// Has these routers looked for with the routes, and returns what the last look has found:
+    /// nothing while it goes on.
+    pub(super) fn exchange_routers(&self, wanted: impl Iterator<Item = (u32, bool)>) -> Routers {
+        let Ok(mut routers) = self.shared.routers.try_lock() else { return Routers::new() };
+        std::mem::replace(&mut routers, wanted.map(|key| (key, (Instant::ZERO, None))).collect())
+    }
+
     /// Returns how many requests have failed.
     pub(super) fn take_failures(&self) -> u64 {
         self.shared.failures.swap(0, Ordering::SeqCst)
@@ -153,6 +167,10 @@ impl Shared {
             let Kept { netlink, routes, .. } = &mut *lock(&self.kept);
             for (subnet, index) in routes {
                 self.count(netlink.add_subnet_route(*subnet, *index));
+            }
+            for ((index, is_ipv4), found) in &mut *lock(&self.routers) {
+                // A route such as `unreachable default` is an error, and has no router.
+                *found = (clock::now(), netlink.router(*index, *is_ipv4).unwrap_or_default());
             }
         }
     }

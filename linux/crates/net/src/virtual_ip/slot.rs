@@ -21,6 +21,8 @@ pub(super) struct Slot {
     pub(super) subject: usize,
     /// Who is asked besides known neighbours.
     pub(super) refresh: Vec<IpAddr>,
+    /// When its router was looked for, and which it was.
+    pub(super) router: (Instant, Option<IpAddr>),
     pub(super) place: Option<Place>,
     /// The adapter and the hardware address of its group, while that is raised.
     pub(super) vmac: Option<(u32, [u8; 6])>,
@@ -48,6 +50,7 @@ impl Slot {
             group,
             subject,
             refresh,
+            router: (Instant::ZERO, None),
             place,
             vmac,
             is_installed,

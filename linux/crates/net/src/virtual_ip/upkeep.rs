@@ -69,6 +69,7 @@ impl Addresses {
             self.counters.failures += u64::from(self.lease.keep_idle().is_err());
         } else if self.upkeep.look.is_none_or(|look| now.has_reached(look)) {
             self.upkeep.look = Some(now.next_tick(LOOK_EVERY));
+            self.follow_routers(now);
             self.refresher.look_at_routes();
             self.counters.failures += self.refresher.take_failures();
             self.keep_arp_rules();
