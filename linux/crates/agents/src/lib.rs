@@ -6,6 +6,7 @@
 //! | `database` | the agents for replicated data |
 //! | `reservation` | the agent for a shared disk |
 //! | `request` | what the daemon has told an agent |
+//! | `validation` | what the agents share for `validate-all` |
 //! | [`fence_test`] | tries fence agents and shared disks without harm |
 #![cfg(any(test, feature = "__internal"))]
 #![allow(
@@ -22,8 +23,10 @@ pub mod fence_test;
 mod pointer;
 mod request;
 mod reservation;
+mod validation;
 
 use core::error::Error;
+use core::fmt::Display;
 
 use lifesign_host::config::model::built_in::{BuiltIn, Operation};
 use lifesign_host::process::agent::ocf;
@@ -46,6 +49,16 @@ impl Reply {
         Self { code, text: String::new() }
     }
 
+    /// The answer to `validate-all` where nothing can be proved.
+    fn unverified(why: impl Display) -> Self {
+        Self { code: ocf::UNIMPLEMENTED, text: why.to_string() }
+    }
+
+    /// The answer to `validate-all` where a start would fail.
+    fn invalid(why: impl Display, remedy: &str) -> Self {
+        Self { code: libc::EXIT_FAILURE, text: format!("{why}; {remedy}") }
+    }
+
     const fn text(text: String) -> Self {
         Self { code: ocf::SUCCESS, text }
     }
@@ -59,6 +72,8 @@ pub fn run(
 ) -> Result<Reply, Box<dyn Error>> {
     let Request { parameters, node, .. } = request;
     Ok(match agent {
+        BuiltIn::Dns if operation == Operation::Validate => pointer::validate_dns(parameters),
+        BuiltIn::Route if operation == Operation::Validate => pointer::validate_route(parameters),
         BuiltIn::Dns => Reply::text(dns(operation, parameters, node, request.token()?)?),
         BuiltIn::Route => Reply::text(route(operation, parameters)?),
         BuiltIn::Postgres => database::postgres::run(operation, request)?,

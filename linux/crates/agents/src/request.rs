@@ -45,6 +45,13 @@ impl Request {
         Ok(Self { parameters, node, began: Instant::now(), progress })
     }
 
+    /// Returns one with these parameters, whatever the environment says.
+    #[cfg(test)]
+    pub(crate) fn of(words: &[String]) -> Self {
+        let parameters = words.iter().filter_map(|word| parameter_of(word)).collect();
+        Self { parameters, node: "alpha".to_owned(), began: Instant::now(), progress: None }
+    }
+
     /// Returns the value of a parameter on this server.
     pub(crate) fn parameter(&self, name: &str) -> Option<&str> {
         parameter(&self.parameters, name, &self.node)

@@ -11,6 +11,7 @@
 mod disk;
 mod error;
 mod key;
+mod sysfs;
 
 use core::fmt;
 use std::path::Path;
@@ -21,7 +22,8 @@ use self::disk::{Disk, Keys, ScsiDisk};
 pub(crate) use self::error::Error;
 use self::key::Key;
 pub(crate) use self::key::Owner;
-use crate::{Reply, Request, unknown};
+use self::sysfs::BlockDevice;
+use crate::{Reply, Request, unknown, validation};
 use lifesign_host::config::model::built_in::{CLUSTER, DISK, Operation};
 use lifesign_os::sys::scsi::Change;
 
@@ -32,7 +34,15 @@ pub(crate) fn answer(
 ) -> Result<Reply, Box<dyn core::error::Error>> {
     let told = |name| request.parameter(name).unwrap_or_default();
     let disk = (Path::new(told(DISK)), Owner::new(told(CLUSTER), &request.group()?));
-    let is_known = run(operation, disk, (&request.node, request.token().unwrap_or_default()))?;
+    let is_known = match run(operation, disk, (&request.node, request.token().unwrap_or_default()))
+    {
+        Err(Error::System(error))
+            if operation == Operation::Validate && validation::needs_root(&error) =>
+        {
+            return Ok(Reply::unverified(validation::NEEDS_ROOT));
+        }
+        outcome => outcome?,
+    };
     if is_known { Ok(Reply::DONE) } else { Err(unknown(operation).into()) }
 }
 
@@ -53,9 +63,22 @@ fn run(
             if keys.holder == Some(own) { Ok(()) } else { Err(Error::Lost) }
         }
         Operation::Check => ours(&mut ScsiDisk::open(path)?, owner).map(drop),
+        Operation::Validate => validate(path, owner, token == Token(0)),
         _ => return Ok(false),
     };
     done.map(|()| true)
+}
+
+/// Fails if a start would. It never claims the disk: a start or a mount at that moment would fail.
+fn validate(path: &Path, owner: Owner, is_standby: bool) -> Result<(), Error> {
+    if let Some(device) = BlockDevice::find(path) {
+        if let Some(name) = device.dead_path() {
+            return Err(Error::DeadPath(name));
+        } else if is_standby && device.is_in_use() {
+            return Err(Error::InUse);
+        }
+    }
+    ours(&mut ScsiDisk::open(path)?, owner).map(drop)
 }
 
 /// Returns the keys of a disk, unless one is foreign.

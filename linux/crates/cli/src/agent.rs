@@ -16,7 +16,7 @@ use super::{fail, print_text};
 /// Runs a built-in agent. Its last line is its answer, or why it has failed.
 pub(super) fn main(args: &AgentArgs) -> ExitCode {
     // What keeps a check from going on is its finding.
-    let is_check = args.action == Operation::Check;
+    let is_check = matches!(args.action, Operation::Check | Operation::Validate);
     run(args, if is_check { print_text } else { |why| eprintln!("{why}") })
 }
 

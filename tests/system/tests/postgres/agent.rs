@@ -144,6 +144,54 @@ fn check_says_what_would_go_wrong() {
 }
 
 #[test]
+fn a_slip_in_the_settings_is_reported_for_as_long_as_it_is_there() {
+    installed(2, |site| {
+        begin(site);
+        run(site, "beta", "follow");
+        for (node, well, degraded) in [("alpha", 8, 191), ("beta", 0, 190)] {
+            let harmless = "printf 'shared_buffers=24MB\\nssl=off\\n' >conf.d/z.conf";
+            site.shell(node, &format!("cd {CONFIG}; {harmless}"));
+            for (file, line, part) in [
+                ("conf.d/z.conf", "work_mem = 64 MB", "syntax error"),
+                ("conf.d/z.conf", "shared_buffers = much", "shared_buffers"),
+                ("conf.d/z.conf", "wrok_mem = 1", "wrok_mem"),
+                ("pg_hba.conf", "host all all 10.0.0.0/8 turst", "turst"),
+            ] {
+                site.shell(node, &format!("echo {line} >>{CONFIG}/{file}"));
+                expect_refusal(site, node, "validate-all", part);
+                let (status, said) = attempt(site, node, "monitor", "");
+                assert!(status == degraded && said.contains(part), "{status}: {said}");
+                site.shell(node, &format!("sed -i '$d' {CONFIG}/{file}"));
+                run(site, node, "validate-all");
+                assert_eq!(attempt(site, node, "monitor", ""), (well, String::new()));
+            }
+        }
+    });
+}
+
+#[test]
+fn a_validation_needs_no_server_and_leaves_nothing() {
+    installed(2, |site| {
+        run(site, "beta", "validate-all");
+        expect_refusal(site, "beta", "validate-all programs=/run", "/run/postgres cannot be run");
+        expect_refusal(site, "beta", "validate-all user=nemo", "has no user nemo");
+        for (change, part) in [
+            (format!("echo listen_addresses=localhost >{CONFIG}/conf.d/z.conf"), "cover 10.77.0.2"),
+            (format!("chmod 500 {DATA}/pg_wal"), "cannot write to"),
+            (format!("echo work_mem = 64 MB >{CONFIG}/conf.d/z.conf"), "syntax error"),
+        ] {
+            site.shell("beta", &change);
+            expect_refusal(site, "beta", "validate-all", part);
+        }
+        site.shell("beta", &format!("rm -r {CONFIG}/conf.d/z.conf {DATA}/*"));
+        run(site, "beta", "validate-all");
+        resize(site, "beta", "8m");
+        expect_refusal(site, "beta", "validate-all", "is full");
+        site.shell("beta", &format!("test ! -e {DATA}.lifesign"));
+    });
+}
+
+#[test]
 fn wait_for_succeeds_only_when_commits_really_wait() {
     installed(2, |site| {
         begin(site);
@@ -162,7 +210,7 @@ fn wait_for_succeeds_only_when_commits_really_wait() {
         });
         assert_ne!(attempt(site, "alpha", "caught_up", "beta").0, 0);
         site.shell("alpha", &format!("echo \"a slip's\" >{CONFIG}/conf.d/a.conf"));
-        assert_eq!(attempt(site, "alpha", "monitor", "").0, 8);
+        assert_eq!(attempt(site, "alpha", "monitor", "").0, 191);
         site.signal("alpha", "bin/postgres", Signal::SIGKILL);
         run(site, "alpha", "stop");
         assert_eq!(attempt(site, "alpha", "monitor", "").0, 7);
@@ -242,6 +290,7 @@ fn tablespaces_and_disks_of_their_own_are_copied_and_set_aside() {
             run(site, "beta", "start");
             assert_eq!(run(site, "beta", "monitor") + &run(site, "beta", "score"), "0");
             expect_refusal(site, "beta", "copy", "no complete copy");
+            run(site, "beta", "validate-all");
             run(site, "beta", "follow");
             assert_eq!(rows(site, "beta"), "1");
             site.shell("beta", &format!("test -L {DATA}/pg_wal"));

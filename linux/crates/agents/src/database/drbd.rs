@@ -22,11 +22,13 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use lifesign_host::process::agent::database_protocol::NEEDS_COMPARISON;
+use nix::unistd::geteuid;
 
 use self::error::Error;
 use self::resource::{Note, Resource};
 use self::status::{Disk, Link, Status};
 use super::{Operation, Reply, Request, ocf};
+use crate::validation;
 
 const POLL: Duration = Duration::from_millis(200);
 
@@ -34,6 +36,7 @@ pub(crate) fn run(operation: Operation, request: &Request) -> Result<Reply, Erro
     let name = request.parameter("resource").unwrap_or_default();
     match operation {
         Operation::Check => return Ok(Reply::text(options::advice(name, request).join("\n"))),
+        Operation::Validate => return validate(name, request),
         _ if Path::new(status::FILE).exists() => {}
         Operation::Start => drop(resource::run("modprobe", &["drbd"])?),
         Operation::Stop | Operation::Demote => return Ok(Reply::DONE),
@@ -45,7 +48,8 @@ pub(crate) fn run(operation: Operation, request: &Request) -> Result<Reply, Erro
             options::check_file(name, request)?;
             resource.attach()?;
         }
-        (Operation::Start | Operation::Check, _) | (Operation::Stop | Operation::Demote, None) => {}
+        (Operation::Start | Operation::Check | Operation::Validate, _)
+        | (Operation::Stop | Operation::Demote, None) => {}
         (_, None) => return Ok(Reply::code(ocf::NOT_RUNNING)),
         (Operation::Monitor, Some(status)) => return monitor(resource, &status),
         (Operation::Score, Some(status)) => {
@@ -67,6 +71,37 @@ pub(crate) fn run(operation: Operation, request: &Request) -> Result<Reply, Erro
         }
     }
     Ok(Reply::DONE)
+}
+
+fn validate(name: &str, request: &Request) -> Result<Reply, Error> {
+    match check_startable(name, request) {
+        // Others may neither find the tools nor read the configuration.
+        Err(Error::NoTool(..) | Error::Tool { .. }) if !geteuid().is_root() => {
+            Ok(Reply::unverified(validation::NEEDS_ROOT))
+        }
+        Err(error @ (Error::Tool { .. } | Error::File(..))) => {
+            Ok(Reply::invalid(error, "check DRBD's configuration, its disk and its module"))
+        }
+        checked => checked.map(|()| Reply::DONE),
+    }
+}
+
+/// Fails unless the tools, the resource, its disk and the module are there.
+fn check_startable(name: &str, request: &Request) -> Result<(), Error> {
+    options::check_file(name, request)?;
+    let resource = Resource::find(name)?;
+    for (tool, argument) in [("drbdsetup", "help"), ("blkid", "--version")] {
+        if let Err(error @ Error::NoTool(..)) = resource::run(tool, &[argument]) {
+            return Err(error);
+        }
+    }
+    let disk = resource.admin(&["sh-ll-dev"])?;
+    Path::new(&disk).metadata().map_err(Error::file(Path::new(&disk)))?;
+    if Path::new(status::FILE).exists() {
+        resource.status_if_up().map(drop)
+    } else {
+        resource::run("modprobe", &["--dry-run", "drbd"]).map(drop)
+    }
 }
 
 fn monitor(resource: &Resource<'_>, status: &Status) -> Result<Reply, Error> {

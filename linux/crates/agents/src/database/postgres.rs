@@ -20,6 +20,7 @@
 //! | `follow` | the choice between streaming, a rewind and a new copy |
 //! | `replace` | the latter two, and setting data aside |
 //! | `check` | what `lifesign check` says |
+//! | `validation` | `validate-all`, and slips in the settings |
 
 mod access;
 mod check;
@@ -39,10 +40,13 @@ mod replay;
 mod server;
 mod session;
 mod source;
+mod validation;
 mod volumes;
 
 use std::thread::sleep;
 use std::time::{Duration, Instant};
+
+use nix::unistd::geteuid;
 
 use self::data::Control;
 use self::error::{Error, Result};
@@ -51,6 +55,14 @@ use self::session::Session;
 use super::{Operation, Reply, Request, ocf};
 
 pub(crate) fn run(operation: Operation, request: &Request) -> Result<Reply> {
+    let is_root = geteuid().is_root();
+    match answer(operation, request) {
+        Err(error) if operation == Operation::Validate => validation::judge(error, is_root),
+        outcome => outcome,
+    }
+}
+
+fn answer(operation: Operation, request: &Request) -> Result<Reply> {
     // Only root can read the keys.
     let passwords = request.passwords("postgres").map_err(Error::from);
     let instance = match Instance::find(request) {
@@ -98,6 +110,7 @@ pub(crate) fn run(operation: Operation, request: &Request) -> Result<Reply> {
         Operation::Monitor => return server::monitor(&instance, request),
         Operation::Score => return Ok(Reply::text(score(&instance, request)?.to_string())),
         Operation::Copy => return data::identity(&instance).map(Reply::text),
+        Operation::Validate => return validation::validate(&instance, request),
         Operation::Check => return check::check(&instance, request).map(Reply::text),
     }
     Ok(Reply::DONE)

@@ -8,6 +8,7 @@ mod error;
 mod follow;
 mod server;
 mod state;
+mod validation;
 
 use std::thread;
 use std::time::{Duration, Instant};
@@ -28,11 +29,13 @@ pub(crate) fn run(operation: Operation, request: &Request) -> Result<Reply, Erro
             return Ok(Reply { code: ocf::NOT_INSTALLED, text: error.to_string() });
         }
         Err(error) if operation == Operation::Check => return Ok(Reply::text(error.to_string())),
+        Err(error) if operation == Operation::Validate => return validation::judge(Err(error)),
         read => read?,
     };
     let local = || Client::local(&config, request.deadline(90));
     match operation {
         Operation::Check => return Ok(Reply::text(config.advice().join("\n"))),
+        Operation::Validate => return validation::judge(validation::check(&config, request)),
         Operation::Monitor => return Ok(monitor(&config, local())),
         Operation::Score => return Ok(Reply::text(State::ask(&mut local()?)?.score().to_string())),
         Operation::Copy => return Ok(Reply::text(State::ask(&mut local()?)?.copy())),

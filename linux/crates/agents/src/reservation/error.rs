@@ -12,6 +12,8 @@ pub(crate) enum Error {
     System(io::Error),
     Gone,
     InUse,
+    /// With the name of that path of a multipath device.
+    DeadPath(String),
     /// It is no SCSI disk, or one without reservations.
     Unsupported,
     /// It has failed a change, for another reason than a conflict.
@@ -34,6 +36,9 @@ impl fmt::Display for Error {
             Self::InUse => out.write_str(
                 "it is mounted or in use on this node; unmount it, and deactivate what is on it",
             ),
+            Self::DeadPath(name) => {
+                write!(out, "its path {name} is down, so no key can be registered; restore it")
+            }
             Self::Unsupported => out.write_str(
                 "it has no SCSI-3 persistent reservations; enable them on the array, or fence the \
                  nodes with `[[node.fence]]`",

@@ -139,8 +139,10 @@ fn a_disk_that_is_in_use_here_is_not_registered_with() {
     let path = Path::new(str::from_utf8(&made.stdout).unwrap().trim());
     let claim = File::options().read(true).custom_flags(libc::O_EXCL).open(path);
     let start = || run(Operation::Start, (path, Owner::new("lab", "files")), ("alpha", Token(1)));
+    let validated = validate(path, Owner::new("lab", "files"), true);
     let (while_claimed, after) = (start(), claim.map(drop).map(|()| start()));
     Command::new("losetup").arg("--detach").arg(path).status().unwrap();
+    assert!(matches!(validated, Err(Error::Unsupported)), "it tries no claim: {validated:?}");
     assert!(matches!(while_claimed, Err(Error::InUse)), "{while_claimed:?}");
     assert!(matches!(after, Ok(Err(Error::Unsupported))), "{after:?}");
 }

@@ -26,7 +26,7 @@ pub(crate) struct UnitArgs {
 pub(crate) struct AgentArgs {
     /// The agent, without `lifesign:`
     pub(crate) agent: BuiltIn,
-    /// The action, such as start, stop or monitor
+    /// The action, such as start, stop, monitor or validate-all
     pub(crate) action: Operation,
     /// Parameters of the agent, as in the configuration
     #[arg(value_name = "NAME=VALUE")]

@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 use lifesign_os::error_text;
 
 use super::super::request::RequestError;
+use crate::validation::Unbound;
 
 pub(super) type Result<T> = core::result::Result<T, Error>;
 
@@ -35,6 +36,7 @@ pub(crate) enum Error {
     Recovering,
     Vacant(PathBuf),
     Volume(VolumeError),
+    Unfit(Unfit),
     NotForced(&'static str),
     CommitLowered { reset: String },
     Namesake { pid: u32 },
@@ -50,6 +52,9 @@ pub(crate) enum Error {
     NoSpace { place: PathBuf, needed: u64, free: u64 },
     NotStreaming { said: String },
 }
+
+const LOWERED: &str =
+    "a role or database lowers synchronous_commit, so a failover can lose its commits";
 
 impl fmt::Display for Error {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -77,12 +82,9 @@ impl fmt::Display for Error {
             Self::Recovering => f.write_str("PostgreSQL is still replaying its WAL"),
             Self::Vacant(data) => write!(f, "{} has no complete copy yet", data.display()),
             Self::Volume(error) => error.fmt(f),
+            Self::Unfit(error) => error.fmt(f),
             Self::NotForced(name) => write!(f, "PostgreSQL runs without lifesign's {name}"),
-            Self::CommitLowered { reset } => write!(
-                f,
-                "a role or database lowers synchronous_commit, so a failover can lose its commits; \
-                 run `{reset}` on the primary"
-            ),
+            Self::CommitLowered { reset } => write!(f, "{LOWERED}; run `{reset}` on the primary"),
             Self::Namesake { pid } => write!(f, "WAL sender {pid} has the name of a standby"),
             Self::Paused => f.write_str("the replay of WAL is paused, which delays a failover"),
             Self::Unreplayed { bytes, note } => write!(
@@ -173,6 +175,48 @@ impl fmt::Display for VolumeError {
                 record.display()
             ),
         }
+    }
+}
+
+/// What would make the next start, reload or promotion fail, or leave it without clients.
+#[derive(Debug)]
+pub(crate) enum Unfit {
+    NoProgram(PathBuf),
+    Settings { said: String },
+    Rules { file: PathBuf, said: String },
+    Unbound(Unbound),
+    Unwritable(PathBuf, io::Error),
+    Full(PathBuf),
+}
+
+impl fmt::Display for Unfit {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::NoProgram(path) => {
+                write!(f, "{} cannot be run; install it, or set `programs`", path.display())
+            }
+            Self::Settings { said } => {
+                write!(f, "PostgreSQL refuses its settings: {said}; correct them")
+            }
+            Self::Rules { file, said } => {
+                write!(f, "PostgreSQL refuses {}: {said}; correct it", file.display())
+            }
+            Self::Unbound(Unbound { ip, .. }) => write!(
+                f,
+                "listen_addresses does not cover {ip}; set it to '*', and restart PostgreSQL"
+            ),
+            Self::Unwritable(path, error) => {
+                let (path, why) = (path.display(), error_text(error));
+                write!(f, "PostgreSQL cannot write to {path}: {why}; check its owner and mount")
+            }
+            Self::Full(path) => write!(f, "{} is full; make room on that disk", path.display()),
+        }
+    }
+}
+
+impl From<Unfit> for Error {
+    fn from(error: Unfit) -> Self {
+        Self::Unfit(error)
     }
 }
 

@@ -14,7 +14,7 @@ use super::instance::Instance;
 use super::overlay::{self, Mode};
 use super::processes::{self, Postmaster};
 use super::session::Session;
-use super::{Reply, Request, files, in_seconds, ocf, poll, readback};
+use super::{Reply, Request, files, in_seconds, ocf, poll, readback, validation};
 
 /// A file of ours: a replica without data counts as running.
 const STARTED: &str = "started";
@@ -138,7 +138,8 @@ pub(super) fn monitor(instance: &Instance, request: &Request) -> Result<Reply> {
     let is_alive = || instance.run("pg_isready", &["-h", &postmaster.host, "-p", &postmaster.port]);
     let answer = session.is("NOT pg_is_in_recovery()").and_then(|is_primary| {
         readback::check_settings(instance, &mut session)?;
-        Ok((is_primary, readback::warning(&mut session)?))
+        let warning = readback::warning(&mut session)?;
+        Ok((is_primary, warning.or_else(|| validation::slip(instance, &mut session))))
     });
     let (is_primary, warning) = match answer {
         Ok(answer) => answer,

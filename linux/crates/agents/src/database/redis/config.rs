@@ -55,6 +55,19 @@ impl Config {
         self.value("bind").unwrap_or("*").split(' ').map(|word| word.trim_start_matches('-'))
     }
 
+    /// Returns where Redis listens once it is configured, with wildcards as addresses.
+    pub(super) fn listening(&self) -> Vec<&str> {
+        if self.is_local() || self.value("bind").is_none() {
+            return vec!["0.0.0.0", "::"];
+        }
+        let plain = |word| match word {
+            "*" => "0.0.0.0",
+            "::*" => "::",
+            _ => word,
+        };
+        self.bound().map(plain).collect()
+    }
+
     /// Fails if this agent, or the other machines, could not reach Redis.
     pub(super) fn check_access(&self) -> Result<(), Error> {
         if !self.bound().any(|it| ["*", "0.0.0.0", "127.0.0.1", "localhost"].contains(&it)) {

@@ -8,6 +8,7 @@ use lifesign_host::process::executor::identity::NoUser;
 use lifesign_os::error_text;
 
 use super::super::request::RequestError;
+use crate::validation::Unbound;
 
 #[derive(Debug)]
 pub(crate) enum Error {
@@ -32,6 +33,10 @@ pub(crate) enum Error {
     NotSaved(PathBuf),
     NotCopied(PathBuf),
     Behind(u64),
+    Unbound(Unbound),
+    Unreadable(PathBuf),
+    Unwritable(PathBuf),
+    Full(PathBuf),
 }
 
 impl Error {
@@ -97,6 +102,16 @@ impl fmt::Display for Error {
             Self::NotCopied(folder) => {
                 write!(out, "the copy has failed; is {} full? See Redis's log", folder.display())
             }
+            Self::Unbound(Unbound { ip, .. }) => {
+                write!(out, "`bind` does not cover {ip}; write `bind * -::*`")
+            }
+            Self::Unwritable(folder) => {
+                write!(out, "Redis cannot write to {}; check its owner and mount", folder.display())
+            }
+            Self::Unreadable(path) => {
+                write!(out, "Redis cannot read {} or an include; check the owner", path.display())
+            }
+            Self::Full(folder) => write!(out, "{} is full; make room there", folder.display()),
             Self::Behind(bytes) => write!(out, "it is {bytes} bytes behind"),
         }
     }

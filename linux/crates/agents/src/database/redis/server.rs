@@ -17,9 +17,9 @@ use super::client::{Client, NOBODY};
 use super::config::quoted;
 use super::{Config, Error, POLL, Request};
 
-const PROGRAM: &str = "redis-server";
+pub(super) const PROGRAM: &str = "redis-server";
 /// The first with functions, and with replicas that stay through a demotion.
-const OLDEST: u32 = 7;
+pub(super) const OLDEST: u32 = 7;
 /// How long it may take to open its port, which it does before it loads data.
 const OPENING: Duration = Duration::from_secs(10);
 
@@ -52,7 +52,7 @@ fn launch(config: &Config, request: &Request) -> Result<(), Error> {
     let failed = Error::file(Path::new(PROGRAM));
     let mut command = Command::new(PROGRAM);
     command.arg(&config.path).arg("-").stdin(stdin(more.as_bytes()).map_err(&failed)?);
-    let user = Identity::find(request.parameter("user").unwrap_or("redis")).map_err(Error::User)?;
+    let user = user(request)?;
     if let Some(user) = &user {
         sys::start_as(&mut command, user.ids(), user.all_groups());
     }
@@ -70,10 +70,18 @@ fn launch(config: &Config, request: &Request) -> Result<(), Error> {
     if output.status.success() {
         return Ok(());
     }
+    Err(rejection(config, &String::from_utf8_lossy(&output.stderr)))
+}
+
+pub(super) fn user(request: &Request) -> Result<Option<Identity>, Error> {
+    Identity::find(request.parameter("user").unwrap_or("redis")).map_err(Error::User)
+}
+
+/// Returns the error for what Redis has `said` of its configuration.
+pub(super) fn rejection(config: &Config, said: &str) -> Error {
     // The line that it quotes may have a password.
-    let said = String::from_utf8_lossy(&output.stderr);
     let lines = said.lines().filter(|line| !line.is_empty() && !line.starts_with(['>', '*']));
-    Err(Error::Rejected(config.path.clone(), lines.collect::<Vec<_>>().join(": ")))
+    Error::Rejected(config.path.clone(), lines.collect::<Vec<_>>().join(": "))
 }
 
 /// Gives a running Redis what replication needs, whoever has started it.

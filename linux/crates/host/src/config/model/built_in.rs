@@ -214,10 +214,13 @@ pub enum Operation {
     CaughtUp,
     /// Tells what would go wrong on this machine, and changes nothing.
     Check,
+    /// Proves what a start or a promotion on this machine needs, and changes nothing. Ends with 0
+    /// if that holds, with 3 if it cannot be verified, and else with the reason as its last line.
+    Validate,
 }
 
 impl Operation {
-    const WORDS: [(Self, &str); 11] = [
+    const WORDS: [(Self, &str); 12] = [
         (Self::Start, "start"),
         (Self::Stop, "stop"),
         (Self::Monitor, "monitor"),
@@ -229,6 +232,7 @@ impl Operation {
         (Self::WaitFor, "wait_for"),
         (Self::CaughtUp, "caught_up"),
         (Self::Check, "check"),
+        (Self::Validate, "validate-all"),
     ];
 
     pub fn word(self) -> &'static str {

@@ -15,7 +15,7 @@ use super::message::{
     AUTHORITATIVE, Class, HEADER_LEN, MESSAGE_MAX, Message, Rcode, Reader, Record,
 };
 use super::message::{RecordType, UPDATE, text_data, text_of};
-use super::record::{Change, DomainName, Failure, Plan, Zone};
+use super::record::{Change, DomainName, Failure, Plan, Zone, check_mark};
 use super::secret::{self, Key};
 use super::tsig::{SignatureError, SignedRequest};
 
@@ -241,6 +241,23 @@ impl Zone for Primary {
             code => Err(self.no(&self.reason(code))),
         }
     }
+}
+
+/// Finds out whether the name could be taken, by an update that has only a prerequisite.
+///
+/// # Errors
+/// What the server would not do. Rights that it gives name by name are not tried.
+pub fn validate(primary: &mut Primary) -> Result<(), Failure> {
+    let Plan { zone, name, .. } = &primary.plan;
+    let mut message = Message::new(fresh_id(), UPDATE, zone.clone(), RecordType::SOA);
+    let (owner, kind) = (name.clone(), RecordType::CNAME);
+    message.answer.push(Record { owner, kind, class: Class::NONE, ttl: 0, data: Vec::new() });
+    match primary.exchange(message, "an update")?.rcode() {
+        Rcode::NOERROR => {}
+        Rcode::YXRRSET => primary.refuse_alias()?,
+        code => return Err(primary.no(&primary.reason(code))),
+    }
+    check_mark(primary)
 }
 
 const GARBLED: &str = "its answer is malformed";

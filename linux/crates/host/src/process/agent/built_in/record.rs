@@ -124,6 +124,12 @@ pub fn take(zone: &mut impl Zone, holder: &Holder, addresses: &[IpAddr]) -> Resu
     Err(format!("other clients have changed the name {ATTEMPTS} times meanwhile"))
 }
 
+/// Fails if what stands beside the name would keep every holder from taking it.
+pub(super) fn check_mark(zone: &mut impl Zone) -> Result<(), Failure> {
+    let foreign = zone.beside()?.filter(|text| Mark::parse(text).is_none());
+    foreign.map_or(Ok(()), |text| Err(Failure::Said(stranger(&text))))
+}
+
 /// Takes the addresses of the name away, if `holder` has it.
 ///
 /// A server that says nothing is no reason to stay: what it keeps is replaced under the next token.

@@ -6,10 +6,33 @@
 //! and the next start. If the daemon is frozen, its supervisor deletes the route while the lease
 //! silences the address.
 
+use std::{fmt, fs};
+
+use lifesign_net::virtual_ip::error::Error;
 use lifesign_net::virtual_ip::netlink::Netlink;
 use lifesign_net::virtual_ip::route::HostRoute;
 
 pub use crate::config::model::built_in::route::RoutePlan;
+
+/// Why a route cannot be added. A text is the name of its interface.
+#[derive(Debug, PartialEq, Eq)]
+pub enum Obstacle {
+    Kernel(Error),
+    NoInterface(String),
+    Down(String),
+    NoIpv6(String),
+}
+
+impl fmt::Display for Obstacle {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Kernel(error) => error.fmt(out),
+            Self::NoInterface(name) => write!(out, "this host has no interface {name}"),
+            Self::Down(name) => write!(out, "the interface {name} is down"),
+            Self::NoIpv6(name) => write!(out, "IPv6 is disabled on the interface {name}"),
+        }
+    }
+}
 
 impl RoutePlan {
     /// Adds the route, if the address is on this machine.
@@ -22,7 +45,7 @@ impl RoutePlan {
         if !installed.iter().any(|address| address.ip == self.ip) {
             return Err(format!("{} is not on this host: nothing would answer", self.ip));
         }
-        let route = self.route(&mut netlink)?;
+        let route = self.route(&mut netlink).map_err(said)?;
         netlink.add_route(route).map_err(said)?;
         self.look(&mut netlink)
     }
@@ -54,19 +77,31 @@ impl RoutePlan {
         self.look(&mut open()?)
     }
 
-    fn route(&self, netlink: &mut Netlink) -> Result<HostRoute, String> {
-        let adapters = netlink.adapters().map_err(said)?;
+    /// Finds out whether the route could be added.
+    ///
+    /// # Errors
+    /// What is in the way.
+    pub fn validate(&self) -> Result<(), Obstacle> {
+        self.route(&mut Netlink::open().map_err(Obstacle::Kernel)?)?;
+        let switch = format!("/proc/sys/net/ipv6/conf/{}/disable_ipv6", self.adapter);
+        if self.ip.is_ipv6() && !fs::read_to_string(switch).is_ok_and(|it| it.trim() == "0") {
+            return Err(Obstacle::NoIpv6(self.adapter.clone()));
+        }
+        Ok(())
+    }
+
+    fn route(&self, netlink: &mut Netlink) -> Result<HostRoute, Obstacle> {
+        let adapters = netlink.adapters().map_err(Obstacle::Kernel)?;
         let adapter = adapters.iter().find(|adapter| adapter.name == self.adapter);
-        let adapter =
-            adapter.ok_or_else(|| format!("this host has no interface {}", self.adapter))?;
+        let adapter = adapter.ok_or_else(|| Obstacle::NoInterface(self.adapter.clone()))?;
         if !adapter.up {
-            return Err(format!("the interface {} is down", self.adapter));
+            return Err(Obstacle::Down(self.adapter.clone()));
         }
         Ok(HostRoute { ip: self.ip, index: adapter.index, metric: self.metric })
     }
 
     fn look(&self, netlink: &mut Netlink) -> Result<String, String> {
-        let route = self.route(netlink)?;
+        let route = self.route(netlink).map_err(said)?;
         if netlink.routes().map_err(said)?.contains(&route) {
             return Ok(String::new());
         }
@@ -78,7 +113,7 @@ fn open() -> Result<Netlink, String> {
     Netlink::open().map_err(said)
 }
 
-fn said(error: impl core::fmt::Display) -> String {
+fn said(error: impl fmt::Display) -> String {
     error.to_string()
 }
 
@@ -141,6 +176,7 @@ mod tests {
         for prefix in ["192.0.2.77/32", "fd00::77/128"] {
             let plan = plan(&[("prefix", prefix)]).unwrap();
             let ip = plan.ip;
+            assert_eq!(plan.validate(), Ok(()), "a standby does not have the address");
             let error = plan.start().unwrap_err();
             assert_eq!(error, format!("{ip} is not on this host: nothing would answer"));
             let mut netlink = Netlink::open().unwrap();
@@ -162,6 +198,10 @@ mod tests {
         }
         let plan = plan(&[("prefix", "192.0.2.77/32"), ("adapter", "eth7")]).unwrap();
         assert_eq!(plan.start(), Err("this host has no interface eth7".to_owned()));
+        assert_eq!(plan.validate(), Err(Obstacle::NoInterface("eth7".to_owned())));
+        fs::write("/proc/sys/net/ipv6/conf/lo/disable_ipv6", "1").unwrap();
+        let six = self::plan(&[("prefix", "fd00::77/128")]).unwrap();
+        assert_eq!(six.validate(), Err(Obstacle::NoIpv6("lo".to_owned())));
         what_takes_an_address_down_withdraws_its_route();
     }
 

@@ -185,3 +185,14 @@ fn what_is_not_for_us_is_passed_over_and_what_is_lost_is_sent_again() {
     let ids: Vec<u16> = asked.iter().map(|message| message.id).collect();
     assert_eq!(ids, [ids[0]; 3]);
 }
+
+#[test]
+fn a_validation_tries_the_key_and_changes_nothing() {
+    let ways = [Rcode::NOERROR, Rcode::NXDOMAIN, Rcode::REFUSED].map(Way::Signed);
+    let (mut primary, _folder, server) = serve(ways.to_vec());
+    assert_eq!(validate(&mut primary), Ok(()));
+    assert!(validate(&mut primary).unwrap_err().into_said().ends_with("(REFUSED)"));
+    let asked = server.join().unwrap();
+    assert_eq!(asked[0].flags, UPDATE);
+    assert_eq!(records(&asked[0]), ["if www.example.org 254 5 0 "]);
+}

@@ -1,0 +1,109 @@
+//! What the kernel shows of a disk that is not opened.
+
+use std::fs;
+use std::os::unix::fs::{FileTypeExt, MetadataExt};
+use std::path::{Path, PathBuf};
+
+use nix::sys::stat::{major, minor};
+
+/// A disk, or a partition.
+pub(super) struct BlockDevice {
+    /// Where `sys` and `proc` are.
+    root: PathBuf,
+    /// Its directory in sysfs.
+    folder: PathBuf,
+}
+
+impl BlockDevice {
+    pub(super) fn find(path: &Path) -> Option<Self> {
+        let number = path.metadata().ok().filter(|it| it.file_type().is_block_device())?.rdev();
+        let link = format!("/sys/dev/block/{}:{}", major(number), minor(number));
+        Some(Self { root: "/".into(), folder: fs::canonicalize(link).ok()? })
+    }
+
+    /// Returns whether it or a partition is mounted, is swap, or belongs to LVM or the like. A
+    /// program that has opened it exclusively does not show.
+    pub(super) fn is_in_use(&self) -> bool {
+        let [mounts, swaps] =
+            ["proc/self/mountinfo", "proc/swaps"].map(|it| text(&self.root.join(it)));
+        // These name their devices even after a lazy unmount, or in another mount namespace.
+        let mut systems = ["sys/fs/ext4", "sys/fs/xfs"].map(|it| self.root.join(it)).to_vec();
+        systems.extend(entries(&self.root.join("sys/fs/btrfs")).map(|it| it.join("devices")));
+        let partitions = entries(&self.folder).filter(|it| it.join("partition").exists());
+        partitions.chain([self.folder.clone()]).any(|part| {
+            let (number, name) = (text(&part.join("dev")), name(&part));
+            entries(&part.join("holders")).next().is_some()
+                || systems.iter().any(|system| system.join(&name).exists())
+                || mounts.lines().any(|line| line.split(' ').nth(2) == Some(&number))
+                || swaps.lines().any(|line| line.starts_with(&format!("/dev/{name} ")))
+        })
+    }
+
+    /// Returns the name of a path that takes no commands, if this is a multipath device.
+    pub(super) fn dead_path(&self) -> Option<String> {
+        let is_multipath = text(&self.folder.join("dm/uuid")).starts_with("mpath-");
+        let is_dead = |path: &PathBuf| {
+            matches!(
+                &*text(&path.join("device/state")),
+                "blocked" | "offline" | "transport-offline"
+            )
+        };
+        entries(&self.folder.join("slaves"))
+            .find(|it| is_multipath && is_dead(it))
+            .map(|it| name(&it))
+    }
+}
+
+fn text(path: &Path) -> String {
+    String::from_utf8_lossy(&fs::read(path).unwrap_or_default()).trim().to_owned()
+}
+
+fn name(path: &Path) -> String {
+    path.file_name().unwrap_or_default().to_string_lossy().into_owned()
+}
+
+fn entries(folder: &Path) -> impl Iterator<Item = PathBuf> + use<> {
+    fs::read_dir(folder).into_iter().flatten().flatten().map(|entry| entry.path())
+}
+
+#[cfg(test)]
+mod tests {
+    use lifesign_test_runner::files::Folder;
+
+    use super::*;
+
+    /// Returns a disk with one partition, on a machine that has these files besides.
+    fn disk(files: &[(&str, &str)]) -> (BlockDevice, Folder) {
+        let root = Folder::new("sysfs");
+        let own = [("sdb/dev", "8:16"), ("sdb/sdb1/dev", "8:17"), ("sdb/sdb1/partition", "1")];
+        for (name, text) in own.iter().chain(files) {
+            let path = root.path.join(name);
+            fs::create_dir_all(path.parent().unwrap()).unwrap();
+            fs::write(path, format!("{text}\n")).unwrap();
+        }
+        (BlockDevice { root: root.path.clone(), folder: root.path.join("sdb") }, root)
+    }
+
+    #[test]
+    fn each_use_of_the_disk_or_of_a_partition_is_seen() {
+        for (name, text, is_in_use) in [
+            ("proc/self/mountinfo", "3 2 8:16 / /mnt ro", true),
+            ("proc/self/mountinfo", "3 2 8:160 / /mnt ro", false),
+            ("proc/swaps", "/dev/sdb1   partition", true),
+            ("proc/swaps", "/dev/sdba   partition", false),
+            ("sdb/sdb1/holders/dm-0", "", true),
+            ("sys/fs/xfs/sdb1", "", true),
+            ("sys/fs/btrfs/1234/devices/sdb", "", true),
+        ] {
+            assert_eq!(disk(&[(name, text)]).0.is_in_use(), is_in_use, "{name}: {text}");
+        }
+    }
+
+    #[test]
+    fn a_dead_path_is_named() {
+        for (state, dead) in [("running", None), ("transport-offline", Some("sdc"))] {
+            let files = [("sdb/dm/uuid", "mpath-36"), ("sdb/slaves/sdc/device/state", state)];
+            assert_eq!(disk(&files).0.dead_path().as_deref(), dead);
+        }
+    }
+}
