@@ -38,10 +38,8 @@ impl Addresses {
     /// IPv4 routes may go without one.
     pub(super) fn follow_routers(&mut self, now: Instant) {
         let key = |slot: &Slot| {
-            slot.detection
-                .questions()
-                .and(slot.index())
-                .map(|index| (index, slot.service.ip.is_ipv4()))
+            slot.detection.questions()?;
+            Some((slot.index()?, slot.service.ip.is_ipv4()))
         };
         let routers = self.refresher.exchange_routers(self.slots.iter().filter_map(key));
         let mut own = BTreeMap::new();
