@@ -82,6 +82,9 @@ pub enum Effect {
     Run(JobId, Job),
     /// Ask a job to end.
     Cancel(JobId),
+    /// Begin or cancel a test of the rehearsal.
+    #[cfg(feature = "__internal")]
+    Test(crate::rehearsal::schedule::Order),
     /// Write something to the disk. Answer, later: `Saved`.
     Save(Save),
     /// Make a request of the quorum disk, with the content of a write. Answer, later:
@@ -141,6 +144,9 @@ pub enum Note {
     Standings(u32, Vec<Standing>),
     /// How one of its replicas is.
     Replica(Box<Report>),
+    /// A page of the sender's conditions.
+    #[cfg(feature = "__internal")]
+    Evidence(Vec<u8>),
     /// All servers are to do something with a file.
     Offer {
         /// Which.

@@ -31,15 +31,20 @@
 //! | [`replica`], [`election`] | what is done with a replica, and which one is promoted |
 //! | [`stamp`], [`succession`] | whether a replica has all data, and for whom its group waits |
 //! | `primary`, [`replication`] | which replicas the holder waits for and stamps |
-//! | `serial_notes` | which note on replicas a frame carries if all links are serial |
+//! | `serial_notes` | which note a frame carries where no network does |
 //! | [`fencing`], [`reset_line`] | by what a server is fenced, and whether that has worked |
 //! | [`watchdog`] | until when the machine is fed |
 //! | [`reload`], [`apply`] | the steps by which a changed configuration becomes active |
 //! | [`witness_keys`] | what counts under the derived key of a witness |
+//! | `rehearsal` | which conditions hold on each node, so that GOOD is proved |
 //! | [`alert`], [`outlook`], [`verdict`] | what is wrong, and what the next failure would do |
 
 #![no_std]
 #![forbid(unsafe_code)]
+#![cfg_attr(
+    not(feature = "__internal"),
+    allow(unused, unreachable_pub, reason = "only that feature lets a host begin the rehearsal")
+)]
 
 extern crate alloc;
 
@@ -62,6 +67,10 @@ pub mod lifecycle;
 mod node;
 pub mod outlook;
 mod primary;
+#[cfg(feature = "__internal")]
+pub mod rehearsal;
+#[cfg(not(feature = "__internal"))]
+mod rehearsal;
 pub mod reload;
 pub mod replica;
 pub mod replication;

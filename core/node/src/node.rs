@@ -4,6 +4,7 @@ mod actions;
 mod agreement;
 mod alerts;
 mod applying;
+mod conditions;
 mod fitness;
 mod group;
 mod leases;
@@ -11,6 +12,7 @@ mod orders;
 mod promotion;
 mod proof;
 mod quorum_disk;
+mod rehearsing;
 mod replica_status;
 mod replicas;
 mod saving;
@@ -20,6 +22,7 @@ mod steps;
 mod strays;
 mod turn;
 mod unfencing;
+mod yielding;
 
 use alloc::boxed::Box;
 use alloc::vec::Vec;
@@ -37,6 +40,7 @@ use lifesign_core::time::Instant;
 use self::applying::Applying;
 pub use self::group::Group;
 pub use self::orders::Refusal;
+use self::rehearsing::Rehearsing;
 use self::saving::Saving;
 use self::turn::Turn;
 pub use self::turn::Wake;
@@ -51,7 +55,7 @@ use crate::input::{Input, Outcome, Said};
 use crate::interface::Interfaces;
 use crate::reload::Reload;
 use crate::replication::Reports;
-use crate::serial_notes::{self, SerialNotes};
+use crate::serial_notes::{self, SerialNote, SerialNotes};
 use crate::stamp::Stamp;
 use crate::standing::Standings;
 use crate::watchdog::{Device, Limit};
@@ -100,6 +104,7 @@ pub struct Node<E> {
     /// By their numbers.
     groups: Vec<Group>,
     standings: Standings,
+    rehearsing: Rehearsing,
     reports: Reports,
     serial_notes: SerialNotes,
     interfaces: Interfaces,
@@ -138,6 +143,7 @@ impl<E: Driven> Node<E> {
             started: now,
             groups: Vec::new(),
             standings: Standings::default(),
+            rehearsing: Rehearsing::default(),
             reports: Reports::default(),
             serial_notes: SerialNotes::default(),
             fencing: Fencing::new(boot, start.tested_lines),
@@ -194,15 +200,33 @@ impl<E: Driven> Node<E> {
             Ok(AcceptedFrame { from, accepted: Accepted::Opened, .. }) => self.killed.remove(from),
             _ => {}
         }
-        if self.has_serial_notes()
-            && let Ok(AcceptedFrame { from, accepted: Accepted::Opened | Accepted::Newest, .. }) =
-                heard
-            && !from.is_witness()
-            && let Some(note) = serial_notes::read(bytes, &self.engine)
+        if let Ok(AcceptedFrame { from, accepted: Accepted::Opened | Accepted::Newest, .. }) = heard
         {
-            self.handle(Input::Note(from, note), now);
+            if let Some(signer) = self.rehearsing.signers.get_mut(from.index()) {
+                *signer = frame::peek(bytes).ok().map(|header| header.key);
+            }
+            let own = &mut self.rehearsing;
+            if !from.is_witness()
+                && ((own.is_on && own.evidence.handle_frame(from, &self.engine))
+                    || self.has_serial_notes())
+            {
+                self.read_attachment(from, bytes, now);
+            }
         }
         heard
+    }
+
+    #[inline(never)]
+    fn read_attachment(&mut self, from: NodeId, frame: &[u8], now: Instant) {
+        let Some(note) = serial_notes::read(frame, &self.engine) else { return };
+        self.begin_input(now);
+        match note {
+            SerialNote::Standings(digest, all) => {
+                self.handle_note(from, Note::Standings(digest, all))
+            }
+            SerialNote::Replica(report) => self.handle_report(from, *report),
+            SerialNote::Evidence(page) => self.handle_page(from, false, &page),
+        }
     }
 
     /// Takes in something that has happened, or the answer to an effect.
@@ -223,7 +247,10 @@ impl<E: Driven> Node<E> {
             Input::Leased(lease, result) => self.handle_leased(lease, result),
             Input::Released(id, is_gone) => self.advance(id, |it| it.lifecycle.released(is_gone)),
             Input::Free(id) => self.advance(id, |group| group.handle_probed(None)),
-            Input::Conflict(id, said) => self.advance(id, |group| group.handle_probed(Some(said))),
+            Input::Conflict(id, said) => self.advance(id, |group| {
+                group.rehearsal.announced = Some(now);
+                group.handle_probed(Some(said))
+            }),
             Input::ProbeFailed(id) => self.advance(id, |group| group.lifecycle.probed(false)),
             Input::Displaced(id) => self.restore(id),
             Input::Equipped(id, is_equipped) => self.handle_equipped(id, is_equipped),
@@ -236,8 +263,14 @@ impl<E: Driven> Node<E> {
             }
             Input::Watchdog(device) => self.handle_watchdog(device),
             Input::Leave => self.leave(),
-            Input::Reload => self.begin_reload(),
-            Input::KeysRead => self.handle_keys_read(),
+            Input::Reload => {
+                self.rehearse_anew();
+                self.begin_reload();
+            }
+            Input::KeysRead => {
+                self.note_keys();
+                self.handle_keys_read();
+            }
             Input::TestedLines(tested) => self.fencing.set_tested(tested),
             Input::FileRead(result) => self.handle_file_read(result),
             Input::Config(config) => self.configure(config),
@@ -363,6 +396,8 @@ impl<E: Driven> Node<E> {
                 self.standings.handle_heard(from, digest, groups, &self.engine, self.now);
             }
             Note::Replica(report) => self.handle_report(from, *report),
+            #[cfg(feature = "__internal")]
+            Note::Evidence(page) => self.handle_page(from, true, &page),
             Note::Offer { file, step } => self.handle_offer(from, file, step),
             Note::Answer { file, step, refusal } => self.handle_answer(from, (file, step), refusal),
         }

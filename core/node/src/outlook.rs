@@ -30,7 +30,7 @@ pub enum Outlook {
 pub enum Doubt {
     /// Its health checks fail.
     Unready,
-    /// It says that it cannot serve or stop some group.
+    /// It says that it cannot serve or stop some group, or its rehearsal has not passed.
     Impaired,
     /// It would have to fence the holder, and cannot do so by itself.
     Unfenced,
@@ -100,18 +100,44 @@ pub fn needed(engine: &Engine) -> NodeSet {
 /// Returns what would follow if the holder of `group` failed, if it has one.
 #[must_use]
 pub fn outlook(engine: &Engine, group: GroupId, around: &dyn Prospects) -> Option<Outlook> {
+    by_evidence(engine, group, around, &|_, _| Rehearsed::default())
+}
+
+/// What the rehearsal of a node has shown for a group.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Rehearsed {
+    /// The voters that it is in contact with, if it has said so.
+    pub(crate) voters: Option<NodeSet>,
+    pub(crate) has_failed: bool,
+    /// Whether it has not passed, which may be for lack of a result.
+    pub(crate) is_open: bool,
+}
+
+type Rehearsals<'r> = &'r dyn Fn(GroupId, NodeId) -> Rehearsed;
+
+/// Returns the outlook by what each node has `rehearsed`.
+pub(crate) fn by_evidence(
+    engine: &Engine,
+    group: GroupId,
+    around: &dyn Prospects,
+    rehearsed: Rehearsals<'_>,
+) -> Option<Outlook> {
     let (holder, config) = (holder(engine, group)?, engine.config().groups.get(group.index())?);
     if engine.maintenance_end(group).is_some() {
         return Some(Outlook::Maintenance);
     }
     let voters = voting(engine).without(holder);
-    if !engine.config().quorum.is_met_by(voters) {
-        return Some(Outlook::NoQuorum(voters));
+    let voters = |node| rehearsed(group, node).voters.map_or(voters, |it| it.without(holder));
+    let has_quorum = |node: &NodeId| engine.config().quorum.is_met_by(voters(*node));
+    let others = || config.order.iter().copied().filter(|server| *server != holder);
+    let first = others().next().unwrap_or(holder);
+    if !has_quorum(&first) && !others().any(|it| has_quorum(&it)) {
+        return Some(Outlook::NoQuorum(voters(first)));
     }
     let is_unfenced = config.guard == Guard::Fence && !around.can_fence(holder);
     let unfenced = is_unfenced.then_some(Doubt::Unfenced);
     if let Some(leader) = config.with {
-        return Some(match outlook(engine, leader, around)? {
+        return Some(match by_evidence(engine, leader, around, rehearsed)? {
             Outlook::Successor(server, doubt) => {
                 let first =
                     config.apart.iter().find(|it| self::holder(engine, *it) == Some(server));
@@ -128,9 +154,21 @@ pub fn outlook(engine: &Engine, group: GroupId, around: &dyn Prospects) -> Optio
             other => other,
         });
     }
+    let candidates = others().filter(has_quorum).map(|it| (it, voters(it), rehearsed(group, it)));
+    choose(engine, (group, unfenced), around, candidates)
+}
+
+/// Returns which of the `candidates`, each with its voters, would take a group that follows none.
+fn choose(
+    engine: &Engine,
+    (group, unfenced): (GroupId, Option<Doubt>),
+    around: &dyn Prospects,
+    candidates: impl Iterator<Item = (NodeId, NodeSet, Rehearsed)>,
+) -> Option<Outlook> {
+    let config = engine.config().groups.get(group.index())?;
     let (mut able, mut hindered) = (Vec::new(), Vec::new());
-    for server in config.order.iter().copied().filter(|server| *server != holder) {
-        let first = config.apart.iter().find(|first| self::holder(engine, *first) == Some(server));
+    for (server, voters, rehearsed) in candidates {
+        let first = config.apart.iter().find(|first| holder(engine, *first) == Some(server));
         let data = || data_hindrance(engine, (group, server), voters, around);
         let room = first.map(Hindrance::Apart).or_else(data).map_or(Ok(()), Err);
         let is_standby = match room.and_then(|()| is_standby(engine, group, server)) {
@@ -142,12 +180,13 @@ pub fn outlook(engine: &Engine, group: GroupId, around: &dyn Prospects) -> Optio
         };
         let is_ready_here = server != engine.config().me || !engine.is_unready(group);
         let (is_ready, lost_weight) = around.standing(group, server).unwrap_or((is_ready_here, 0));
-        let is_impaired = says(engine, server, Flags::IMPAIRED);
+        let is_impaired = says(engine, server, Flags::IMPAIRED) || rehearsed.has_failed;
         let doubt = (!is_ready)
             .then_some(Doubt::Unready)
             .or_else(|| is_impaired.then_some(Doubt::Impaired));
         let rank = if doubt.is_some() || is_standby { (1, 0) } else { (0, lost_weight) };
-        able.push((rank, server, doubt.or(unfenced)));
+        let open = rehearsed.is_open.then_some(Doubt::Impaired);
+        able.push((rank, server, doubt.or(unfenced).or(open)));
     }
     // Among equals the first of the configuration is taken.
     Some(match able.into_iter().min_by_key(|(rank, ..)| *rank) {
@@ -171,7 +210,7 @@ fn data_hindrance(
 }
 
 /// Returns the living members that make promises.
-fn voting(engine: &Engine) -> NodeSet {
+pub(crate) fn voting(engine: &Engine) -> NodeSet {
     let alive = engine.member().peers.alive().with(engine.config().me);
     alive.iter().filter(|member| !says(engine, *member, Flags::BOOTING)).collect()
 }

@@ -1,4 +1,4 @@
-//! The verdict on a cluster as one server sees it. Every display has it from here, by way of the
+//! The verdict on a cluster, from what all nodes know. Every display has it from here, by way of a
 //! server's report, and so has the simulator, which tries whether GOOD is true.
 
 use alloc::vec::Vec;
@@ -19,7 +19,7 @@ pub struct Facts {
     pub is_standby: bool,
     /// Whether this server is leaving.
     pub is_leaving: bool,
-    /// Whether there is an alert, or anything else that is wrong with this server's host.
+    /// Whether there is an alert, or any node has a condition that fails or is unknown.
     pub has_alerts: bool,
 }
 
@@ -67,7 +67,7 @@ pub enum Verdict {
     Degraded(Vec<Problem>),
     /// This server has just started, and knows no holder of these groups.
     Unknown(Vec<usize>),
-    /// Nobody holds these groups.
+    /// Nobody serves these groups.
     Down(Vec<usize>),
 }
 
@@ -103,6 +103,16 @@ pub enum Problem {
     Alerts,
     /// This group is being started or stopped here, so it does not serve.
     Changing(usize),
+}
+
+impl Verdict {
+    pub(crate) fn with_unserved(self, unserved: Vec<usize>) -> Self {
+        match self {
+            Self::Down(unheld) => Self::Down([unheld, unserved].concat()),
+            verdict if unserved.is_empty() => verdict,
+            _ => Self::Down(unserved),
+        }
+    }
 }
 
 impl Facts {
@@ -144,6 +154,13 @@ impl Facts {
         let mut problems: Vec<Problem> = all.filter(|it| it.0).map(|it| it.1).collect();
         problems.sort_unstable();
         if problems.is_empty() { Verdict::Good } else { Verdict::Degraded(problems) }
+    }
+
+    /// Returns the verdict if these groups have a holder that does not serve them.
+    #[cfg(feature = "__internal")]
+    #[must_use]
+    pub fn judge_with(&self, unserved: Vec<usize>) -> Verdict {
+        self.judge().with_unserved(unserved)
     }
 
     /// Returns whether nobody holds a group because groups with precedence run on all living

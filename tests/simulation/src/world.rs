@@ -9,7 +9,7 @@
 //! |---|---|
 //! | machines, their clocks and disks | `host`, `clock` |
 //! | one wake-up of a process | `process`, `server`, `cable`, `dongle` |
-//! | what runs beside it: agents, health checks, the disk | `executor`, `word` |
+//! | what runs beside it: agents, health checks, the disk | `executor`, `rehearsal`, `word` |
 //! | what goes on without it: kernel lease, watchdog, standstill | `kernel` |
 //! | frames on their way | `queue`, `network`, `serial`, `line` |
 //! | faults, and somebody who means ill | `apply`, `attack` |
@@ -28,6 +28,7 @@ mod network;
 mod observe;
 mod process;
 mod queue;
+mod rehearsal;
 mod resets;
 mod serial;
 mod server;
@@ -39,6 +40,7 @@ mod word;
 pub use line::Line as SerialLine;
 pub use network::Network;
 pub use observe::{Counts, Line};
+pub use rehearsal::{Mishap, TEST_TIMEOUT};
 pub use resets::Pulse;
 pub use server::Daemon;
 pub use setup::{Neighbours, Setup, Wiring};
@@ -88,6 +90,8 @@ pub struct World {
     hosts: Hosts,
     queue: Queue,
     parcels: Parcels,
+    /// Each with the number of its machine.
+    mishaps: Vec<(u8, Mishap)>,
     /// The notes that are on their way, by their numbers.
     notes: BTreeMap<u64, (u64, Note)>,
     /// Where frames are written.
@@ -132,6 +136,7 @@ impl World {
         let mut world = Self {
             hosts: Hosts::new(&setup, &mut random),
             queue: Queue::default(),
+            mishaps: Vec::new(),
             parcels: Parcels::default(),
             notes: BTreeMap::new(),
             buffer: Box::new([0; MAX_FRAME_LEN]),

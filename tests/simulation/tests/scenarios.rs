@@ -1,6 +1,7 @@
 //! Named stories in virtual time, one test each.
 
 mod agents;
+mod rehearsal;
 mod status;
 mod steady;
 mod turns;

@@ -31,6 +31,7 @@ impl<E: Driven> Node<E> {
         let is_kept_away = self.engine.is_leaving()
             || self.engine.is_standby()
             || state.is_standby()
+            || self.is_passed_over(id, self.me())
             || matches!(
                 self.engine.obstacle(id),
                 Some(Obstacle::Apart(_) | Obstacle::NotInOrder | Obstacle::Stale)
@@ -143,6 +144,8 @@ impl<E: Driven> Node<E> {
         if self.group(id).is_some_and(Group::has_standing) {
             self.tell_ready(id);
             self.tend_replica(id);
+        } else if self.engine.is_unready(id) {
+            self.tell_ready(id);
         }
         if self.group(id).is_some_and(|group| group.config.requires_ready) {
             self.tell_able(id);
@@ -177,12 +180,15 @@ impl<E: Driven> Node<E> {
             && self.interfaces.reaches(id, &group.fallback, &self.engine);
         if core::mem::replace(&mut group.is_able, is_able) != is_able {
             self.out.tell(News::Fitness);
+            self.rehearsing.is_touched = true;
             self.call(Call::Able(id, is_able));
         }
     }
 
-    fn tell_ready(&mut self, id: GroupId) {
-        let is_ready = self.why_unready(id).is_none();
+    pub(super) fn tell_ready(&mut self, id: GroupId) {
+        let is_ready = self.why_unready(id).is_none()
+            && !self.is_passed_over(id, self.me())
+            && !self.yields(id);
         let is_leader = self.group(id).is_some_and(|group| group.config.with.is_none());
         if is_leader && self.engine.is_unready(id) == is_ready {
             self.out.tell(News::Fitness);
@@ -194,6 +200,7 @@ impl<E: Driven> Node<E> {
     pub(super) fn tell_standings(&mut self) {
         let own = self.ids().filter_map(|id| self.standing(id)).collect();
         if let Some(note) = self.standings.set_own(own, &self.engine, self.now) {
+            self.rehearsing.is_touched = true;
             self.send_note(note);
         }
     }
@@ -218,6 +225,7 @@ impl<E: Driven> Node<E> {
                 || !self.voters_without_floor(id).is_empty()
         };
         self.is_ailing
+            || !self.rehearsing.summary.unfit.is_empty()
             || self.turn.is_executor_gone
             || matches!(self.disk_fault(), Some(Fault::Unwritable))
             || self.saving.tokens_error().is_some()

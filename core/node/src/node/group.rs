@@ -7,6 +7,7 @@ use lifesign_core::group::{GroupId, Token};
 use lifesign_core::node::NodeId;
 use lifesign_core::time::Instant;
 
+use super::rehearsing::GroupRehearsal;
 use super::strays::Strays;
 use crate::actions::Actions;
 use crate::checks::Checks;
@@ -36,6 +37,7 @@ pub struct Group {
     /// The stamp of its replica while this server may not hold it, and so runs none.
     pub(super) kept_stamp: Option<Stamp>,
     pub(super) strays: Strays,
+    pub(super) rehearsal: GroupRehearsal,
     pub(super) fallback: Fallback,
     pub(super) watchdog: End,
     /// When the change of a service that is under way began.
@@ -78,6 +80,7 @@ impl Default for Group {
             replica: None,
             kept_stamp: None,
             strays: Strays::default(),
+            rehearsal: GroupRehearsal::default(),
             fallback: Fallback::default(),
             watchdog: End::default(),
             change_since: Instant::ZERO,
@@ -163,6 +166,7 @@ impl Group {
         if old.nodes.is_empty() {
             // The number was vacant, so this is another group.
             self.actions = Actions::default();
+            self.rehearsal = GroupRehearsal::default();
         }
         let name =
             |it: &GroupConfig| it.replica.and_then(|_| it.services.first()).map(|it| it.name);

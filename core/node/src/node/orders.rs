@@ -66,6 +66,9 @@ impl<E: Driven> Node<E> {
         if group.is_some_and(is_alone) {
             return Err(Refusal::NotCaughtUp);
         }
+        if self.ids().any(|id| group.is_none_or(|group| group == id) && self.lacks_successor(id)) {
+            return Err(Refusal::Obstacle(Obstacle::Unready));
+        }
         self.call(Call::Standby(group));
         Ok(())
     }

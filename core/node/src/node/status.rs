@@ -4,16 +4,16 @@ use alloc::vec::Vec;
 
 use lifesign_core::frame::Flags;
 use lifesign_core::group::{GroupId, Role};
-use lifesign_core::node::NodeId;
+use lifesign_core::node::{NodeId, NodeSet};
 
 use super::Node;
 use crate::engine::Driven;
-use crate::outlook::{self, Outlook, Prospects};
+use crate::outlook::{self, Outlook, Prospects, Rehearsed};
+use crate::rehearsal::evidence::Known;
 use crate::verdict::{Facts, GroupFacts, MemberFacts, Verdict};
 
 impl<E: Driven> Node<E> {
-    /// Returns the verdict by all that the node knows. A daemon knows of its host besides, which
-    /// can only make it worse.
+    /// Returns the verdict by all that this node knows, and that the others have told it.
     #[must_use]
     pub fn verdict(&self) -> Verdict {
         let (engine, config, me) = (&*self.engine, self.engine.config(), self.me());
@@ -47,6 +47,8 @@ impl<E: Driven> Node<E> {
         };
         // The host raises the alert on an interface or a route that is missing.
         let lacks = self.groups.iter().any(|group| group.is_ours && !group.is_equipped);
+        let table = self.table();
+        let has_findings = table.conditions.iter().any(|it| it.0.state.is_finding());
         let facts = Facts {
             members: members.iter().map(member).collect(),
             groups: GroupId::all().zip(&config.groups).map(group).collect(),
@@ -54,15 +56,37 @@ impl<E: Driven> Node<E> {
             has_maintenance: self.ids().any(|id| engine.maintenance_end(id).is_some()),
             is_standby: engine.is_standby(),
             is_leaving: engine.is_leaving(),
-            has_alerts: lacks || !self.alerts().is_empty(),
+            has_alerts: has_findings || lacks || !self.alerts().is_empty(),
         };
-        facts.judge()
+        facts.judge().with_unserved(table.unserved.iter().map(GroupId::index).collect())
     }
 
     /// Returns what would follow if the holder of a group failed, if it has one.
     #[must_use]
     pub fn outlook(&self, id: GroupId) -> Option<Outlook> {
-        outlook::outlook(&self.engine, id, self)
+        outlook::by_evidence(&self.engine, id, self, &|group, node| self.rehearsed(group, node))
+    }
+
+    /// Returns the other members without each of whom the holder of a group has no quorum.
+    #[cfg(feature = "__internal")]
+    #[must_use]
+    pub fn needed_by_holder(&self, id: GroupId) -> NodeSet {
+        let Some(holder) = outlook::holder(&self.engine, id) else { return NodeSet::EMPTY };
+        let voters = self.rehearsed(id, holder).voters;
+        let voters = voters.unwrap_or_else(|| outlook::voting(&self.engine));
+        let is_needed = |it: &NodeId| !self.engine.config().quorum.is_met_by(voters.without(*it));
+        voters.without(holder).iter().filter(is_needed).collect()
+    }
+
+    fn rehearsed(&self, id: GroupId, node: NodeId) -> Rehearsed {
+        let (summary, own) = (self.summary_of(node), &self.rehearsing);
+        let is_silent = own.is_on
+            && matches!(own.evidence.of(node, &self.engine), Some(Known::Silent | Known::Foreign));
+        Rehearsed {
+            voters: summary.filter(|_| node != self.me()).map(|it| it.voters),
+            has_failed: self.has(node, |it| it.unfit.union(it.unfenced), id),
+            is_open: is_silent || summary.is_some_and(|it| !it.proved.covers(self.family(id))),
+        }
     }
 }
 

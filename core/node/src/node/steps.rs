@@ -61,6 +61,7 @@ impl<E: Driven> Node<E> {
     pub(super) fn take_steps(&mut self, id: GroupId, mut next: Option<Step>) {
         let mut is_down = false;
         while let Some(step) = next {
+            self.rehearsing.is_touched = true;
             is_down |= matches!(step, Step::Stopped | Step::StartFailed);
             self.supervise(id);
             next = self.take_step(id, step);
@@ -74,7 +75,9 @@ impl<E: Driven> Node<E> {
     fn take_step(&mut self, id: GroupId, step: Step) -> Option<Step> {
         let group = self.groups.get_mut(id.index())?;
         match step {
-            Step::Probe if group.config.conflict_probe == Duration::ZERO => {
+            Step::Probe
+                if group.config.conflict_probe == Duration::ZERO || group.rehearsal.has_proxy =>
+            {
                 return group.lifecycle.probed(true);
             }
             Step::Probe => self.out.push(Effect::Probe(id, group.config.conflict_probe)),
@@ -194,6 +197,10 @@ impl<E: Driven> Node<E> {
     pub(super) fn forgive(&mut self, id: GroupId) {
         if let Some(group) = self.groups.get_mut(id.index()) {
             group.failures.clear();
+            if group.rehearsal.filtered.take().is_some() {
+                self.rehearsing.is_touched = true;
+                self.review_rehearsal();
+            }
         }
         self.tell_able(id);
     }

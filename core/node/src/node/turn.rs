@@ -52,6 +52,8 @@ enum Phase {
     /// With the date of the frames, from the first of them on.
     Send(Option<Instant>),
     Report,
+    /// After the report, in which the host has raised its alerts.
+    Rehearsal,
     End,
     Sleep,
     Asleep,
@@ -152,6 +154,7 @@ impl<E: Driven> Node<E> {
     #[inline(never)]
     fn handle_event(&mut self, event: Event) {
         self.out.tell(News::Event(event));
+        self.rehearsing.is_touched = true;
         match event {
             Event::Group { group, role, reason } => self.handle_role(group, role, reason),
             Event::Reserve(token) => self.save(Save::Tokens(token)),
@@ -216,6 +219,10 @@ impl<E: Driven> Node<E> {
             Phase::Report => {
                 self.review();
                 self.out.push(Effect::Report);
+                (Phase::Rehearsal, None)
+            }
+            Phase::Rehearsal => {
+                self.review_rehearsal();
                 (Phase::End, None)
             }
             Phase::End => (Phase::Sleep, self.end_full_turn()),
@@ -291,10 +298,8 @@ impl<E: Driven> Node<E> {
             let request = self.config.quorum_disk.and_then(|_| self.poll_quorum_disk());
             return (if self.turn.is_full { Phase::Report } else { Phase::Sleep }, request);
         };
-        let (link, mut len) = (transmit.link, transmit.len);
-        if self.has_serial_notes() {
-            len = self.serial_notes.attach(buffer, len, &self.engine);
-        }
+        let link = transmit.link;
+        let len = self.serial_notes.attach(buffer, transmit.len, &self.engine);
         let is_for_witnesses = self.engine.is_for_witnesses(link);
         (Phase::Send(Some(date)), Some(Effect::Send { link, len, is_for_witnesses }))
     }
@@ -333,6 +338,7 @@ impl<E: Driven> Node<E> {
         let parts = [
             self.turn.host_due,
             self.standings.poll_timeout(),
+            self.rehearsing.due,
             self.saving.poll_timeout(),
             self.apply.own.as_ref().and_then(Application::poll_timeout),
             self.fencing.poll_timeout(),

@@ -4,15 +4,11 @@ use std::path::PathBuf;
 use std::sync::mpsc;
 use std::thread;
 
-use lifesign_core::fence::{AgentAnswer, FenceAction};
 use lifesign_core::node::NodeId;
 use lifesign_core::time::Duration;
-use lifesign_host::config::model::fence::KindExt;
 use lifesign_host::config::{Config, Group, host_name};
-use lifesign_host::process::agent::fence::{Fence, Kind, fences_of, has_line, judge};
-use lifesign_host::process::agent::metadata::Metadata;
-use lifesign_host::process::executor;
-use lifesign_host::process::executor::message::{Outcome, last_words};
+use lifesign_host::precondition::fence::Device;
+use lifesign_host::process::agent::fence::{Fence, Kind, fences_of, has_line};
 use lifesign_os::clock;
 use lifesign_os::text::span;
 
@@ -65,68 +61,18 @@ fn of_dongle() -> Attempt {
 }
 
 fn attempt(fence: &Fence, node: &str) -> Attempt {
-    let mut fence = fence.clone();
-    fence.program = fence.kind.program();
-    let program = fence.program.display().to_string();
+    if fence.kind == Kind::Dongle {
+        return of_dongle();
+    }
     let began = clock::now();
-    let said = match &fence.kind {
-        Kind::Dongle => return of_dongle(),
-        Kind::Rhcs(_) => Metadata::ask_fence(&fence.kind, &program)
-            .and_then(|metadata| agent(&fence, node, &metadata.actions)),
-        Kind::External(_) => plug_in(&fence, node),
-    };
+    let limit = fence.limit.min(PATIENCE);
+    let said = Device::new(&Fence { limit, ..fence.clone() }, node).ask(&|| false);
     let took = span(clock::now().since(began).as_millis());
     let (is_good, said) = match said {
-        Ok(said) => (true, said),
+        Ok(answer) => (true, answer.sentence(node)),
         Err(why) => (false, format!("BAD: {why}")),
     };
     Attempt { is_good, text: format!("level {}, {}: {said}, in {took}", fence.level, fence.kind) }
-}
-
-/// Asks an agent of Red Hat's cluster whether its device answers, and for the node's power.
-fn agent(fence: &Fence, node: &str, actions: &[String]) -> Result<String, String> {
-    let can = |word: &str| actions.iter().any(|action| action == word);
-    let mut said = "it can be run".to_owned();
-    // That of a storage fence only looks for what an unfencing has left on this machine.
-    if can("monitor") && !fence.kind.is_storage() {
-        good(fence, "monitor", node)?;
-        "its device answers".clone_into(&mut said);
-    }
-    if !can("status") {
-        return Ok(said);
-    }
-    let (outcome, output) = run(fence, "status", node);
-    match judge(FenceAction::Status, &outcome).0 {
-        AgentAnswer::IsOn if fence.kind.is_storage() => Ok(format!("{node} is registered")),
-        AgentAnswer::IsOff if fence.kind.is_storage() => Ok(format!("{node} is not registered")),
-        AgentAnswer::IsOn => Ok(format!("{said}, and {node} is on")),
-        AgentAnswer::IsOff => Ok(format!("{said}, and {node} is off")),
-        AgentAnswer::Done | AgentAnswer::Failed => {
-            Err(format!("status: {outcome}{}", last_words(&output)))
-        }
-    }
-}
-
-/// Asks a plug-in of cluster-glue whether its device answers, and whether it knows the node.
-fn plug_in(fence: &Fence, node: &str) -> Result<String, String> {
-    good(fence, "status", node)?;
-    let hosts = good(fence, "gethosts", node)?;
-    let hosts: Vec<&str> = hosts.split_whitespace().collect();
-    if hosts.iter().any(|host| host.eq_ignore_ascii_case(node)) {
-        return Ok(format!("its device answers, and it knows {node}"));
-    }
-    Err(format!("its device answers, and it does not know {node}, but {}", hosts.join(", ")))
-}
-
-fn good(fence: &Fence, word: &str, node: &str) -> Result<String, String> {
-    match run(fence, word, node) {
-        (Outcome::Exited(0), output) => Ok(output),
-        (outcome, output) => Err(format!("{word}: {outcome}{}", last_words(&output))),
-    }
-}
-
-fn run(fence: &Fence, word: &str, node: &str) -> (Outcome, String) {
-    executor::run_here(&fence.call(word, node, fence.limit.min(PATIENCE)))
 }
 
 /// The most that an agent is waited for when a person waits too.

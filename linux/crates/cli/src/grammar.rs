@@ -149,8 +149,8 @@ pub(super) enum Command {
     Explain(ExplainCommand),
     /// Show the state of the cluster, as this node sees it
     ///
-    /// The first line is GOOD (every group is held, and the cluster can survive the next failure),
-    /// DEGRADED (every group is held, but something is missing) or DOWN (a group is not held), with
+    /// The first line is GOOD (every group is served, and its failover has been rehearsed),
+    /// DEGRADED (something is missing or unknown on a node) or DOWN (a group is not served), with
     /// the reason.
     #[command(after_help = STATUS_EXAMPLES)]
     Status(StatusArgs),
@@ -214,6 +214,15 @@ pub(super) enum Command {
     /// that something is wrong afterwards.
     #[command(after_help = DRILL_EXAMPLES)]
     Drill(DrillArgs),
+    /// Test now, on all nodes, whether groups are served and could fail over; move nothing
+    ///
+    /// The holder of each group reads back what serves. Each standby tests what a takeover needs,
+    /// and asks for the virtual IPs as a client would. The daemons do all that by themselves at
+    /// least once a minute; this command waits for fresh results, and prints every condition.
+    ///
+    /// Exit status 1 means that the verdict is not GOOD.
+    #[command(after_help = "Examples:\n  lifesign rehearse\n  lifesign rehearse --json")]
+    Rehearse(RehearseArgs),
     /// Apply a new configuration file on all nodes, while the cluster runs
     ///
     /// Every live node validates the file. If one refuses it, nothing changes anywhere. Otherwise
@@ -388,6 +397,15 @@ Example:
 const COMPLETIONS_EXAMPLE: &str = "\
 Example:
   lifesign completions bash > /etc/bash_completion.d/lifesign";
+
+#[derive(Debug, Args)]
+pub(crate) struct RehearseArgs {
+    #[command(flatten)]
+    pub(crate) at: ControlArgs,
+    /// Print JSON, for scripts
+    #[arg(long)]
+    pub(crate) json: bool,
+}
 
 #[derive(Debug, Args)]
 pub(super) struct CheckArgs {

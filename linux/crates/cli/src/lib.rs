@@ -30,6 +30,7 @@ mod heartbeat;
 mod init;
 mod notify;
 mod quorum_disk;
+mod rehearse;
 mod screen;
 mod settings;
 mod top;
@@ -89,6 +90,7 @@ pub fn main(build: Option<Build>) -> ExitCode {
         Command::Standby(args) => move_groups(&args, Move::Away),
         Command::Takeover(args) => move_groups(&args, Move::Here),
         Command::Cluster(command) => run_cluster_command(command),
+        Command::Rehearse(args) => rehearse::main(&args),
         Command::Drill(args) => drill::main(&args),
         Command::Apply(args) => settings::apply(&args),
         Command::Settings(args) => settings::show(&args),

@@ -210,6 +210,7 @@ fn forbidden(obstacle: &Obstacle, now: Instant) -> (String, Vec<String>) {
             UNREADY.to_owned(),
             vec![
                 "the health checks of the group (`[[group.ready]]`) pass on this node".to_owned(),
+                "`lifesign rehearse` passes for this node".to_owned(),
                 "no other live node takes the group".to_owned(),
             ],
         ),

@@ -21,6 +21,7 @@
 //! `{"version":1,"order":"cancel_apply"}` and
 //! `{"version":1,"order":{"recover":{"gone":["beta"],"dry_run":false}}}` are accepted or refused.
 //! So are the orders `{"promote_stale":{"group":"db"}}` and `{"discard_data":{"group":"db"}}`.
+//! `{"rehearse":{"begin":true}}` is answered with a report.
 //!
 //! The [`server`](super::server) is made for an event loop that never waits. The
 //! [`client`](super::client) waits, with a limit. All clients that watch share one `feed` of the
@@ -152,6 +153,8 @@ pub enum Order {
     DiscardData { group: String },
     /// Have the replicas of a group show that they are connected, if their lag is unknown.
     ProveReplicas { group: String },
+    /// Return a report with all conditions of all nodes; if it is to `begin`, have them test anew.
+    Rehearse { begin: bool },
     /// Fence a node once this one holds a group, unless that was done within the time waited. It
     /// is accepted with the time after which to ask again, and with none when it is done.
     Fence { node: String, holding: String, waited_ms: u64 },

@@ -11,6 +11,7 @@ pub mod apply;
 pub mod client;
 pub mod connections;
 pub mod enforcer;
+pub mod evidence;
 pub mod failover;
 pub mod failures;
 pub mod fence;
@@ -35,8 +36,10 @@ pub mod witness;
 
 use std::collections::BTreeMap;
 
+use lifesign_node::rehearsal::condition::Kind;
 use serde::{Deserialize, Serialize};
 
+use self::evidence::{ConditionReport, EvidenceReport};
 use self::overview::Overview;
 
 pub use self::active_config::{AgreementReport, ChangeReport};
@@ -136,6 +139,9 @@ pub struct Status {
     pub connections: Option<ConnectionsReport>,
     /// Problems that need attention, the latest first.
     pub alerts: Vec<Alert>,
+    /// The conditions of all nodes. A daemon of 0.2.0 or earlier has none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub evidence: Option<EvidenceReport>,
     /// When a node counts as silent.
     #[serde(default)]
     pub timing: TimingReport,
@@ -148,6 +154,34 @@ pub struct Status {
     /// What the node knows of the rest of the cluster. JSON has it beside the other fields.
     #[serde(skip)]
     pub overview: Overview,
+}
+
+impl Status {
+    /// Returns the conditions that do not hold, without those that its alerts and members show.
+    pub fn open_conditions(&self) -> impl Iterator<Item = &ConditionReport> {
+        let all = self.evidence.iter().flat_map(|evidence| &evidence.conditions);
+        all.filter(|it| {
+            let is_alert = it.node == self.node
+                && self.alerts.iter().any(|own| it.reason.ends_with(&own.text));
+            it.state != evidence::State::Holds && !is_alert && !self.is_absent_for_all(it)
+        })
+    }
+
+    /// Returns whether a condition only says that a member is absent, as it is for all nodes.
+    pub(crate) fn is_absent_for_all(&self, condition: &ConditionReport) -> bool {
+        let all = || self.evidence.iter().flat_map(|evidence| &evidence.conditions);
+        let nodes = self
+            .peers
+            .iter()
+            .filter(|it| (it.kind, it.state) == (PeerKind::Node, PeerState::Alive));
+        // Of a node that sends no conditions, nothing is known to the contrary.
+        let agrees = |it: &ConditionReport| {
+            it.kind == Kind::Evidence || (it.kind == Kind::Quorum && it.member == condition.member)
+        };
+        let mut nodes = nodes.map(|it| &it.name).chain([&self.node]);
+        condition.kind == Kind::Quorum
+            && nodes.all(|node| all().any(|it| it.node == *node && agrees(it)))
+    }
 }
 
 /// The state of a node.

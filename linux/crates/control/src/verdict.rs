@@ -2,10 +2,13 @@
 
 pub mod maintenance;
 
+use std::collections::BTreeSet;
+
 use lifesign_node::verdict::{Facts, GroupFacts, MemberFacts, Problem, Verdict};
 use lifesign_os::text::{Paint, list, span};
 use serde::Serialize;
 
+use crate::report::evidence::{EvidenceReport, State};
 use crate::report::witness::WitnessReport;
 use crate::report::{GroupReport, GroupRole, IpSideReport, NodeState, PeerState, Status};
 
@@ -13,11 +16,11 @@ use crate::report::{GroupReport, GroupRole, IpSideReport, NodeState, PeerState, 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "UPPERCASE")]
 pub enum Health {
-    /// Every group is held, and the cluster can survive the next failure.
+    /// Every group is served, and would be after any failure that the configuration can survive.
     Good,
-    /// Every group is held, but something is missing.
+    /// Something is missing or unknown.
     Degraded,
-    /// A group is not held.
+    /// A group is not served.
     Down,
 }
 
@@ -65,14 +68,34 @@ pub fn judge(report: &Status) -> (Health, String) {
     let names = |groups: &[usize]| {
         list(&groups.iter().map(|at| report.groups[*at].name.as_str()).collect::<Vec<&str>>())
     };
-    let (me, of_host) = (&report.node, host_problems(report));
-    match facts(report, !of_host.is_empty()).judge() {
-        Verdict::Good => (Health::Good, good_text(report)),
+    let (me, of_host) = (&report.node, findings(report));
+    let is_unserved =
+        |at: &usize| report.evidence.iter().any(|it| it.is_unserved(&report.groups[*at].name));
+    let unserved = (0..report.groups.len()).filter(is_unserved).collect();
+    match facts(report, !of_host.is_empty()).judge_with(unserved) {
+        Verdict::Good => (Health::Good, with_limits(good_text(report), report)),
         Verdict::Unknown(groups) => (
             Health::Degraded,
             format!("{me} has just started and knows no holder of {}", names(&groups)),
         ),
-        Verdict::Down(groups) => {
+        Verdict::Down(groups) if is_unserved(&groups[0]) => {
+            let GroupReport { name, holder, .. } = &report.groups[groups[0]];
+            let holder = holder.as_ref().unwrap_or(me);
+            let mut all = report.evidence.iter().flat_map(EvidenceReport::findings);
+            let why =
+                all.find(|it| it.node == *holder && it.group.as_ref().is_none_or(|it| it == name));
+            let verb = if groups.len() == 1 { "is" } else { "are" };
+            (
+                Health::Down,
+                format!(
+                    "{} {verb} not served: {}",
+                    names(&groups),
+                    why.map_or(holder, |it| &it.reason)
+                ),
+            )
+        }
+        Verdict::Down(mut groups) => {
+            groups.retain(|at| !is_unserved(at));
             let first = &report.groups[groups[0]];
             let role = || format!(" ({me} is {})", first.role.word());
             let why = first.obstacle.as_ref().map_or_else(role, |it| format!(": {it}"));
@@ -83,9 +106,11 @@ pub fn judge(report: &Status) -> (Health, String) {
             for problem in problems {
                 match problem {
                     Problem::Alerts => all.extend(of_host.iter().cloned()),
-                    problem => all.extend(sentence(problem, report).filter(|it| !all.contains(it))),
+                    problem => all.extend(sentence(problem, report)),
                 }
             }
+            let mut known = BTreeSet::new();
+            all.retain(|sentence| known.insert(sentence.clone()));
             let more = (all.len() > 2).then(|| format!("and {} more", all.len() - 2));
             all.truncate(2);
             all.extend(more);
@@ -150,6 +175,31 @@ fn facts(report: &Status, has_alerts: bool) -> Facts {
     facts
 }
 
+/// Adds to the sentence of GOOD what the configuration cannot do, and what could not be verified.
+fn with_limits(mut text: String, report: &Status) -> String {
+    let Some(evidence) = &report.evidence else { return text };
+    if let Some(why) = evidence.groups.iter().find_map(|group| group.no_failover.as_ref()) {
+        text = format!("no failover: {why}; {text}");
+    }
+    match evidence.conditions.iter().filter(|it| it.state == State::Unverified).count() {
+        0 => text,
+        1 => text + "; 1 condition is not verified",
+        count => format!("{text}; {count} conditions are not verified"),
+    }
+}
+
+/// Returns what is wrong on any node, or on this one if its daemon knows no more.
+fn findings(report: &Status) -> Vec<String> {
+    let Some(evidence) = &report.evidence else { return host_problems(report) };
+    let all = evidence.findings().filter(|it| !report.is_absent_for_all(it));
+    all.map(|it| it.reason.clone()).collect()
+}
+
+fn has_findings(node: &str, report: &Status) -> bool {
+    let mut all = report.evidence.iter().flat_map(EvidenceReport::findings);
+    all.any(|it| it.node == node && !report.is_absent_for_all(it))
+}
+
 fn good_text(report: &Status) -> String {
     let all = "all members are alive";
     match report.groups.as_slice() {
@@ -185,6 +235,8 @@ fn sentence(problem: Problem, report: &Status) -> Option<String> {
         Problem::Waiting(at) => {
             format!("{} has just started and makes no promises yet", peer(at)?.name)
         }
+        // Its own conditions say more.
+        Problem::Impaired(at) if has_findings(&peer(at)?.name, report) => return None,
         Problem::Impaired(at) => impaired(&peer(at)?.name, report),
         Problem::Disagrees(at) => format!("{} has another configuration", peer(at)?.name),
         Problem::Leaving => format!("{me} is leaving the cluster"),

@@ -4,12 +4,16 @@ pub(crate) mod kind;
 
 use lifesign_core::group::GroupId;
 use lifesign_core::node::{LinkId, NodeId};
+use lifesign_node::rehearsal::condition::Condition;
 
 /// Something that is wrong. Networks, ports and the like are named by their indices.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Alert {
     /// It follows from the state of the node.
     Node(lifesign_node::alert::Alert),
+
+    /// A test of the rehearsal has failed. The condition has no cause here.
+    Condition(Condition),
 
     /// A group was taken although a living peer withheld its consent.
     Disputed(GroupId),

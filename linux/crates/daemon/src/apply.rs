@@ -15,7 +15,7 @@ use super::jobs::{Job, Work};
 use super::loading::read_outcome;
 use super::options::Options;
 use super::{Daemon, wording};
-use crate::order::{Intent, Order, read_reply};
+use crate::order::{Order, read_reply};
 
 impl Daemon {
     /// Begins to bring a file to all servers, or only has them judge it.
@@ -45,7 +45,7 @@ impl Daemon {
         }
         self.given = Given::new(path.into(), &self.node.settings);
         let options = Options { file: path.into(), text: None, ..self.reload.options.clone() };
-        let order = self.load_order(options, Intent::Judge(self.reload.options.file.clone()));
+        let order = self.load_order(options, self.intent_to_judge());
         self.jobs.abandon(|job| *job == Job::LoadGiven);
         if let Err(error) = self.jobs.submit_work(Job::LoadGiven, Work::Order(order)) {
             self.tell_apply(apply::Input::Read(Err(Refusal::Said(error.to_string()))));

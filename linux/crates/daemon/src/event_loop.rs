@@ -13,6 +13,7 @@ use lifesign_net::link::{self, Audience};
 use lifesign_node::Wake;
 use lifesign_node::effect::{Effect, Exit, Lease, LeaseStep};
 use lifesign_node::input::{Input, Leased};
+use lifesign_node::rehearsal::condition::Kind;
 use lifesign_os::clock;
 use nix::sys::signal::Signal;
 use nix::sys::wait::{WaitPidFlag, WaitStatus, waitpid};
@@ -80,6 +81,7 @@ impl Daemon {
             Effect::Watchdog(limit, is_needed) => self.companions.watchdog.set(limit, is_needed),
             Effect::Run(id, job) => self.run_program(id, job),
             Effect::Cancel(id) => self.cancel_program(id),
+            Effect::Test(order) => self.carry_out_test(order),
             Effect::Save(save) => self.disk.save(save, &self.agreement, node, &mut self.jobs),
             Effect::QuorumDisk(request, content) => node.ask_quorum_disk(request, &content),
             Effect::ReadKeys => {
@@ -262,6 +264,7 @@ impl Daemon {
     fn read_kernel(&mut self) {
         while let Some(event) = self.groups.addresses.poll_event() {
             for group in self.groups.handle_address_event(event, &mut self.node).iter() {
+                self.node.core.retest(Kind::Clients, self.node.now);
                 self.tell_equipped(group);
                 self.groups.recover(group, &mut self.node);
             }
@@ -309,6 +312,7 @@ impl Daemon {
         }
         self.companions.clients.handle_timeout(&mut self.node, &mut self.jobs, now);
         self.companions.connections.handle_timeout(answering, &mut self.node, &mut self.jobs, now);
+        self.state_conditions();
         self.notify(now);
         self.tell_watchers(now);
         self.companions.manager.handle_timeout(now);

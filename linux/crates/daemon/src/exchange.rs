@@ -82,6 +82,7 @@ impl Daemon {
             Said::Message(Message::Answer { file, install, refusal }) => {
                 answer(file, opening(install), refusal)
             }
+            Said::Evidence(page) => Note::Evidence(page),
             Said::Replica(report) => Note::Replica(report),
             Said::Close { file, stays } => Note::Offer { file, step: closing(stays) },
             Said::Closed { file, stays, refusal } => answer(file, closing(stays), refusal),
@@ -92,6 +93,7 @@ impl Daemon {
     /// Sends a note of the node to all servers.
     pub(super) fn send_note(&mut self, note: Note) {
         let said = match note {
+            Note::Evidence(page) => Said::Evidence(page),
             Note::Replica(report) => Said::Replica(report),
             Note::Standings(digest, groups) => Said::Message(Message::Standings { digest, groups }),
             Note::Offer { file, step: step @ (Step::Judge | Step::Install) } => {
@@ -199,7 +201,7 @@ impl Daemon {
 
     fn load_text(&mut self, source: String, received: Received) {
         let intent = match received {
-            Received::Offer(_) => Intent::Judge(self.reload.options.file.clone()),
+            Received::Offer(_) => self.intent_to_judge(),
             Received::Settings(_) => Intent::Follow,
         };
         let order = self.load_order(self.options_for(&received, source), intent);

@@ -89,6 +89,11 @@ impl Groups {
         Some(self.all.get(id.index())?.service(at, in_force))
     }
 
+    /// Returns whether a service of a group was started by other settings than would start it now.
+    pub(super) fn runs_old_services(&self, id: GroupId) -> bool {
+        self.all.get(id.index()).is_some_and(|group| !group.started_by.is_empty())
+    }
+
     /// Notes that a service is started by the `settings` in force.
     pub(super) fn start_anew(&mut self, id: GroupId, at: usize, settings: &Config) {
         let in_force = settings.groups.get(id.index()).and_then(|group| group.services.get(at));

@@ -6,6 +6,7 @@ use lifesign_core::group::GroupId;
 use lifesign_core::time::Duration;
 use lifesign_host::process::executor::message::{Reply, Request, Run};
 use lifesign_host::process::executor::{Executor, ExecutorExt, SubmitError};
+use lifesign_node::config::Fingerprint;
 use lifesign_node::effect::{self, JobId, Save};
 
 /// How long something that failed waits until it is tried again.
@@ -16,6 +17,10 @@ pub(super) const RETRY: Duration = Duration::from_millis(500);
 pub(super) enum Job {
     /// Run a program for the node.
     Node(JobId, effect::Job),
+    /// Run a test of the rehearsal.
+    Test(Fingerprint),
+    /// End one.
+    CancelTest,
     /// Ask or stop a service before there is a node.
     FirstSweep,
     /// Save something for the node.

@@ -15,6 +15,7 @@
 //! | `Texts`, `Given` | files of settings from and to other servers |
 //! | `Groups` | addresses and their leases, routes, the way to the supervisor |
 //! | `Reachability` | links, dongles, pings, networks with several adapters |
+//! | `Rehearsal` | what the tests of the rehearsal stand for |
 //! | `Operators` | the control socket, notifications |
 //! | `Companions` | client programs, clients' connections, the watchdog, the service manager |
 //! | `WakeUps` | the epoll set, the timer and the signals |
@@ -69,6 +70,7 @@ mod progress;
 mod quorum_disk;
 mod reachability;
 mod recovery;
+mod rehearsal;
 mod reload;
 mod report;
 mod requests;
@@ -76,6 +78,7 @@ mod restart;
 mod single_instance;
 pub mod startup;
 mod stop_time;
+mod test_run;
 mod wake_ups;
 pub mod witness_server;
 mod witnesses;
@@ -96,6 +99,7 @@ use self::node::Node;
 use self::operators::Operators;
 use self::overview::Elsewhere;
 use self::reachability::Reachability;
+use self::rehearsal::Rehearsal;
 use self::single_instance::SingleInstance;
 use self::wake_ups::{Ready, WakeUps};
 
@@ -114,6 +118,7 @@ struct Daemon {
     agreement: Agreement,
     texts: Texts,
     elsewhere: Elsewhere,
+    rehearsal: Rehearsal,
     given: Given,
     groups: Groups,
     reachability: Reachability,

@@ -14,7 +14,8 @@ use lifesign_core::time::Duration;
 use lifesign_host::agreement::Loaded;
 use lifesign_host::config::key::ServerKeys;
 use lifesign_host::config::witness_names::WitnessName;
-use lifesign_host::config::{Config, LoadError, key};
+use lifesign_host::config::{Config, key};
+use lifesign_host::precondition;
 use lifesign_host::process::agent::inspect::Lack;
 use lifesign_host::process::agent::{Places, unit};
 use lifesign_host::process::keepalived;
@@ -22,14 +23,19 @@ use lifesign_host::state::promises::LongestPromise;
 use lifesign_host::state::tested_lines::TestedLines;
 use lifesign_net::config_transfer::{FileId, id_of};
 use lifesign_net::link::LinkSpec;
+use lifesign_node::config::Fingerprint;
+use lifesign_node::rehearsal::condition::{Cause, Impact};
+use lifesign_node::rehearsal::schedule;
 use lifesign_os::{error_text, persist};
 use nix::unistd::{AccessFlags, access};
 
 use super::companions::clients::find_users;
 use super::link_trial::LinkTrial;
-use super::options::{self, Options, StartError, refused};
+use super::node_config::fingerprint;
+use super::options::{self, Options, StartError, line, refused};
 use super::stop_time::longest_end;
-use super::{preflight, progress};
+use super::wording::conditions;
+use super::{preflight, progress, test_run};
 use crate::order::{Intent, KeyFiles, KeyOrder, Order, read_reply, written};
 
 impl KeyOrder {
@@ -49,6 +55,11 @@ pub(super) type Outcome = Result<Loaded, String>;
 pub(super) fn work(order: &[u8]) -> Vec<u8> {
     let outcome = match postcard::from_bytes(order) {
         Ok(Order::Try(attempt)) => return written(&attempt.run()),
+        Ok(Order::Test(id, at, task)) => return written(&test_run::run(id, at, &task)),
+        Ok(Order::CancelTest(id, at)) => {
+            test_run::cancel(id, at);
+            return Vec::new();
+        }
         Ok(Order::Progress(path)) => return progress::read(&path),
         Ok(Order::FindKeepalived(addresses)) => return written(&keepalived::find(&addresses)),
         Ok(Order::Save(path, contents)) => return written(&persist::persist(&path, &contents)),
@@ -134,7 +145,8 @@ fn load(
     *advice = preflight::inspect_agents(settings, me, (&path, source), Lack::Refused)?;
     settings.engine_config(me, overshoot).map_err(refused)?;
     *users = find_users(settings, me);
-    if let Intent::Judge(place) = intent {
+    if let Intent::Judge(place, known) = intent {
+        test_preconditions(settings, me, known)?;
         return judge(&loaded, (me, running), &keys, place).map(|()| loaded);
     }
     Places::here().prepare(settings, me).map_err(StartError::Refused)?;
@@ -146,6 +158,31 @@ fn load(
     Ok(loaded)
 }
 
+/// Refuses a file with which a group would not start here. A precondition that the running
+/// configuration has too is `known`, and must not block an unrelated change.
+fn test_preconditions(
+    settings: &Config,
+    me: NodeId,
+    known: &[Fingerprint],
+) -> Result<(), StartError> {
+    let mut all = precondition::all(settings, me);
+    all.retain(|it| {
+        it.condition.impact != Impact::Verdict && !known.contains(&fingerprint(&it.probe))
+    });
+    for (condition, outcome) in precondition::test_once(all, PATIENCE) {
+        if let schedule::Outcome::Fails(said) = outcome {
+            return Err(refused(conditions::text(
+                &condition.unless(Some(Cause::Said(said))),
+                settings,
+            )));
+        }
+    }
+    Ok(())
+}
+
+/// How long agents may take to validate a file, while the other nodes wait.
+const PATIENCE: Duration = Duration::from_millis(3000);
+
 /// Finds out whether a file would work on this machine as it is, in the `place` of another.
 fn judge(
     file: &Loaded,
@@ -156,23 +193,12 @@ fn judge(
     let folder = place.with_file_name(".");
     access(&folder, AccessFlags::W_OK)
         .map_err(|error| refused(format!("write {}: {}", place.display(), error.desc())))?;
-    if let Some(fault) = file.settings.refused_routes(me).first() {
-        return Err(refused(fault));
-    }
     let trial = LinkTrial { settings: &file.settings, me, running };
     let settings = &file.settings.with_witness_addresses(|link, witness| {
         let name = file.names.iter().find(|it| it.link == link && it.witness == witness)?;
         name.address(|ip| trial.in_use().any(|used| used.witnesses.contains(&ip)))
     });
     LinkTrial { settings, ..trial }.all_else(keys).map_err(refused)
-}
-
-/// Returns what is wrong in one line.
-fn line(error: &StartError) -> String {
-    match error {
-        StartError::Settings(LoadError::Wrong(mistakes)) => mistakes.summary(),
-        error => error.to_string(),
-    }
 }
 
 #[cfg(test)]

@@ -19,6 +19,8 @@ const CLOSE: u8 = 66;
 const CLOSED: u8 = 67;
 /// The kind of a note on a replica.
 const REPLICA: u8 = 68;
+/// The kind of a note with conditions.
+const EVIDENCE: u8 = 69;
 
 /// The longest reason, in bytes.
 const REASON_LEN: usize = 500;
@@ -27,6 +29,8 @@ const REASON_LEN: usize = 500;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Said {
     Message(Message),
+    /// A page of the sender's conditions. Behind [`EVIDENCE`].
+    Evidence(Vec<u8>),
     /// How a replica is on the sender. Behind [`REPLICA`].
     Replica(Box<Report>),
     /// How a group is on the sender. It comes behind [`GROUP`], where a message has its kind, so a
@@ -65,6 +69,7 @@ impl Said {
                 return seal(origin, cluster, &(CLOSED, file, stays, refusal), keys);
             }
             Self::Replica(report) => return seal(origin, cluster, &(REPLICA, report), keys),
+            Self::Evidence(page) => return seal(origin, cluster, &(EVIDENCE, page), keys),
             Self::Group(group) => group.clone(),
         };
         let mut most = note::MAX_NOTE_LEN;
@@ -94,7 +99,8 @@ impl Said {
         match decode(bytes, cluster, keys) {
             Err(NoteError::Form) => {
                 let note = (bytes, cluster, keys);
-                open(GROUP, note, Self::Group)
+                open(EVIDENCE, note, Self::Evidence)
+                    .or_else(|| open(GROUP, note, Self::Group))
                     .or_else(|| open(REPLICA, note, Self::Replica))
                     .or_else(|| open(REASON, note, |(group, reason)| Self::Reason(group, reason)))
                     .or_else(|| open(CLOSE, note, |(file, stays)| Self::Close { file, stays }))

@@ -84,6 +84,14 @@ pub(super) fn load(options: &Options) -> Result<(Config, String), StartError> {
     Ok((settings, source))
 }
 
+/// Returns what is wrong in one line.
+pub(super) fn line(error: &StartError) -> String {
+    match error {
+        StartError::Settings(LoadError::Wrong(mistakes)) => mistakes.summary(),
+        error => error.to_string(),
+    }
+}
+
 /// Returns which node this machine is.
 pub(super) fn choose_node(settings: &Config, named: Option<&str>) -> Result<NodeId, StartError> {
     if let Some(name) = named {

@@ -3,15 +3,17 @@
 use std::net::IpAddr;
 use std::path::PathBuf;
 
-use lifesign_core::time::Duration;
+use lifesign_core::time::{Duration, Instant};
 use lifesign_host::config::witness_names::WitnessName;
 use lifesign_host::process::probe::Try;
 use lifesign_net::config_transfer::FileId;
 use lifesign_net::link::LinkSpec;
+use lifesign_node::config::Fingerprint;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use crate::options::Options;
+use crate::test_run::Task;
 
 /// What is to be done.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -38,6 +40,10 @@ pub(super) enum Order {
     Keys(KeyOrder),
     /// Try a check, which has nothing to do with a file; `read_answer` reads what comes of it.
     Try(Try),
+    /// Run a test of the rehearsal, which is ordered at this moment.
+    Test(Fingerprint, Instant, Task),
+    /// End it.
+    CancelTest(Fingerprint, Instant),
     /// Read how far a `follow` has come.
     Progress(PathBuf),
     /// Look for a keepalived that has one of these virtual IPs.
@@ -53,8 +59,8 @@ pub(super) enum Intent {
     Reload,
     /// The others have agreed on it.
     Follow,
-    /// It may take the place of this file. Nothing is written.
-    Judge(PathBuf),
+    /// It may take the place of this file, which has these preconditions. Nothing is written.
+    Judge(PathBuf, Vec<Fingerprint>),
 }
 
 impl Order {

@@ -132,10 +132,13 @@ impl Surroundings for Daemon {
 
     fn unready(&self, group: GroupId) -> Option<String> {
         // A replay learns from this what the engine was told.
-        self.node
-            .engine()
-            .is_unready(group)
-            .then(|| wording::checks::why_unready(group, &self.node).unwrap_or_default())
+        self.node.engine().is_unready(group).then(|| {
+            let rehearsed = || {
+                let worst = self.node.core.worst_condition(group, self.node.id)?;
+                Some(wording::conditions::text(&worst, &self.node.settings))
+            };
+            wording::checks::why_unready(group, &self.node).or_else(rehearsed).unwrap_or_default()
+        })
     }
 
     fn unpromotable(&self, group: GroupId) -> Option<String> {

@@ -6,6 +6,7 @@ use lifesign_host::process::agent::{Action, promotable};
 use lifesign_host::process::executor::message::Reply;
 use lifesign_node::effect::{self, JobId};
 use lifesign_node::input::{Input, Outcome, Said};
+use lifesign_node::rehearsal::condition::Kind;
 
 use super::alert::Alert;
 use super::commands::{self, End};
@@ -64,6 +65,7 @@ impl Daemon {
                 (Job::EndConnections, Reply::Destroyed { result, .. }) => {
                     self.companions.connections.handle_ended(result, node, now);
                 }
+                (Job::Test(id), Reply::Worked { part, .. }) => self.handle_tested(id, &part),
                 (Job::LoadKeys, Reply::Worked { part, .. }) => self.handle_keys_loaded(&part),
                 (Job::LoadTestedLines, Reply::Worked { part, .. }) => {
                     self.handle_tested_lines_loaded(&part);
@@ -124,7 +126,11 @@ impl Daemon {
             let (name, said) = (self.node.group_name(group.index()), output.lines().last());
             format!("replica {name}/{}: {}", service.name, said.unwrap_or_default())
         });
-        self.node.set_alert(Alert::ReplicaDegraded(group), text);
+        let alert = Alert::ReplicaDegraded(group);
+        if self.node.journal.alerts().any(|it| *it.0 == alert) != text.is_some() {
+            self.node.core.retest(Kind::Replica, self.node.now);
+        }
+        self.node.set_alert(alert, text);
     }
 
     /// Returns the service that a job is about.

@@ -113,6 +113,33 @@ impl Reachability {
         self.own_frames.look(node);
     }
 
+    /// Returns a sentence for each link that is down, or does not work with a living member.
+    pub(super) fn broken_links(&self, node: &Node) -> Vec<String> {
+        let (peers, mut all) = (&node.engine().member().peers, Vec::new());
+        for (id, link) in node.settings.links() {
+            let state = self.links.get(id.index()).map(Link::state);
+            let state = state.filter(|state| *state != link::State::Up);
+            all.extend(state.map(|state| format!("link {} is {state}", link.name)));
+            for (member, session) in peers.sessions().filter(|it| link.reaches(it.0)) {
+                let is_heard = peers
+                    .get(member)
+                    .is_some_and(|it| it.heard_on(peers.dead(), node.now).contains(id));
+                let hears =
+                    session.body.echo_of(node.id).map(|echo| echo.links).unwrap_or_default();
+                // A witness numbers its links differently, and answers where it hears.
+                if !(is_heard && (hears.contains(id) || (member.is_witness() && !hears.is_empty())))
+                {
+                    all.push(format!(
+                        "link {} to {} is broken",
+                        link.name,
+                        node.settings.name_of(member)
+                    ));
+                }
+            }
+        }
+        all
+    }
+
     /// Returns the links that are up.
     pub(super) fn links_up(&self) -> LinkSet {
         let links = LinkId::all().zip(&self.links);

@@ -151,6 +151,7 @@ impl Daemon {
         let config =
             node_config::config(&node.settings, node.id, has_file, node.quorum_disk.path());
         node.handle(Input::Config(config));
+        self.name_tests();
     }
 
     fn take_up_links(&mut self, before: &Config) {

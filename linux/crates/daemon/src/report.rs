@@ -2,13 +2,14 @@
 
 use lifesign_control::report::overview::Overview;
 use lifesign_control::report::{
-    AdminStateReport, Alert, Decision, EnforcerReport, GroupReport, NodeState, RELEASE, Status,
-    VERSION,
+    AdminStateReport, Alert, Decision, EnforcerReport, FailoverReport, GroupReport, NodeState,
+    RELEASE, Status, VERSION,
 };
 use lifesign_core::admin::Stamp;
-use lifesign_core::group::GroupSet;
+use lifesign_core::group::{GroupId, GroupSet};
 use lifesign_core::time::Instant;
 use lifesign_host::config::Config;
+use lifesign_node::outlook::{Doubt, Outlook};
 
 use super::alert::kind;
 use super::companions::recording;
@@ -24,6 +25,7 @@ impl Daemon {
     /// Returns how things are, and records that somebody is told: a replay answers the same.
     pub(super) fn tell_report(&mut self, now: Instant) -> Status {
         self.note_surroundings();
+        self.state_conditions();
         self.node.core.engine_mut().told(now);
         self.report(now)
     }
@@ -86,6 +88,7 @@ impl Daemon {
             watchdog: self.companions.watchdog.report(node, now),
             connections: self.companions.connections.report(&node.settings),
             alerts: node.journal.alerts().map(alert).collect(),
+            evidence: Some(wording::conditions::report(node, false)),
             timing: (&node.settings.timing).into(),
             scheduling: node.scheduling.to_string(),
             enforcer: self.enforcer_report(),
@@ -103,9 +106,29 @@ impl Daemon {
             let failures = wording::failures::report(id, &self.node);
             let readiness = wording::checks::report(id, &self.node);
             let history = self.groups.history_report(id);
-            Some(GroupReport { failures, readiness, history, ..told })
+            Some(GroupReport {
+                failover: self.failover(id, now),
+                failures,
+                readiness,
+                history,
+                ..told
+            })
         });
         groups.collect()
+    }
+
+    /// Returns what would follow if the holder of a group failed, by the rehearsals of all nodes.
+    fn failover(&self, id: GroupId, now: Instant) -> Option<FailoverReport> {
+        let outlook = self.node.core.outlook(id)?;
+        let why = match outlook {
+            Outlook::Successor(node, Some(Doubt::Impaired)) => {
+                let worst = self.node.core.worst_condition(id, node);
+                worst.map(|it| wording::conditions::sentence(&it, node, &self.node.settings))
+            }
+            _ => None,
+        };
+        let report = self.view().failover_by(id, outlook, now)?;
+        Some(FailoverReport { obstacle: why.or(report.obstacle), ..report })
     }
 
     /// Returns what the status says of the admin state, if anything was ever said.

@@ -7,6 +7,7 @@ use lifesign_control::server::ConnectionId;
 use lifesign_control::view::Surroundings;
 use lifesign_core::admin::AdminCommand;
 use lifesign_core::group::GroupId;
+use lifesign_core::node::NodeId;
 use lifesign_core::time::{Duration, Instant};
 use lifesign_host::config::{Config, Group, Link};
 use lifesign_node::Refusal;
@@ -34,6 +35,7 @@ impl Daemon {
                 Order::PromoteStale { group } => self.with_group(&group, Self::promote_stale),
                 Order::DiscardData { group } => self.with_group(&group, Self::discard_data),
                 Order::ProveReplicas { group } => self.with_group(&group, Self::prove_replicas),
+                Order::Rehearse { begin } => self.rehearse(begin, now),
                 Order::Fence { node, holding, waited_ms } => {
                     self.fence(&node, &holding, Duration::from_millis(waited_ms))
                 }
@@ -121,9 +123,24 @@ impl Daemon {
         })
     }
 
+    fn rehearse(&mut self, is_new: bool, now: Instant) -> Response {
+        self.node.core.order_rehearsal(is_new, now);
+        let report = self.tell_report(now);
+        let evidence = Some(wording::conditions::report(&self.node, true));
+        Response::Report { report: Box::new(Status { evidence, ..report }) }
+    }
+
     fn order_standby(&mut self, group: Option<GroupId>, now: Instant) -> Response {
         match self.node.core.order_standby(group, now) {
             Err(Refusal::Leaving) => Response::refused("this node is leaving already"),
+            Err(Refusal::Obstacle(_)) => {
+                let mut meant = self.node.up().iter().filter(|id| group.is_none_or(|it| it == *id));
+                let why = meant
+                    .find_map(|id| wording::conditions::refusal(id, NodeId::all(), &self.node));
+                Response::refused(
+                    why.unwrap_or_else(|| "no other node has passed its rehearsal".to_owned()),
+                )
+            }
             Err(Refusal::NotCaughtUp) => Response::refused(
                 group
                     .map(|id| wording::replication::refusal(id, None, &self.node))
@@ -278,6 +295,11 @@ impl Daemon {
             && !self.node.core.may_move(id, to)
         {
             return Response::refused(wording::replication::refusal(id, Some(to), &self.node));
+        }
+        if let AdminCommand::Move(id, to) = command
+            && let Some(why) = wording::conditions::refusal(id, [to].into_iter(), &self.node)
+        {
+            return Response::refused(why);
         }
         match self.node.core.order_cluster(&command, now) {
             Ok(stamp) => {

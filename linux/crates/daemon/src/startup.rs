@@ -39,6 +39,7 @@ use super::overview::Elsewhere;
 use super::processes::{Processes, Sockets, clean_up, start_supervisor};
 use super::quorum_disk::QuorumDisk;
 use super::reachability::Reachability;
+use super::rehearsal::Rehearsal;
 use super::single_instance::SingleInstance;
 use super::wake_ups::{Ready, Source, WakeUps};
 use super::{Daemon, first_sweep, node_config, preflight};
@@ -171,6 +172,7 @@ fn prepare(
         agreement: Agreement::new(outset, &node.name(), overshoot_of(addresses.enforcer())),
         texts,
         elsewhere: Elsewhere::default(),
+        rehearsal: Rehearsal::default(),
         given: Given::default(),
         groups: Groups::new(&node, addresses, gateway, supervisor),
         reachability,
@@ -184,8 +186,7 @@ fn prepare(
         derived_key_users: NodeSet::EMPTY,
         ready: Ready::NOTHING,
     };
-    daemon.begin().map_err(failed_call("wait for events"))?;
-    Ok(daemon)
+    daemon.begin().map(|()| daemon).map_err(failed_call("wait for events"))
 }
 
 /// Returns a node whose engine has a recorder, which begins if the settings want it to.
@@ -286,6 +287,7 @@ impl Daemon {
         self.groups.leave_farewells(&mut self.node);
         self.groups.ids().iter().for_each(|group| self.tell_equipped(group));
         self.companions.watchdog.log_last_bite(&self.node);
+        self.name_tests();
         self.take_up(false);
         Ok(())
     }

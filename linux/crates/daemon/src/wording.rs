@@ -3,6 +3,7 @@
 pub(super) mod actions;
 pub(super) mod change;
 pub(super) mod checks;
+pub(super) mod conditions;
 pub(super) mod failures;
 pub(super) mod fencing;
 pub(super) mod replicas;

@@ -61,6 +61,7 @@ mod command;
 pub(crate) mod database;
 pub mod digest_extension;
 pub mod document;
+mod failover;
 pub mod fence;
 pub mod fields;
 mod group;

@@ -11,6 +11,7 @@
 //! | `interfaces` | the interfaces that routes name |
 //! | `backoff` | when something is tried again |
 //! | `forecast` | what the host would refuse |
+//! | `shadow` | which routes of the host win over those of a group |
 
 mod backoff;
 pub mod entry;
@@ -21,6 +22,7 @@ mod installed;
 mod interfaces;
 mod kernel;
 mod message;
+mod shadow;
 
 use std::os::fd::{AsFd, BorrowedFd};
 
@@ -31,6 +33,7 @@ pub use self::entry::Entry;
 pub use self::fault::Fault;
 pub use self::forecast::forecast;
 pub use self::kernel::Kernel;
+pub use self::shadow::{Origin, shadowed, ways_back};
 
 use self::backoff::Backoff;
 use self::events::{Event, Events};

@@ -25,6 +25,7 @@
 //! ```
 
 pub mod arp;
+pub mod asking;
 mod attachment;
 mod attachment_thread;
 mod bpf;

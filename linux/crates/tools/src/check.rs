@@ -19,6 +19,9 @@ use lifesign_core::group::Guard;
 use lifesign_core::node::NodeId;
 use lifesign_core::quorum::Module;
 use lifesign_core::time::Duration;
+use lifesign_host::precondition;
+use lifesign_node::rehearsal::condition::Kind;
+use lifesign_node::rehearsal::schedule::Outcome;
 use nix::net::if_::if_nametoindex;
 use serde::Serialize;
 
@@ -34,6 +37,9 @@ use lifesign_net::virtual_ip::mac::GroupMac;
 
 use self::line::LineCheck;
 use self::watchdog::WatchdogCheck;
+
+/// How long agents and fence devices may take together.
+const PATIENCE: Duration = Duration::from_millis(10_000);
 
 /// The result of a check of settings.
 #[derive(Clone, Debug, PartialEq, Serialize)]
@@ -70,6 +76,9 @@ pub struct Check {
     /// The routes and rules of the groups that have any.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     routing: BTreeMap<String, Vec<String>>,
+    /// The groups that do not survive every single failure, each with the reason.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    no_failover: BTreeMap<String, String>,
     /// The services that are not safe as they are configured. Each has a warning too.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     hazards: Vec<Hazard>,
@@ -148,6 +157,7 @@ impl Check {
         let (hazards, mut warnings) = (hazards(settings), advice::warnings(settings));
         warnings.extend(hazards.iter().map(ToString::to_string));
         let may_split = settings.quorum.modules().contains(&Module::TwoNodes);
+        let lack = |it: &Group| Some((it.name.clone(), settings.lack_of_failover(it)?));
         let routed = settings.groups.iter().filter(|group| !group.routes.is_empty());
         let routes =
             |it: &Group| (it.name.clone(), it.entries().map(ToString::to_string).collect());
@@ -167,6 +177,7 @@ impl Check {
             warnings,
             errors,
             routing: routed.map(routes).collect(),
+            no_failover: settings.groups.iter().filter_map(lack).collect(),
             hazards,
             heading: heading(settings),
         }
@@ -177,7 +188,7 @@ impl Check {
     #[must_use]
     pub fn on_this_machine(mut self, settings: &Config, me: NodeId) -> Self {
         let name = settings.name_of(me);
-        self.warnings.extend(settings.refused_routes(me).iter().map(ToString::to_string));
+        self.test_preconditions(settings, me, true);
         for adapter in missing_adapters(settings, me) {
             self.warnings.push(format!("this host, as {name}, has no interface {adapter}"));
         }
@@ -186,7 +197,6 @@ impl Check {
             let device = device.display();
             self.warnings.push(format!("this host, as {name}, has no device {device}"));
         }
-        self.warnings.extend(arp::unanswered(settings));
         self.warnings.extend(arp::answered_for_loopback(settings));
         self.warnings.extend(watchdog::too_short_here(settings, me));
         self.warnings.extend(lateness::warning(settings, me));
@@ -215,7 +225,27 @@ impl Check {
     ) -> Result<Self, Mistakes> {
         Places::here().settle(&mut settings);
         self.warnings.extend(inspect(&mut settings, me, file, Lack::Noted)?);
+        self.test_preconditions(&settings, me, false);
         Ok(self)
+    }
+
+    /// Warns of the preconditions that are not known to hold: those `of_kernel`, or the others.
+    fn test_preconditions(&mut self, settings: &Config, me: NodeId, of_kernel: bool) {
+        let mut all = precondition::all(settings, me);
+        all.retain(|it| matches!(it.condition.kind, Kind::Address | Kind::Route) == of_kernel);
+        for (condition, outcome) in precondition::test_once(all, PATIENCE) {
+            let (mark, said) = match outcome {
+                Outcome::Fails(said) | Outcome::Suspect(said) | Outcome::Unanswered(said) => {
+                    ("", said)
+                }
+                Outcome::Doubtful(said) | Outcome::Unverified(said) => ("not verified: ", said),
+                Outcome::Holds | Outcome::Absent(_) | Outcome::Skipped => continue,
+            };
+            if !self.warnings.iter().any(|known| known.contains(&said)) {
+                self.warnings
+                    .push(format!("{mark}{}{said}", precondition::label(&condition, settings)));
+            }
+        }
     }
 }
 

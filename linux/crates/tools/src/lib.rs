@@ -41,6 +41,7 @@ pub mod notify;
 pub mod operate;
 pub mod quorum_disk;
 pub mod recover;
+pub mod rehearse;
 pub mod replay;
 pub mod status;
 pub mod top;

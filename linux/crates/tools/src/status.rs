@@ -5,6 +5,7 @@
 
 mod active_config;
 mod admin_state;
+pub(crate) mod evidence;
 mod links;
 pub mod witness;
 
@@ -48,10 +49,15 @@ pub fn glance(report: &Status, page: Page) -> String {
     head(report, page)
 }
 
-fn head(report: &Status, page: Page) -> String {
+/// Returns the verdict with its reason.
+pub(crate) fn first_line(report: &Status, page: Page) -> String {
     let (health, why) = judge(report);
     let head = wrap(&format!("{}: ", health.word()), &why);
-    let mut text = head.replacen(health.word(), &page.paint(health.paint(), health.word()), 1);
+    head.replacen(health.word(), &page.paint(health.paint(), health.word()), 1)
+}
+
+fn head(report: &Status, page: Page) -> String {
+    let mut text = first_line(report, page);
     let state = match report.state {
         NodeState::Booting => "booting",
         NodeState::Online => "online",
@@ -233,6 +239,7 @@ fn write_rest(text: &mut String, report: &Status, page: Page) {
         quorum.total,
         modules.join(", ")
     );
+    text.push_str(&evidence::forecast(report));
     text.push_str(&wrap("quorum      ", &quorum));
     if let Some(side) = &report.ip_side {
         text.push_str(&wrap("IP side     ", &ip_side_text(side)));
@@ -254,7 +261,8 @@ fn write_rest(text: &mut String, report: &Status, page: Page) {
     for client in &report.clients {
         text.push_str(&wrap("client      ", &client.sentence()));
     }
-    if !report.alerts.is_empty() || !report.fencing.is_empty() {
+    let conditions = evidence::conditions(report, page);
+    if !report.alerts.is_empty() || !report.fencing.is_empty() || !conditions.is_empty() {
         text.push('\n');
     }
     for fence in &report.fencing {
@@ -265,6 +273,7 @@ fn write_rest(text: &mut String, report: &Status, page: Page) {
         let line = wrap("ALERT ", &format!("{} (since {})", alert.text, span(alert.since_ms)));
         text.push_str(&line.replacen("ALERT", &page.paint(Paint::Warning, "ALERT"), 1));
     }
+    text.push_str(&conditions);
     if !report.decisions.is_empty() {
         let _ = writeln!(text, "\n{}", page.paint(Paint::Heading, "LATELY"));
     }

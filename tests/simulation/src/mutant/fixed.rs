@@ -129,6 +129,11 @@ pub const SET: &[Kill] = &[
         "scenarios::status::nobody_says_good_while_the_only_holder_fails_its_check",
     ),
     kill(
+        "findings-of-peers-ignored",
+        Layer::Scenarios,
+        "scenarios::rehearsal::the_holder_knows_what_only_the_standby_can_see",
+    ),
+    kill(
         "weight-of-a-peer-ignored",
         Layer::Scenarios,
         "scenarios::status::nobody_says_good_while_a_peer_fails_a_check_with_a_weight",

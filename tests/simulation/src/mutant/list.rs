@@ -16,6 +16,7 @@ mod node;
 mod own;
 mod place;
 mod quorum_disk;
+mod rehearsal;
 mod replica;
 mod service;
 mod trust;
@@ -28,13 +29,14 @@ use super::Mutant;
 /// Returns all mutants, in the order in which the rules are met: from the bytes of a frame to the
 /// end of authority, to the operator's word, and from there to the dongle, to services, to the
 /// watchdog, to clients, to what leads them, to the kernel lease, to hardware addresses, to
-/// networks, to changes of the settings, to replicas and their floors, to the node, and to trust.
+/// networks, to changes of the settings, to replicas and their floors, to the node, to its
+/// rehearsal, and to trust.
 pub fn all() -> impl Iterator<Item = &'static Mutant> {
     KINDS.into_iter().flatten()
 }
 
 /// The mutants of each kind of rule.
-pub(super) const KINDS: [&[Mutant]; 22] = [
+pub(super) const KINDS: [&[Mutant]; 23] = [
     frame::MUTANTS,
     voter::MUTANTS,
     authority::MUTANTS,
@@ -56,5 +58,6 @@ pub(super) const KINDS: [&[Mutant]; 22] = [
     replica::MUTANTS,
     floor::MUTANTS,
     node::MUTANTS,
+    rehearsal::MUTANTS,
     trust::MUTANTS,
 ];

@@ -13,7 +13,7 @@ use lifesign_node::sweep::Finding;
 
 use super::host::{Brain, Hosts};
 use super::queue::Happening;
-use super::{Micros, World};
+use super::{Micros, Mishap, World};
 use crate::fault::Manner;
 use crate::seen::{End, Seen};
 
@@ -92,7 +92,7 @@ impl World {
         let site = &mut self.hosts.at(place).sites[command.group.index()];
         let (manner, is_start) = (site.manner, command.action == Action::Start);
         // From the first moment of its start a service may do its work.
-        if is_start && manner != Manner::FailStart {
+        if is_start && manner != Manner::FailStart && (is_good || manner != Manner::Honest) {
             site.is_said_to_run = true;
             self.set_running(place, command.group, manner != Manner::LieStarted);
         }
@@ -103,7 +103,10 @@ impl World {
     fn agent_result(&mut self, place: usize, group: GroupId, action: Action) -> (Micros, bool) {
         let (usual, limit) = (self.setup.start_us, self.setup.command_limit());
         let is_start = action == Action::Start;
+        let number = self.hosts.at(place).number;
+        let lacks_program = self.has(number, Mishap::Program(group.number()));
         match self.hosts.at(place).sites[group.index()].manner {
+            _ if is_start && lacks_program => (usual, false),
             _ if !action.is_change() => (0, true),
             Manner::Hang => (limit, false),
             Manner::FailStart => (usual, !is_start),
@@ -250,10 +253,10 @@ impl World {
     }
 
     fn end_fence(&mut self, place: usize, target: u8, start: Option<BootId>) -> AgentAnswer {
-        if self.reset_stuck {
+        let to = self.hosts.at(place).number;
+        if self.reset_stuck || self.has(to, Mishap::Fence) {
             return AgentAnswer::Failed;
         }
-        let to = self.hosts.at(place).number;
         self.note(format!("{to} has {target} rebooted"));
         self.end(target, End::Reset);
         self.see(Seen::Vouched { to, target, boot: start.map(BootId::bits) });

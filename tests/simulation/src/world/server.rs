@@ -7,14 +7,16 @@ use lifesign_core::time::{Duration, Instant};
 use lifesign_node::effect::{Effect, Exit, News, Note};
 use lifesign_node::engine::Unrecorded;
 use lifesign_node::input::Input;
+use lifesign_node::rehearsal::schedule::Order;
 use lifesign_node::watchdog::Device;
 use lifesign_node::{Node, Wake};
 
 use super::World;
 use super::cable::Cable;
-use super::host::Hosts;
+use super::host::{Brain, Hosts};
 use super::network::Audience;
 use super::process::Ended;
+use super::rehearsal::{Mishap, Tested};
 use crate::fault::Step;
 use crate::seen::Seen;
 
@@ -30,6 +32,9 @@ pub(super) struct Process {
     pub(super) replies: Vec<Input>,
     /// The notes that wait, each with the start of its sender.
     pub(super) notes: Vec<(u64, Note)>,
+    /// The tests that run, and the last page of conditions that it has sent.
+    tests: Vec<Tested>,
+    page: Option<Vec<u8>>,
     /// When the turn began that is not over, because the process has stalled.
     turn: Option<Instant>,
     /// How many turns in a row have ended without a sleep.
@@ -45,6 +50,8 @@ impl Process {
             cable,
             replies: Vec::new(),
             notes: Vec::new(),
+            tests: Vec::new(),
+            page: None,
             turn: None,
             restless: 0,
             has_exited: false,
@@ -122,15 +129,15 @@ impl World {
                 self.step(place, Step::Events)?;
                 self.tell_sent(number, process.node.engine());
                 let to = if is_for_witnesses { Audience::Everybody } else { Audience::Servers };
+                let me = process.node.engine().config().me;
                 match process.cable.as_mut().filter(|cable| cable.link() == link) {
-                    Some(cable) => {
-                        cable.send(process.node.engine().config().me, &self.buffer[..len]);
-                    }
+                    Some(cable) => cable.send(me, &self.buffer[..len]),
                     None => self.send(number, to, link.number(), len),
                 }
                 self.step(place, Step::OneFrame)?;
             }
-            Effect::Note(note) => self.send_note(number, boot, &note),
+            Effect::Note(note) => self.tell_servers(number, process, note),
+            Effect::Test(order) => self.run_test(number, process, order),
             Effect::Reset(_, step, arm) => {
                 process.cable.iter_mut().for_each(|cable| cable.ask(step));
                 if let reset::Step::Fire(fire) = step {
@@ -138,8 +145,8 @@ impl World {
                 }
             }
             Effect::Lease(lease) => {
-                answer =
-                    Some(Input::Leased(lease, self.lease(place, lease, process.node.engine())));
+                let result = self.lease(place, lease, process.node.engine());
+                answer = Some(Input::Leased(lease, result));
             }
             Effect::Silence(group) => self.release(place, group),
             Effect::Release(group) => {
@@ -158,6 +165,30 @@ impl World {
         }
         answer.into_iter().for_each(|answer| process.node.handle(answer, began));
         Ok(())
+    }
+
+    /// A test that is cancelled ends in its own time.
+    fn run_test(&self, number: u8, process: &mut Process, order: Order) {
+        if let Order::Begin(id) = order {
+            process.tests.extend(self.begin_test(number, id, &process.node));
+        }
+    }
+
+    fn tell_servers(&mut self, number: u8, process: &mut Process, mut note: Note) {
+        if let Note::Evidence(page) = &mut note {
+            process.page = Some(page.clone());
+            page.truncate(if self.has(number, Mishap::Garbled) { 9 } else { usize::MAX });
+        }
+        if !self.has(number, Mishap::Notes) {
+            self.send_note(number, process.boot(), &note);
+        }
+    }
+
+    /// Returns the last page of conditions that a server has sent.
+    #[must_use]
+    pub fn last_page(&self, number: u8) -> Option<Vec<u8>> {
+        let Some(Brain::Server(process)) = &self.hosts.get(number)?.brain else { return None };
+        process.page.clone()
     }
 
     fn read_links(
@@ -181,6 +212,7 @@ impl World {
             drop(sessions);
             node.handle(sender.map_or(Input::Other, |sender| Input::Note(sender, note)), now);
         }
+        self.end_tests(number, &mut process.tests, node, now);
         self.step(place, Step::Frames)
     }
 

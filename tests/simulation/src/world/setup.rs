@@ -84,6 +84,12 @@ pub struct Setup {
     /// How long a server takes from the end of a reset to the start of its process, in
     /// microseconds.
     pub boot_us: Micros,
+    /// The servers that do not rehearse, like those of an earlier release.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub without_rehearsal: Vec<u8>,
+    /// Whether servers and witness servers know names, and so write frames of version 2.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_names: bool,
     /// Whether there is a second cluster on the same network.
     #[serde(default)]
     pub neighbours: Option<Neighbours>,
@@ -132,6 +138,8 @@ impl Setup {
             start_us: 100,
             stop_ms: 6,
             watchdog_ms: 0,
+            without_rehearsal: Vec::new(),
+            has_names: false,
             wiring: None,
             baud: 115_200,
             witness_error: 10_000,

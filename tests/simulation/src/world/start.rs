@@ -3,11 +3,13 @@
 use lifesign_core::auth::{KEY_LEN, Key, KeyId, Keyring};
 use lifesign_core::frame::LinkClass;
 use lifesign_core::group::{GroupId, Guard};
-use lifesign_core::node::{BootId, ClusterId, NodeId};
+use lifesign_core::member::Names;
+use lifesign_core::node::{BootId, ClusterId, MemberName, NodeId};
 use lifesign_core::time::Duration;
 use lifesign_core::witness::WitnessConfig;
 use lifesign_node::engine::Unrecorded;
 use lifesign_node::first_sweep::FirstSweep;
+use lifesign_node::input::Input;
 use lifesign_node::sweep::Finding;
 use lifesign_node::watchdog::Device;
 use lifesign_node::{Node, Start};
@@ -102,7 +104,14 @@ impl World {
             state.maintenance.take_if(|_| life != host.life);
             engine.handle_saved_admin(state, local);
         }
-        let node = Node::new(Unrecorded::new(engine), node_config, start);
+        if self.setup.has_names {
+            let (me, members) = (engine.config().me, engine.member().others());
+            engine.set_names(Names::new(name_of(me), members.iter().map(|it| (it, name_of(it)))));
+        }
+        let mut node = Node::new(Unrecorded::new(engine), node_config, start);
+        if !self.setup.without_rehearsal.contains(&number) {
+            node.set_tests(self.tests(number), local);
+        }
         self.begin(place, Brain::Server(Box::new(Process::new(node, cable))), boot);
     }
 
@@ -146,6 +155,9 @@ impl World {
         let mut witness = Arbiter::new(&config, keys, BootId::new(bits), host.disk.reserved, local);
         witness.handle_earlier_promises(earlier, local);
         witness.allow_steady();
+        if self.setup.has_names {
+            witness.set_name(name_of(config.me));
+        }
         Brain::Witness(Box::new(witness))
     }
 
@@ -177,6 +189,7 @@ impl World {
         match &mut host.brain {
             Some(Brain::Server(process)) => {
                 process.node.engine_mut().get_mut().set_keyring(keyring_of(keys));
+                process.replies.push(Input::KeysRead);
                 if let Some(cable) = &mut process.cable {
                     cable.set_keyring(&keyring_of(keys));
                 }
@@ -290,4 +303,8 @@ pub(super) fn keyring_of(keys: Keys) -> Keyring {
 /// Returns the keys of another cluster under the same number.
 pub(super) fn other_keyring() -> Keyring {
     Keyring::new(&[(KeyId(0), Key::new([11; KEY_LEN]))], KeyId(0)).expect("one key that signs")
+}
+
+fn name_of(member: NodeId) -> MemberName {
+    MemberName::of(member, &member.number().to_string())
 }

@@ -1,6 +1,6 @@
 //! Whether what servers say of the cluster is true. Each trial runs on a clone of the world.
 
-use lifesign_core::group::GroupId;
+use lifesign_core::group::{GroupId, Guard};
 use lifesign_node::alert::Alert;
 use lifesign_node::outlook::{self, Outlook};
 use lifesign_node::verdict::Verdict;
@@ -23,12 +23,14 @@ impl World {
                 && site.lease.is_some_and(|end| host.local(self.now) < end)
                 && (site.runs || self.setup.is_bare)
                 && site.is_well(self.now)
+                && self.is_reachable(host.number, group)
         })
     }
 
     /// Lets a clone settle with a whole network and honest agents; what is dead, unready, unable or
-    /// ordered stays so. Where a server says GOOD then, every group must be served, and so it must
-    /// be after the crash of a holder that this server says is survived.
+    /// ordered stays so. Where a server says GOOD then, all must say so, and every group must be
+    /// served. So it must be after the crash of a holder, if a server says that this is survived or
+    /// the configuration can survive it.
     pub fn try_status(&mut self) {
         let mut settled = self.clone();
         settled.calm_down();
@@ -39,11 +41,22 @@ impl World {
         let unserved =
             groups().find(|group| !good.is_empty() && !settled.is_served(group.number()));
         let mut wrong = unserved.map(|group| (group, "is not served under GOOD".to_owned()));
+        // Frames of version 1 have no room for evidence.
+        let has_way = self.setup.links > 0 || self.setup.has_names;
+        let is_proved = !good.is_empty() && self.setup.without_rehearsal.is_empty() && has_way;
+        if is_proved && good.len() < settled.daemons().count() {
+            let said: Vec<_> =
+                settled.daemons().map(|it| (it.verdict(), it.conditions())).collect();
+            return self
+                .blame(Rule::GoodIsServed, format!("servers say {said:?}:{}", settled.told()));
+        }
+        let is_promised = is_proved && self.has_failover();
         for holder in 0..self.setup.nodes {
             let is_survived = |group: &GroupId| {
                 good.iter().any(|node| {
                     outlook::holder(node.engine(), *group).is_some_and(|it| it.number() == holder)
-                        && matches!(node.outlook(*group), Some(Outlook::Successor(_, None)))
+                        && (is_promised
+                            || matches!(node.outlook(*group), Some(Outlook::Successor(_, None))))
                 })
             };
             let survived: Vec<GroupId> = groups().filter(is_survived).collect();
@@ -79,13 +92,24 @@ impl World {
             world.daemons().all(is_content) || world.daemons().any(asks_operator)
         };
         if !world.run_until(self.convergence() + NEWS, is_good) {
-            let said: Vec<_> =
-                world.daemons().map(|node| (node.verdict(), node.alerts())).collect();
+            let said: Vec<_> = world
+                .daemons()
+                .map(|node| (node.verdict(), node.alerts(), node.conditions()))
+                .collect();
             self.blame(
                 Rule::Recovers,
                 format!("after all faults, servers say {said:?}:{}", world.told()),
             );
         }
+    }
+
+    /// Returns whether the configuration lets every group survive the crash of any server.
+    fn has_failover(&self) -> bool {
+        let setup = &self.setup;
+        setup.nodes > 1
+            && setup.nodes + setup.witnesses > 2
+            && setup.apart.is_empty()
+            && (setup.guard != Guard::Fence || setup.has_fence_agents)
     }
 
     /// Returns one of `groups` that is not served in time after a clone has lost `host`.

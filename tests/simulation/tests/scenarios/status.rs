@@ -15,6 +15,14 @@ fn order(world: &mut World, host: u8, order: Order) {
     world.apply(&Fault::Order { host, group: Some(0), order });
 }
 
+fn with_and_without_rehearsal(setup: &Setup) -> [World; 2] {
+    [vec![], vec![0, 1]].map(|without_rehearsal| {
+        let mut world = World::running(Setup { without_rehearsal, ..setup.clone() }, 1);
+        world.run_for(200 * MS);
+        world
+    })
+}
+
 fn alerts(world: &World, host: u8) -> Vec<Alert> {
     world.daemon(host).unwrap().alerts().into_iter().map(|(alert, _)| alert).collect()
 }
@@ -34,24 +42,26 @@ fn a_service_that_outlives_its_daemon_is_stopped_before_another_server_starts_it
 
 #[test]
 fn nobody_says_good_while_the_only_holder_fails_its_check() {
-    let mut world = World::running(Setup::fast(2, 1), 1);
-    assert_eq!(world.daemon(1).unwrap().verdict(), Verdict::Good);
-    order(&mut world, 0, Order::Unready);
-    order(&mut world, 1, Order::Unready);
-    world.run_for(100 * MS);
-    assert!(world.holder(0).is_some() && !world.is_served(0));
-    world.try_status();
-    safe(&world);
+    for mut world in with_and_without_rehearsal(&Setup::fast(2, 1)) {
+        assert_eq!(world.daemon(1).unwrap().verdict(), Verdict::Good);
+        order(&mut world, 0, Order::Unready);
+        order(&mut world, 1, Order::Unready);
+        world.run_for(100 * MS);
+        assert!(world.holder(0).is_some() && !world.is_served(0));
+        world.try_status();
+        safe(&world);
+    }
 }
 
 #[test]
 fn nobody_says_good_while_a_peer_fails_a_check_with_a_weight() {
-    let mut world = World::running(Setup { weight: Some(10), ..Setup::fast(2, 1) }, 1);
-    order(&mut world, 1, Order::Standby);
-    order(&mut world, 0, Order::Unready);
-    expect_holder(&mut world, 100, Some(0));
-    world.try_status();
-    safe(&world);
+    for mut world in with_and_without_rehearsal(&Setup { weight: Some(10), ..Setup::fast(2, 1) }) {
+        order(&mut world, 1, Order::Standby);
+        order(&mut world, 0, Order::Unready);
+        expect_holder(&mut world, 100, Some(0));
+        world.try_status();
+        safe(&world);
+    }
 }
 
 #[test]
@@ -77,10 +87,11 @@ fn a_standby_does_not_say_good_while_the_kernel_of_the_holder_refuses_the_addres
 
 #[test]
 fn a_failure_is_called_survivable_only_if_it_is() {
-    let mut world = World::running(Setup::fast(2, 0), 1);
-    assert_eq!(world.daemon(1).unwrap().verdict(), Verdict::Good);
-    world.try_status();
-    safe(&world);
+    for mut world in with_and_without_rehearsal(&Setup::fast(2, 0)) {
+        assert_eq!(world.daemon(1).unwrap().verdict(), Verdict::Good);
+        world.try_status();
+        safe(&world);
+    }
 }
 
 #[test]

@@ -29,6 +29,7 @@ pub enum AlertKind {
     ServiceUnsafe,
     GroupFailed,
     GroupDisputed,
+    ConditionFailed,
     ActionFailed,
     ActionBlocked,
     CheckUnanswered,

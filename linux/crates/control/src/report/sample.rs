@@ -36,6 +36,7 @@ pub fn good() -> Status {
         watchdog: None,
         connections: None,
         alerts: Vec::new(),
+        evidence: None,
         timing: TimingReport { heartbeat_ms: 50, dead_ms: 200, settle_ms: 1000 },
         scheduling: "fifo 50, memory locked".to_owned(),
         enforcer: EnforcerReport { name: "bpf".to_owned(), overshoot_us: 100, refused: Vec::new() },

@@ -1,18 +1,20 @@
 //! What the next failure would do.
 
+use std::collections::BTreeMap;
+
 use lifesign_os::text::list;
 use serde::Serialize;
 
+use crate::report::evidence::EvidenceReport;
 use crate::report::failover::FailoverReportExt;
-use crate::report::{FailoverReport, GroupReport, Status};
+use crate::report::{FailoverReport, GroupReport, PeerState, Status};
 
 /// What the next failure would do.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct NextFailure {
     /// Whether every group would be served afterwards, whichever member fails.
     pub survived: bool,
-    /// What would happen: one sentence for each holder, and one for members who hold nothing and
-    /// are needed all the same.
+    /// What would happen: a sentence for each holder, and then for the other members.
     pub effects: Vec<String>,
 }
 
@@ -35,6 +37,11 @@ impl NextFailure {
         if told.is_empty() {
             return None;
         }
+        if let Some(evidence) = &report.evidence {
+            effects.extend(side_effects(report, evidence));
+            survived &= evidence.groups.iter().all(|it| it.needs.is_empty() && !it.unserved);
+            return Some(Self { survived, effects });
+        }
         let needed = report.quorum.needed.as_deref().unwrap_or_default();
         let others: Vec<&str> = needed
             .iter()
@@ -49,6 +56,32 @@ impl NextFailure {
         survived &= needed.is_empty();
         Some(Self { survived, effects })
     }
+}
+
+/// Returns what the failure of each living member would do to the groups that it does not hold.
+fn side_effects(report: &Status, evidence: &EvidenceReport) -> Vec<String> {
+    let alive = report.peers.iter().filter(|peer| peer.state == PeerState::Alive);
+    let mut members: Vec<&String> = alive.map(|peer| &peer.name).chain([&report.node]).collect();
+    members.sort_unstable();
+    let mut by_groups = BTreeMap::<Vec<&str>, Vec<&str>>::new();
+    for member in members {
+        let stopped = evidence.groups.iter().filter(|group| group.needs.contains(member));
+        let stopped: Vec<&str> = stopped.map(|group| group.name.as_str()).collect();
+        if !stopped.is_empty() || report.groups.iter().all(|it| it.holder.as_ref() != Some(member))
+        {
+            by_groups.entry(stopped).or_default().push(member);
+        }
+    }
+    let effect = |(groups, members): (Vec<&str>, Vec<&str>)| {
+        let what = match groups.as_slice() {
+            [] => return format!("if {} fails, nothing moves", members.join(" or ")),
+            all if all.len() == report.groups.len() => "every group stops".to_owned(),
+            [one] => format!("{one} stops"),
+            many => format!("{} stop", list(many)),
+        };
+        format!("if {} fails, {what}: there is no quorum without it", members.join(" or "))
+    };
+    by_groups.into_iter().rev().map(effect).collect()
 }
 
 /// Returns who holds a group, and what would become of it.

@@ -36,8 +36,18 @@ impl View<'_> {
 
     /// Returns who would take a group if its holder failed, or why nobody would.
     pub(super) fn failover(&self, id: GroupId, now: Instant) -> Option<FailoverReport> {
+        self.failover_by(id, outlook::outlook(self.engine, id, self)?, now)
+    }
+
+    /// Returns an outlook in words.
+    pub fn failover_by(
+        &self,
+        id: GroupId,
+        outlook: Outlook,
+        now: Instant,
+    ) -> Option<FailoverReport> {
         let requires_ready = self.settings.groups.get(id.index())?.require_ready;
-        let why = match outlook::outlook(self.engine, id, self)? {
+        let why = match outlook {
             Outlook::Successor(_, Some(Doubt::Unready)) if requires_ready => {
                 "no other node is ready".to_owned()
             }

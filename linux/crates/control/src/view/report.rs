@@ -50,6 +50,7 @@ impl View<'_> {
             watchdog: None,
             connections: None,
             alerts: Vec::new(),
+            evidence: None,
             timing: (&settings.timing).into(),
             scheduling: String::new(),
             enforcer: EnforcerReport::default(),

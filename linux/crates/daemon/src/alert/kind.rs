@@ -1,15 +1,23 @@
 //! The kind and the subject under which the status has an alert.
 
 use lifesign_control::report::AlertKind as Kind;
+use lifesign_control::report::evidence::kind_name;
 use lifesign_core::group::GroupId;
 use lifesign_core::node::LinkId;
 use lifesign_host::config::Config;
 use lifesign_node::alert::Alert as N;
+use lifesign_node::rehearsal::condition::Condition;
 
 use super::Alert;
 
 fn group_name(id: GroupId, settings: &Config) -> String {
     settings.groups.get(id.index()).map(|group| group.name.clone()).unwrap_or_default()
+}
+
+fn subject_of(condition: &Condition, settings: &Config) -> String {
+    let group = condition.group.map(|id| group_name(id, settings));
+    let whose = group.or_else(|| condition.member.map(|id| settings.name_of(id)));
+    [kind_name(condition.kind)].into_iter().chain(whose).collect::<Vec<String>>().join("/")
 }
 
 pub(crate) fn of(alert: &Alert, settings: &Config) -> (Kind, String) {
@@ -19,6 +27,7 @@ pub(crate) fn of(alert: &Alert, settings: &Config) -> (Kind, String) {
     let network = |at| settings.networks.iter().skip(at).take(1).map(|it| &*it.name).collect();
     match alert {
         Alert::Node(alert) => of_node(*alert, settings),
+        Alert::Condition(it) => (Kind::ConditionFailed, subject_of(it, settings)),
         Alert::Hazard(_, name) => (Kind::ServiceUnsafe, name.clone()),
         Alert::Disputed(id) => (Kind::GroupDisputed, group(*id)),
         Alert::ActionFailed(id) => (Kind::ActionFailed, group(*id)),

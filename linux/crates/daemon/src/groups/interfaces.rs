@@ -84,13 +84,15 @@ impl Groups {
     }
 
     fn update_alerts(&self, node: &mut Node) {
-        let idle = self.all.iter().flat_map(|group| &group.without_carrier);
+        let own = || node.settings.groups().filter(|(_, it)| it.prefer.contains(&node.id));
+        let idle =
+            own().filter_map(|(id, _)| self.all.get(id.index())).flat_map(|it| &it.without_carrier);
         let idle = idle
             .map(|it| (Alert::NoCarrier(it.clone()), format!("interface {it} passes no traffic")));
         let lost = self.lost.iter();
         let lost = lost
             .map(|(it, said)| (Alert::InterfaceLost(it.clone()), format!("interface {it} {said}")));
-        let groups = node.settings.groups().filter(|_| self.lost.is_empty());
+        let groups = own().filter(|_| self.lost.is_empty());
         let missing =
             groups.filter(|(id, _)| !self.addresses.is_placed(id.index())).map(|(id, known)| {
                 let absent = known

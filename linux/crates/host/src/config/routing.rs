@@ -5,9 +5,8 @@ mod table_names;
 
 use core::ops::Range;
 
-use lifesign_core::node::NodeId;
+use lifesign_net::gateway::Entry;
 use lifesign_net::gateway::entry::{Action, Table as RoutingTable};
-use lifesign_net::gateway::{self, Entry, Fault};
 use serde::{Deserialize, Serialize};
 use toml::Spanned;
 
@@ -68,15 +67,6 @@ impl Config {
             reader.add(route.clone(), &mut mistakes);
         }
         mistakes.or(Some(()))
-    }
-
-    /// Returns the routes that this machine, as node `me`, would refuse now; none if it cannot be
-    /// asked.
-    pub fn refused_routes(&self, me: NodeId) -> Vec<Fault> {
-        let own = || self.groups().map(|(_, it)| it).filter(|it| it.prefer.contains(&me));
-        let entries: Vec<_> = own().flat_map(Group::entries).collect();
-        let addresses: Vec<_> = own().flat_map(|group| &group.addresses).collect();
-        gateway::forecast(&entries, &addresses).unwrap_or_default()
     }
 
     /// Returns the digest of this file with its routes and rules, if it is `rest` without them.

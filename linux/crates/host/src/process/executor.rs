@@ -289,11 +289,22 @@ const _: () = assert!(3 * OUTPUT_LEN_MAX < MESSAGE_LEN_MAX, "each byte may becom
 /// who waits too.
 #[must_use]
 pub fn run_here(command: &Command) -> (Outcome, String) {
+    run_unless(command, &|| false)
+}
+
+/// Does the same, and ends the command once it `is_cancelled`.
+pub fn run_unless(command: &Command, is_cancelled: &dyn Fn() -> bool) -> (Outcome, String) {
+    if is_cancelled() {
+        return (Outcome::Cancelled, String::new());
+    }
     let mut running = match Running::start(command, None, clock::now()) {
         Ok(running) => running,
         Err(error) => return (Outcome::NotStarted(error_text(&error)), String::new()),
     };
     loop {
+        if is_cancelled() {
+            running.cancel(clock::now());
+        }
         if let Some(outcome) = running.step(clock::now()) {
             return (outcome, running.take_output());
         }

@@ -4,7 +4,7 @@ use std::fmt;
 
 use nix::errno::Errno;
 
-use super::entry::Entry;
+use super::entry::{Entry, RouteKey};
 use crate::virtual_ip::error::Error;
 
 /// A route or rule that cannot be installed or removed.
@@ -19,6 +19,10 @@ pub struct Fault {
 pub(super) enum Cause {
     /// The host has a route with the same destination, table and metric.
     Collision,
+    /// This route of the host is used in its place.
+    Shadowed(RouteKey),
+    /// A rule of the host rejects its packets.
+    Rejected,
     /// Its gateway is in no directly connected network.
     UnreachableGateway,
     /// Its interface does not exist.
@@ -65,6 +69,15 @@ impl fmt::Display for Fault {
                 "the gateway is unreachable; give the group or the host an address in its subnet, \
                  or add `dev` and `onlink`"
             }
+            Cause::Shadowed(RouteKey { to, table, metric }) => {
+                return write!(
+                    formatter,
+                    "the host's route to {}/{} with metric {metric} in table {table} is used in its \
+                     place; delete that route, or let it come after this one",
+                    to.ip, to.len
+                );
+            }
+            Cause::Rejected => "a rule of the host rejects its packets; `ip rule` shows which",
             Cause::NoInterface => "there is no such interface; create it, or correct `dev`",
             Cause::InterfaceDown => "the interface is down or has no carrier; bring it up",
             Cause::ForeignSource => {

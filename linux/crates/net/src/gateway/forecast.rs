@@ -6,6 +6,7 @@ use super::kernel::Kernel;
 use super::message::Listed;
 use crate::virtual_ip::ServiceAddress;
 use crate::virtual_ip::error::Error;
+use crate::virtual_ip::netlink::Netlink;
 
 /// Returns the faults that `entries` would have on this host as it is now, once it has `addresses`.
 ///
@@ -24,10 +25,17 @@ pub fn forecast(entries: &[&Entry], addresses: &[&ServiceAddress]) -> Result<Vec
     let direct = routes.iter().filter(|it| it.via.is_none() && it.reject.is_none()).map(|it| it.to);
     let subnets = addresses.iter().map(|address| Prefix::of(address.ip, address.prefix));
     let connected: Vec<Prefix> = direct.chain(subnets).collect();
+    let has_source = routes.iter().any(|route| route.src.is_some());
+    let own = if has_source { Netlink::open()?.addresses()? } else { Vec::new() };
     let fault = |entry: &&Entry| {
         let route = entry.route()?;
         if !route.is_prepended && hosts.iter().any(|it| it.key == route.key()) {
             return Some(Fault::new(entry, Cause::Collision));
+        }
+        let is_own =
+            |ip| addresses.iter().any(|it| it.ip == ip) || own.iter().any(|it| it.ip == ip);
+        if !route.src.is_none_or(is_own) {
+            return Some(Fault::new(entry, Cause::ForeignSource));
         }
         let gateway = route.via.filter(|_| !route.is_onlink)?;
         let is_reached = connected.iter().any(|subnet| subnet.contains(gateway))

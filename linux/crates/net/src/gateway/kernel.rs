@@ -3,6 +3,8 @@
 //! Nothing is added with `NLM_F_REPLACE`. Each deletion names our protocol number, which the kernel
 //! compares: for routes always, for rules since Linux 4.18.
 
+use std::net::IpAddr;
+
 use nix::errno::Errno;
 
 use super::entry::Entry;
@@ -109,6 +111,27 @@ impl Kernel {
             all.extend(self.list([family, 0], (libc::RTM_GETROUTE, libc::RTM_NEWROUTE), read)?);
         }
         Ok(all)
+    }
+
+    /// Returns the route that the kernel chooses for a packet.
+    pub(super) fn route_of(
+        &mut self,
+        to: IpAddr,
+        from: Option<(IpAddr, u32)>,
+    ) -> Result<Option<Listed>, Error> {
+        message::put_question(self.netlink.begin(libc::RTM_GETROUTE, 0), to, from);
+        let mut found = None;
+        self.netlink.dump_while("look up a route", libc::RTM_NEWROUTE, |route| {
+            found = message::read_route(route);
+            false
+        })?;
+        Ok(found)
+    }
+
+    /// Lists the priorities and tables of the rules for the family of `ip`.
+    pub(super) fn lookups(&mut self, ip: IpAddr) -> Result<Vec<(u32, u32)>, Error> {
+        let family = FAMILIES[usize::from(ip.is_ipv6())];
+        self.list([family, 0], (libc::RTM_GETRULE, libc::RTM_NEWRULE), message::read_lookup)
     }
 
     /// Lists the routes or rules of a family; of one protocol, unless that is zero.

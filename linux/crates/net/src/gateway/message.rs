@@ -1,9 +1,11 @@
 //! Routes and policy rules in rtnetlink messages: see rtnetlink(7) and `linux/fib_rules.h`.
 
+use std::net::IpAddr;
+
 use super::entry::{Action, Prefix, Reject, Route, RouteKey, Rule, Scope};
 use crate::virtual_ip::message::{Message, Writer};
 use crate::virtual_ip::netlink::read_ip;
-use crate::virtual_ip::routing::{FAMILIES, HEADER_LEN, family, number, octets, put_table};
+use crate::virtual_ip::routing::{FAMILIES, HEADER_LEN, bits, family, number, octets, put_table};
 
 /// The protocol number that marks the routes and rules of groups. It differs from
 /// [that of host routes](crate::virtual_ip::route::PROTOCOL), which routing daemons announce.
@@ -16,6 +18,7 @@ pub(super) struct Listed {
     pub(super) is_ours: bool,
     /// The index of its interface, if it has one next hop.
     pub(super) index: Option<u32>,
+    pub(super) via: Option<IpAddr>,
     /// Whether it forwards to a directly connected network.
     pub(super) is_direct: bool,
     pub(super) is_multipath: bool,
@@ -99,6 +102,7 @@ pub(super) fn read_route(message: &Message<'_>) -> Option<Listed> {
         key: RouteKey { to, table: table.into(), metric: 0 },
         is_ours: protocol == PROTOCOL,
         index: None,
+        via: None,
         is_direct: kind == libc::RTN_UNICAST,
         is_multipath: false,
     };
@@ -108,7 +112,7 @@ pub(super) fn read_route(message: &Message<'_>) -> Option<Listed> {
             libc::RTA_TABLE => route.key.table = number(value)?,
             libc::RTA_PRIORITY => route.key.metric = number(value)?,
             libc::RTA_OIF => route.index = number(value),
-            libc::RTA_GATEWAY | RTA_VIA => route.is_direct = false,
+            libc::RTA_GATEWAY | RTA_VIA => (route.is_direct, route.via) = (false, read_ip(value)),
             libc::RTA_MULTIPATH => (route.is_direct, route.is_multipath) = (false, true),
             _ => {}
         }
@@ -123,6 +127,29 @@ pub(super) fn read_own_rule(message: &Message<'_>) -> Option<u32> {
     number(attributes.value(FRA_PRIORITY)?)
 }
 
+/// Returns the priority and the table of any rule that looks one up.
+pub(super) fn read_lookup(message: &Message<'_>) -> Option<(u32, u32)> {
+    let attributes = message.attributes(HEADER_LEN);
+    let priority = attributes.value(FRA_PRIORITY).and_then(number).unwrap_or(0);
+    Some((priority, number(attributes.value(FRA_TABLE)?)?))
+}
+
+/// Writes the question by which route a packet goes: with any source, or from an address and
+/// the interface that it has come by. Interface 0 is this host.
+pub(super) fn put_question(writer: &mut Writer, to: IpAddr, from: Option<(IpAddr, u32)>) {
+    writer.put(&[family(to), bits(to), from.map_or(0, |_| bits(to)), 0, 0, 0, 0, 0]);
+    // IPv6 always names the table, and strict checking refuses the flag there.
+    let flags = RTM_F_FIB_MATCH | if to.is_ipv4() { RTM_F_LOOKUP_TABLE } else { 0 };
+    writer.put(&flags.to_ne_bytes());
+    writer.attribute(libc::RTA_DST, &octets(to));
+    if let Some((source, index)) = from {
+        writer.attribute(libc::RTA_SRC, &octets(source));
+        writer.attribute(libc::RTA_IIF, &index.to_ne_bytes());
+    }
+}
+
+const RTM_F_LOOKUP_TABLE: u32 = 0x1000;
+const RTM_F_FIB_MATCH: u32 = 0x2000;
 const RTNH_F_ONLINK: u32 = 4;
 const RTAX_MTU: u16 = 2;
 const RTA_VIA: u16 = 18;

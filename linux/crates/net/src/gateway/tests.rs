@@ -123,3 +123,37 @@ fn the_very_same_route_of_the_host_is_a_collision_and_stays() {
         assert_eq!((gateway.remove_leftovers(), routes()), (Ok(0), before));
     }
 }
+
+#[test]
+fn a_route_is_shadowed_only_by_what_takes_all_its_packets_first() {
+    if !enter("a_route_is_shadowed_only_by_what_takes_all_its_packets_first") {
+        return;
+    }
+    ip("link add wan up type veth peer name isp");
+    ip("link set isp up");
+    ip("address add 192.0.2.2/24 dev wan");
+    ip("route add default via 192.0.2.9 table 75");
+    ip("route add 10.9.0.0/17 via 192.0.2.9");
+    let main = Route { via: "192.0.2.1".parse().ok(), metric: 10, ..route("10.9.0.0/16") };
+    let (table, all) = (Table { number: 7, name: None }, Prefix::all(true));
+    let action = Action::Lookup(table.clone());
+    let rule =
+        Rule { from: all, to: all, iif: None, oif: None, fwmark: None, priority: 500, action };
+    let policy = vec![Entry::Route(Route { table, ..main.clone() }), Entry::Rule(rule)];
+    let groups = [vec![Entry::Route(main)], policy];
+    for (words, expected) in [
+        ("route add 10.9.128.0/17 via 192.0.2.9", [true, false]),
+        ("route add 10.9.0.0/16 via 192.0.2.9 metric 9", [true, false]),
+        ("route add 10.9.0.0/16 via 192.0.2.9 metric 11", [false, false]),
+        ("route add 10.9.0.0/16 via 192.0.2.1 metric 9", [false, false]),
+        ("rule add priority 100 table 75", [true, true]),
+        ("rule add priority 900 table 75", [true, false]),
+        ("rule add priority 40000 table 75", [false, false]),
+        ("rule add priority 100 to 10.9.0.0/17 table 75", [false, false]),
+    ] {
+        ip(words);
+        let found = groups.each_ref().map(|it| shadowed(it, &[]).unwrap().is_some());
+        assert_eq!(found, expected, "{words}");
+        ip(&words.replace(" add ", " del "));
+    }
+}

@@ -141,7 +141,7 @@ pub(crate) fn filter(addresses: &[Ipv6Addr], macs: &[Mac]) -> Vec<Operation> {
 /// The type of Ethernet frames with IPv6.
 pub(crate) const ETHERTYPE: u16 = 0x86dd;
 /// What a packet of this wire has.
-const HOP_LIMIT: u8 = 255;
+pub(super) const HOP_LIMIT: u8 = 255;
 /// Every node on the wire.
 const ALL_NODES: Ipv6Addr = Ipv6Addr::new(0xff02, 0, 0, 0, 0, 0, 0, 1);
 

@@ -30,6 +30,7 @@ pub(crate) mod arp_filter;
 mod batch;
 mod content;
 mod expression;
+pub(crate) mod host_rules;
 pub(crate) mod nat;
 mod rules;
 #[cfg(test)]

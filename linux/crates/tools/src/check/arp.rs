@@ -1,43 +1,10 @@
-//! Service addresses for which the kernel of this machine would not answer ARP, or would when
-//! it must not.
-//!
-//! `arp_ignore` counts for an adapter as the larger one of its own and that of `all`
-//! (Documentation/networking/ip-sysctl). With 8 the kernel answers for nothing. With 2 it answers
-//! for what is in one subnet with whoever asks: a service address that is written as /32 needs
-//! another address of its subnet on the adapter.
+//! Service addresses for which the kernel of this machine would answer ARP when it must not.
 
 use std::fs;
 
 use lifesign_host::config::Config;
-use lifesign_net::virtual_ip::netlink::{Installed, Netlink};
-use lifesign_net::virtual_ip::{Place, ServiceAddress, same_subnet};
-
-/// Returns a warning for each adapter with a service address for which nobody would be answered.
-/// What cannot be found out is no warning.
-pub(super) fn unanswered(settings: &Config) -> Vec<String> {
-    let listed = Netlink::open().and_then(|mut it| Ok((it.adapters()?, it.addresses()?)));
-    let Ok((adapters, installed)) = listed else { return Vec::new() };
-    let services = || settings.groups.iter().flat_map(|group| &group.addresses);
-    let is_service = |ip| services().any(|service| service.ip == ip);
-    let own: Vec<Installed> = installed.into_iter().filter(|it| !is_service(it.ip)).collect();
-    let mut said = Vec::new();
-    let mut adapters_said = Vec::new();
-    for service in services().filter(|service| service.ip.is_ipv4()) {
-        let place = Place::find(service, &adapters, &own, |_| false);
-        let Some(place) = place.filter(Place::is_ethernet) else { continue };
-        let (value, whose) = arp_ignore(&place.name);
-        if is_answered(value, service, place.index, &own) || adapters_said.contains(&place.index) {
-            continue;
-        }
-        adapters_said.push(place.index);
-        said.push(format!(
-            "no client would reach {} on {}: with net.ipv4.conf.{whose}.arp_ignore = {value} this \
-             host does not answer ARP for it; set that to 0 or 1",
-            service.ip, place.name
-        ));
-    }
-    said
-}
+use lifesign_net::virtual_ip::netlink::Netlink;
+use lifesign_net::virtual_ip::{Place, ServiceAddress};
 
 /// Returns a warning for each service address on loopback, as for direct routing, for which this
 /// machine answers ARP although another server holds it.
@@ -51,7 +18,7 @@ pub(super) fn answered_for_loopback(settings: &Config) -> Vec<String> {
             .iter()
             .find(|it| it.ip == service.ip && it.ip.is_ipv4() && is_loopback(it.index))?;
         let place = Place::find(service, &adapters, &installed, |ip| ip == service.ip)?;
-        (place.is_ethernet() && arp_ignore(&place.name).0 == 0).then(|| {
+        (place.is_ethernet() && arp_ignore(&place.name) == 0).then(|| {
             format!(
                 "{} is on lo, so this host answers ARP for it on {} also as a standby; set \
                  net.ipv4.conf.all.arp_ignore = 1 and arp_announce = 2, or delete it from lo",
@@ -62,23 +29,13 @@ pub(super) fn answered_for_loopback(settings: &Config) -> Vec<String> {
     services.filter_map(warning).collect()
 }
 
-/// Returns what counts for an adapter, and whether it is its own or that of `all`.
-fn arp_ignore(adapter: &str) -> (u32, &str) {
+/// Returns what counts for an adapter: the larger of its own value and that of `all`.
+fn arp_ignore(adapter: &str) -> u32 {
     let of = |name: &str| {
         let text = fs::read_to_string(format!("/proc/sys/net/ipv4/conf/{name}/arp_ignore"));
         text.ok().and_then(|text| text.trim().parse().ok()).unwrap_or(0)
     };
-    let (own, all) = (of(adapter), of("all"));
-    if all > own { (all, "all") } else { (own, adapter) }
-}
-
-fn is_answered(value: u32, service: &ServiceAddress, index: u32, own: &[Installed]) -> bool {
-    let is_near = |it: &Installed| it.index == index && same_subnet(it.ip, service.ip, it.prefix);
-    match value {
-        2 => own.iter().any(is_near) || service.prefix < 32,
-        8 => false,
-        _ => true,
-    }
+    of(adapter).max(of("all"))
 }
 
 #[cfg(test)]
@@ -87,6 +44,15 @@ mod tests {
     use lifesign_net::namespace::{Users, cable, enter};
 
     use super::*;
+    use crate::check::Check;
+    use lifesign_net::virtual_ip::lease::Enforcer;
+    use lifesign_net::virtual_ip::netlink::Installed;
+
+    fn unanswered(settings: &Config) -> Vec<String> {
+        let me = settings.node("alpha").unwrap();
+        let check = Check::new(settings, Enforcer::Bpf).on_this_machine(settings, me);
+        check.warnings.into_iter().filter(|it| it.contains("does not answer ARP")).collect()
+    }
 
     #[test]
     fn an_adapter_whose_kernel_would_not_answer_is_named_with_the_setting() {
@@ -118,8 +84,10 @@ mod tests {
         set("all", 8);
         assert_eq!(
             unanswered(&near),
-            ["no client would reach 10.77.0.100 on near: with net.ipv4.conf.all.arp_ignore = 8 \
-              this host does not answer ARP for it; set that to 0 or 1"]
+            [
+                "www: no client would reach 10.77.0.100 on near: with net.ipv4.conf.all.arp_ignore = 8 \
+              this host does not answer ARP for it; set that to 0 or 1"
+            ]
         );
     }
 }

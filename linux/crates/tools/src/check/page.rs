@@ -11,6 +11,9 @@ impl fmt::Display for Check {
             writeln!(formatter)?;
             let routing = self.routing.get(&group.name).map_or(&[][..], Vec::as_slice);
             group.write(formatter, &self.enforcer, routing)?;
+            if let Some(bounds) = &group.bounds {
+                group.write_bounds(formatter, bounds, self.no_failover.get(&group.name))?;
+            }
         }
         for line in &self.lines {
             write!(formatter, "\n{line}")?;
@@ -103,10 +106,15 @@ impl GroupCheck {
         if let Some(watchdog) = &self.watchdog {
             writeln!(formatter, "  {}", watchdog.otherwise())?;
         }
-        self.bounds.as_ref().map_or(Ok(()), |bounds| self.write_bounds(formatter, bounds))
+        Ok(())
     }
 
-    fn write_bounds(&self, formatter: &mut fmt::Formatter<'_>, bounds: &Bounds) -> fmt::Result {
+    fn write_bounds(
+        &self,
+        formatter: &mut fmt::Formatter<'_>,
+        bounds: &Bounds,
+        no_failover: Option<&String>,
+    ) -> fmt::Result {
         writeln!(
             formatter,
             "  tolerates {} lost in a row before a peer counts as dead, {} before the holder \
@@ -122,9 +130,9 @@ impl GroupCheck {
             .map(|(name, term)| format!("{term:.1} {name}"))
             .collect();
         let times = [
-            ("crash of the holder", Some(bounds.crash_ms)),
-            ("daemon killed", Some(bounds.daemon_killed_ms)),
-            ("graceful switchover", Some(bounds.switchover_ms)),
+            ("crash of the holder", no_failover.is_none().then_some(bounds.crash_ms)),
+            ("daemon killed", no_failover.is_none().then_some(bounds.daemon_killed_ms)),
+            ("graceful switchover", (self.nodes.len() > 1).then_some(bounds.switchover_ms)),
             ("interface unplugged", bounds.swap.map(|swap| swap.no_carrier_ms)),
             ("interface silent", bounds.swap.map(|swap| swap.silent_ms)),
         ];
@@ -132,9 +140,9 @@ impl GroupCheck {
         for (what, value) in times {
             writeln!(formatter, "    {what:<23} {value:>11.1} ms")?;
         }
-        writeln!(formatter, "    after a crash: {}", sum.join(" + "))?;
-        if self.guard == "fence" && bounds.crash_terms.contains(&("fence", 0.0)) {
-            writeln!(formatter, "    plus the time until a node that cannot be fenced is back")?;
+        match no_failover {
+            Some(why) => writeln!(formatter, "    after a crash: no failover: {why}")?,
+            None => writeln!(formatter, "    after a crash: {}", sum.join(" + "))?,
         }
         if bounds.services_start_ms > 0.0 {
             let start = bounds.services_start_ms;

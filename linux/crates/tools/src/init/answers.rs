@@ -50,7 +50,7 @@ pub(super) const WITNESS: Question = Question {
     help: "ADDRESS      a witness server: a third host that both reach; a small one does\n\
            dongle       a Raspberry Pi Pico with a cable to each node, in place of that\n\
            disk=DEVICE  an empty disk of 1 MiB or more that both nodes share\n\
-           nobody       safe, but no node takes over from a node that has crashed",
+           nobody       safe, but no failover: if either node stops, both stop serving",
 };
 
 /// The other server.

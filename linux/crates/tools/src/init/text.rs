@@ -34,8 +34,8 @@ impl Plan {
         match self.witness {
             Witness::Nobody if disk.is_none() => {
                 text.remark(
-                    "There is no witness to decide when the nodes lose contact, so neither takes \
-                     over from one that has crashed. Add a [[witness]] for that.",
+                    "There is no witness to decide when the nodes lose contact, so there is no \
+                     failover: if either stops, both stop serving. Add a [[witness]] for that.",
                 );
                 text.key("quorum", &listed(&["majority"]));
             }

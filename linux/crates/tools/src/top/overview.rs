@@ -9,6 +9,7 @@ use crate::status::{column, mark};
 
 /// The longest name of a group or member that is shown whole.
 const NAME_LEN: usize = 16;
+use crate::status::evidence;
 
 /// Returns the lines for `report`; `chosen` is the chosen group, counted from 1.
 pub(super) fn lines(report: &Status, chosen: usize, page: Page, width: usize) -> Vec<Line> {
@@ -43,11 +44,14 @@ pub(super) fn lines(report: &Status, chosen: usize, page: Page, width: usize) ->
     if summary.calm.is_calm {
         lines.push(Line::painted(Paint::Heading, &format!("  calm: {}", summary.calm.text)));
     }
-    if !report.alerts.is_empty() {
+    if !report.alerts.is_empty() || report.open_conditions().next().is_some() {
         lines.push(Line::default());
     }
     for alert in &report.alerts {
         lines.extend(wrapped(Paint::Warning, "ALERT", &alert.text, width));
+    }
+    for it in report.open_conditions() {
+        lines.extend(wrapped(evidence::paint(it), &it.word().to_uppercase(), &it.reason, width));
     }
     lines.push(Line::default());
     lines.push(Line::painted(Paint::Heading, "LATELY"));

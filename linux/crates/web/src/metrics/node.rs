@@ -1,7 +1,8 @@
 //! What the daemon of a server reports of itself and its groups.
 
+use lifesign_control::report::evidence::State;
 use lifesign_control::report::failover::FailoverReportExt;
-use lifesign_control::report::{GroupReport, GroupRole, PeerReport, PeerState, Status};
+use lifesign_control::report::{GroupReport, GroupRole, PeerKind, PeerReport, PeerState, Status};
 use lifesign_control::verdict::{HealthExt, judge};
 
 use super::exposition::{Family, Histogram, Labels, Number};
@@ -16,7 +17,7 @@ pub(super) fn labels<'r, const OWN: usize>(
 }
 
 /// Returns the metrics of the server as a whole.
-pub(super) fn of_itself(report: &Status) -> [Family<'_>; 6] {
+pub(super) fn of_itself(report: &Status) -> [Family<'_>; 7] {
     let gauge = |name, help, value: Option<Number>| {
         Family::gauge(name, help, value.into_iter().map(|value| (labels(report, []), value)))
     };
@@ -29,7 +30,7 @@ pub(super) fn of_itself(report: &Status) -> [Family<'_>; 6] {
         ),
         gauge(
             "lifesign_verdict",
-            "The overall status of this node: 0 is GOOD, 1 DEGRADED, 2 DOWN.",
+            "The verdict on the cluster: 0 is GOOD, 1 DEGRADED, 2 DOWN.",
             Some(Number::Whole(judge(report).0.number().into())),
         ),
         gauge(
@@ -53,7 +54,28 @@ pub(super) fn of_itself(report: &Status) -> [Family<'_>; 6] {
             "How many alerts the status of this node shows.",
             Some(Number::of(report.alerts.len())),
         ),
+        conditions(report),
     ]
+}
+
+fn conditions(report: &Status) -> Family<'_> {
+    let peers =
+        report.peers.iter().filter(|it| (it.kind, it.state) == (PeerKind::Node, PeerState::Alive));
+    let nodes = [&report.node].into_iter().chain(peers.map(|peer| &peer.name));
+    let states =
+        [(State::Fails, "fails"), (State::Unknown, "unknown"), (State::Unverified, "unverified")];
+    let counts = nodes.flat_map(|node| states.map(|state| (node, state))).filter_map(
+        |(node, (state, word))| {
+            let all = report.evidence.as_ref()?.conditions.iter();
+            let count = all.filter(|it| it.node == *node && it.state == state).count();
+            Some((labels(report, [("member", node), ("state", word)]), Number::of(count)))
+        },
+    );
+    Family::gauge(
+        "lifesign_conditions",
+        "How many conditions do not hold on each living node.",
+        counts,
+    )
 }
 
 /// Returns the metrics of the groups.
@@ -81,7 +103,7 @@ pub(super) fn of_groups<'r>(report: &'r Status) -> [Family<'r>; 7] {
             "lifesign_group_down",
             "Whether the group is down on all nodes, as far as this node knows; 0 for a disabled \
              group.",
-            groups().map(|group| (of(group), is_down(group).into())),
+            groups().map(|group| (of(group), is_down(report, group).into())),
         ),
         Family::gauge(
             "lifesign_group_ready",
@@ -128,6 +150,8 @@ fn survivable(report: &Status) -> Option<u64> {
         // Of the next failure the daemon knows more than a count, and all displays follow it.
         group.failover.as_ref().map_or(spare, |it| if it.is_served() { spare.max(1) } else { 0 })
     });
+    let mut groups = report.evidence.iter().flat_map(|evidence| &evidence.groups);
+    let spare = spare.chain(groups.any(|group| !group.needs.is_empty()).then_some(0));
     Some(spare.fold(report.quorum.survivable?.into(), u64::min))
 }
 
@@ -148,7 +172,8 @@ const fn is_held(group: &GroupReport) -> bool {
     matches!(group.role, GroupRole::Holding | GroupRole::Offering)
 }
 
-const fn is_down(group: &GroupReport) -> bool {
+fn is_down(report: &Status, group: &GroupReport) -> bool {
     let is_elsewhere = !group.role.is_up() && group.holder.is_some();
     !(group.disabled || is_held(group) || is_elsewhere)
+        || report.evidence.iter().any(|it| it.is_unserved(&group.name))
 }

@@ -46,6 +46,13 @@ pub(super) fn write(html: &mut String, report: &Status) {
         write_list(html, "", &next.effects);
         html.push_str("</section>");
     }
+    let open: Vec<String> =
+        report.open_conditions().map(|it| format!("{}: {}", it.word(), it.reason)).collect();
+    if !open.is_empty() {
+        heading(html, "conditions", "Conditions");
+        write_list(html, "", &open);
+        html.push_str("</section>");
+    }
     write_members(html, report);
     write_alerts(html, report);
     if let Some(history) = report.overview.history.as_ref().filter(|it| !it.entries.is_empty()) {

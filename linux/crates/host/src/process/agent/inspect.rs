@@ -19,6 +19,7 @@ use lifesign_core::time::Duration;
 use nix::unistd::{AccessFlags, access};
 
 use self::units::PATIENCE;
+pub(crate) use self::units::test_unit;
 use super::built_in;
 use super::metadata::Metadata;
 use super::{Agent, Kind, Parameter, pacemaker};

@@ -117,7 +117,7 @@ pub(super) fn adapt(environment: &mut Vec<(String, String)>, action: Action, nod
     }
 }
 
-fn name_action(environment: &mut [(String, String)], word: &str) {
+pub(crate) fn name_action(environment: &mut [(String, String)], word: &str) {
     let names = ["LIFESIGN_ACTION", "__OCF_ACTION", "OCF_RESKEY_CRM_meta_name"];
     for (_, value) in environment.iter_mut().filter(|(name, _)| names.contains(&name.as_str())) {
         word.clone_into(value);

@@ -2,9 +2,12 @@
 //! the program that they seem to be.
 
 use lifesign_core::time::Duration;
+use lifesign_node::rehearsal::schedule::Outcome;
 
 use super::{Agent, Inspector};
 use crate::config::model::agent::SYSTEMCTL;
+use crate::config::model::command::Command;
+use crate::precondition::program;
 use crate::process::agent::child;
 
 /// How long systemd may take to answer.
@@ -13,7 +16,8 @@ pub(super) const PATIENCE: Duration = Duration::from_millis(10_000);
 const LONGEST: usize = 64 * 1024;
 
 /// What systemd is asked of a unit.
-const PROPERTIES: &str = "--property=LoadState,UnitFileState,Type,ExecStart,ConsistsOf";
+const PROPERTIES: &str = "--property=LoadState,UnitFileState,Type,ExecStart,ConsistsOf,User,\
+                          DynamicUser,RootDirectory,RootImage";
 
 impl Inspector {
     /// Notes if systemd does not know the unit of a health check of `group`.
@@ -27,18 +31,9 @@ impl Inspector {
     }
 
     pub(super) fn ask_systemd(&mut self, agent: &Agent, unit: &str, name: &str) {
-        let answer =
-            child::ask(&[SYSTEMCTL, "show", PROPERTIES, "--", unit], &[], b"", PATIENCE, LONGEST);
-        let text = match answer {
-            Ok(answer) if answer.status.success() => answer.text,
-            Ok(answer) => {
-                let why = format!("systemd does not answer (systemctl: {})", answer.status);
-                return self.lacks(&agent.subject(), &why, None);
-            }
-            Err(why) => {
-                let why = format!("systemd does not answer (systemctl: {why})");
-                return self.lacks(&agent.subject(), &why, None);
-            }
+        let text = match show(unit) {
+            Ok(text) => text,
+            Err(why) => return self.lacks(&agent.subject(), &why, None),
         };
         let answer = Answer(&text);
         if let Some((why, hint)) = answer.lack(unit) {
@@ -59,6 +54,41 @@ impl Inspector {
     }
 }
 
+fn show(unit: &str) -> Result<String, String> {
+    let answer =
+        child::ask(&[SYSTEMCTL, "show", PROPERTIES, "--", unit], &[], b"", PATIENCE, LONGEST);
+    let text = answer
+        .and_then(|it| if it.status.success() { Ok(it.text) } else { Err(it.status.to_string()) });
+    text.map_err(|why| format!("systemd does not answer (systemctl: {why})"))
+}
+
+/// Tests the precondition that a unit is loaded, and has its programs and its user.
+pub(crate) fn test_unit(unit: &str) -> Outcome {
+    let text = match show(unit) {
+        Ok(text) => text,
+        Err(why) => return Outcome::Unanswered(why),
+    };
+    let answer = Answer(&text);
+    if let Some((why, hint)) = answer.lack(unit) {
+        return Outcome::Fails(why + &hint.map(|hint| format!("; {hint}")).unwrap_or_default());
+    }
+    let value = |key| answer.value(key).filter(|it| !["", "no"].contains(it));
+    if ["DynamicUser", "RootDirectory", "RootImage"].into_iter().any(|key| value(key).is_some()) {
+        return Outcome::Holds;
+    }
+    // The unit may give its user more rights, so only ask whether that exists.
+    let user = value("User").filter(|it| it.parse::<u32>().is_err()).map(str::to_owned);
+    let programs = answer.programs().map(|program| Command::new([program]));
+    let mut commands = programs.chain([Command { user, ..Command::default() }]);
+    match commands.find_map(|command| program::look_at(&command).err()) {
+        Some(lack) if lack.missing().is_some_and(program::may_be_mounted) => {
+            Outcome::Unverified(lack.to_string())
+        }
+        Some(lack) => Outcome::Fails(lack.to_string()),
+        None => Outcome::Holds,
+    }
+}
+
 /// What `systemctl show` says of a unit.
 struct Answer<'a>(&'a str);
 
@@ -66,6 +96,12 @@ impl<'a> Answer<'a> {
     fn value(&self, key: &str) -> Option<&'a str> {
         let lines = self.0.lines().filter_map(|line| line.split_once('='));
         lines.filter(|(other, _)| *other == key).map(|(_, value)| value).next_back()
+    }
+
+    fn programs(&self) -> impl Iterator<Item = &'a str> + use<'a> {
+        let commands = self.0.lines().filter_map(|line| line.strip_prefix("ExecStart="));
+        commands
+            .filter_map(|command| Some(command.split_once("path=")?.1.split(';').next()?.trim()))
     }
 
     /// Returns whether the unit starts with the machine.
@@ -88,13 +124,8 @@ impl<'a> Answer<'a> {
     /// Returns what to name in place of a unit that does nothing itself and only stands for others,
     /// as Debian's `postgresql.service` does.
     fn idle(&self) -> Option<String> {
-        let commands = self.0.lines().filter_map(|line| line.strip_prefix("ExecStart="));
-        let mut programs = commands.filter_map(|command| {
-            let (_, rest) = command.split_once("path=")?;
-            rest.split([' ', ';']).next()
-        });
         let is_idle = self.value("Type") == Some("oneshot")
-            && programs.all(|program| program.rsplit('/').next() == Some("true"));
+            && self.programs().all(|program| program.rsplit('/').next() == Some("true"));
         let parts = self.value("ConsistsOf").unwrap_or_default();
         let parts: Vec<&str> = parts.split(' ').filter(|part| part.ends_with(".service")).collect();
         is_idle.then(|| match parts.as_slice() {

@@ -1,0 +1,133 @@
+//! What the rehearsal means for the place of a group. It acts through readiness alone, so it never
+//! stops a group that no other node has claimed.
+
+use lifesign_core::frame::Flags;
+use lifesign_core::group::{GroupId, GroupSet};
+use lifesign_core::node::{NodeId, NodeSet};
+use lifesign_core::time::Duration;
+
+use super::Node;
+use crate::engine::Driven;
+use crate::lifecycle::Progress;
+use crate::outlook;
+use crate::rehearsal::clients::Filtered;
+use crate::rehearsal::condition::{Cause, Condition, Impact, Kind, State};
+use crate::rehearsal::evidence::{Known, Summary};
+
+/// How long the standbys have to find that they share the holder's failure.
+const YIELD_AFTER: Duration = Duration::from_millis(900);
+
+#[cfg(feature = "__internal")]
+impl<E: Driven> Node<E> {
+    /// Returns the failed condition for which a planned move of a group to `node` is refused.
+    #[must_use]
+    pub fn objection_to_move(&self, id: GroupId, node: NodeId) -> Option<Condition> {
+        self.is_passed_over(id, node).then(|| self.worst_condition(id, node))?
+    }
+
+    /// Returns the worst finding of `node` that may concern a group or its followers.
+    #[must_use]
+    pub fn worst_condition(&self, id: GroupId, node: NodeId) -> Option<Condition> {
+        let (family, (_, all)) = (self.family(id), self.conditions_of(node)?);
+        let mut own = all.into_iter().filter(|it| it.state.is_finding());
+        own.find(|it| match it.group {
+            Some(group) => family.contains(group),
+            None => matches!(it.kind, Kind::Fence | Kind::Evidence),
+        })
+    }
+}
+
+impl<E: Driven> Node<E> {
+    /// Returns the fresh summary of a node, which may be this one.
+    pub(super) fn summary_of(&self, node: NodeId) -> Option<&Summary> {
+        match self.rehearsing.evidence.of(node, &self.engine) {
+            _ if !self.rehearsing.is_on => None,
+            Some(Known::Fresh(summary, _)) => Some(summary),
+            _ => (node == self.me()).then_some(&self.rehearsing.summary),
+        }
+    }
+
+    /// Returns a group with those that follow it and are not disabled.
+    pub(super) fn family(&self, id: GroupId) -> GroupSet {
+        let follows = |other: &GroupId| {
+            let leaders = core::iter::successors(Some(*other), |it| self.group(*it)?.config.with);
+            leaders.take(self.groups.len()).any(|leader| leader == id)
+        };
+        self.ids().filter(follows).filter(|it| *it == id || !self.engine.is_disabled(*it)).collect()
+    }
+
+    /// Returns the living nodes that may take a group from its holder, and are not on standby.
+    fn standbys(&self, id: GroupId) -> NodeSet {
+        let (holder, peers) = (outlook::holder(&self.engine, id), &self.engine.member().peers);
+        let is_online = |node: &NodeId| match peers.session(*node) {
+            Some(session) => !session.body.flags.has(Flags::STANDBY),
+            None => *node == self.me(),
+        };
+        let nodes = self.group(id).into_iter().flat_map(|it| it.config.nodes.iter().copied());
+        nodes.filter(|node| Some(*node) != holder).filter(is_online).collect()
+    }
+
+    /// Returns whether a set of `node` has a group or one of its followers.
+    pub(super) fn has(&self, node: NodeId, set: fn(&Summary) -> GroupSet, id: GroupId) -> bool {
+        let set = self.summary_of(node).map(set).unwrap_or_default();
+        !set.is_empty() && !set.intersection(self.family(id)).is_empty()
+    }
+
+    /// Returns whether a standby leaves a group to other nodes because its rehearsal fails. It
+    /// does not if it is the last that could serve.
+    pub(super) fn is_passed_over(&self, id: GroupId, node: NodeId) -> bool {
+        let holder = outlook::holder(&self.engine, id);
+        let has_other = |set: fn(&Summary) -> GroupSet| {
+            self.standbys(id).without(node).iter().any(|other| !self.has(other, set, id))
+        };
+        if holder == Some(node) {
+            false
+        } else if self.has(node, |it| it.unfit, id) {
+            has_other(|it| it.unfit)
+                || holder.is_some_and(|it| !self.has(it, |it| it.abandoned, id))
+        } else {
+            // A handover needs no fencing, and is the way to service the holder's fence device.
+            self.has(node, |it| it.unfenced, id) && has_other(|it| it.unfit.union(it.unfenced))
+        }
+    }
+
+    /// Returns whether this node holds a group, and the rehearsal fails on all that could take it.
+    pub(super) fn lacks_successor(&self, id: GroupId) -> bool {
+        let successors = self.standbys(id);
+        outlook::holder(&self.engine, id) == Some(self.me())
+            && !successors.is_empty()
+            && successors.iter().all(|node| self.is_passed_over(id, node))
+    }
+
+    /// Returns whether this holder provably does not serve a group, and a standby provably could.
+    pub(super) fn yields(&self, id: GroupId) -> bool {
+        if self.rehearsing.summary.unserved.is_empty() {
+            return false;
+        }
+        let family = self.family(id);
+        let mut failing = family.iter().filter_map(|it| self.group(it)?.rehearsal.failing_since);
+        let is_proved = |node| self.summary_of(node).is_some_and(|it| it.proved.covers(family));
+        failing.any(|since| self.now.since(since) >= YIELD_AFTER)
+            && self.standbys(id).iter().any(is_proved)
+            && !self.is_damped(id)
+    }
+
+    /// Notes since when a group has not been served here.
+    pub(super) fn note_failures(&mut self, id: GroupId, conditions: &[Condition]) {
+        let (Some(group), now) = (self.groups.get_mut(id.index()), self.now) else { return };
+        let mut failed = conditions.iter().filter(|it| {
+            (it.group, it.state, it.impact) == (Some(id), State::Fails, Impact::Service)
+        });
+        let worst = failed.find(|it| it.kind != Kind::Group);
+        let (own, progress) = (&mut group.rehearsal, group.lifecycle.progress());
+        let is_changing = !matches!(progress, Progress::Up | Progress::Down);
+        own.changing_since = own.changing_since.or(Some(now)).filter(|_| is_changing);
+        let is_failing = progress == Progress::Up && worst.is_some();
+        own.failing_since = own.failing_since.or(Some(now)).filter(|_| is_failing);
+        // Any other failure explains the silence, and a standby can test when that has ended.
+        own.filtered = match worst {
+            Some(it) => (it.cause == Cause::Filtered).then(Filtered::default),
+            None => own.filtered.filter(|_| progress != Progress::Up),
+        };
+    }
+}

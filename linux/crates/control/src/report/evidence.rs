@@ -1,0 +1,73 @@
+//! The part of a report on which the verdict rests: the conditions of all living nodes.
+
+use lifesign_node::rehearsal::condition::Kind;
+pub use lifesign_node::rehearsal::condition::State;
+use serde::{Deserialize, Serialize};
+
+/// What all nodes have found.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct EvidenceReport {
+    /// The worst first. Those that hold are listed only for `lifesign rehearse`.
+    pub conditions: Vec<ConditionReport>,
+    /// One for each group.
+    pub groups: Vec<GroupEvidence>,
+    /// The nodes that have tests of the last requested rehearsal left.
+    pub rehearsing: Vec<String>,
+}
+
+/// One condition on one node.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ConditionReport {
+    pub node: String,
+    pub kind: Kind,
+    pub group: Option<String>,
+    /// The other member that it is about.
+    pub member: Option<String>,
+    /// What else it is about, such as a service; may be empty.
+    pub subject: String,
+    pub state: State,
+    /// Why it does not hold: a sentence that names the node, without a full stop.
+    pub reason: String,
+}
+
+/// What the evidence says of one group.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct GroupEvidence {
+    pub name: String,
+    /// Whether it has a holder that does not serve it.
+    pub unserved: bool,
+    /// The members besides its holder whose failure would stop it.
+    pub needs: Vec<String>,
+    /// Why the configuration does not let it survive every single failure.
+    pub no_failover: Option<String>,
+}
+
+impl EvidenceReport {
+    /// Returns the conditions that rule out GOOD.
+    pub fn findings(&self) -> impl Iterator<Item = &ConditionReport> + Clone {
+        self.conditions.iter().filter(|it| it.state.is_finding())
+    }
+
+    pub fn is_unserved(&self, group: &str) -> bool {
+        self.groups.iter().any(|it| it.name == group && it.unserved)
+    }
+}
+
+impl ConditionReport {
+    /// Returns its state for people.
+    pub const fn word(&self) -> &'static str {
+        match self.state {
+            State::Fails => "fails",
+            State::Unknown => "unknown",
+            State::Unverified => "not verified",
+            State::Holds => "holds",
+        }
+    }
+}
+
+/// Returns the name of a kind, as JSON has it.
+pub fn kind_name(kind: Kind) -> String {
+    format!("{kind:?}").to_lowercase()
+}

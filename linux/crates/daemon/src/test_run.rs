@@ -1,0 +1,87 @@
+//! How the executor runs a test of the rehearsal, each in a thread of its own.
+
+use std::sync::{Mutex, PoisonError};
+
+use lifesign_core::auth::{KeyId, Keyring, TAG_LEN};
+use lifesign_core::time::Instant;
+use lifesign_host::config::key::ServerKeys;
+use lifesign_host::precondition::{Probe, Role};
+use lifesign_net::virtual_ip::asking::Survey;
+use lifesign_node::config::Fingerprint;
+use lifesign_node::rehearsal::clients::Answers;
+use lifesign_node::rehearsal::schedule::Outcome;
+use nix::errno::Errno;
+use nix::sys::statvfs::statvfs;
+use nix::unistd::{AccessFlags, access};
+use serde::{Deserialize, Serialize};
+
+use super::options::{self, Options, StartError, refused};
+
+/// When each test was last cancelled. The thread of a cancellation may overtake that of its run.
+static CANCELLED: Mutex<Vec<(Fingerprint, Instant)>> = Mutex::new(Vec::new());
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(super) enum Task {
+    Precondition(Probe, Role),
+    Clients(Survey),
+    /// Whether the daemon could start again from its files, and would be understood.
+    Restart(Box<Options>, KeyProof),
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) enum Tested {
+    Outcome(Outcome),
+    Answers(Vec<Answers>),
+    /// The test could not be run.
+    Nothing,
+}
+
+/// Stands for a key, without its secret.
+pub(super) type KeyProof = (KeyId, [u8; TAG_LEN]);
+
+/// Returns what stands for the key that signs.
+pub(super) fn key_proof(keyring: &Keyring) -> KeyProof {
+    (keyring.signer(), keyring.derive(b"restart").tag(&[]))
+}
+
+/// Ends the runs of a test that were ordered until `now`.
+pub(super) fn cancel(id: Fingerprint, now: Instant) {
+    let mut all = CANCELLED.lock().unwrap_or_else(PoisonError::into_inner);
+    all.retain(|(other, at)| *other != id || *at > now);
+    all.push((id, now));
+}
+
+pub(super) fn run(id: Fingerprint, ordered: Instant, task: &Task) -> Tested {
+    let is_cancelled = || {
+        let all = CANCELLED.lock().unwrap_or_else(PoisonError::into_inner);
+        all.iter().any(|(other, at)| *other == id && *at >= ordered)
+    };
+    match task {
+        Task::Precondition(probe, role) => Tested::Outcome(probe.run(*role, &is_cancelled)),
+        Task::Clients(survey) => survey.run(&is_cancelled).map_or(Tested::Nothing, Tested::Answers),
+        Task::Restart(options, key) => Tested::Outcome(match restart(options, *key) {
+            Ok(()) => Outcome::Holds,
+            Err(error) => Outcome::Fails(options::line(&error)),
+        }),
+    }
+}
+
+fn restart(options: &Options, key: KeyProof) -> Result<(), StartError> {
+    let (settings, _) = options::load(options)?;
+    let keys = ServerKeys::load(&settings).map_err(refused)?.cluster;
+    if keys.with_signer(key.0).is_none_or(|keys| key_proof(&keys) != key) {
+        let file = settings.key_file.display();
+        return Err(refused(format!("{file} lacks the key in use; copy it from another node")));
+    }
+    let folder = &settings.state_dir;
+    let room = access(folder, AccessFlags::W_OK).and_then(|()| statvfs(folder));
+    // A file system without a limit counts nothing.
+    let is_full = |all, free| all > 0 && free == 0;
+    let errno = match room {
+        Ok(it) if is_full(it.blocks(), it.blocks_free()) => Errno::ENOSPC,
+        Ok(it) if is_full(it.files(), it.files_free()) => Errno::ENOSPC,
+        Ok(_) => return Ok(()),
+        Err(errno) => errno,
+    };
+    Err(refused(format!("write to {}: {}", folder.display(), errno.desc())))
+}

@@ -1,0 +1,30 @@
+//! The lines on the conditions of all nodes, and on the next failure.
+
+use lifesign_control::report::Status;
+use lifesign_control::report::evidence::{ConditionReport, State};
+use lifesign_control::summary::Summary;
+use lifesign_os::text::{Page, Paint, wrap};
+
+pub(crate) const fn paint(condition: &ConditionReport) -> Paint {
+    match condition.state {
+        State::Fails => Paint::Bad,
+        State::Unknown | State::Unverified => Paint::Warning,
+        State::Holds => Paint::Good,
+    }
+}
+
+/// Returns a line for each condition that does not hold.
+pub(super) fn conditions(report: &Status, page: Page) -> String {
+    let lines = report.open_conditions().map(|it| {
+        let word = it.word().to_uppercase();
+        wrap(&format!("{word} "), &it.reason).replacen(&word, &page.paint(paint(it), &word), 1)
+    });
+    lines.collect()
+}
+
+/// Returns what the failure of each member would do.
+pub(crate) fn forecast(report: &Status) -> String {
+    let effects = Summary::new(report).next_failure.map(|it| it.effects).unwrap_or_default();
+    let labels = ["forecast    "].into_iter().chain(std::iter::repeat("            "));
+    labels.zip(&effects).map(|(label, effect)| wrap(label, effect)).collect()
+}

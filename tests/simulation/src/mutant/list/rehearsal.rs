@@ -1,0 +1,195 @@
+//! Rules of the rehearsal: what GOOD needs, and when evidence moves a group.
+
+use crate::mutant::{Change, Mutant, caught};
+
+pub(super) const MUTANTS: &[Mutant] = &[
+    caught(
+        "findings-of-peers-ignored",
+        "GOOD needs the conditions of every living node.",
+        &[Change {
+            file: "core/node/src/node/conditions.rs",
+            find: "for node in self.engine.config().quorum.nodes().iter() {",
+            replace: "for node in [self.me()] {",
+        }],
+    ),
+    caught(
+        "unknown-is-good",
+        "A condition without a fresh result rules out GOOD.",
+        &[Change {
+            file: "core/node/src/rehearsal/condition.rs",
+            find: "matches!(self, Self::Fails | Self::Unknown)",
+            replace: "matches!(self, Self::Fails)",
+        }],
+    ),
+    caught(
+        "result-never-expires",
+        "A result counts only for a while.",
+        &[Change {
+            file: "core/node/src/rehearsal/schedule.rs",
+            find: "now.has_reached(self.expires)",
+            replace: "now.has_reached(self.expires) && self.last.is_none()",
+        }],
+    ),
+    caught(
+        "late-result-counts",
+        "A result that comes after its timeout is dropped.",
+        &[Change {
+            file: "core/node/src/rehearsal/schedule.rs",
+            find: "outcome.filter(|_| now.since(since) < entry.test.timeout)",
+            replace: "outcome.filter(|_| since <= now)",
+        }],
+    ),
+    caught(
+        "result-of-another-role",
+        "A result counts only in the role in which it was found.",
+        &[Change {
+            file: "core/node/src/rehearsal/schedule.rs",
+            find: "|context| context == it.1)",
+            replace: "|context| context == it.1 || self.has_held)",
+        }],
+    ),
+    caught(
+        "answers-of-another-holder",
+        "Answers count only for the holder that gave them.",
+        &[Change {
+            file: "core/node/src/node/conditions.rs",
+            find: "(it.question.holder, it.question.token) == (question.holder, question.token)",
+            replace: "it.question.group == question.group",
+        }],
+    ),
+    caught(
+        "silent-node-is-good",
+        "The summary of a node counts only for a while.",
+        &[Change {
+            file: "core/node/src/rehearsal/evidence.rs",
+            find: "if now.since(*at) < life && it.digest",
+            replace: "if *at <= now && it.digest",
+        }],
+    ),
+    caught(
+        "level-not-in-frames",
+        "Frames carry the summary where notes do not arrive.",
+        &[Change {
+            file: "core/node/src/node/rehearsing.rs",
+            find: "if may_attach && own.evidence",
+            replace: "if may_attach && conditions.is_empty() && own.evidence",
+        }],
+    ),
+    caught(
+        "omitted-findings-ignored",
+        "Findings count although their details have not arrived.",
+        &[Change {
+            file: "core/node/src/node/conditions.rs",
+            find: "(omitted > 0)",
+            replace: "(omitted > 999)",
+        }],
+    ),
+    caught(
+        "held-is-served",
+        "A group that its holder does not serve is DOWN.",
+        &[Change {
+            file: "core/node/src/verdict.rs",
+            find: "verdict if unserved.is_empty() =>",
+            replace: "verdict if unserved.len() < 99 =>",
+        }],
+    ),
+    caught(
+        "forecast-by-own-voters",
+        "The forecast counts the voters that the successor hears.",
+        &[Change {
+            file: "core/node/src/outlook.rs",
+            find: "map_or(voters, |it| it.without(holder))",
+            replace: "map_or(voters, |_| voters)",
+        }],
+    ),
+    caught(
+        "other-keys-are-good",
+        "Nodes with different keys are not GOOD.",
+        &[Change {
+            file: "core/node/src/node/conditions.rs",
+            find: "if it.keys != own.keys",
+            replace: "if it.keys.len() != own.keys.len()",
+        }],
+    ),
+    caught(
+        "unfit-node-not-passed-over",
+        "A node whose rehearsal fails leaves the group to one that passes.",
+        &[Change {
+            file: "core/node/src/node/fitness.rs",
+            find: "&& !self.is_passed_over(id, self.me())",
+            replace: "&& true",
+        }],
+    ),
+    caught(
+        "last-node-does-not-try",
+        "A node whose rehearsal fails still tries if no other could serve.",
+        &[Change {
+            file: "core/node/src/node/yielding.rs",
+            find: "|it| it.abandoned, id)",
+            replace: "|it| it.filtered, id)",
+        }],
+    ),
+    caught(
+        "standby-towards-an-unfit-node",
+        "A planned move to a node whose rehearsal fails is refused.",
+        &[Change {
+            file: "core/node/src/node/orders.rs",
+            find: "&& self.lacks_successor(id)",
+            replace: "&& self.lacks_successor(id) && self.is_booting()",
+        }],
+    ),
+    caught(
+        "unreachable-holder-stays",
+        "A holder that provably does not serve yields.",
+        &[Change {
+            file: "core/node/src/node/yielding.rs",
+            find: "if self.rehearsing.summary.unserved.is_empty() {",
+            replace: "if self.rehearsing.is_on {",
+        }],
+    ),
+    caught(
+        "holder-yields-to-anybody",
+        "A holder yields only to a standby whose rehearsal has passed.",
+        &[Change {
+            file: "core/node/src/node/yielding.rs",
+            find: "it.proved.covers(family)",
+            replace: "it.proved.covers(family) || it.findings > 0",
+        }],
+    ),
+    caught(
+        "silent-virtual-ip-forgotten",
+        "A virtual IP that did not answer counts against its old holder until the cause ends.",
+        &[Change {
+            file: "core/node/src/rehearsal/clients.rs",
+            find: "arp_rules < self.arp_rules",
+            replace: "arp_rules <= self.arp_rules",
+        }],
+    ),
+    caught(
+        "light-loss-counts",
+        "Light loss is no finding.",
+        &[Change {
+            file: "core/node/src/rehearsal/clients.rs",
+            find: "self.lost() * 4 >=",
+            replace: "self.lost() * 10 >=",
+        }],
+    ),
+    caught(
+        "own-loss-laid-to-the-holder",
+        "Loss is laid to the holder only if other hosts answer well.",
+        &[Change {
+            file: "core/node/src/rehearsal/clients.rs",
+            find: "() if others.is_clean() =>",
+            replace: "() if others.asked > 0 =>",
+        }],
+    ),
+    caught(
+        "conflict-never-ends",
+        "An address conflict ends when the other machine no longer answers.",
+        &[Change {
+            file: "core/node/src/node/rehearsing.rs",
+            find: "group.conflict = stranger;",
+            replace: "group.conflict = stranger.or(group.conflict.take());",
+        }],
+    ),
+];
