@@ -33,6 +33,7 @@ pub(super) struct Rehearsing {
     pub(super) is_on: bool,
     /// Whether a condition may have changed since the last review.
     pub(super) is_touched: bool,
+    was_booting: bool,
     pub(super) schedule: Schedule,
     pub(super) evidence: Evidence,
     pub(super) history: History,
@@ -293,7 +294,8 @@ impl<E: Driven> Node<E> {
 
     /// Begins the tests that are due, acts on the conditions, and tells the other nodes.
     pub(super) fn review_rehearsal(&mut self) {
-        let (own, now) = (&mut self.rehearsing, self.now);
+        let (is_booting, own, now) = (self.is_booting(), &mut self.rehearsing, self.now);
+        own.is_touched |= core::mem::replace(&mut own.was_booting, is_booting) != is_booting;
         let is_due = own.due.is_none_or(|due| now.has_reached(due));
         if !(core::mem::take(&mut own.is_touched) || is_due) || !own.is_on {
             return;

@@ -110,7 +110,8 @@ pub enum Kind {
 
 impl Kind {
     /// Returns whether only a test shows its failure. Of the others, events and alerts tell too.
-    pub(crate) const fn is_tested(self) -> bool {
+    #[must_use]
+    pub const fn is_tested(self) -> bool {
         !matches!(
             self,
             Self::Node

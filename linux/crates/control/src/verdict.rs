@@ -235,9 +235,7 @@ fn sentence(problem: Problem, report: &Status) -> Option<String> {
         Problem::Waiting(at) => {
             format!("{} has just started and makes no promises yet", peer(at)?.name)
         }
-        // Its own conditions say more.
-        Problem::Impaired(at) if has_findings(&peer(at)?.name, report) => return None,
-        Problem::Impaired(at) => impaired(&peer(at)?.name, report),
+        Problem::Impaired(at) => impaired(&peer(at)?.name, report)?,
         Problem::Disagrees(at) => format!("{} has another configuration", peer(at)?.name),
         Problem::Leaving => format!("{me} is leaving the cluster"),
         Problem::Booting => format!("{me} has just started"),
@@ -247,14 +245,16 @@ fn sentence(problem: Problem, report: &Status) -> Option<String> {
 }
 
 /// Returns what is known here of why a server says that it is impaired.
-fn impaired(server: &str, report: &Status) -> String {
+fn impaired(server: &str, report: &Status) -> Option<String> {
     let unready = report.groups.iter().filter(|group| {
         group.standings.iter().any(|it| it.node == server && (!it.ready || it.lost_weight > 0))
     });
-    match unready.map(|group| group.name.as_str()).collect::<Vec<&str>>().as_slice() {
+    Some(match unready.map(|group| group.name.as_str()).collect::<Vec<&str>>().as_slice() {
+        // Its own conditions say more.
+        [] if has_findings(server, report) => return None,
         [] => format!("{server} cannot serve or stop a group: `lifesign status` there says why"),
         groups => format!("health checks of {} fail on {server}", list(groups)),
-    }
+    })
 }
 
 /// Returns one sentence on all members that are absent in the same way.

@@ -1,6 +1,7 @@
 //! Sends commands to a running daemon, and waits until groups have moved.
 
 pub mod admin;
+mod rehearsal;
 
 pub use self::admin::{AdminCommand, run_admin_command};
 
@@ -117,6 +118,7 @@ pub fn lose_data(control: &Path, group: &str, to: Move) -> Result<Outcome, Strin
 /// Returns a report once no replica of `group` is just being taken in, as after each move. Those
 /// whose lag is unknown are first asked to show that they are connected.
 fn report_after_joins(control: &Path, group: Option<&str>) -> Result<Status, String> {
+    rehearsal::repeat_if_failed(control, group)?;
     let (until, mut has_asked) = (clock::now() + LIMIT.times(2), false);
     loop {
         let mut report = report(control)?;
@@ -182,6 +184,7 @@ fn await_outcome(
         let report = report(control)?;
         let now = clock::now();
         if let Some(outcome) = judged(&report, now)? {
+            rehearsal::await_results(control);
             return Ok(outcome);
         }
         let span = EACH.min(until.since(now));

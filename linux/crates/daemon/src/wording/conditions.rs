@@ -52,7 +52,7 @@ pub(crate) fn refusal(
     let (target, failed) =
         targets.find_map(|it| Some((it, node.core.objection_to_move(id, it)?)))?;
     let why = sentence(&failed, target, &node.settings);
-    Some(format!("the rehearsal has failed: {why}; once that is mended, run `lifesign rehearse`"))
+    Some(format!("the rehearsal has failed: {why}"))
 }
 
 /// Returns why a condition does not hold, with the name of its node.

@@ -43,8 +43,8 @@ pub fn shadowed(entries: &[Entry], origins: &[Origin]) -> Result<Option<Fault>, 
     Ok(None)
 }
 
-/// Returns the interfaces by which packets from `source` go to the nearest neighbours of `ip`. There
-/// is none if the host's routes or rules reject them.
+/// Returns the interfaces by which packets from `source` go to the nearest neighbours of `ip`.
+/// There is none if the host's routes or rules reject them.
 pub fn ways_back(ip: IpAddr, source: IpAddr) -> Result<Vec<Option<u32>>, Error> {
     let mut kernel = Kernel::open()?;
     let neighbours = [1, 2].map(|bit| flip(ip, bit));

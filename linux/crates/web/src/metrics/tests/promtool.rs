@@ -58,6 +58,7 @@ fn promtool(folder: &Path, words: &[&str], input: &str) -> String {
 fn expositions() -> [String; 2] {
     let mut report = report();
     AWKWARD.clone_into(&mut report.groups[0].name);
+    report.evidence.get_or_insert_default();
     [
         render(&lifesign_control::report::sample::with_overview(report).0),
         render(&Picture::Witness(Box::new(quorum_server()))),
