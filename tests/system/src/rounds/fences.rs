@@ -43,6 +43,7 @@ reboot)
     ask=DIRECTORY/fences/$me
     echo \"$node $up\" >$ask.new && mv $ask.new $ask
     while [ -e $ask ]; do sleep 0.02; done ;;
+monitor | status) ;;
 *) exit 1 ;;
 esac
 ";

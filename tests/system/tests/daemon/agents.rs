@@ -22,6 +22,7 @@ const SERVICES: &str = "[[group.service]]\nname = \"one\"\nagent = \"ocf:own:thi
 /// that does not hold the group are noted apart.
 const BEGIN: &str = "#!/bin/sh\nme=DIRECTORY/$LIFESIGN_NODE.$LIFESIGN_SERVICE\n\
     [ \"$LIFESIGN_TOKEN\" = 0 ] && notes=sweeps || notes=calls\n\
+    [ \"$1\" = validate-all ] && exit 0\n\
     [ \"$1\" = meta-data ] || echo ${me##*/} $* >>DIRECTORY/$notes\n\
     if [ -e $me.hangs ]; then trap '' TERM; while :; do echo flood; done; fi\n\
     begin() { env >$me.environment; touch $me.up; sleep 1000 & }\n\

@@ -25,6 +25,7 @@ fn drill(trial: &mut Trial, server: &str, words: &[&str]) -> (Option<i32>, Strin
 fn a_drill_moves_a_group_there_and_back_and_reports_what_a_client_notices() {
     trial::run(PROGRAM, Setup::pair(), |trial| {
         trial.begin();
+        trial.await_that("all is well", |trial| trial.is_good("alpha"));
         let client = trial.client();
         trial.await_that("the client is answered", |_| client.last_arrival_us().is_some());
         for server in ["alpha", "beta"] {

@@ -14,7 +14,7 @@ use nix::sys::signal::Signal;
 use crate::PROGRAM;
 
 /// An agent that notes its process and then its call, and does as files beside it say: it hangs,
-/// fails, or says that the power is still on.
+/// fails, or says that the power is still on. The questions of the rehearsal are only answered.
 const AGENT: &str = "#!/bin/sh\nme=${0##*/}\nat=DIRECTORY/$me\n\
     while IFS== read key value; do case $key in action) action=$value ;;\n\
     nodename) node=$value ;; password) password=$value ;; esac; done\n\
@@ -23,6 +23,8 @@ const AGENT: &str = "#!/bin/sh\nme=${0##*/}\nat=DIRECTORY/$me\n\
     </parameters><actions><action name=\"on\" automatic=\"0\"/><action name=\"off\"/>\
     <action name=\"reboot\"/><action name=\"status\"/><action name=\"monitor\"/></actions>\
     </resource-agent>\nEND\nexit; fi\n\
+    case $action in monitor) exit ;; status) [ -e $at.off ] || exit 0 ;;\n\
+    off) : >$at.off ;; on) rm -f $at.off ;; esac\n\
     echo $$ >$at.pid; echo $me $action $node >>DIRECTORY/calls\n\
     if [ -e $at.hangs ]; then trap '' TERM; while :; do sleep 1; done; fi\n\
     if [ -e $at.fails ]; then echo \"no way with $password\" >&2; exit 1; fi\n\

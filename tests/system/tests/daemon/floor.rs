@@ -93,7 +93,12 @@ fn a_stale_replica_waits_until_a_person_gives_the_data_up() {
         });
         assert_eq!(read(trial, "alpha.follows"), "");
         play(trial, recipes[1]);
-        trial.await_that("alpha is taken in", |trial| trial.is_good("alpha"));
+        trial.await_that("alpha is taken in, and only the loss is told", |trial| {
+            let status = trial.status("alpha");
+            status["summary"]["next_failure"]["survived"] == true
+                && status["evidence"]["conditions"].as_array().is_some_and(|it| it.len() == 1)
+                && trial.has_alert("beta", AlertKind::LossAccepted, "www")
+        });
 
         trial.stop("beta");
         trial.await_holder("alpha");

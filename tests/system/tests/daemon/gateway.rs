@@ -195,12 +195,14 @@ fn a_route_of_the_host_is_never_replaced() {
     with_wan("", |trial| {
         trial.run_on("alpha", "ip route add default via fe80::7 dev wan");
         let before = routing(trial, "alpha");
-        trial.start_all();
+        // Only the last node tries although its rehearsal fails.
+        [WITNESS, "alpha"].iter().for_each(|name| trial.start(name));
         let alert = "route ::/0 via fe80::1 dev wan";
         trial.await_that("alpha says why", |trial| {
             trial.alert_says("alpha", AlertKind::RouteFailed, alert)
         });
         trial.await_diagnosis("alpha", AlertKind::RouteFailed, "the host has a route");
+        trial.start("beta");
         trial.await_holder("beta");
         assert_eq!(routing(trial, "alpha"), before, "those before it were deleted again");
         assert!(!trial.run_on("alpha", "ip address").contains("192.0.2.2"));

@@ -8,12 +8,14 @@ use lifesign_system_tests::trial::{self, Setup, Trial, WITNESS};
 
 use crate::PROGRAM;
 
-/// Waits until the status on `at` is not good because of what `name` says of itself.
-fn await_told(trial: &Trial, at: &str, name: &str) {
+/// Waits until the status on `at` has a `verdict` because of what `name` says of itself.
+fn await_told(trial: &Trial, at: &str, name: &str, verdict: &str) {
     trial.await_that("a peer tells of it", |trial| trial.peer(at, name)["impaired"] == true);
-    let status = trial.ask(at, &["status"]).split_whitespace().collect::<Vec<_>>().join(" ");
-    let expected = format!("{name} cannot serve or stop a group");
-    assert!(status.starts_with("DEGRADED") && status.contains(&expected), "{status}");
+    assert!(!trial.is_good(at));
+    trial.await_that("the verdict names it", |trial| {
+        let summary = &trial.status(at)["summary"];
+        summary["verdict"] == verdict && summary["why"].to_string().contains(name)
+    });
 }
 
 fn is_well(trial: &Trial, at: &str, name: &str) -> bool {
@@ -52,7 +54,7 @@ fn a_standby_whose_disk_is_read_only_starts_and_every_node_knows() {
     trial.stop("beta");
     mount(&format!("-o remount,ro {disk}"));
     trial.start("beta");
-    await_told(&trial, "alpha", "beta");
+    await_told(&trial, "alpha", "beta", "DEGRADED");
     assert!(trial.has_alert("beta", AlertKind::StateUnsaved, "tokens"));
     mount(&format!("-o remount,rw {disk}"));
     trial.await_that("beta is well again", |trial| is_well(trial, "alpha", "beta"));
@@ -66,7 +68,7 @@ fn a_group_that_cannot_be_stopped_is_not_good_on_any_node() {
     trial::run(PROGRAM, Setup::pair().with_services(service), |trial| {
         trial.begin();
         let _moved = trial.ask("alpha", &["standby", "www"]);
-        await_told(trial, "beta", "alpha");
+        await_told(trial, "beta", "alpha", "DOWN");
         let status = trial.ask("alpha", &["status"]);
         assert!(!status.starts_with("GOOD"), "{status}");
     });
@@ -78,7 +80,7 @@ fn a_server_without_the_subnet_of_a_group_says_that_and_not_that_it_has_no_carri
     trial::run(PROGRAM, Setup::pair().with_services(group), |trial| {
         trial.run_on("alpha", "ip address add 10.99.0.1/24 dev eth0");
         trial.begin();
-        await_told(trial, "alpha", "beta");
+        await_told(trial, "alpha", "beta", "DEGRADED");
         let why = trial.ask("beta", &["why", "far"]);
         let why = why.split_whitespace().collect::<Vec<_>>().join(" ");
         for part in
