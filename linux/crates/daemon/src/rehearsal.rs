@@ -58,7 +58,7 @@ impl Daemon {
                 tests.push(test);
             }
         };
-        let shortest = GROUP_TIME.times(settings.groups.len() as u64).min(PERIOD);
+        let shortest = GROUP_TIME.times(settings.groups().count() as u64).min(PERIOD);
         for it in precondition::all(settings, self.node.id) {
             let (id, group) = (fingerprint(&(&it.condition, &it.probe)), it.condition.group);
             let (timeout, period) = (it.probe.timeout(), it.probe.period().max(shortest));

@@ -192,9 +192,8 @@ impl Probe {
     /// Returns how often the daemon runs it, unless there are many groups.
     pub const fn period(&self) -> Duration {
         match self {
-            Self::Addresses(_) | Self::RoutesAccepted(_) | Self::RoutesUsed(_) => {
-                Duration::from_millis(4000)
-            }
+            Self::RoutesAccepted(_) | Self::RoutesUsed(_) => Duration::from_millis(3000),
+            Self::Addresses(_) => Duration::from_millis(4000),
             Self::Forwarding(_) | Self::Programs(_) => PERIOD.scaled(1, 3),
             Self::Unit(_) | Self::Agent(_) | Self::Fence(_) => PERIOD,
         }
