@@ -158,6 +158,13 @@ mishap("postgres-not-streaming", POSTGRES,
 mishap("redis-disk-full", REDIS,
        "OpenAtomFoundation/pikiwidb#1010: a primary with a full disk answers, but takes no write",
        filled(HOLDER, "/var/lib/redis") + on(HOLDER, redis("set large $(printf %09000d 0)")))
+mishap("redis-needs-replicas", REDIS,
+       "sidekiq/sidekiq#4940: a new primary refuses writes while it has no replica",
+       on(STANDBY, *(redis(f"config set min-replicas-to-write {it}") for it in [1, 0])))
+mishap("postgres-connections-used-up", POSTGRES,
+       "hapostgres/pg_auto_failover#450: clients have taken all connections of ordinary users",
+       on(HOLDER, f"for _ in $(seq 97); do {sql('select pg_sleep(600)')} & sleep 0.1; done",
+          "pkill -f '^postgres.*SELECT'"))
 mishap("redis-password-differs", REDIS,
        "bitnami/bitnami-docker-redis-sentinel#24: a replica lacks the right password",
        changed(STANDBY, PASSWORD, "echo another >"))

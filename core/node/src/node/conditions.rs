@@ -146,6 +146,9 @@ impl<E: Driven> Node<E> {
                 _ if !group.is_able => blank.with(State::Fails, Cause::Unable),
                 Some(holder) => blank.about(holder).with(State::Unknown, Cause::Unconfirmed),
                 None if !group.checks.is_ready() => blank.with(State::Unknown, Cause::Untested),
+                None if group.rehearsal.has_failed_start => {
+                    blank.with(State::Unverified, Cause::FailedStart)
+                }
                 None => blank,
             });
         }

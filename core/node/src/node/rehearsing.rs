@@ -68,6 +68,8 @@ pub(super) struct GroupRehearsal {
     pub(super) changing_since: Option<Instant>,
     /// Since when tests have shown that this holder does not serve.
     pub(super) failing_since: Option<Instant>,
+    /// Whether the last start of a service has failed here.
+    pub(super) has_failed_start: bool,
     pub(super) filtered: Option<Filtered>,
 }
 

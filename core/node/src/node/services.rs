@@ -85,6 +85,7 @@ impl<E: Driven> Node<E> {
         let judged = service.handle_ended(action, outcome, said, self.now);
         if let Judged::Failed(Some(said)) = &judged {
             group.failures.note(Some((at, action)), said);
+            group.rehearsal.has_failed_start |= action == Action::Start;
         }
         match judged {
             Judged::Unmonitored => {}

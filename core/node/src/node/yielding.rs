@@ -120,6 +120,7 @@ impl<E: Driven> Node<E> {
         });
         let worst = failed.find(|it| it.kind != Kind::Group);
         let (own, progress) = (&mut group.rehearsal, group.lifecycle.progress());
+        own.has_failed_start &= progress != Progress::Up;
         let is_changing = !matches!(progress, Progress::Up | Progress::Down);
         own.changing_since = own.changing_since.or(Some(now)).filter(|_| is_changing);
         let is_failing = progress == Progress::Up && worst.is_some();

@@ -187,6 +187,8 @@ pub enum Cause {
     EarlierRelease,
     /// The node has so many findings whose details have not arrived.
     Omitted(u16),
+    /// Its last start has failed on this node, and only a start can show that the cause has ended.
+    FailedStart,
 }
 
 impl Condition {

@@ -6,7 +6,7 @@ use alloc::vec::Vec;
 use lifesign_core::time::{Duration, Instant};
 use serde::{Deserialize, Serialize};
 
-use super::condition::{Cause, Condition, Kind, State};
+use super::condition::{Cause, Condition, Impact, Kind, State};
 use crate::fingerprint::Fingerprint;
 
 /// How long a test waits after a move, so that it does not compete with the takeover.
@@ -43,6 +43,8 @@ pub enum Outcome {
     Holds,
     /// It does not.
     Fails(String),
+    /// Likewise, and the service that runs refuses its clients.
+    Unserved(String),
     /// What was asked has given no answer this time.
     Unanswered(String),
     /// It cannot be tested.
@@ -64,6 +66,8 @@ impl Outcome {
         Some(match self {
             Self::Holds => condition,
             Self::Fails(said) => condition.with(State::Fails, Cause::Said(said.clone())),
+            Self::Unserved(said) => Condition { impact: Impact::Service, ..condition }
+                .with(State::Fails, Cause::Said(said.clone())),
             Self::Unanswered(said) => condition.with(State::Unknown, Cause::Said(said.clone())),
             Self::Doubtful(said) | Self::Suspect(said) | Self::Absent(said) if can_pass => {
                 condition.with(State::Fails, Cause::Regressed(said.clone()))

@@ -192,7 +192,14 @@ fn with_limits(mut text: String, report: &Status) -> String {
 fn findings(report: &Status) -> Vec<String> {
     let Some(evidence) = &report.evidence else { return host_problems(report) };
     let all = evidence.findings().filter(|it| !report.is_absent_for_all(it));
-    all.map(|it| it.reason.clone()).collect()
+    all.map(|it| shortened(&it.reason)).collect()
+}
+
+/// An agent may say much. The list of alerts and conditions has the rest.
+fn shortened(reason: &str) -> String {
+    const MOST_CHARACTERS: usize = 320;
+    let end = reason.char_indices().nth(MOST_CHARACTERS);
+    end.map_or_else(|| reason.to_owned(), |(end, _)| format!("{}..", &reason[..end]))
 }
 
 fn has_findings(node: &str, report: &Status) -> bool {

@@ -235,9 +235,10 @@ impl Check {
         all.retain(|it| matches!(it.condition.kind, Kind::Address | Kind::Route) == of_kernel);
         for (condition, outcome) in precondition::test_once(all, PATIENCE) {
             let (mark, said) = match outcome {
-                Outcome::Fails(said) | Outcome::Suspect(said) | Outcome::Unanswered(said) => {
-                    ("", said)
-                }
+                Outcome::Fails(said)
+                | Outcome::Unserved(said)
+                | Outcome::Suspect(said)
+                | Outcome::Unanswered(said) => ("", said),
                 Outcome::Doubtful(said) | Outcome::Unverified(said) => ("not verified: ", said),
                 Outcome::Holds | Outcome::Absent(_) | Outcome::Skipped => continue,
             };

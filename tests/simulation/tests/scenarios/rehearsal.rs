@@ -319,6 +319,31 @@ fn a_group_that_is_stuck_or_long_in_starting_is_down_on_all_nodes() {
 }
 
 #[test]
+fn a_failed_start_is_not_verified_until_one_succeeds() {
+    let mut world = after(pair(), &[]);
+    let is_told = |world: &World| {
+        world
+            .daemon(0)
+            .unwrap()
+            .conditions()
+            .conditions
+            .iter()
+            .any(|it| it.0.cause == Cause::FailedStart)
+    };
+    world.set_mishap(1, Mishap::Program(0), true);
+    order(&mut world, 1, Order::Takeover);
+    expect_holder(&mut world, SHOWN, Some(0));
+    world.set_mishap(1, Mishap::Program(0), false);
+    world.run_for(60 * SHOWN * MS);
+    assert!(is_told(&world), "{}", world.told());
+    for host in [1, 0] {
+        order(&mut world, host, Order::Takeover);
+        expect_holder(&mut world, SHOWN, Some(host));
+    }
+    assert!(!is_told(&world));
+}
+
+#[test]
 fn a_node_that_has_missed_a_new_key_is_not_good() {
     let mut world = after(pair(), &[]);
     for (host, is_right) in [(0, is_degraded as fn(&Verdict) -> bool), (1, is_good)] {

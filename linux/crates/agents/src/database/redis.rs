@@ -35,7 +35,7 @@ pub(crate) fn run(operation: Operation, request: &Request) -> Result<Reply, Erro
     let local = || Client::local(&config, request.deadline(90));
     match operation {
         Operation::Check => return Ok(Reply::text(config.advice().join("\n"))),
-        Operation::Validate => return validation::judge(validation::check(&config, request)),
+        Operation::Validate => return validation::judge(validation::validate(&config, request)),
         Operation::Monitor => return Ok(monitor(&config, local())),
         Operation::Score => return Ok(Reply::text(State::ask(&mut local()?)?.score().to_string())),
         Operation::Copy => return Ok(Reply::text(State::ask(&mut local()?)?.copy())),
@@ -51,13 +51,20 @@ pub(crate) fn run(operation: Operation, request: &Request) -> Result<Reply, Erro
 }
 
 fn monitor(config: &Config, client: Result<Client, Error>) -> Reply {
-    match client.and_then(|mut client| client.info()) {
-        Ok(info) if info.text("role") == "slave" => Reply::DONE,
-        Ok(info) => {
-            if !info.are_replicas_heard() {
+    match client.and_then(|mut client| Ok((client.info()?, client.disk_error()))) {
+        Ok((info, disk_error)) => {
+            let is_replica = info.text("role") == "slave";
+            if !is_replica && !info.are_replicas_heard() {
                 let _next_time = store_score(config);
             }
-            Reply::code(ocf::PROMOTED)
+            // The field is there only while the setting is in force.
+            let needs_replicas = !info.text("min_slaves_good_slaves").is_empty();
+            match (disk_error.or(needs_replicas.then_some(Error::NeedsReplicas)), is_replica) {
+                (None, true) => Reply::DONE,
+                (None, false) => Reply::code(ocf::PROMOTED),
+                (Some(it), true) => Reply { code: ocf::DEGRADED, text: it.to_string() },
+                (Some(it), false) => Reply { code: ocf::DEGRADED_PROMOTED, text: it.to_string() },
+            }
         }
         Err(error) if error.is_nobody_there() && server::processes(config).is_empty() => {
             Reply::code(ocf::NOT_RUNNING)

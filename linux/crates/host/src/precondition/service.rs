@@ -113,6 +113,9 @@ impl Validation {
             message::Outcome::Exited(ocf::UNIMPLEMENTED) | message::Outcome::Cancelled => {
                 Outcome::Unverified(said)
             }
+            message::Outcome::Exited(ocf::FAILED_PROMOTED) if self.is_built_in => {
+                Outcome::Unserved(said)
+            }
             // Our own agents hang only with what they test.
             _ if self.is_built_in => Outcome::Fails(said),
             message::Outcome::TimedOut | message::Outcome::Unkillable => Outcome::Unverified(said),

@@ -38,6 +38,7 @@ pub(crate) enum Error {
     Volume(VolumeError),
     Unfit(Unfit),
     NotForced(&'static str),
+    NoConnections,
     CommitLowered { reset: String },
     Namesake { pid: u32 },
     Paused,
@@ -83,6 +84,9 @@ impl fmt::Display for Error {
             Self::Vacant(data) => write!(f, "{} has no complete copy yet", data.display()),
             Self::Volume(error) => error.fmt(f),
             Self::Unfit(error) => error.fmt(f),
+            Self::NoConnections => {
+                f.write_str("new clients are refused; end some, or raise max_connections")
+            }
             Self::NotForced(name) => write!(f, "PostgreSQL runs without lifesign's {name}"),
             Self::CommitLowered { reset } => write!(f, "{LOWERED}; run `{reset}` on the primary"),
             Self::Namesake { pid } => write!(f, "WAL sender {pid} has the name of a standby"),

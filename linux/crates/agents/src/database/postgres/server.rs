@@ -108,6 +108,11 @@ pub(super) fn last_complaint(instance: &Instance) -> String {
     complaint(&String::from_utf8_lossy(&tail))
 }
 
+/// Whether other sessions have all connections that ordinary users may have.
+const IS_FULL: &str = "(SELECT count(*) FROM pg_stat_activity \
+    WHERE backend_type = 'client backend') > current_setting('max_connections')::int \
+    - (SELECT sum(setting::int) FROM pg_settings WHERE name LIKE '%reserved_connections')";
+
 pub(super) fn monitor(instance: &Instance, request: &Request) -> Result<Reply> {
     let was_promoted = instance.own.join(PROMOTED).exists();
     let failed = |error: Error, may_be_primary| match may_be_primary {
@@ -139,13 +144,14 @@ pub(super) fn monitor(instance: &Instance, request: &Request) -> Result<Reply> {
     let answer = session.is("NOT pg_is_in_recovery()").and_then(|is_primary| {
         readback::check_settings(instance, &mut session)?;
         let warning = readback::warning(&mut session)?;
+        let warning = warning.or(session.is(IS_FULL)?.then_some(Error::NoConnections));
         Ok((is_primary, warning.or_else(|| validation::slip(instance, &mut session))))
     });
     let (is_primary, warning) = match answer {
         Ok(answer) => answer,
         // Too many clients are no reason for a failover.
-        Err(Error::Tool { .. }) if is_alive().is_ok() => {
-            (Control::read(instance)?.is_primary(), None)
+        Err(error @ Error::Tool { .. }) if is_alive().is_ok() => {
+            (Control::read(instance)?.is_primary(), Some(error))
         }
         Err(error) => return failed(error, was_promoted),
     };

@@ -70,6 +70,12 @@ impl Client {
         Ok(Info(self.call(&["INFO"])?.concat()))
     }
 
+    /// Returns why Redis takes no writes, if it cannot save them. It refuses `PING` then too.
+    pub(super) fn disk_error(&mut self) -> Option<Error> {
+        let is_misconf = |it| matches!(it, Error::Refused(_, said) if said.starts_with("MISCONF"));
+        self.call(&["PING"]).is_err_and(is_misconf).then_some(Error::CannotSave)
+    }
+
     pub(super) fn get(&mut self, name: &str) -> Result<String, Error> {
         Ok(self.call(&["CONFIG", "GET", name])?.pop().unwrap_or_default())
     }

@@ -37,6 +37,8 @@ pub(crate) enum Error {
     Unreadable(PathBuf),
     Unwritable(PathBuf),
     Full(PathBuf),
+    CannotSave,
+    NeedsReplicas,
 }
 
 impl Error {
@@ -112,6 +114,12 @@ impl fmt::Display for Error {
                 write!(out, "Redis cannot read {} or an include; check the owner", path.display())
             }
             Self::Full(folder) => write!(out, "{} is full; make room there", folder.display()),
+            Self::CannotSave => {
+                out.write_str("Redis cannot save, so it refuses writes; check its disk and its log")
+            }
+            Self::NeedsReplicas => out.write_str(
+                "Redis refuses writes after a failover; set `min-replicas-to-write` to 0",
+            ),
             Self::Behind(bytes) => write!(out, "it is {bytes} bytes behind"),
         }
     }

@@ -11,7 +11,7 @@ use nix::sys::stat::{Mode, umask};
 use nix::unistd::{User, geteuid};
 
 use super::server::{self, OLDEST, PROGRAM};
-use super::{Config, Error, Reply, Request};
+use super::{Client, Config, Error, Reply, Request, ocf};
 use crate::validation::{self, Unbound};
 
 /// Redis has no dry run, but ends at the first wrong line. If that is this one, it took all others.
@@ -23,12 +23,19 @@ pub(super) fn judge(checked: Result<Reply, Error>) -> Result<Reply, Error> {
             Ok(Reply::unverified(validation::NEEDS_ROOT))
         }
         Error::Unbound(Unbound { is_certain: false, .. }) => Ok(Reply::unverified(error)),
+        Error::CannotSave => Ok(Reply { code: ocf::FAILED_PROMOTED, text: error.to_string() }),
         Error::Rejected(..) | Error::File(..) => Ok(Reply::invalid(error, "correct that file")),
         _ => Err(error),
     })
 }
 
-pub(super) fn check(config: &Config, request: &Request) -> Result<Reply, Error> {
+/// Tests the Redis that runs, if one does, and then what the next start needs.
+pub(super) fn validate(config: &Config, request: &Request) -> Result<Reply, Error> {
+    let running = Client::local(config, request.deadline(10)).ok();
+    running.and_then(|mut it| it.disk_error()).map_or_else(|| check(config, request), Err)
+}
+
+fn check(config: &Config, request: &Request) -> Result<Reply, Error> {
     config.check_access()?;
     let owner = User::from_name(request.parameter("user").unwrap_or("redis")).ok().flatten();
     if !geteuid().is_root() && owner.is_some_and(|owner| owner.uid != geteuid()) {
