@@ -1,6 +1,10 @@
 //! Whether a fence device answers, and knows its node. Nothing is switched.
 
+use std::collections::BTreeMap;
 use std::fmt;
+use std::path::PathBuf;
+use std::sync::{Mutex, PoisonError};
+use std::time::SystemTime;
 
 use lifesign_core::fence::{AgentAnswer, FenceAction};
 use lifesign_core::time::Duration;
@@ -104,8 +108,7 @@ impl Device {
                 .then_some(Answer::Known)
                 .ok_or_else(|| Error::UnknownNode(self.node.clone(), hosts));
         }
-        let metadata = Metadata::ask_fence(&fence.kind, &fence.program.to_string_lossy());
-        let actions = metadata.map_err(Error::Metadata)?.actions;
+        let actions = actions(&fence)?;
         let can = |word: &str| actions.iter().any(|action| action == word);
         // That of a storage fence only looks for what an unfencing has left on this machine.
         let is_monitored = can("monitor") && !fence.kind.is_storage();
@@ -122,6 +125,24 @@ impl Device {
             it => Ok(Answer::Power { is_monitored, is_on: Some(it == AgentAnswer::IsOn) }),
         }
     }
+}
+
+/// Returns the actions of an agent. It is asked again only if its file has changed: fencing needs
+/// no metadata, so a busy host must not fail the test by their timeout.
+fn actions(fence: &Fence) -> Result<Vec<String>, Error> {
+    type Version = (PathBuf, Option<SystemTime>);
+    static KNOWN: Mutex<BTreeMap<Version, Vec<String>>> = Mutex::new(BTreeMap::new());
+    let known = || KNOWN.lock().unwrap_or_else(PoisonError::into_inner);
+    let version =
+        (fence.program.clone(), fence.program.metadata().and_then(|it| it.modified()).ok());
+    let remembered = known().get(&version).cloned();
+    if let Some(actions) = remembered {
+        return Ok(actions);
+    }
+    let metadata = Metadata::ask_fence(&fence.kind, &fence.program.to_string_lossy());
+    let actions = metadata.map_err(Error::Metadata)?.actions;
+    known().insert(version, actions.clone());
+    Ok(actions)
 }
 
 impl Answer {
