@@ -243,6 +243,7 @@ mishap("standby-uplink-dead", GATEWAY, "the provider's port forwards nothing, bu
        wrong_vlan("beta-eth1", SIDE))
 mishap("client-switch-dead", PINGING, "the clients' switch forwards nothing for either node",
        wrong_vlan("alpha-eth0") + wrong_vlan("beta-eth0"))
+mishap("router-unplugged", PAIR, "the router is off for all nodes", unplugged("router-eth0"))
 mishap("holder-port-blocked", TWO_LINKS,
        "metallb/metallb#1239: the switch blocks the port that has announced a second address",
        wrong_vlan("alpha-eth0"))

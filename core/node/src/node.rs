@@ -222,7 +222,7 @@ impl<E: Driven> Node<E> {
         self.begin_input(now);
         match note {
             SerialNote::Standings(digest, all) => {
-                self.handle_note(from, Note::Standings(digest, all))
+                self.handle_note(from, Note::Standings(digest, all));
             }
             SerialNote::Replica(report) => self.handle_report(from, *report),
             SerialNote::Evidence(page) => self.handle_page(from, false, &page),

@@ -13,7 +13,7 @@ use crate::outlook;
 use crate::rehearsal::clients::{Reach, Sight};
 use crate::rehearsal::condition::{Cause, Condition, Impact, Kind, State, Table};
 use crate::rehearsal::evidence::{Known, Summary};
-use crate::rehearsal::schedule::Lane;
+use crate::rehearsal::schedule::{Lane, Outcome};
 
 /// After how long a group that starts or stops counts as down.
 const LONGEST_CHANGE: Duration = Duration::from_millis(2000);
@@ -204,15 +204,28 @@ impl<E: Driven> Node<E> {
     }
 
     fn of_router(&self, id: GroupId, group: &Group) -> Option<Condition> {
-        self.sight(id)?;
         let (routers, history) = (&group.rehearsal.routers, &self.rehearsing.history.routed);
         // Of several interfaces, one usually has the router.
-        let is_needed = self.elsewhere(|it| it.routed).contains(id)
-            && routers.iter().all(|(ip, _)| !history.contains(ip));
+        let is_routed = self.elsewhere(|it| it.routed).contains(id);
+        let is_needed = is_routed && routers.iter().all(|(ip, _)| !history.contains(ip));
+        let unreached = self.elsewhere(|it| it.unfit).difference(self.elsewhere(|it| it.reached));
         let all = routers.iter().filter_map(|(ip, outcome)| {
-            outcome.judge(Condition::new(Kind::Router, Some(id)), is_needed || history.contains(ip))
+            let impact = match outcome {
+                _ if !history.contains(ip) => Impact::Verdict,
+                Outcome::Absent(_) => Impact::Service,
+                // A silent router alone may be restarting, and then no node is better.
+                Outcome::Suspect(_) if group.lifecycle.is_up() && unreached.contains(id) => {
+                    Impact::Service
+                }
+                Outcome::Suspect(_) if is_routed => Impact::Start,
+                _ => Impact::Verdict,
+            };
+            let blank = Condition { impact, ..Condition::new(Kind::Router, Some(id)) };
+            outcome.judge(blank, is_needed || history.contains(ip))
         });
-        all.min()
+        // A failure stands when the holder changes.
+        let stands = |it: &Condition| it.state == State::Fails && group.config.has_addresses;
+        all.min().filter(|it| stands(it) || self.sight(id).is_some())
     }
 
     /// Returns the groups for which this node would need a fence device that fails.

@@ -249,7 +249,7 @@ impl<E: Driven> Node<E> {
         // What has gone wrong there may have its cause here, or may have happened here too.
         let alarms = |it: Summary| it.unserved.union(it.suspected).union(it.filtered);
         if !alarms(old.unwrap_or_default()).covers(alarms(new)) {
-            own.schedule.request(|test| test.lane() == Lane::Kernel, now);
+            own.schedule.request(|test| matches!(test.lane(), Lane::Kernel | Lane::Network), now);
         }
         if !new.informed.contains(self.engine.config().me) {
             own.repeat = None;

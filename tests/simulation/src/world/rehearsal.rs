@@ -30,6 +30,8 @@ pub enum Mishap {
     Stranger(u8),
     /// Its port towards the clients loses so many percent.
     Port(u16),
+    /// It has lost its default route.
+    NoDefaultRoute,
     /// It cannot reach the fence devices.
     Fence,
     /// Its tests take so long.
@@ -78,6 +80,7 @@ impl World {
             Mishap::Route(group),
             Mishap::Filter(group),
             Mishap::Inspection,
+            Mishap::NoDefaultRoute,
             Mishap::Stranger(group),
         ];
         self.loss(number) < 25 && !obstacles.iter().any(|it| self.has(number, *it))
@@ -133,7 +136,11 @@ impl World {
             others: tally(self.loss(number)),
             stranger: self.has(holder, Mishap::Stranger(group)).then(|| "a stranger".to_owned()),
             has_proxy: false,
-            router: Outcome::Skipped,
+            router: match self.loss(number) {
+                _ if self.has(number, Mishap::NoDefaultRoute) => Outcome::Absent(String::new()),
+                100 => Outcome::Suspect(String::new()),
+                _ => Outcome::Holds,
+            },
             arp_rules: Some(self.has(number, Mishap::Filter(group)).into()),
         }
     }

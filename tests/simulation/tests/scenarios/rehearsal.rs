@@ -209,6 +209,7 @@ fn a_node_that_fails_its_rehearsal_is_passed_over() {
     let followed = Setup { groups: 2, with: vec![(1, 0)], ..three.clone() };
     for (setup, mishap) in [
         (three.clone(), Mishap::Route(0)),
+        (three.clone(), Mishap::NoDefaultRoute),
         (three, Mishap::Port(50)),
         (fenced, Mishap::Fence),
         (followed, Mishap::Route(1)),
@@ -250,7 +251,13 @@ fn a_planned_move_to_a_failing_node_is_refused_before_anything_stops() {
 #[test]
 fn a_holder_that_does_not_serve_yields_once() {
     let failback = Failback::After(Duration::from_millis(500));
-    for mishap in [Mishap::Route(0), Mishap::Port(30), Mishap::Port(100), Mishap::Filter(0)] {
+    for mishap in [
+        Mishap::Route(0),
+        Mishap::Port(30),
+        Mishap::Port(100),
+        Mishap::Filter(0),
+        Mishap::NoDefaultRoute,
+    ] {
         let setup = Setup { failback, ..pair() };
         let (before, world) = (after(setup.clone(), &[]), after(setup, &[(0, mishap)]));
         assert_eq!(world.holder(0), Some(1), "{mishap:?}{}", world.told());
@@ -284,6 +291,8 @@ fn nothing_moves_without_proof_that_it_helps() {
         (&[(1, Mishap::Port(50))], is_degraded),
         (&[(0, Mishap::Port(50)), (1, Mishap::Port(50))], is_degraded),
         (&[(0, Mishap::Program(0))], is_degraded),
+        (&[(0, Mishap::Port(100)), (1, Mishap::Port(100))], is_down),
+        (&[(0, Mishap::NoDefaultRoute), (1, Mishap::NoDefaultRoute)], is_down),
         (&[(0, Mishap::Route(0)), (1, Mishap::Route(0))], is_down),
         (&[(0, Mishap::Route(0)), (1, Mishap::Program(0))], is_down),
     ] {

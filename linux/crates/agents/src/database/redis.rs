@@ -59,7 +59,8 @@ fn monitor(config: &Config, client: Result<Client, Error>) -> Reply {
             }
             // The field is there only while the setting is in force.
             let needs_replicas = !info.text("min_slaves_good_slaves").is_empty();
-            match (disk_error.or(needs_replicas.then_some(Error::NeedsReplicas)), is_replica) {
+            let warning = disk_error.or_else(|| needs_replicas.then_some(Error::NeedsReplicas));
+            match (warning, is_replica) {
                 (None, true) => Reply::DONE,
                 (None, false) => Reply::code(ocf::PROMOTED),
                 (Some(it), true) => Reply { code: ocf::DEGRADED, text: it.to_string() },

@@ -72,8 +72,8 @@ impl fmt::Display for Fault {
             Cause::Shadowed(RouteKey { to, table, metric }) => {
                 return write!(
                     formatter,
-                    "the host's route to {}/{} with metric {metric} in table {table} is used in its \
-                     place; delete that route, or let it come after this one",
+                    "the host's route to {}/{} with metric {metric} in table {table} is used in \
+                     its place; delete that route, or let it come after this one",
                     to.ip, to.len
                 );
             }

@@ -84,10 +84,9 @@ mod tests {
         set("all", 8);
         assert_eq!(
             unanswered(&near),
-            [
-                "www: no client would reach 10.77.0.100 on near: with net.ipv4.conf.all.arp_ignore = 8 \
-              this host does not answer ARP for it; set that to 0 or 1"
-            ]
+            ["www: no client would reach 10.77.0.100 on near: with \
+              net.ipv4.conf.all.arp_ignore = 8 this host does not answer ARP for it; \
+              set that to 0 or 1"]
         );
     }
 }

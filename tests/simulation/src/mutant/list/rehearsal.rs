@@ -166,6 +166,15 @@ pub(super) const MUTANTS: &[Mutant] = &[
         }],
     ),
     caught(
+        "lost-default-route-is-served",
+        "A node that has lost its default route does not serve.",
+        &[Change {
+            file: "core/node/src/node/conditions.rs",
+            find: "Outcome::Absent(_) => Impact::Service,",
+            replace: "Outcome::Absent(_) => Impact::Verdict,",
+        }],
+    ),
+    caught(
         "light-loss-counts",
         "Light loss is no finding.",
         &[Change {
