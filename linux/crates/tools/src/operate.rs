@@ -118,10 +118,10 @@ pub fn lose_data(control: &Path, group: &str, to: Move) -> Result<Outcome, Strin
 /// Returns a report once no replica of `group` is just being taken in, as after each move. Those
 /// whose lag is unknown are first asked to show that they are connected.
 fn report_after_joins(control: &Path, group: Option<&str>) -> Result<Status, String> {
-    rehearsal::repeat_if_failed(control, group)?;
+    let mut first = Some(rehearsal::report_after_repair(control, group)?);
     let (until, mut has_asked) = (clock::now() + LIMIT.times(2), false);
     loop {
-        let mut report = report(control)?;
+        let mut report = first.take().map_or_else(|| report(control), Ok)?;
         demand_known(&report, group)?;
         let replicas = &mut report.overview.replicas;
         replicas.retain(|it| group.is_none_or(|name| it.group == name));

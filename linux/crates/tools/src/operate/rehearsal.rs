@@ -5,6 +5,7 @@ use std::path::Path;
 
 use lifesign_control::client::give_order;
 use lifesign_control::protocol::Order;
+use lifesign_control::report::Status;
 use lifesign_control::report::evidence::{EvidenceReport, State};
 use lifesign_core::time::Duration;
 use lifesign_os::clock;
@@ -15,18 +16,21 @@ use super::{EACH, LIMIT, report};
 const BEFORE: Duration = Duration::from_millis(10_000);
 const AFTER: Duration = Duration::from_millis(1000);
 
-/// Has the tests run again if one of `group` has failed, since that may just have been mended.
-pub(super) fn repeat_if_failed(control: &Path, group: Option<&str>) -> Result<(), String> {
+/// Returns a report. If a test of `group` has failed, all run again first, since it may just have
+/// been mended.
+pub(super) fn report_after_repair(control: &Path, group: Option<&str>) -> Result<Status, String> {
     let has_failed = |evidence: &EvidenceReport| {
         let failed =
             evidence.findings().filter(|it| it.state == State::Fails && it.kind.is_tested());
         failed.filter_map(|it| it.group.as_deref()).any(|it| group.is_none_or(|name| it == name))
     };
-    if report(control)?.evidence.as_ref().is_some_and(has_failed) {
-        give_order(control, Order::Rehearse { begin: true }, LIMIT).map_err(|it| it.to_string())?;
-        wait_while(control, BEFORE, |it| has_failed(it) && !it.rehearsing.is_empty());
+    let first = report(control)?;
+    if !first.evidence.as_ref().is_some_and(has_failed) {
+        return Ok(first);
     }
-    Ok(())
+    give_order(control, Order::Rehearse { begin: true }, LIMIT).map_err(|it| it.to_string())?;
+    wait_while(control, BEFORE, |it| has_failed(it) && !it.rehearsing.is_empty());
+    report(control)
 }
 
 /// Waits a moment for the nodes to test in their new roles.
