@@ -22,6 +22,7 @@ impl Daemon {
             News::Event(event) => self.tell_event(&event),
             News::Fitness => {
                 self.note_surroundings();
+                self.elsewhere.hasten(self.node.now);
                 wording::update_alerts(&mut self.node);
             }
             News::Leaving(_) => {

@@ -33,7 +33,7 @@ impl Elsewhere {
         self.heard.insert((from.0, it.group.clone()), (from.1, now, it));
     }
 
-    /// Has the others told at once: a group has come or gone.
+    /// Has the others told at once: a group has come or gone, or its checks have changed.
     pub(super) fn hasten(&mut self, now: Instant) {
         self.due = Some(now);
     }

@@ -29,9 +29,13 @@ fn a_server_shows_the_services_and_checks_of_its_peer() {
         trial.write("bad.beta", "");
         let parts = ["DEGRADED: health checks of www fail on beta", "on beta: ", "no backend"];
         await_said(trial, "alpha", "status", &parts);
-        let json = trial.ask("alpha", &["status", "--json"]);
-        let json: serde_json::Value = serde_json::from_str(&json).unwrap();
-        assert_eq!(json["overview"]["elsewhere"][0]["checks"][0]["ready"], false, "{json}");
+        // The verdict and the list of checks come in notes of their own.
+        trial.await_that("the check is listed with its reason", |trial| {
+            let json = trial.ask("alpha", &["status", "--json"]);
+            let json: serde_json::Value = serde_json::from_str(&json).unwrap();
+            let check = &json["overview"]["elsewhere"][0]["checks"][0];
+            check["ready"] == false && check.to_string().contains("no backend")
+        });
         trial.crash("beta");
         trial.await_that("what a lost server has said is not shown", |trial| {
             !trial.ask("alpha", &["status"]).contains("on beta: ")
