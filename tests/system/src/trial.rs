@@ -336,7 +336,7 @@ impl Trial {
     }
 
     /// Waits until the switch has asked every server anew, and has read the answers.
-    pub(crate) fn await_questions(&self) {
+    pub fn await_questions(&self) {
         let switch = self.lab().switch();
         switch.set_asking(true);
         // One round may be under way, and answers are read beside the round after their own.

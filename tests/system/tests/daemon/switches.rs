@@ -84,8 +84,9 @@ impl Manner {
         }
     }
 
-    /// Waits until the servers have seen which carriers are lost: where an address goes away and
-    /// returns before anybody looks, it seems to have been there all along.
+    /// Waits until the servers have seen which carriers are lost, and the switch what follows:
+    /// where an address goes away and returns before anybody looks, it seems to have been there all
+    /// along.
     fn settle(self, trial: &Trial, faults: &[&Fault]) {
         for adapter in ADAPTERS.into_iter().filter(|_| self == Self::Dark) {
             let is_hit = faults.iter().any(|fault| fault.hits(adapter));
@@ -93,6 +94,7 @@ impl Manner {
                 verdict(trial, adapter).is_some_and(|said| (said == "no-carrier") == is_hit)
             });
         }
+        trial.await_questions();
     }
 }
 
