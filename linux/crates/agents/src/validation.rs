@@ -18,12 +18,17 @@ pub(crate) fn needs_root(error: &io::Error) -> bool {
     error.kind() == io::ErrorKind::PermissionDenied && !geteuid().is_root()
 }
 
-/// Returns whether the file system of `place` is known to be out of blocks or inodes.
+/// Returns whether the file system of `place` is known to lack the room for a promotion.
 pub(crate) fn is_full(place: &Path) -> bool {
+    has_less(place, LEAST_FREE)
+}
+
+/// Returns whether that file system is known to be out of inodes, or to have fewer `bytes` free.
+pub(crate) fn has_less(place: &Path, bytes: u128) -> bool {
     // One without a limit has a total of zero.
     statvfs(place).is_ok_and(|disk| {
         let free = u128::from(disk.blocks_available()) * u128::from(disk.fragment_size());
-        disk.blocks() > 0 && free < LEAST_FREE || disk.files() > 0 && disk.files_available() == 0
+        disk.blocks() > 0 && free < bytes || disk.files() > 0 && disk.files_available() == 0
     })
 }
 

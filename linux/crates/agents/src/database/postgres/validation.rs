@@ -15,7 +15,7 @@ use super::error::{At, Error, Result, Unfit, complaint};
 use super::instance::Instance;
 use super::processes::Postmaster;
 use super::session::Session;
-use super::{Reply, Request, data, overlay};
+use super::{Reply, Request, data, ocf, overlay};
 use crate::validation::{self, Unbound};
 
 const PROGRAMS: [&str; 7] =
@@ -23,8 +23,15 @@ const PROGRAMS: [&str; 7] =
 /// A rule that has a type is loaded in spite of its error, like `hostssl` without SSL.
 const WRONG_RULE: &str = "SELECT concat_ws(': ', 'line ' || line_number, error) \
     FROM pg_hba_file_rules WHERE type IS NULL LIMIT 1";
+/// With fewer free bytes, writes fail. Not every file system can be filled to its last block.
+const NO_ROOM: u128 = 256 << 10;
 
 pub(super) fn validate(instance: &Instance, request: &Request) -> Result<Reply> {
+    let is_ready = || Postmaster::find(instance).filter(|it| it.is_ready);
+    if validation::has_less(&instance.data, NO_ROOM) && is_ready().is_some() {
+        let text = Unfit::Full(instance.data.clone()).to_string();
+        return Ok(Reply { code: ocf::FAILED_PROMOTED, text });
+    }
     for tool in PROGRAMS.map(|name| instance.tool(name)) {
         let path = Path::new(tool.get_program());
         access(path, AccessFlags::X_OK).map_err(|_| Unfit::NoProgram(path.to_owned()))?;
@@ -34,7 +41,6 @@ pub(super) fn validate(instance: &Instance, request: &Request) -> Result<Reply> 
     check_settings(instance)?;
     check_rules_file(instance)?;
     check_disks(instance)?;
-    let is_ready = || Postmaster::find(instance).filter(|it| it.is_ready);
     let running = is_ready().map_or(Ok(()), |it| check_running(instance, &it, request));
     check_bound(instance.config.get("listen_addresses").unwrap_or("*"), request)?;
     match running {

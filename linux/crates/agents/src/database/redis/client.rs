@@ -76,6 +76,20 @@ impl Client {
         self.call(&["PING"]).is_err_and(is_misconf).then_some(Error::CannotSave)
     }
 
+    /// Returns why a primary would refuse a write. Redis says that when it queues the command.
+    pub(super) fn write_error(&mut self) -> Option<Error> {
+        self.info().ok().filter(|it| it.text("role") == "master")?;
+        self.call(&["MULTI"]).ok()?;
+        let queued = self.call(&["SET", "lifesign", ""]);
+        self.call(&["DISCARD"]).ok()?;
+        let Err(Error::Refused(_, said)) = queued else { return None };
+        match said.split(' ').next()? {
+            "NOREPLICAS" => Some(Error::NeedsReplicas),
+            "OOM" => Some(Error::OutOfMemory),
+            _ => None,
+        }
+    }
+
     pub(super) fn get(&mut self, name: &str) -> Result<String, Error> {
         Ok(self.call(&["CONFIG", "GET", name])?.pop().unwrap_or_default())
     }

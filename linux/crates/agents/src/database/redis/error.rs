@@ -39,6 +39,7 @@ pub(crate) enum Error {
     Full(PathBuf),
     CannotSave,
     NeedsReplicas,
+    OutOfMemory,
 }
 
 impl Error {
@@ -118,8 +119,9 @@ impl fmt::Display for Error {
                 out.write_str("Redis cannot save, so it refuses writes; check its disk and its log")
             }
             Self::NeedsReplicas => out.write_str(
-                "Redis refuses writes after a failover; set `min-replicas-to-write` to 0",
+                "Redis refuses writes while it lacks replicas; set `min-replicas-to-write` to 0",
             ),
+            Self::OutOfMemory => out.write_str("Redis refuses new data; raise `maxmemory`"),
             Self::Behind(bytes) => write!(out, "it is {bytes} bytes behind"),
         }
     }

@@ -3,6 +3,8 @@
 use std::io::ErrorKind;
 use std::path::Path;
 use std::process::{Command, Output};
+use std::thread;
+use std::time::Instant;
 
 use lifesign_host::process::executor::identity::IdentityExt;
 use lifesign_host::process::executor::stdin;
@@ -11,7 +13,7 @@ use nix::sys::stat::{Mode, umask};
 use nix::unistd::{User, geteuid};
 
 use super::server::{self, OLDEST, PROGRAM};
-use super::{Client, Config, Error, Reply, Request, ocf};
+use super::{CONFIRMATION, Client, Config, Error, Reply, Request, ocf};
 use crate::validation::{self, Unbound};
 
 /// Redis has no dry run, but ends at the first wrong line. If that is this one, it took all others.
@@ -23,7 +25,9 @@ pub(super) fn judge(checked: Result<Reply, Error>) -> Result<Reply, Error> {
             Ok(Reply::unverified(validation::NEEDS_ROOT))
         }
         Error::Unbound(Unbound { is_certain: false, .. }) => Ok(Reply::unverified(error)),
-        Error::CannotSave => Ok(Reply { code: ocf::FAILED_PROMOTED, text: error.to_string() }),
+        Error::CannotSave | Error::NeedsReplicas => {
+            Ok(Reply { code: ocf::FAILED_PROMOTED, text: error.to_string() })
+        }
         Error::Rejected(..) | Error::File(..) => Ok(Reply::invalid(error, "correct that file")),
         _ => Err(error),
     })
@@ -31,8 +35,17 @@ pub(super) fn judge(checked: Result<Reply, Error>) -> Result<Reply, Error> {
 
 /// Tests the Redis that runs, if one does, and then what the next start needs.
 pub(super) fn validate(config: &Config, request: &Request) -> Result<Reply, Error> {
-    let running = Client::local(config, request.deadline(10)).ok();
-    running.and_then(|mut it| it.disk_error()).map_or_else(|| check(config, request), Err)
+    let mut running = Client::local(config, request.deadline(10)).ok();
+    loop {
+        match running.as_mut().and_then(|it| it.disk_error().or_else(|| it.write_error())) {
+            // After a move, replicas need a moment to connect.
+            Some(Error::NeedsReplicas) if Instant::now() < request.deadline(40) => {
+                thread::sleep(CONFIRMATION);
+            }
+            Some(error) => return Err(error),
+            None => return check(config, request),
+        }
+    }
 }
 
 fn check(config: &Config, request: &Request) -> Result<Reply, Error> {
