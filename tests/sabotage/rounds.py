@@ -13,8 +13,8 @@ from hosts import NotPlayed, log
 from scenes import FAILURE_WINDOW
 from table import ROWS
 
-FAULTS = ["false GOOD", "false alarm", "disagreement", "without effect", "unverified not shown",
-          "not played"]
+FAULTS = ["false GOOD", "false alarm", "outage not DOWN", "disagreement", "without effect",
+          "unverified not shown", "not played"]
 # Seconds in which a verdict must follow a change.
 PERIOD = 90
 # An alarm counts once it has outlasted the memory of a failed start or a move.
@@ -78,6 +78,10 @@ class Round:
     def is_served(self):
         return not self.cluster.unserved()
 
+    def is_down_unless_served(self):
+        return (set(self.cluster.look().values()) <= {"DOWN"}
+                or len(self.cluster.unserved()) < len(self.row.scene.clients))
+
     def all_agree(self):
         verdicts = self.cluster.look()
         return all(verdicts[one] == verdicts[other] or not self.cluster.are_in_contact(one, other)
@@ -113,6 +117,8 @@ class Round:
         self.note(f"{when} {'/'.join(verdicts.values()) or 'no daemon'}, {service}")
         if unserved and any(earlier[name] == it == "GOOD" for name, it in verdicts.items()):
             self.fault("false GOOD", f"{when} {service}")
+        if unserved and not self.row.partly and not wait(self.is_down_unless_served, PERIOD):
+            self.fault("outage not DOWN", f"{when} {service}")
         return "GOOD" in verdicts.values(), not unserved
 
     def crash(self, was_good):

@@ -33,6 +33,8 @@ class Row:
     may_show: bool = False
     # All nodes must show that something cannot be verified.
     unverified: bool = False
+    # Other clients than those of the scene, or other requests, may still be served.
+    partly: bool = False
 
     @property
     def endings(self):
@@ -164,7 +166,9 @@ mishap("redis-needs-replicas", REDIS,
 mishap("postgres-connections-used-up", POSTGRES,
        "hapostgres/pg_auto_failover#450: clients have taken all connections of ordinary users",
        on(HOLDER, f"for _ in $(seq 97); do {sql('select pg_sleep(600)')} & sleep 0.1; done",
-          "pkill -f '^postgres.*SELECT'"))
+          "pkill -f '^postgres.*SELECT'"), partly=True)
+mishap("redis-out-of-memory", REDIS, "the data has grown to `maxmemory`, and nothing is evicted",
+       on(HOLDER, *(redis(f"config set maxmemory {it}") for it in [1, 0])), partly=True)
 mishap("redis-password-differs", REDIS,
        "bitnami/bitnami-docker-redis-sentinel#24: a replica lacks the right password",
        changed(STANDBY, PASSWORD, "echo another >"))
@@ -256,6 +260,12 @@ mishap("holder-port-lossy", TWO_LINKS, "a bad cable loses 30 % each way", lossy(
 mishap("standby-port-lossy", SEPARATE, "a bad cable loses 50 % each way", lossy("beta-eth0", 50))
 mishap("holder-filters-arp", PAIR, "a rule for direct routing is copied to the wrong host",
        firewall(HOLDER, f"arp daddr ip {VIP}", family="arp"))
+mishap("standby-filters-arp", PAIR, "the same on a standby",
+       firewall(STANDBY, f"arp daddr ip {VIP}", family="arp"))
+mishap("holder-filters-arp-by-set", PAIR, "the rule names several addresses",
+       firewall(HOLDER, f"arp daddr ip {{ {VIP}, 10.77.0.222 }}", family="arp"))
+harmless("other-arp-filtered", PAIR, "a standby hides the address of another cluster",
+         firewall(STANDBY, "arp daddr ip 10.77.0.222", family="arp"))
 mishap("holder-filters-icmpv6", IPV6, "a firewall drops neighbour discovery with all of ICMPv6",
        firewall(HOLDER, "meta l4proto ipv6-icmp"))
 mishap("standby-filters-icmpv6", IPV6, "the same on a standby",
@@ -264,9 +274,9 @@ harmless("icmpv6-tightened", IPV6, "the firewalls pass only neighbour discovery 
          [step for node in [HOLDER, STANDBY] for step in firewall(
              node, "icmpv6 type != { 135, 136 }", "meta l4proto ipv6-icmp ip6 hoplimit != 255")])
 mishap("address-taken", CROWDED, "kube-vip/kube-vip#1579: another host still has the virtual IP",
-       added("other", "address", f"{VIP}/24 dev eth0"))
+       added("other", "address", f"{VIP}/24 dev eth0"), partly=True)
 mishap("ipv6-address-taken", IPV6, "kube-vip/kube-vip#1579: the same with IPv6",
-       added("other", "address", f"{VIP6}/64 dev eth0"))
+       added("other", "address", f"{VIP6}/64 dev eth0"), partly=True)
 harmless("router-proxies-arp", PAIR, "the router answers ARP for other networks",
          sysctl("router", "ipv4.conf.eth0.proxy_arp", 1))
 harmless("router-ignores-ping", SEPARATE, "a router that is no `ping` target stops answering it",

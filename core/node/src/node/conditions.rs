@@ -10,7 +10,7 @@ use super::{Group, Node};
 use crate::engine::Driven;
 use crate::lifecycle::Progress;
 use crate::outlook;
-use crate::rehearsal::clients::{Reach, Sight};
+use crate::rehearsal::clients::{Answers, Reach, Sight};
 use crate::rehearsal::condition::{Cause, Condition, Impact, Kind, State, Table};
 use crate::rehearsal::evidence::{Known, Summary};
 use crate::rehearsal::schedule::{Lane, Outcome};
@@ -197,6 +197,11 @@ impl<E: Driven> Node<E> {
             return Some(Condition { impact: Impact::Service, ..filtered });
         } else if group.rehearsal.filtered.is_some() && !group.lifecycle.is_up() {
             return Some(blank.with(State::Fails, Cause::WasFiltered));
+        } else if group.rehearsal.filtered.is_some()
+            && !self.elsewhere(|it| it.reached).contains(id)
+        {
+            let unrefuted = blank.with(State::Fails, Cause::WasFiltered);
+            return Some(Condition { impact: Impact::Service, ..unrefuted });
         }
         question?;
         let fresh = self.sight(id).map(|sight| sight.condition.clone());
@@ -204,19 +209,17 @@ impl<E: Driven> Node<E> {
     }
 
     fn of_router(&self, id: GroupId, group: &Group) -> Option<Condition> {
-        let (routers, history) = (&group.rehearsal.routers, &self.rehearsing.history.routed);
+        let (answers, history) = (&group.rehearsal.answers, &self.rehearsing.history.routed);
         // Of several interfaces, one usually has the router.
         let is_routed = self.elsewhere(|it| it.routed).contains(id);
-        let is_needed = is_routed && routers.iter().all(|(ip, _)| !history.contains(ip));
-        let unreached = self.elsewhere(|it| it.unfit).difference(self.elsewhere(|it| it.reached));
-        let all = routers.iter().filter_map(|(ip, outcome)| {
+        let is_needed = is_routed && answers.iter().all(|it| !history.contains(&it.ip));
+        let is_unreached = group.lifecycle.is_up() && !self.elsewhere(|it| it.reached).contains(id);
+        let all = answers.iter().filter_map(|own @ Answers { ip, router: outcome, .. }| {
             let impact = match outcome {
                 _ if !history.contains(ip) => Impact::Verdict,
                 Outcome::Absent(_) => Impact::Service,
                 // A silent router alone may be restarting, and then no node is better.
-                Outcome::Suspect(_) if group.lifecycle.is_up() && unreached.contains(id) => {
-                    Impact::Service
-                }
+                Outcome::Suspect(_) if is_unreached && own.is_isolated() => Impact::Service,
                 Outcome::Suspect(_) if is_routed => Impact::Start,
                 _ => Impact::Verdict,
             };

@@ -1,10 +1,9 @@
 //! The course of the rehearsal: tests are begun, their results taken in, and other nodes told.
 
 use alloc::vec::Vec;
-use core::net::IpAddr;
 
 use lifesign_core::auth::KeyId;
-use lifesign_core::group::{GroupId, GroupSet, Guard, Role, Token};
+use lifesign_core::group::{GroupId, GroupSet, Guard, Role};
 use lifesign_core::node::{MAX_MEMBERS, NodeId};
 use lifesign_core::time::{Duration, Instant};
 
@@ -14,7 +13,7 @@ use crate::engine::{Call, Driven};
 use crate::fingerprint::Fingerprint;
 use crate::lifecycle::Progress;
 use crate::outlook;
-use crate::rehearsal::clients::{Answers, Filtered, History, Question, Sight};
+use crate::rehearsal::clients::{Answers, Filtered, History, Question, Reach, Sight};
 use crate::rehearsal::condition::{Condition, Kind, State};
 use crate::rehearsal::evidence::{self, Evidence, Known, REPEAT, Summary};
 use crate::rehearsal::schedule::{Context, Lane, Order, Outcome, Schedule, Test};
@@ -22,9 +21,6 @@ use crate::serial_notes::SerialNote;
 
 /// For how long an announcement of another machine counts although that answers no request.
 const CONFLICT_LASTS: Duration = Duration::from_millis(10_000);
-
-/// The token in a question for a group that nobody serves.
-const UNHELD: Token = Token(0);
 
 /// What a node has of the rehearsal.
 #[derive(Clone, Debug, Default, Hash)]
@@ -58,8 +54,8 @@ pub(super) struct Rehearsing {
 #[derive(Clone, Debug, Default, Hash)]
 pub(super) struct GroupRehearsal {
     pub(super) sight: Option<Sight>,
-    /// How the router of each virtual IP was at that time.
-    pub(super) routers: Vec<(IpAddr, Outcome)>,
+    /// What it was judged by.
+    pub(super) answers: Vec<Answers>,
     /// Whether only a machine that answers for any address does so for its virtual IPs.
     pub(super) has_proxy: bool,
     /// When another machine has last announced a virtual IP.
@@ -130,7 +126,10 @@ impl<E: Driven> Node<E> {
         // This cancels the run if a group has moved meanwhile.
         self.run_tests();
         if self.rehearsing.schedule.end(id, Some(Outcome::Skipped), self.now) {
-            self.questions().into_iter().for_each(|question| self.judge(question, answers));
+            for question in self.questions() {
+                self.judge(question, answers);
+                self.end_filtered(question.group);
+            }
         }
     }
 
@@ -163,8 +162,7 @@ impl<E: Driven> Node<E> {
         let own = self.group(group).filter(|it| it.is_ours && it.config.has_addresses)?;
         let holder = outlook::holder(&self.engine, group).filter(|it| self.has_started(group, *it));
         let Some(holder) = holder else {
-            let question =
-                Question { group, holder: self.me(), token: UNHELD, is_suspected: false };
+            let question = Question { group, holder: self.me(), token: None, is_suspected: false };
             return own.conflict.is_some().then_some(question);
         };
         let token = match self.engine.member().peers.session(holder) {
@@ -172,7 +170,7 @@ impl<E: Driven> Node<E> {
             None => self.engine.group(group)?.role().token()?,
         };
         let is_suspected = holder == self.me() && self.elsewhere(|it| it.suspected).contains(group);
-        Some(Question { group, holder, token, is_suspected })
+        Some(Question { group, holder, token: Some(token), is_suspected })
     }
 
     fn judge(&mut self, question: Question, answers: &[Answers]) {
@@ -195,22 +193,34 @@ impl<E: Driven> Node<E> {
             it.judge(question, is_holder, history.answered.contains(&(it.ip, question.holder)))
         });
         group.rehearsal.sight = sights.min_by_key(|sight| sight.reach);
-        group.rehearsal.routers = answers().map(|it| (it.ip, it.router.clone())).collect();
+        group.rehearsal.answers = answers().cloned().collect();
         if !is_holder {
-            let (own, rules) = (&mut group.rehearsal, answers().find_map(|it| it.arp_rules));
-            let reach = own.sight.as_ref().map(|it| it.reach);
-            own.filtered.take_if(|it| reach.is_some_and(|reach| it.has_ended(reach, rules)));
             return;
         }
         let (own, stranger) = (&mut group.rehearsal, answers().find_map(|it| it.stranger.clone()));
         own.has_proxy = stranger.is_none() && answers().any(|it| it.has_proxy);
-        if question.token == UNHELD {
+        if question.token.is_none() {
             own.announced.take_if(|_| own.has_proxy);
         }
         if own.announced.is_none_or(|at| now.since(at) >= CONFLICT_LASTS) {
             group.conflict = stranger;
-            group.may_conflict &= group.conflict.is_some() || question.token == UNHELD;
+            group.may_conflict &= group.conflict.is_some() || question.token.is_none();
         }
+    }
+
+    /// Forgets that a virtual IP was silent on this node, if the cause is seen to have ended.
+    fn end_filtered(&mut self, id: GroupId) -> Option<Filtered> {
+        let (own, group) = (&self.rehearsing, &mut self.groups.get_mut(id.index())?.rehearsal);
+        group.filtered?;
+        let is = |it: &Condition, kind| (it.kind, it.group) == (kind, Some(id));
+        let test = own.schedule.entries.iter().find(|it| is(&it.test.condition, Kind::Address))?;
+        let address = test.condition(false, self.now)?.state;
+        // A holder cannot ask itself, but neighbours tell whether the network passes its frames.
+        let reach = match own.of_host.iter().find(|it| is(it, Kind::Neighbours)) {
+            Some(it) if it.state == State::Fails => Reach::Filtered,
+            _ => group.sight.as_ref()?.reach,
+        };
+        group.filtered.take_if(|it| it.has_ended(reach, address))
     }
 
     /// Notes what stands for the keys in use. It does not help to find them.
@@ -254,6 +264,15 @@ impl<E: Driven> Node<E> {
         if !new.informed.contains(self.engine.config().me) {
             own.repeat = None;
         }
+        // A standby may have recovered from a failure that was shared, and has ended here too.
+        let recovered = new.proved.difference(old.unwrap_or_default().proved);
+        for id in recovered.intersection(own.summary.unserved).iter() {
+            let is_meant = |it: &Test| it.condition.group == Some(id) || it.lane() == Lane::Network;
+            own.schedule.request(is_meant, now);
+            if let Some(group) = self.groups.get_mut(id.index()) {
+                group.rehearsal.failing_since = None;
+            }
+        }
         self.join_round(new.round);
     }
 
@@ -269,7 +288,12 @@ impl<E: Driven> Node<E> {
             (Lane::Network, _) => {
                 let parts = self.ids().filter_map(|id| self.question(id)).flat_map(|it| {
                     let (group, holder) = (it.group.number().into(), it.holder.number().into());
-                    [group, holder, it.token.0.into(), u64::from(it.is_suspected)]
+                    [
+                        group,
+                        holder,
+                        it.token.map_or(0, |it| it.0).into(),
+                        u64::from(it.is_suspected),
+                    ]
                 });
                 parts.reduce(|sum, part| (sum ^ 0x9e37).wrapping_mul(0x100_0000_01b3) ^ part)
             }

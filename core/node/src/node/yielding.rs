@@ -14,7 +14,8 @@ use crate::rehearsal::clients::Filtered;
 use crate::rehearsal::condition::{Cause, Condition, Impact, Kind, State};
 use crate::rehearsal::evidence::{Known, Summary};
 
-/// How long the standbys have to find that they share the holder's failure.
+/// How long the standbys have to find that they share the holder's failure, and the holder that it
+/// shares their recovery.
 const YIELD_AFTER: Duration = Duration::from_millis(900);
 
 #[cfg(feature = "__internal")]
@@ -127,6 +128,7 @@ impl<E: Driven> Node<E> {
         own.failing_since = own.failing_since.or(Some(now)).filter(|_| is_failing);
         // Any other failure explains the silence, and a standby can test when that has ended.
         own.filtered = match worst {
+            Some(it) if it.cause == Cause::WasFiltered => own.filtered,
             Some(it) => (it.cause == Cause::Filtered).then(Filtered::default),
             None => own.filtered.filter(|_| progress != Progress::Up),
         };

@@ -21,8 +21,8 @@ pub struct Question {
     pub group: GroupId,
     /// The node that serves it, which may be this one.
     pub holder: NodeId,
-    /// Under which token.
-    pub token: Token,
+    /// Under which token. Without one nobody serves it, and this node wants to.
+    pub token: Option<Token>,
     /// Whether this node is the holder and has to measure its port, because a standby sees loss.
     pub is_suspected: bool,
 }
@@ -71,9 +71,6 @@ pub struct Answers {
     pub has_proxy: bool,
     /// Whether this node has a router on the interface, which answers.
     pub router: Outcome,
-    /// How many rules for ARP the host's firewall has. They are counted only after the virtual IP
-    /// has been silent on this node.
-    pub arp_rules: Option<usize>,
 }
 
 /// What answers prove; the worst first.
@@ -113,23 +110,19 @@ pub(crate) struct History {
 /// that test, and time proves nothing, so the finding stands until its cause is seen to end.
 #[derive(Clone, Copy, Debug, Default, Hash)]
 pub(crate) struct Filtered {
-    /// The most rules for ARP that the host has had since then.
-    arp_rules: Option<usize>,
+    /// Whether a test has found a possible cause on this host since then.
+    had_doubt: bool,
     /// Whether the next holder has had the same failure.
     was_shared: bool,
 }
 
 impl Filtered {
-    /// Takes in new answers, and returns whether they show that the cause has ended: a rule of the
-    /// host is gone, or the host has none and the network has recovered.
-    pub(crate) fn has_ended(&mut self, reach: Reach, arp_rules: Option<usize>) -> bool {
+    /// Takes in new answers and the state of the group's condition `address`. Returns whether the
+    /// cause has ended: a doubtful rule of the host is gone, or the network has recovered.
+    pub(crate) fn has_ended(&mut self, reach: Reach, address: State) -> bool {
         self.was_shared |= reach == Reach::Filtered;
-        self.arp_rules = self.arp_rules.max(arp_rules);
-        match arp_rules {
-            Some(0) if self.was_shared && reach == Reach::Reached => true,
-            Some(_) => arp_rules < self.arp_rules,
-            None => false,
-        }
+        self.had_doubt |= matches!(address, State::Fails | State::Unverified);
+        address == State::Holds && (self.had_doubt || (self.was_shared && reach == Reach::Reached))
     }
 }
 
@@ -140,6 +133,11 @@ impl Answers {
         [self.virtual_ip, self.others]
             .iter()
             .any(|it| it.answered > 0 && it.lost() * 6 > it.asked.into())
+    }
+
+    /// Returns whether other hosts were asked, and none has answered.
+    pub(crate) const fn is_isolated(&self) -> bool {
+        self.others.asked > 0 && self.others.answered == 0
     }
 
     /// Judges them. Silence counts only if the virtual IP `has_answered` earlier, or if the
@@ -182,20 +180,11 @@ mod tests {
         let tally = |answered| Tally { asked: 40, answered };
         let [virtual_ip, holder, others] = answered.map(|it| it.map(tally).unwrap_or_default());
         let (group, ip) = (GroupId::new(0).unwrap(), [10, 0, 0, 1].into());
-        let (stranger, has_proxy, router, arp_rules) = (None, false, Outcome::Skipped, None);
-        let answers = Answers {
-            group,
-            ip,
-            virtual_ip,
-            holder,
-            others,
-            stranger,
-            has_proxy,
-            router,
-            arp_rules,
-        };
+        let (stranger, has_proxy, router) = (None, false, Outcome::Skipped);
+        let answers =
+            Answers { group, ip, virtual_ip, holder, others, stranger, has_proxy, router };
         let holder = NodeId::new(0).unwrap();
-        let question = Question { group, holder, token: Token(1), is_suspected: false };
+        let question = Question { group, holder, token: Some(Token(1)), is_suspected: false };
         answers.judge(question, false, has_answered).reach
     }
 

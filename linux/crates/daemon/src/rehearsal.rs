@@ -150,9 +150,7 @@ impl Daemon {
                 });
             }
         }
-        let counts_rules =
-            self.node.core.failed_tests().iter().any(|it| it.cause == Cause::WasFiltered);
-        Survey { targets, counts_rules, ..surroundings(settings) }
+        Survey { targets, ..surroundings(settings) }
     }
 
     /// Takes in what the executor says of a test.
@@ -240,7 +238,6 @@ fn surroundings(settings: &Config) -> Survey {
     let defaults = routes.filter(|route| route.to.ip.is_unspecified());
     Survey {
         targets: Vec::new(),
-        counts_rules: false,
         hosts: hosts.copied().collect(),
         virtual_ips: groups().flat_map(|group| &group.addresses).map(|it| it.ip).collect(),
         gateways: defaults.map(|route| route.via.unwrap_or(route.to.ip)).collect(),

@@ -20,9 +20,11 @@ const REQUESTS: u16 = 40;
 pub enum Mishap {
     /// The service would not start.
     Program(u8),
+    /// The service starts, and refuses its clients.
+    Refusal(u8),
     /// A route of the host takes the clients' packets.
     Route(u8),
-    /// Its firewall drops requests for the virtual IP.
+    /// Its firewall drops requests for the virtual IP, by a rule that is not understood.
     Filter(u8),
     /// The switch drops its answers for all virtual IPs.
     Inspection,
@@ -32,6 +34,8 @@ pub enum Mishap {
     Port(u16),
     /// It has lost its default route.
     NoDefaultRoute,
+    /// Its router does not answer, and other hosts do.
+    SilentRouter,
     /// It cannot reach the fence devices.
     Fence,
     /// Its tests take so long.
@@ -77,6 +81,7 @@ impl World {
     /// Returns whether clients would get through to a group on a machine.
     pub(super) fn is_reachable(&self, number: u8, group: u8) -> bool {
         let obstacles = [
+            Mishap::Refusal(group),
             Mishap::Route(group),
             Mishap::Filter(group),
             Mishap::Inspection,
@@ -89,8 +94,12 @@ impl World {
     /// Returns the tests of a node.
     pub(super) fn tests(&self, number: u8) -> Vec<Test> {
         let of_groups = GroupId::all().take(self.setup.groups.into()).flat_map(|id| {
-            [(Kind::Program, Impact::Start), (Kind::Route, Impact::Service)]
-                .map(|(kind, impact)| Condition { impact, ..Condition::new(kind, Some(id)) })
+            [
+                (Kind::Program, Impact::Start),
+                (Kind::Route, Impact::Service),
+                (Kind::Address, Impact::Service),
+            ]
+            .map(|(kind, impact)| Condition { impact, ..Condition::new(kind, Some(id)) })
         });
         let others =
             (0..self.setup.nodes).filter(|it| *it != number && self.setup.has_fence_agents);
@@ -111,6 +120,13 @@ impl World {
             false => Ok(Outcome::Holds),
         };
         let result = match kind {
+            Kind::Address if self.has(number, Mishap::Filter(group?.number())) => {
+                Ok(Outcome::Unverified(String::new()))
+            }
+            Kind::Address => Ok(Outcome::Holds),
+            Kind::Program if self.has(number, Mishap::Refusal(group?.number())) => {
+                Ok(Outcome::Unserved(String::new()))
+            }
             Kind::Program => unless(Mishap::Program(group?.number())),
             Kind::Route => unless(Mishap::Route(group?.number())),
             Kind::Fence => unless(Mishap::Fence),
@@ -138,10 +154,10 @@ impl World {
             has_proxy: false,
             router: match self.loss(number) {
                 _ if self.has(number, Mishap::NoDefaultRoute) => Outcome::Absent(String::new()),
+                _ if self.has(number, Mishap::SilentRouter) => Outcome::Suspect(String::new()),
                 100 => Outcome::Suspect(String::new()),
                 _ => Outcome::Holds,
             },
-            arp_rules: Some(self.has(number, Mishap::Filter(group)).into()),
         }
     }
 

@@ -77,6 +77,7 @@ fn good_is_true_after_any_mishaps_and_returns_when_they_are_undone() {
             let group = random.pick(&[0, 1]);
             let mishap = random.pick(&[
                 Mishap::Program(group),
+                Mishap::Refusal(group),
                 Mishap::Route(group),
                 Mishap::Port(10),
                 Mishap::Port(50),
@@ -131,7 +132,7 @@ fn tests_that_hang_or_come_late_are_not_good_and_move_nothing() {
             for _ in 0..40 {
                 expect_holder(&mut world, 250, Some(0));
                 let all = world.daemon(1 - host).unwrap().conditions().conditions;
-                assert_eq!(all.iter().filter(|it| it.0.state == State::Unknown).count(), 3);
+                assert_eq!(all.iter().filter(|it| it.0.state == State::Unknown).count(), 4);
                 expect_all(&world, is_degraded);
             }
             assert_eq!(world.outage[0], 0);
@@ -146,7 +147,7 @@ fn a_result_from_another_role_does_not_count() {
     order(&mut world, 1, Order::Takeover);
     expect_holder(&mut world, 400, Some(1));
     let all = world.daemon(0).unwrap().conditions().conditions;
-    assert_eq!(all.iter().filter(|it| it.0.state == State::Unknown).count(), 6, "{all:?}");
+    assert_eq!(all.iter().filter(|it| it.0.state == State::Unknown).count(), 8, "{all:?}");
 }
 
 #[test]
@@ -253,6 +254,7 @@ fn a_holder_that_does_not_serve_yields_once() {
     let failback = Failback::After(Duration::from_millis(500));
     for mishap in [
         Mishap::Route(0),
+        Mishap::Refusal(0),
         Mishap::Port(30),
         Mishap::Port(100),
         Mishap::Filter(0),
@@ -304,6 +306,43 @@ fn nothing_moves_without_proof_that_it_helps() {
     world.set_mishap(0, Mishap::Route(0), true);
     expect_holder(&mut world, SHOWN, Some(0));
     assert_eq!(world.outage[0], 0);
+}
+
+#[test]
+fn a_shared_failure_ends_without_a_move_whoever_notices_first() {
+    let mut before = after(pair(), &[(0, Mishap::Refusal(0)), (1, Mishap::Refusal(0))]);
+    for _ in 0..20 {
+        before.run_for(100 * MS);
+        let mut world = before.clone();
+        (0..2).for_each(|host| world.set_mishap(host, Mishap::Refusal(0), false));
+        expect_holder(&mut world, SHOWN, Some(0));
+        assert_eq!(token(&world, 0), token(&before, 0));
+        expect_all(&world, is_good);
+    }
+}
+
+#[test]
+fn the_last_node_is_down_if_no_host_answers_it() {
+    for (mishap, is_right) in
+        [(Mishap::Port(100), is_down as fn(&Verdict) -> bool), (Mishap::SilentRouter, is_degraded)]
+    {
+        let mut world = after(pair(), &[]);
+        world.crash(1);
+        world.set_mishap(0, mishap, true);
+        expect_holder(&mut world, SHOWN, Some(0));
+        expect_all(&world, is_right);
+    }
+}
+
+#[test]
+fn a_virtual_ip_that_was_silent_on_the_last_node_is_down_until_the_cause_ends() {
+    let mut world = after(pair(), &[(0, Mishap::Filter(0))]);
+    world.crash(1);
+    expect_holder(&mut world, 10 * SHOWN, Some(0));
+    expect_all(&world, is_down);
+    world.set_mishap(0, Mishap::Filter(0), false);
+    expect_holder(&mut world, SHOWN, Some(0));
+    expect_all(&world, is_degraded);
 }
 
 #[test]

@@ -108,6 +108,9 @@ impl Device {
                 .then_some(Answer::Known)
                 .ok_or_else(|| Error::UnknownNode(self.node.clone(), hosts));
         }
+        if is_cancelled() {
+            return Err(Error::Action("metadata", message::Outcome::Cancelled, String::new()));
+        }
         let actions = actions(&fence)?;
         let can = |word: &str| actions.iter().any(|action| action == word);
         // That of a storage fence only looks for what an unfencing has left on this machine.

@@ -6,6 +6,7 @@ use std::net::IpAddr;
 
 use lifesign_net::gateway::{self, Entry, Origin};
 use lifesign_net::virtual_ip::asking::loopback::passes_solicitations;
+use lifesign_net::virtual_ip::asking::{ArpRules, Passage};
 use lifesign_net::virtual_ip::error::Error;
 use lifesign_net::virtual_ip::mac::{GroupMac, MacOn};
 use lifesign_net::virtual_ip::netlink::{Installed, Netlink};
@@ -18,6 +19,9 @@ use serde::{Deserialize, Serialize};
 
 use super::{Precondition, Probe, Resource, Site};
 use crate::config::Group;
+
+/// The index of `lo` in every namespace.
+const LOOPBACK: u32 = 1;
 
 /// The virtual IPs of a group.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -127,7 +131,39 @@ impl Addresses {
         let mut ipv6: Vec<_> = on_ethernet.filter(|it| it.0.ip.is_ipv6()).collect();
         ipv6.dedup_by_key(|it| it.1.index);
         let dropped = || ipv6.iter().find_map(|it| without_discovery(it, &installed));
-        ignored.or(mute).or_else(dropped).map_or_else(|| self.have_way_back(&installed), Ok)
+        match ignored
+            .or(mute)
+            .or_else(dropped)
+            .map_or_else(|| self.have_way_back(&installed), Ok)?
+        {
+            Outcome::Holds => self.pass_arp_rules(&placed, &installed),
+            other => Ok(other),
+        }
+    }
+
+    fn pass_arp_rules(
+        &self,
+        placed: &[Placed<'_>],
+        installed: &[Installed],
+    ) -> Result<Outcome, Error> {
+        let rules = ArpRules::read()?.unwrap_or_default();
+        let all =
+            placed.iter().filter(|it| it.1.is_ethernet()).filter_map(|(address, place, _)| {
+                let IpAddr::V4(ip) = address.ip else { return None };
+                let passage = rules.passage(ip, (!self.has_macvlan).then_some(&place.name));
+                // For direct routing a standby hides its copy so, and a service may lift the rule.
+                let is_hidden = installed.iter().any(|it| it.ip == ip && it.index == LOOPBACK);
+                Some((if is_hidden { passage.max(Passage::Uncertain) } else { passage }, ip))
+            });
+        Ok(match all.min() {
+            Some((Passage::Dropped, ip)) => Outcome::Fails(format!(
+                "the firewall drops ARP for {ip}; see `nft list ruleset arp`"
+            )),
+            Some((Passage::Uncertain, ip)) => Outcome::Unverified(format!(
+                "the firewall may drop ARP for {ip}; see `nft list ruleset arp`"
+            )),
+            Some((Passage::Passed, _)) | None => Outcome::Holds,
+        })
     }
 
     /// Tests that answers leave by an interface in the subnet of their virtual IP. A standby asks
@@ -253,7 +289,8 @@ fn forwards((address, place, _): &Placed<'_>) -> bool {
     sysctl(address.ip, whose, "forwarding").is_some_and(|value| value > 0)
 }
 
-fn sysctl(ip: IpAddr, interface: &str, name: &str) -> Option<u32> {
+/// Reads a setting of an interface for the family of `ip`.
+pub fn sysctl(ip: IpAddr, interface: &str, name: &str) -> Option<u32> {
     let family = if ip.is_ipv4() { "ipv4" } else { "ipv6" };
     let text = fs::read_to_string(format!("/proc/sys/net/{family}/conf/{interface}/{name}"));
     text.ok()?.trim().parse().ok()

@@ -24,7 +24,7 @@ use self::segment::{Form, Segment, exchange};
 use super::error::Error;
 use super::mac::{Mac, written};
 use super::netlink::Netlink;
-use super::nftables::host_rules;
+pub use super::nftables::host_rules::{ArpRules, Passage};
 use super::{ServiceAddress, same_subnet};
 
 /// How many requests an interface gets at least in step 1, and each host in steps 2 and 3.
@@ -47,8 +47,6 @@ pub struct Survey {
     pub virtual_ips: Vec<IpAddr>,
     /// The gateways of the groups' default routes.
     pub gateways: Vec<IpAddr>,
-    /// Whether the host's rules for ARP are to be counted.
-    pub counts_rules: bool,
 }
 
 /// One virtual IP.
@@ -94,8 +92,7 @@ impl Survey {
             let found = all.iter().find(|(site, _)| place(site.targets[0]) == place(target));
             found.map_or_else(|| unasked(target), |(site, segment)| site.answers(target, segment))
         };
-        let arp_rules = self.counts_rules.then(host_rules::for_arp).and_then(Result::ok);
-        Ok(self.targets.iter().map(|it| Answers { arp_rules, ..answers(it) }).collect())
+        Ok(self.targets.iter().map(answers).collect())
     }
 
     fn open(&self, netlink: &mut Netlink) -> Result<Vec<(Site<'_>, Segment)>, Error> {
@@ -215,7 +212,9 @@ impl Site<'_> {
     }
 
     fn is_in_doubt(&self, segment: &Segment) -> bool {
-        self.doubtful(segment).next().is_some()
+        let lacks_router = self.router.iter().any(|ip| segment.tally(*ip).answered == 0);
+        let holds = self.targets.iter().any(|it| it.holder.is_none());
+        (holds && lacks_router) || self.doubtful(segment).next().is_some()
     }
 
     /// Returns the virtual IP by which the loss towards the holder of `target` is measured.
@@ -305,6 +304,5 @@ fn unasked(target: &Target) -> Answers {
         stranger: None,
         has_proxy: false,
         router: Outcome::Skipped,
-        arp_rules: None,
     }
 }

@@ -1,8 +1,7 @@
 //! Service addresses for which the kernel of this machine would answer ARP when it must not.
 
-use std::fs;
-
 use lifesign_host::config::Config;
+use lifesign_host::precondition::network::sysctl;
 use lifesign_net::virtual_ip::netlink::Netlink;
 use lifesign_net::virtual_ip::{Place, ServiceAddress};
 
@@ -18,7 +17,8 @@ pub(super) fn answered_for_loopback(settings: &Config) -> Vec<String> {
             .iter()
             .find(|it| it.ip == service.ip && it.ip.is_ipv4() && is_loopback(it.index))?;
         let place = Place::find(service, &adapters, &installed, |ip| ip == service.ip)?;
-        (place.is_ethernet() && arp_ignore(&place.name) == 0).then(|| {
+        let ignores = |name| sysctl(service.ip, name, "arp_ignore").is_some_and(|it| it > 0);
+        (place.is_ethernet() && !ignores(&place.name) && !ignores("all")).then(|| {
             format!(
                 "{} is on lo, so this host answers ARP for it on {} also as a standby; set \
                  net.ipv4.conf.all.arp_ignore = 1 and arp_announce = 2, or delete it from lo",
@@ -29,17 +29,10 @@ pub(super) fn answered_for_loopback(settings: &Config) -> Vec<String> {
     services.filter_map(warning).collect()
 }
 
-/// Returns what counts for an adapter: the larger of its own value and that of `all`.
-fn arp_ignore(adapter: &str) -> u32 {
-    let of = |name: &str| {
-        let text = fs::read_to_string(format!("/proc/sys/net/ipv4/conf/{name}/arp_ignore"));
-        text.ok().and_then(|text| text.trim().parse().ok()).unwrap_or(0)
-    };
-    of(adapter).max(of("all"))
-}
-
 #[cfg(test)]
 mod tests {
+    use std::fs;
+
     use lifesign_host::config::sample::EXAMPLE;
     use lifesign_net::namespace::{Users, cable, enter};
 

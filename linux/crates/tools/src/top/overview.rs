@@ -5,11 +5,10 @@ use lifesign_control::summary::{Holding, Summary};
 use lifesign_os::text::{Page, Paint, span};
 
 use super::line::{Line, wrapped};
-use crate::status::{column, mark};
+use crate::status::{column, evidence, mark};
 
 /// The longest name of a group or member that is shown whole.
 const NAME_LEN: usize = 16;
-use crate::status::evidence;
 
 /// Returns the lines for `report`; `chosen` is the chosen group, counted from 1.
 pub(super) fn lines(report: &Status, chosen: usize, page: Page, width: usize) -> Vec<Line> {

@@ -161,8 +161,8 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "A virtual IP that did not answer counts against its old holder until the cause ends.",
         &[Change {
             file: "core/node/src/rehearsal/clients.rs",
-            find: "arp_rules < self.arp_rules",
-            replace: "arp_rules <= self.arp_rules",
+            find: "(self.had_doubt ||",
+            replace: "(self.had_doubt || !self.was_shared ||",
         }],
     ),
     caught(
@@ -199,6 +199,33 @@ pub(super) const MUTANTS: &[Mutant] = &[
             file: "core/node/src/node/rehearsing.rs",
             find: "group.conflict = stranger;",
             replace: "group.conflict = stranger.or(group.conflict.take());",
+        }],
+    ),
+    caught(
+        "isolated-holder-is-served",
+        "A holder that no host answers does not serve.",
+        &[Change {
+            file: "core/node/src/node/conditions.rs",
+            find: "is_unreached && own.is_isolated()",
+            replace: "is_unreached && !own.is_isolated()",
+        }],
+    ),
+    caught(
+        "refusing-service-is-served",
+        "A service that refuses its clients does not serve.",
+        &[Change {
+            file: "core/node/src/rehearsal/schedule.rs",
+            find: "impact: Impact::Service, ..condition",
+            replace: "impact: Impact::Start, ..condition",
+        }],
+    ),
+    caught(
+        "holder-yields-by-an-old-result",
+        "A holder repeats its tests when a standby recovers.",
+        &[Change {
+            file: "core/node/src/node/rehearsing.rs",
+            find: "recovered.intersection(own.summary.unserved)",
+            replace: "recovered.intersection(GroupSet::EMPTY)",
         }],
     ),
 ];

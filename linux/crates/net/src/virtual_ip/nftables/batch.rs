@@ -285,12 +285,13 @@ const CREATE: u16 = 0x400;
 const APPEND: u16 = 0x800;
 
 pub(super) const TABLE_NAME: u16 = 1;
+pub(super) const TABLE_FLAGS: u16 = 2;
 pub(super) const CHAIN_TABLE: u16 = 1;
 pub(super) const CHAIN_NAME: u16 = 3;
 pub(super) const CHAIN_HOOK: u16 = 4;
 pub(super) const CHAIN_POLICY: u16 = 5;
 pub(super) const CHAIN_KIND: u16 = 7;
-const HOOK_NUMBER: u16 = 1;
+pub(super) const HOOK_NUMBER: u16 = 1;
 const HOOK_PRIORITY: u16 = 2;
 const HOOK_ADAPTER: u16 = 3;
 pub(super) const RULE_TABLE: u16 = 1;

@@ -16,7 +16,7 @@ use super::Nftables;
 use super::batch::{
     CHAIN_HOOK, CHAIN_KIND, CHAIN_NAME, CHAIN_POLICY, ELEMENT_KEY, ELEMENT_SET, ELEMENT_TIMEOUT,
     ELEMENTS, GET_CHAIN, GET_ELEMENT, GET_GENERATION, GET_RULE, GET_SET, GET_TABLE, RULE_CHAIN,
-    RULE_EXPRESSIONS, SET_FLAGS, SET_NAME, TABLE_NAME, answer_to,
+    RULE_EXPRESSIONS, SET_FLAGS, SET_NAME, TABLE_FLAGS, TABLE_NAME, answer_to,
 };
 use super::set::Family;
 
@@ -215,7 +215,6 @@ fn permanent_keys<'a>(message: &Message<'a>) -> impl Iterator<Item = &'a [u8]> {
 
 const READ: &str = "read lifesign's nftables tables";
 const GENERATION: u16 = 1;
-const TABLE_FLAGS: u16 = 2;
 const TABLE_USE: u16 = 3;
 
 #[cfg(test)]

@@ -220,7 +220,7 @@ pub(super) const DROP: u32 = 0;
 pub(super) const ACCEPT: u32 = 1;
 const JUMP: u32 = (-3_i32).cast_unsigned();
 /// The first register of sixteen bytes.
-const REGISTER: u32 = 1;
+pub(super) const REGISTER: u32 = 1;
 pub(super) const ETHERNET: u32 = 0;
 pub(super) const NETWORK: u32 = 1;
 const META_PRIORITY: u32 = 2;

@@ -204,7 +204,7 @@ pub(super) const INPUT: u32 = 1;
 pub(super) const OUTPUT: u32 = 3;
 pub(super) const POSTROUTING: u32 = 4;
 const ARP_INPUT: u32 = 0;
-const ARP_OUTPUT: u32 = 1;
+pub(super) const ARP_OUTPUT: u32 = 1;
 const EGRESS: u32 = 1;
 /// The priority before connection tracking and NAT.
 const FIRST: i32 = -310;
@@ -212,5 +212,5 @@ const FIRST: i32 = -310;
 pub(super) const LAST: i32 = 310;
 
 const ARP_SENDER_MAC: u32 = 8;
-const ARP_SENDER: u32 = 14;
-const ARP_TARGET: u32 = 24;
+pub(super) const ARP_SENDER: u32 = 14;
+pub(super) const ARP_TARGET: u32 = 24;
