@@ -264,6 +264,7 @@ fn a_group_goes_where_the_least_weight_is_lost() {
     trial::run(PROGRAM, Setup::pair().with_services(&checks.concat()), |trial| {
         trial.write_script("check", "#!/bin/sh\n! [ -e DIRECTORY/$LIFESIGN_NODE.$1 ]\n");
         trial.begin();
+        trial.await_that("the rehearsal has passed", |trial| trial.is_good("beta"));
         let fail = |trial: &Trial, file: &str, shown: &str| {
             trial.write(file, "");
             trial.await_that(shown, |trial| trial.ask("alpha", &["status"]).contains(shown));

@@ -180,6 +180,7 @@ fn who_watches_is_told_how_it_ends() {
             trial.await_that("it is told", |_| watch.count("snapshot") == 1);
             watch
         };
+        trial.await_that("the rehearsal has passed", |trial| trial.is_good("alpha"));
         let ends = watch(trial, "alpha");
         let page = Watch::spawn(trial, "alpha", &[]);
         let said = |page: &Watch| fs::read_to_string(&page.said).unwrap();
