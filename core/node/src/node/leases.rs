@@ -46,7 +46,7 @@ impl<E: Driven> Node<E> {
             let is_elected = self.elect(id)?;
             return self.groups.get_mut(id.index())?.lifecycle.elected(is_elected);
         }
-        let may_serve = self.may_serve(id)?;
+        let (may_serve, awaits_leader) = (self.may_serve(id)?, self.has_leader_lapsed(id));
         let group = self.groups.get_mut(id.index())?;
         if !may_serve {
             return group.lifecycle.acquired(false);
@@ -56,9 +56,20 @@ impl<E: Driven> Node<E> {
         // Without authority nothing is taken: the engine gives the group up at its next look.
         group.retry = Some(self.clock + AGAIN);
         let until = self.engine.authority_end(id).filter(|end| self.clock < *end)?;
-        (group.is_taking, group.retry) = (true, None);
-        self.lease(id, until, LeaseStep::Take);
+        if !awaits_leader {
+            (group.is_taking, group.retry) = (true, None);
+            self.lease(id, until, LeaseStep::Take);
+        }
         None
+    }
+
+    /// Returns whether the lease of a group's leader has run out, as it can just before the
+    /// authority does. One that the kernel refuses is not waited for.
+    fn has_leader_lapsed(&self, id: GroupId) -> bool {
+        let leader = self.group(id).and_then(|it| self.group(it.config.with?));
+        leader.is_some_and(|it| {
+            it.config.has_addresses && it.retry.is_none() && self.clock.has_reached(it.lease_end)
+        })
     }
 
     /// Moves the lease of a group to the end of its authority, if that has moved by enough to be
