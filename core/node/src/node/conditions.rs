@@ -44,6 +44,10 @@ impl<E: Driven> Node<E> {
             }
             table.conditions.extend(own.into_iter().map(|condition| (condition, node)));
         }
+        let is_changing = |id: &GroupId| {
+            outlook::holder(&self.engine, *id).is_some_and(|it| !self.has_started(*id, it))
+        };
+        table.changing = self.ids().filter(is_changing).collect();
         table.conditions.sort_unstable();
         table
     }

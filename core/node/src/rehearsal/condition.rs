@@ -226,6 +226,8 @@ pub struct Table {
     pub conditions: Vec<(Condition, NodeId)>,
     /// The groups that have a holder and are not served.
     pub unserved: GroupSet,
+    /// The groups whose holder has not said that they have started.
+    pub changing: GroupSet,
     /// The nodes that have tests of the last requested rehearsal left.
     pub rehearsing: NodeSet,
 }

@@ -19,11 +19,12 @@ pub(super) mod settings;
 pub(super) mod top;
 pub(super) mod watch;
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use clap::builder::{PathBufValueParser, TypedValueParser};
 use clap::{Args, Parser, Subcommand};
 use clap_complete::Shell;
+use lifesign_tools::init::{SETTINGS, WITNESS_SETTINGS};
 use lifesign_web::webhook::Address;
 
 use self::advise::{ADVISE_EXAMPLES, AdviseArgs};
@@ -188,8 +189,8 @@ pub(super) enum Command {
     ///
     /// This node offers the group, and hands it over as soon as another node can take it.
     /// Afterwards this node takes the group again only if no other node can, until `lifesign
-    /// takeover`. Without a group, this applies to all groups; the node still votes. To keep a
-    /// group stopped on all nodes, use `lifesign disable`.
+    /// takeover`. Without a group, this applies to all groups, also after a reboot; the node still
+    /// votes. To keep a group stopped on all nodes, use `lifesign disable`.
     ///
     /// Waits for the result, then prints where the groups are and how long it took. Exit status 1
     /// means that they have not moved.
@@ -410,6 +411,7 @@ pub(crate) struct RehearseArgs {
 #[derive(Debug, Args)]
 pub(super) struct CheckArgs {
     /// Configuration file of a node or a witness server
+    #[arg(default_value = if is_witness_server() { WITNESS_SETTINGS } else { SETTINGS })]
     pub(super) file: PathBuf,
     /// Print JSON, for scripts
     #[arg(long)]
@@ -422,12 +424,22 @@ pub(super) struct CheckArgs {
 
 /// The usual control socket of the daemon.
 pub(super) const CONTROL: &str = "/run/lifesign/control";
+const WITNESS_CONTROL: &str = "/run/lifesign/witness";
+
+fn is_witness_server() -> bool {
+    !Path::new(SETTINGS).exists() && Path::new(WITNESS_SETTINGS).exists()
+}
+
+/// A node whose daemon is down must not show the status of a witness server on the same host.
+fn usual_control() -> &'static str {
+    if is_witness_server() && !Path::new(CONTROL).exists() { WITNESS_CONTROL } else { CONTROL }
+}
 
 /// Where to reach the daemon.
 #[derive(Clone, Debug, Args)]
 pub(super) struct ControlArgs {
     /// Control socket of the daemon
-    #[arg(long, value_name = "PATH", default_value = CONTROL)]
+    #[arg(long, value_name = "PATH", default_value = usual_control())]
     pub(super) control: PathBuf,
 }
 

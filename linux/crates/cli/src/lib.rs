@@ -29,6 +29,7 @@ mod grammar;
 mod heartbeat;
 mod init;
 mod notify;
+mod progress;
 mod quorum_disk;
 mod rehearse;
 mod screen;
@@ -391,10 +392,10 @@ fn replay(args: ReplayArgs) -> ExitCode {
 }
 
 fn move_groups(args: &MoveArgs, to: Move) -> ExitCode {
-    print_outcome(match args.group.as_deref() {
+    print_outcome(progress::shown(&args.at.control, || match args.group.as_deref() {
         Some(group) if args.lose_data => operate::lose_data(&args.at.control, group, to),
         group => operate::relocate(&args.at.control, group, to),
-    })
+    }))
 }
 
 fn run_cluster_command(command: ClusterCommand) -> ExitCode {
@@ -413,7 +414,8 @@ fn run_cluster_command(command: ClusterCommand) -> ExitCode {
         }
         ClusterCommand::Enable(GroupArgs { at, group }) => (at, Some(group), AdminCommand::Enable),
     };
-    print_outcome(operate::run_admin_command(&at.control, group.as_deref(), &what))
+    let run = || operate::run_admin_command(&at.control, group.as_deref(), &what);
+    print_outcome(progress::shown(&at.control, run))
 }
 
 /// Prints the result of a command.

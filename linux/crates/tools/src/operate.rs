@@ -9,8 +9,9 @@ use std::path::Path;
 
 use lifesign_control::client::{ask, give_order};
 use lifesign_control::protocol::{Command, Order, Picture, Request, Response};
+use lifesign_control::report::evidence::State;
 use lifesign_control::report::replication::Failover;
-use lifesign_control::report::{GroupReport, GroupRole, PeerKind, PeerState, Status};
+use lifesign_control::report::{GroupReport, GroupRole, PeerState, Status};
 use lifesign_core::time::{Duration, Instant};
 use lifesign_os::clock;
 use lifesign_os::text::{span, unknown};
@@ -139,16 +140,47 @@ fn report_after_joins(control: &Path, group: Option<&str>) -> Result<Status, Str
     }
 }
 
-/// Returns whether the holder of a group has yet to promote its replica, and may fail to.
-fn is_promoting(group: &GroupReport) -> bool {
+/// Returns whether a group has a holder on which its services have started.
+fn has_started(report: &Status, group: &GroupReport) -> bool {
+    let mut evidence = report.evidence.iter().flat_map(|it| &it.groups);
+    // A holder with an earlier release tells only of its replica.
     let holder = group.standings.iter().find(|it| Some(&it.node) == group.holder.as_ref());
-    holder.and_then(|it| it.replica.as_deref()).is_some_and(|role| role != "promoted")
+    group.holder.is_some()
+        && !evidence.any(|it| it.name == group.name && it.changing)
+        && holder.and_then(|it| it.replica.as_deref()).is_none_or(|role| role == "promoted")
 }
 
-/// Returns whether there are other servers, and all have left the cluster.
-fn is_last_server(report: &Status) -> bool {
-    let mut others = report.peers.iter().filter(|peer| peer.kind == PeerKind::Node).peekable();
-    others.peek().is_some() && others.all(|peer| peer.state == PeerState::Left)
+/// Returns whether a group has been stopped since `before`, and has started on some node.
+fn has_started_anew(before: &Status, report: &Status, group: &GroupReport) -> bool {
+    let mut earlier = chosen(before, Some(&group.name));
+    has_started(report, group)
+        && earlier.any(|it| has_started(before, it) && it.token < group.token)
+}
+
+/// Returns what another node than the holder of a group says has failed of it.
+fn failure<'r>(report: &'r Status, group: &GroupReport) -> Option<&'r String> {
+    let service = format!(" {}/", group.name);
+    let mut findings = report.evidence.as_ref()?.findings();
+    let failed = findings.find(|it| {
+        it.state == State::Fails
+            && Some(&it.node) != group.holder.as_ref()
+            && (it.group.as_ref() == Some(&group.name) || it.reason.contains(&service))
+    });
+    failed.map(|it| &it.reason)
+}
+
+/// Returns why no other node can take a group that this one holds.
+fn lack_of_successor(report: &Status, group: &GroupReport) -> Option<&'static str> {
+    let peers = report.peers.iter().filter(|it| group.nodes.contains(&it.name));
+    let mut running = peers.filter(|it| it.state == PeerState::Alive).peekable();
+    let is_standby = |name| report.evidence.as_ref().is_some_and(|it| it.standby.contains(name));
+    if group.role != GroupRole::Holding {
+        None
+    } else if running.peek().is_none() {
+        Some("no other node is running")
+    } else {
+        running.all(|it| is_standby(&it.name)).then_some("all other running nodes are on standby")
+    }
 }
 
 fn await_move(
@@ -158,9 +190,12 @@ fn await_move(
     (start, until): (Instant, Instant),
 ) -> Result<Outcome, String> {
     await_outcome(control, until, |report, now| {
-        let has_moved = chosen(report, group).all(|group| has_moved(before, report, group, to));
-        let is_in_vain = to == Move::Away && is_last_server(report);
-        let is_over = has_moved || is_in_vain || now.has_reached(until);
+        let is_decided = |group| {
+            has_moved(before, report, group, to)
+                || has_started_anew(before, report, group)
+                || (to == Move::Away && lack_of_successor(report, group).is_some())
+        };
+        let is_over = chosen(report, group).all(is_decided) || now.has_reached(until);
         Ok(is_over.then(|| outcome(before, report, group, to, now.since(start))))
     })
 }
@@ -242,9 +277,7 @@ fn has_moved(before: &Status, report: &Status, group: &GroupReport, to: Move) ->
             is_here && group.role == GroupRole::Holding || !group.nodes.contains(&report.node)
         }
         Move::Away => {
-            !is_here
-                && !group.role.is_up()
-                && (group.holder.is_some() && !is_promoting(group) || was_elsewhere)
+            !is_here && !group.role.is_up() && (has_started(report, group) || was_elsewhere)
         }
     }
 }
@@ -271,10 +304,8 @@ fn outcome(
             (true, _) => format!("{name} is {place}, after {took}"),
             (false, obstacle) => {
                 let still = if group.holder.is_some() { "still " } else { "" };
-                let why = match obstacle {
-                    _ if to == Move::Away && is_last_server(report) => "no other node is running",
-                    obstacle => obstacle.as_ref().unwrap_or(&group.reason),
-                };
+                let why = failure(report, group).or(obstacle.as_ref()).unwrap_or(&group.reason);
+                let why = lack_of_successor(report, group).unwrap_or(why);
                 format!("{name} is {still}{place} after {took}: {why}")
             }
         });

@@ -14,6 +14,8 @@ pub struct EvidenceReport {
     pub groups: Vec<GroupEvidence>,
     /// The nodes that have tests of the last requested rehearsal left.
     pub rehearsing: Vec<String>,
+    /// The nodes that are on standby for all groups.
+    pub standby: Vec<String>,
 }
 
 /// One condition on one node.
@@ -38,6 +40,8 @@ pub struct GroupEvidence {
     pub name: String,
     /// Whether it has a holder that does not serve it.
     pub unserved: bool,
+    /// Whether it has a holder that has not said that all its services have started.
+    pub changing: bool,
     /// The members besides its holder whose failure would stop it.
     pub needs: Vec<String>,
     /// Why the configuration does not let it survive every single failure.

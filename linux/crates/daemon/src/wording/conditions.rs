@@ -33,10 +33,13 @@ pub(crate) fn report(node: &Node, is_whole: bool) -> EvidenceReport {
     let groups = settings.groups().map(|(id, group)| GroupEvidence {
         name: group.name.clone(),
         unserved: table.unserved.contains(id),
+        changing: table.changing.contains(id),
         needs: names(node.core.needed_by_holder(id)),
         no_failover: settings.lack_of_failover(group),
     });
+    let standby = table.conditions.iter().filter(|it| it.0.cause == Cause::Standby);
     EvidenceReport {
+        standby: names(standby.map(|it| it.1).collect()),
         conditions: conditions.collect(),
         groups: groups.collect(),
         rehearsing: names(table.rehearsing),

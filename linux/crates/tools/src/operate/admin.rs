@@ -12,8 +12,8 @@ use lifesign_os::clock;
 use lifesign_os::text::{list, span};
 
 use super::{
-    MISMATCH, Outcome, answer, await_outcome, demand_known, is_promoting, place, report,
-    report_after_joins,
+    MISMATCH, Outcome, answer, await_outcome, demand_known, failure, has_started, has_started_anew,
+    place, report, report_after_joins,
 };
 
 /// A command for the whole cluster.
@@ -55,10 +55,9 @@ pub fn run_admin_command(
     group: Option<&str>,
     command: &AdminCommand,
 ) -> Result<Outcome, String> {
-    match command {
-        AdminCommand::Move(_) => drop(report_after_joins(control, group)?),
-        _ => demand_known(&report(control)?, group)?,
-    }
+    let is_move = matches!(command, AdminCommand::Move(_));
+    let before = if is_move { report_after_joins(control, group)? } else { report(control)? };
+    demand_known(&before, group)?;
     let start = clock::now();
     let (name, wait) = answer(control, &command.request(group), |response| match response {
         Response::Said { word, wait_ms } => Some((word, Duration::from_millis(wait_ms))),
@@ -75,7 +74,10 @@ pub fn run_admin_command(
             ));
         }
         let is_known = word.saved && word.unheard_by.is_empty();
-        let is_over = is_known && is_done(command, group, report) || now.has_reached(until);
+        let moved = named_group(report, group).filter(|_| is_move);
+        let is_decided = is_done(command, group, report)
+            || moved.is_some_and(|it| has_started_anew(&before, report, it));
+        let is_over = is_known && is_decided || now.has_reached(until);
         Ok(is_over.then(|| outcome(command, group, report, word, now.since(start))))
     })
 }
@@ -112,7 +114,7 @@ fn is_done(command: &AdminCommand, group: Option<&str>, report: &Status) -> bool
         AdminCommand::Enable => group.holder.is_some(),
         AdminCommand::Move(node) => {
             let is_up = *node != report.node || group.role == GroupRole::Holding;
-            group.holder.as_ref() == Some(node) && is_up && !is_promoting(group)
+            group.holder.as_ref() == Some(node) && is_up && has_started(report, group)
         }
     }
 }
@@ -141,9 +143,8 @@ fn outcome(
 fn maintenance_text(word: &AdminStateReport) -> String {
     match word.maintenance_left_ms {
         Some(left) => format!(
-            "maintenance of {} for {}: no group is moved, started or restarted; a node that loses \
-             its authority over a group still stops it; `lifesign maintenance off` ends \
-             maintenance",
+            "maintenance of {} for {}: a held group is neither moved nor restarted; one that loses \
+             its holder still fails over; `lifesign maintenance off` ends maintenance",
             joined(&word.maintenance),
             span(left)
         ),
@@ -153,7 +154,8 @@ fn maintenance_text(word: &AdminStateReport) -> String {
 
 fn group_text(command: &AdminCommand, group: &GroupReport, report: &Status, took: &str) -> String {
     let (name, place) = (&group.name, place(group));
-    let why = group.obstacle.as_ref().unwrap_or(&group.reason);
+    let failure = failure(report, group);
+    let why = failure.or(group.obstacle.as_ref()).unwrap_or(&group.reason);
     match (command, is_done(command, Some(name), report)) {
         (AdminCommand::Disable, true) => {
             format!("{name} is disabled: stopped on all nodes, after {took}")
@@ -166,7 +168,7 @@ fn group_text(command: &AdminCommand, group: &GroupReport, report: &Status, took
             format!("{name} is enabled, and {place} after {took}: {why}")
         }
         (_, true) => format!("{name} is {place}, after {took}"),
-        (AdminCommand::Move(node), false) if *node != report.node => format!(
+        (AdminCommand::Move(node), false) if *node != report.node && failure.is_none() => format!(
             "{name} is still {place} after {took}; to see why, run `lifesign why {name}` on {node}"
         ),
         (_, false) => format!("{name} is still {place} after {took}: {why}"),

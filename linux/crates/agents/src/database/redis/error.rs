@@ -115,9 +115,7 @@ impl fmt::Display for Error {
                 write!(out, "Redis cannot read {} or an include; check the owner", path.display())
             }
             Self::Full(folder) => write!(out, "{} is full; make room there", folder.display()),
-            Self::CannotSave => {
-                out.write_str("Redis cannot save, so it refuses writes; check its disk and its log")
-            }
+            Self::CannotSave => out.write_str("Redis cannot save or write; check its disk and log"),
             Self::NeedsReplicas => out.write_str(
                 "Redis refuses writes while it lacks replicas; set `min-replicas-to-write` to 0",
             ),
