@@ -255,6 +255,9 @@ pub enum Save {
     Floors(Revision),
     /// The [stamps](crate::Node::stamps) of the replicas.
     Stamps,
+    /// Whether the node is on standby for all groups.
+    #[cfg(feature = "__internal")]
+    Standby(bool),
 }
 
 /// What people are told once. What lasts is an [alert](crate::alert).

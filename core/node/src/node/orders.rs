@@ -69,7 +69,7 @@ impl<E: Driven> Node<E> {
         if self.ids().any(|id| group.is_none_or(|group| group == id) && self.lacks_successor(id)) {
             return Err(Refusal::Obstacle(Obstacle::Unready));
         }
-        self.call(Call::Standby(group));
+        self.change_standby(Call::Standby(group));
         Ok(())
     }
 
@@ -98,7 +98,7 @@ impl<E: Driven> Node<E> {
             self.clear_damping(id);
             self.forgive(id);
         }
-        self.call(Call::Takeover(group));
+        self.change_standby(Call::Takeover(group));
         for id in self.ids().filter(is_meant) {
             let waits = self.is_outranked(id) || (group.is_none() && self.is_too_early(id));
             if let Some(it) = self.groups.get_mut(id.index()) {
@@ -226,6 +226,23 @@ impl<E: Driven> Node<E> {
         self.groups.get_mut(id.index()).into_iter().for_each(|group| group.is_asked_for = false);
         if self.engine.group(id).is_some_and(|state| !state.is_standby()) {
             self.call(Call::Takeover(Some(id)));
+        }
+    }
+
+    /// Returns whether a group is in maintenance, and has started on a holder.
+    pub(super) fn is_pinned(&self, id: GroupId) -> bool {
+        let has_started = |holder| !self.rehearsing.is_on || self.has_started(id, holder);
+        self.engine.maintenance_end(id).is_some()
+            && outlook::holder(&self.engine, id).is_some_and(has_started)
+    }
+
+    /// Makes a call that may begin or end the standby of this node, and has that saved.
+    fn change_standby(&mut self, call: Call) {
+        let was_on = self.engine.is_standby();
+        self.call(call);
+        if self.engine.is_standby() != was_on {
+            #[cfg(feature = "__internal")]
+            self.save(crate::effect::Save::Standby(!was_on));
         }
     }
 

@@ -343,7 +343,7 @@ impl<E: Driven> Node<E> {
             role: self.engine.group(id)?.role(),
             others,
             is_disabled: self.engine.is_disabled(id),
-            is_left_alone: self.engine.maintenance_end(id).is_some() || self.engine.is_leaving(),
+            is_left_alone: self.is_pinned(id) || self.engine.is_leaving(),
             config,
             promoted: held.filter(is_promoted),
             holder,

@@ -51,6 +51,8 @@ impl Saving {
                 Save::Tokens(_) => Alert::TokensUnsaved,
                 Save::Record(_) => Alert::RecordUnsaved,
                 Save::AdminState(_) => Alert::AdminStateUnsaved,
+                #[cfg(feature = "__internal")]
+                Save::Standby(_) => Alert::AdminStateUnsaved,
                 Save::TestedLines(_) => Alert::LinesUnsaved,
                 Save::Floors(_) => Alert::FloorsUnsaved,
                 Save::Stamps => Alert::StampsUnsaved,

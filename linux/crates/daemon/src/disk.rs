@@ -5,13 +5,14 @@ use lifesign_core::floor::{GroupName, Mark};
 use lifesign_core::group::Token;
 use lifesign_core::node::NodeSet;
 use lifesign_core::time::{Duration, Instant};
-use lifesign_host::agreement::Agreement;
+use lifesign_host::agreement::{Agreement, Outset};
 use lifesign_host::config::Config;
 use lifesign_host::process::executor::message::Request;
 use lifesign_host::state::active_config::AgreedFile;
 use lifesign_host::state::admin::{self, Keep, Kept};
 use lifesign_host::state::floors::FloorFiles;
 use lifesign_host::state::promises::LongestPromise;
+use lifesign_host::state::standby::StandbyFile;
 use lifesign_host::state::tested_lines::TestedLines;
 use lifesign_host::state::tokens::Reservation;
 use lifesign_node::effect::Save;
@@ -33,6 +34,8 @@ pub(super) struct Disk {
     pub(super) tested_lines: NodeSet,
     pub(super) promises: LongestPromise,
     pub(super) stamps: Vec<(GroupName, Stamp)>,
+    is_standby: bool,
+    standby_file: StandbyFile,
     floors: Vec<(GroupName, Mark)>,
     floor_files: FloorFiles,
     reservation: Reservation,
@@ -62,7 +65,10 @@ impl Disk {
         let floor_files = FloorFiles::new(&settings.state_dir, name);
         let floors = floor_files.load().map_err(|error| error.to_string())?;
         let stamps = floor_files.load().map_err(|error| error.to_string())?;
+        let standby_file = StandbyFile::new(&settings.state_dir, name);
         Ok(Self {
+            is_standby: standby_file.load().map_err(|error| error.to_string())?,
+            standby_file,
             reserved,
             tested_lines,
             promises,
@@ -76,12 +82,16 @@ impl Disk {
         })
     }
 
-    /// Tells a new `engine` of it, before anything else.
-    pub(super) fn remind(&self, engine: &mut Engine, now: Instant) {
+    /// Tells a new `engine` of it and of its `outset`, before anything else.
+    pub(super) fn remind(&self, engine: &mut Engine, outset: &Outset, now: Instant) {
         engine.handle_earlier_promises(self.promises.earlier(), now);
         engine.keep_floors(self.floors.iter().copied());
         if let Some(state) = self.admin_state.decree {
             engine.handle_saved_admin(state, now);
+        }
+        outset.begin(engine, now);
+        if self.is_standby {
+            engine.handle_standby(None, now);
         }
     }
 
@@ -110,6 +120,7 @@ impl Disk {
                 Some(TestedLines::new(&node.settings.state_dir, &node.name()).file(&names))
             }
             Save::Floors(_) => Some(self.floor_files.file(node.engine().member().floors().all())),
+            Save::Standby(is_on) => Some(self.standby_file.file(is_on)),
             Save::Stamps => Some(self.floor_files.file(&node.core.stamps())),
             _ => None,
         };

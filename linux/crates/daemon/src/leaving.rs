@@ -34,7 +34,9 @@ impl Daemon {
             daemon.operators.notifications.are_delivered()
         });
         // The next start has to know on which settings the servers have agreed.
-        let is_record = |job: &Job| matches!(job, Job::Save(Save::Record(_)) | Job::SaveHistory);
+        let is_record = |job: &Job| {
+            matches!(job, Job::Save(Save::Record(_) | Save::Standby(_)) | Job::SaveHistory)
+        };
         self.save_history();
         self.await_jobs(LAST_DELIVERIES, |daemon| daemon.jobs.find(is_record).is_none());
         let now = clock::now();

@@ -160,8 +160,7 @@ fn prepare(
     let companions = Companions::new((&settings, me), &keyring, (watchdog, notifier), now);
     let core = make_node(recorder, &settings, (own, start), || {
         let mut engine = Engine::new(config, keyring, boot, disk.reserved, now);
-        disk.remind(&mut engine, now);
-        outset.begin(&mut engine, now);
+        disk.remind(&mut engine, &outset, now);
         engine
     });
     let node = run_node((settings, me), core, witness_keys, quorum_disk, executor.logger, now);

@@ -8,6 +8,7 @@
 //! | `floors` | which replicas have all data |
 //! | [`tested_lines`] | the reset lines that were seen to work |
 //! | [`admin`] | maintenance, disabled groups and moves |
+//! | `standby` | whether this node is on standby |
 //! | `history` | who has held each group in the last 30 days |
 //! | [`recording`] | what went into the engine and came out of it, in a bounded ring |
 
@@ -17,5 +18,6 @@ pub mod floors;
 pub mod history;
 pub mod promises;
 pub mod recording;
+pub mod standby;
 pub mod tested_lines;
 pub mod tokens;

@@ -169,7 +169,7 @@ impl ResetTest {
             let names: Vec<String> = held.into_iter().map(name_of).collect();
             let names: Vec<&str> = names.iter().map(String::as_str).collect();
             return Err(DongleError::Failed(format!(
-                "{} holds {}: move it to another node first (`lifesign standby` there)",
+                "{} holds {}: move it to another node first (`lifesign takeover` here)",
                 self.name,
                 list(&names)
             )));

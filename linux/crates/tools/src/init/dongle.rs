@@ -124,7 +124,7 @@ impl Setup<'_> {
             let (tester, target, device) =
                 (&self.names[at], &self.names[1 - at], &self.devices[at]);
             administrator.say(&format!(
-                "\nTo test the reset line of {target}, run `lifesign standby` there, and on \
+                "\nTo test the reset line of {target}, move its groups away, and run on \
                  {tester}:\n  lifesign dongle try-reset {device} {target} --settings {}",
                 self.file.display()
             ));
