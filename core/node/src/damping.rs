@@ -1,7 +1,8 @@
 //! Keeps health checks that fail and recover in turns from moving a group without end.
 //!
 //! - `moves`: a node gives a group away for its checks only as often as its [`Budget`] allows.
-//!   After that it keeps the group until the first of these moves is as old as the window.
+//!   After that it keeps the group until the first of these moves is as old as the window,
+//!   unless it stays unfit beside a ready node. A failure that all nodes share uses up no move.
 //! - `hold_off`: a node whose checks have recovered lets that much time pass before the group
 //!   returns to it from a holder that is as well.
 //!
@@ -12,6 +13,9 @@ use alloc::vec::Vec;
 use lifesign_core::time::{Duration, Instant};
 
 use crate::failures::Budget;
+
+/// For how long at most a group that is not served is kept from a node that could serve it.
+pub(crate) const LONGEST_DAMPING: Duration = Duration::from_millis(10_000);
 
 /// How the checks of a group are on one node; the later, the worse.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -31,6 +35,15 @@ pub struct Damper {
     recovered: Option<Instant>,
     /// When the group left for them, the earliest first.
     moved: Vec<Instant>,
+    failure: Option<Failure>,
+}
+
+/// The present failure of the checks.
+#[derive(Clone, Copy, Debug, Hash)]
+struct Failure {
+    since: Instant,
+    /// When the checks last failed on all other nodes too.
+    shared: Option<Instant>,
 }
 
 impl Damper {
@@ -39,17 +52,32 @@ impl Damper {
         if self.health.replace(health).is_some_and(|before| health < before) {
             self.recovered = Some(now);
         }
+        let failure = self.failure.unwrap_or(Failure { since: now, shared: None });
+        self.failure = (health == Health::Unfit).then_some(failure);
+    }
+
+    /// Takes in that the checks fail on all other nodes.
+    pub(crate) fn handle_others_failed(&mut self, now: Instant) {
+        if let Some(failure) = &mut self.failure {
+            failure.shared = Some(now);
+            self.moved.retain(|at| *at < failure.since);
+        }
+    }
+
+    /// Returns whether the checks have failed here for too long while another node was ready.
+    pub(crate) fn stays_unfit(&self, now: Instant) -> bool {
+        self.failure.is_some_and(|it| now.since(it.shared.unwrap_or(it.since)) >= LONGEST_DAMPING)
     }
 
     /// Counts that this node hands the group over because of its checks.
     pub fn handle_moved(&mut self, budget: Budget, now: Instant) {
         self.moved.retain(|at| !now.has_reached(*at + budget.window));
-        self.moved.push(now);
+        self.moved.extend(self.failure.is_none_or(|it| it.shared.is_none()).then_some(now));
     }
 
     /// Forgets moves and recoveries, because the operator wants the group here.
     pub fn clear(&mut self) {
-        *self = Self { health: self.health, ..Self::default() };
+        *self = Self { health: self.health, failure: self.failure, ..Self::default() };
     }
 
     /// Returns until when this node keeps the group whatever its checks say, if it does.

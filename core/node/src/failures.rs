@@ -6,12 +6,13 @@
 //! group alone until the first of these failures is as old as that span.
 //!
 //! Each node counts for itself, and its share is the moves that the settings allow, divided by the
-//! nodes that may hold the group. In no such span does a group fail more often than its share on
-//! any node, so in none does it move more often than allowed, though no node is told what another
-//! has counted. Addresses that cannot be taken do not count: nothing was started then.
+//! nodes that may hold the group. So a group that is served moves no more often than allowed,
+//! though no node is told what another has counted. Addresses that cannot be taken do not count:
+//! nothing was started then.
 //!
 //! A penalised node tries the group all the same if no other node is alive that could take it, once
-//! within such a span: a service that may work is better than one that does not run.
+//! within such a span: a service that may work is better than one that does not run. For the same
+//! reason it tries whenever nobody has served the group for a while.
 
 use alloc::borrow::ToOwned;
 use alloc::string::String;
@@ -20,6 +21,9 @@ use alloc::vec::Vec;
 use lifesign_core::time::{Duration, Instant};
 
 use crate::service::action::Action;
+
+/// For how long at most a penalty keeps a node from a group that nobody serves.
+const LONGEST_BACK_OFF: Duration = Duration::from_millis(30_000);
 
 /// The service and the command that have failed, unless it was a route, and what they have said.
 type Cause = (Option<(usize, Action)>, String);
@@ -57,6 +61,8 @@ pub struct Failures {
     tried_alone: Option<Instant>,
     /// Whether it is tried so, or up since: until it fails here again.
     is_reprieved: bool,
+    /// When it is tried in spite of a penalty, unless somebody serves it by then.
+    retry: Option<Instant>,
 }
 
 /// How often one service was restarted in place.
@@ -93,6 +99,7 @@ impl Failures {
             was_penalised: false,
             tried_alone: None,
             is_reprieved: false,
+            retry: None,
         }
     }
 
@@ -177,6 +184,17 @@ impl Failures {
         true
     }
 
+    /// Takes in whether the group is down while this node is penalised. Returns whether that has
+    /// lasted for so long that this node tries it.
+    pub(crate) fn handle_down(&mut self, is_down: bool, now: Instant) -> bool {
+        self.retry = is_down.then(|| self.retry.unwrap_or(now + LONGEST_BACK_OFF));
+        let is_due = self.retry.take_if(|due| now.has_reached(*due)).is_some();
+        if is_due {
+            (self.is_reprieved, self.was_penalised) = (true, false);
+        }
+        is_due
+    }
+
     /// Returns when [`handle_timeout`](Self::handle_timeout) has something to do.
     #[must_use]
     pub fn poll_timeout(&self) -> Option<Instant> {
@@ -192,7 +210,7 @@ impl Failures {
         }
         let counted = self.failed.len().checked_sub(self.share)?;
         let until = *self.failed.get(counted)? + self.window;
-        (!now.has_reached(until)).then_some(until)
+        (!now.has_reached(until)).then(|| self.retry.map_or(until, |retry| retry.min(until)))
     }
 
     /// Returns how often the group has failed here within the window.

@@ -67,6 +67,7 @@ impl<E: Driven> Node<E> {
         let role = self.engine.group(id).map(|state| state.role());
         let keeps = |it: &Group| it.checks.damper.keeps_until(it.config.budget, self.now).is_some();
         matches!(role, Some(Role::Starting(_) | Role::Holding { .. }))
+            && self.group(id).is_some_and(|it| !it.checks.damper.stays_unfit(self.now))
             && self.group(id).is_some_and(|it| keeps(it) && !it.is_forbidden_by_check())
     }
 
@@ -91,6 +92,19 @@ impl<E: Driven> Node<E> {
             && let Some(group) = self.groups.get_mut(id.index())
         {
             group.checks.damper.handle_moved(group.config.budget, self.now);
+        }
+    }
+
+    fn note_shared_failure(&mut self, id: GroupId) {
+        let Some(group) = self.groups.get_mut(id.index()).filter(|it| it.checks.has_failed())
+        else {
+            return;
+        };
+        let (others, peers) =
+            (self.standings.of_others(id, &self.engine), &self.engine.member().peers);
+        let mut alive = group.config.nodes.iter().filter(|node| peers.session(**node).is_some());
+        if alive.all(|node| others.iter().any(|it| it.0 == *node && !it.1.is_ready)) {
+            group.checks.damper.handle_others_failed(self.now);
         }
     }
 
@@ -142,6 +156,7 @@ impl<E: Driven> Node<E> {
     /// Acts on what checks, the replica and other servers have said of a group.
     pub(super) fn weigh(&mut self, id: GroupId) {
         if self.group(id).is_some_and(Group::has_standing) {
+            self.note_shared_failure(id);
             self.tell_ready(id);
             self.tend_replica(id);
         } else if self.engine.is_unready(id) {

@@ -9,6 +9,7 @@ use super::{Group, Node};
 use crate::effect::{Effect, News, Supervision};
 use crate::engine::{Call, Driven};
 use crate::lifecycle::{Progress, Step};
+use crate::outlook;
 use crate::replica::Replica;
 
 impl<E: Driven> Node<E> {
@@ -171,12 +172,21 @@ impl<E: Driven> Node<E> {
     /// Tries a group again whose penalty has ended, or that no other server can take.
     pub(super) fn end_penalty(&mut self, id: GroupId) {
         let is_needed = self.has_only_good_replica(id);
+        let is_down =
+            self.group(id).is_some_and(|it| it.failures.penalised_until(self.now).is_some())
+                && !self.engine.is_disabled(id)
+                && outlook::holder(&self.engine, id).is_none_or(|holder| {
+                    self.summary_of(holder)
+                        .is_some_and(|it| it.started.intersection(it.unserved).contains(id))
+                });
         let Some(group) = self.groups.get_mut(id.index()) else { return };
         let (me, peers) = (self.engine.config().me, &self.engine.member().peers);
         let could_take = |peer: &NodeId| {
             *peer != me && peers.session(*peer).is_some_and(|it| !it.body.flags.has(Flags::STANDBY))
         };
-        if group.failures.handle_timeout(self.now) {
+        if group.failures.handle_down(is_down, self.now) {
+            self.out.tell(News::LastResort(id));
+        } else if group.failures.handle_timeout(self.now) {
             self.out.tell(News::PenaltyOver(id));
         } else if group.failures.penalised_until(self.now).is_some()
             && (is_needed || !group.config.nodes.iter().any(could_take))

@@ -7,6 +7,7 @@ use lifesign_core::node::{NodeId, NodeSet};
 use lifesign_core::time::Duration;
 
 use super::Node;
+use crate::damping::LONGEST_DAMPING;
 use crate::engine::Driven;
 use crate::lifecycle::Progress;
 use crate::outlook;
@@ -108,9 +109,9 @@ impl<E: Driven> Node<E> {
         let family = self.family(id);
         let mut failing = family.iter().filter_map(|it| self.group(it)?.rehearsal.failing_since);
         let is_proved = |node| self.summary_of(node).is_some_and(|it| it.proved.covers(family));
-        failing.any(|since| self.now.since(since) >= YIELD_AFTER)
+        let patience = if self.is_damped(id) { LONGEST_DAMPING } else { YIELD_AFTER };
+        failing.any(|since| self.now.since(since) >= patience)
             && self.standbys(id).iter().any(is_proved)
-            && !self.is_damped(id)
     }
 
     /// Notes since when a group has not been served here.

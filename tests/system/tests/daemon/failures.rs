@@ -25,14 +25,15 @@ fn pair(lines: &str) -> Setup {
 }
 
 /// What plays the services: one is up where a file says so. A file `fail.NODE.SERVICE.ACTION` makes
-/// an action fail, and `sick.NODE.SERVICE` makes a service die as soon as it is up.
+/// an action fail, and `sick.NODE.SERVICE` makes a service die as soon as it is up. With
+/// `slow.NODE.SERVICE` it takes a second to start.
 const AGENT: &str = "#!/bin/sh
 cd PLACE
 me=$LIFESIGN_NODE.$LIFESIGN_SERVICE
 [ $LIFESIGN_ACTION = monitor ] || echo $me.$LIFESIGN_ACTION $LIFESIGN_TOKEN >>calls
 if [ -e fail.$me.$LIFESIGN_ACTION ]; then echo it is broken; exit 3; fi
 case $LIFESIGN_ACTION in
-start) [ -e sick.$me ] || : >up.$me ;;
+start) [ ! -e slow.$me ] || sleep 1; [ -e sick.$me ] || : >up.$me ;;
 stop) rm -f up.$me ;;
 monitor) [ -e up.$me ] || { echo it is dead; exit 7; } ;;
 esac
@@ -156,7 +157,6 @@ fn what_fails_everywhere_comes_to_rest_and_starts_again_when_asked() {
         for part in [
             "why not on alpha: it has failed here 2 times within 5 min 00 s; last www/db: monitor \
              exit status 7",
-            "4 min ",
             "pass; then this node tries again",
             "the operator runs `lifesign takeover www` on this node, which clears these failures",
         ] {
@@ -164,7 +164,7 @@ fn what_fails_everywhere_comes_to_rest_and_starts_again_when_asked() {
         }
         let group = trial.status("alpha")["groups"][0].clone();
         let left = group["failures"]["next_attempt_ms"].as_u64().unwrap();
-        assert!((200_000..300_000).contains(&left), "{group}");
+        assert!((1..=30_000).contains(&left), "{group}");
         assert!(!is_up(trial, "alpha.web") && !is_up(trial, "beta.web"), "nothing is left behind");
         remove(trial, "sick.beta.db");
         trial.order("beta", &["takeover", "www"]);
@@ -299,5 +299,26 @@ fn who_is_alone_keeps_what_works_there() {
         trial.repair("beta");
         trial.await_that("beta is back", |trial| trial.is_complete("beta"));
         trial.expect_to_stay("alpha", 2_000);
+    });
+}
+
+#[test]
+fn a_move_ends_when_the_services_have_started_or_with_what_has_failed() {
+    let orders =
+        [("alpha", &["move", "www", "beta"][..]), ("beta", &["takeover"]), ("alpha", &["standby"])];
+    tried("moves = 100\n", |trial| {
+        trial.write("slow.beta.db", "");
+        for (name, words) in orders {
+            trial.order(name, words);
+            assert!(is_up(trial, "beta.web"), "{words:?}");
+            trial.order("alpha", &["takeover"]);
+        }
+        trial.write("fail.beta.web.start", "");
+        for (name, words) in &orders[..2] {
+            let output = trial.cluster().ask(name, words).unwrap();
+            let said = String::from_utf8_lossy(&output.stdout);
+            assert!(!output.status.success() && said.contains("it is broken"), "{output:?}");
+            assert!(is_up(trial, "alpha.web"), "{words:?}");
+        }
     });
 }

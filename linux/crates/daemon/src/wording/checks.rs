@@ -20,7 +20,7 @@ pub(super) fn alert(alert: Alert, node: &Node) -> Option<String> {
         Alert::Unready(id) => (id, format!("not ready here: {}", complaints(id, false, node)?)),
         Alert::Damped(id) => {
             let why = "failed health checks have moved it as often as `moves` allows";
-            (id, format!("stays on this node: {why}; `lifesign takeover` on another node moves it"))
+            (id, format!("stays for now: {why}; `lifesign takeover` on another node moves it"))
         }
         Alert::Untaken(id) => {
             (id, "stays on this node, which is not ready: no other node takes it".to_owned())
