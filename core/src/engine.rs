@@ -38,6 +38,7 @@ mod obstacle;
 mod quorum_disk;
 mod readiness;
 mod recovery;
+mod resumption;
 mod settings;
 mod snapshot;
 mod terms;
@@ -109,6 +110,9 @@ pub struct Engine<
     /// that of earlier releases: who restores one sets it again.
     #[serde(skip)]
     is_impaired: bool,
+    /// Whether it replays a recording up to version 5.
+    #[serde(skip)]
+    never_resumes: bool,
     /// What it knows of other settings than those that it runs with.
     #[serde(skip)]
     settings: settings::Settings<MEMBERS, GROUPS, LINKS>,
@@ -164,6 +168,7 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
             admin: AdminRegister::EMPTY,
             pending: PendingFrame::default(),
             is_impaired: false,
+            never_resumes: false,
             settings: settings::Settings::default(),
             terms: terms::TermsState::default(),
             floors: floors::GroupFloors::default(),

@@ -16,7 +16,7 @@ use lifesign_core::node::{NodeId, NodeSet};
 pub enum Outlook {
     /// This server would take the group; it may not serve it if there is a doubt.
     Successor(NodeId, Option<Doubt>),
-    /// The group is in maintenance, so it is not moved.
+    /// Never returned: maintenance does not prevent a failover.
     Maintenance,
     /// The voters that would be left have no quorum.
     NoQuorum(NodeSet),
@@ -123,9 +123,6 @@ pub(crate) fn by_evidence(
     rehearsed: Rehearsals<'_>,
 ) -> Option<Outlook> {
     let (holder, config) = (holder(engine, group)?, engine.config().groups.get(group.index())?);
-    if engine.maintenance_end(group).is_some() {
-        return Some(Outlook::Maintenance);
-    }
     let voters = voting(engine).without(holder);
     let voters = |node| rehearsed(group, node).voters.map_or(voters, |it| it.without(holder));
     let has_quorum = |node: &NodeId| engine.config().quorum.is_met_by(voters(*node));

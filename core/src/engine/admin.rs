@@ -133,6 +133,11 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
         self.admin.state.and_then(|state| state.maintenance_end(group, self.now))
     }
 
+    /// Returns until when maintenance keeps `group` on another node. One without a holder is free.
+    pub(super) fn pinned_until(&self, group: GroupId) -> Option<Instant> {
+        self.maintenance_end(group).filter(|_| self.never_resumes || self.holder(group).is_some())
+    }
+
     /// Records the admin state that a living peer with the same settings knows, and adopts it if it
     /// is a later one. The peer wrote the message after `sent`.
     pub(super) fn handle_admin_message(
@@ -160,7 +165,7 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
         if self.is_disabled(group) {
             return Some(Reason::Disabled);
         }
-        self.maintenance_end(group)?;
+        self.pinned_until(group)?;
         let is_offered = matches!(self.holder(group), Some((_, Phase::Offering)));
         let was_given_up = matches!(self.group(group)?.last_holder, Some((_, true)));
         let limit = super::claim_limit(self.settings(group)?, self.config.timing.heartbeat);
@@ -412,13 +417,8 @@ mod tests {
             panic!("{:?}", cluster.servers[2].obstacle(group(1)));
         };
         assert!(until > cluster.now && until <= cluster.now + ms(1100));
-        // It dies: nobody takes what it held until the time is over.
-        let dead = cluster.servers.remove(0);
-        cluster.run(900);
-        assert_eq!((cluster.holder(0), cluster.holder(1)), (None, None));
-        cluster.run(400);
-        assert_eq!((cluster.holder(0), cluster.holder(1)), (Some(0), Some(0)));
-        drop(dead);
+        cluster.run(1300);
+        assert_eq!((cluster.holder(0), cluster.holder(1)), (Some(1), Some(1)));
     }
 
     #[test]

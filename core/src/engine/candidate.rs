@@ -47,7 +47,8 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
         let idle = self.group(group).is_some_and(|state| state.role == Role::Idle);
         // Whoever is ready would take it back at once.
         let is_passed_over = self.is_unready(group) && self.holder(group).is_some();
-        let is_free = !self.standby.is_on() && !is_passed_over;
+        let is_free =
+            !self.standby.is_on() && !is_passed_over && self.maintenance_end(group).is_none();
         if idle && is_free && self.own_obstacle(group).is_none() {
             self.claim(group, true, Reason::Asked);
         }
@@ -163,6 +164,9 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
         if self.is_stale(group) {
             return self.withdraw(group, Reason::Stale);
         }
+        if self.head_start_end(group, Some(&claim)).is_some_and(|end| self.now < end) {
+            return self.withdraw(group, Reason::Unanswered);
+        }
         if let Some(better) = self.better_claim(group, asked) {
             return self.withdraw(group, Reason::BetterClaim(better));
         }
@@ -200,7 +204,7 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
         let timing = &self.config.timing;
         let limit = super::claim_limit(settings, timing.heartbeat);
         let waited = self.now.since(claim.since);
-        let others = self.takers(group).next().is_some();
+        let others = self.takers(group).next().is_some() && !self.resumes(group);
         if claim.asked && waited >= timing.offer.max(limit) {
             self.withdraw(group, Reason::Unanswered);
         } else if !claim.asked && others && waited >= limit {
@@ -208,7 +212,7 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
             self.withdraw(group, Reason::Unanswered);
             self.with(group, |state| state.retry = retry);
         } else if self.outbid(self.member.peers.alive(), group, claim.token, waited >= limit)
-            || self.outbid(self.answerers(claim), group, claim.token, true)
+            || self.outbid(self.answerers(group, claim), group, claim.token, true)
         {
             // A voter has promised the group under a larger token since, so this claim can never
             // win its support.
@@ -217,8 +221,9 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
     }
 
     /// Returns the voters whose newest frames answer `claim`, and so need no more time.
-    fn answerers(&self, claim: &Claim) -> NodeSet {
-        let sessions = self.member.peers.sessions().filter(|_| self.member.founding.is_on);
+    fn answerers(&self, group: GroupId, claim: &Claim) -> NodeSet {
+        let counts = self.member.founding.is_on || self.resumes(group);
+        let sessions = self.member.peers.sessions().filter(|_| counts);
         let echoes =
             sessions.filter_map(|(node, it)| Some((node, it.body.echo_of(self.config.me)?)));
         echoes.filter(|(_, echo)| echo.sequence >= claim.first).map(|(node, _)| node).collect()

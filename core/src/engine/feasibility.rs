@@ -31,7 +31,7 @@ pub enum ChangeObstacle {
     /// This silent server could still run what they give to another group, or would never be
     /// fenced afterwards.
     Unfenced(NodeId),
-    /// They would stop this group, which is in maintenance and would not start again.
+    /// They would stop this group, which is in maintenance.
     Maintenance(GroupId),
 }
 

@@ -82,7 +82,10 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
         };
         let timing = self.config.timing;
         let is_held_back = self.group(group).is_some_and(|state| state.unready && !state.able);
+        let (me, boot) = (self.config.me, self.member.sequence.boot());
+        self.with(group, |state| state.last_holder = Some((me, true)));
         let pause = match reason {
+            Reason::AuthorityLost if self.resumes(group) => timing.heartbeat,
             // Its health checks say when this node may try again.
             Reason::StartFailed | Reason::Failed if is_held_back => crate::time::Duration::ZERO,
             // The next holder, or a better placed node, has time to come first.
@@ -90,14 +93,10 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
             Reason::StartFailed | Reason::Failed => timing.offer.times(START_PAUSE),
             _ => crate::time::Duration::ZERO,
         };
-        let (me, boot) = (self.config.me, self.member.sequence.boot());
         let after = if let Reason::HandedTo(_) = reason { reason } else { Reason::Stopped };
         self.set_role(group, Role::Idle, after);
         let retry = self.now + pause;
-        self.with(group, |state| {
-            state.retry = retry;
-            state.last_holder = Some((me, true));
-        });
+        self.with(group, |state| state.retry = retry);
         self.member.voter.release(group, me, boot);
     }
 

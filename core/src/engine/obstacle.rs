@@ -114,9 +114,14 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
                 false => obstacle,
             });
         }
+        if let Some(until) = self.rest_end(group) {
+            return Some(Obstacle::Waiting(until));
+        }
         let since = self.group(group)?.waits_since.unwrap_or(self.now);
         let timing = &self.config.timing;
-        let mut claim_at = since + timing.heartbeat.times(self.better_candidates(group));
+        let before = if self.resumes(group) { 0 } else { self.better_candidates(group) };
+        let since = self.head_start_end(group, None).map_or(since, |end| end.max(since));
+        let mut claim_at = since + timing.heartbeat.times(before);
         if yields && self.has_company(group) {
             claim_at = claim_at + timing.offer;
         }
@@ -137,7 +142,7 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
             Some(Obstacle::Leaving)
         } else if self.is_disabled(group) {
             Some(Obstacle::Disabled)
-        } else if let Some(until) = self.maintenance_end(group) {
+        } else if let Some(until) = self.pinned_until(group) {
             Some(Obstacle::Maintenance(until))
         } else if [self.standby, state.standby].contains(&Standby::Strict) {
             Some(Obstacle::Standby)

@@ -24,6 +24,7 @@ mod executor;
 mod host;
 mod kernel;
 mod line;
+mod liveness;
 mod network;
 mod observe;
 mod process;

@@ -1,6 +1,7 @@
 //! Named stories in virtual time, one test each.
 
 mod agents;
+mod liveness;
 mod rehearsal;
 mod status;
 mod steady;
@@ -438,14 +439,10 @@ fn maintenance_outlives_the_server_on_which_it_was_said_and_ends_by_itself() {
     say(&mut world, 1, Order::Takeover);
     say(&mut world, 0, Order::Failed);
     expect_holder(&mut world, 300, Some(0));
-    world.crash(0);
-    world.start(0);
+    say(&mut world, 0, Order::Unready);
     world.start(2);
-    // Nobody had it up while there was no quorum, and nobody claims it.
-    expect_holder(&mut world, 1000, None);
-    world.run_for(2500 * MS);
-    safe(&world);
-    assert!(world.holder(0).is_some(), "{}", world.told());
+    expect_holder(&mut world, 1000, Some(0));
+    expect_holder(&mut world, 2500, Some(1));
 }
 
 #[test]
@@ -453,8 +450,8 @@ fn maintenance_is_ended_on_any_server() {
     let mut world = World::running(Setup::fast(2, 1), 72);
     say(&mut world, 0, Order::Maintain(60_000 * MS));
     world.run_for(50 * MS);
-    world.crash(0);
-    expect_holder(&mut world, 1000, None);
+    say(&mut world, 0, Order::Unready);
+    expect_holder(&mut world, 1000, Some(0));
     say(&mut world, 1, Order::Resume);
     expect_holder(&mut world, 200, Some(1));
 }

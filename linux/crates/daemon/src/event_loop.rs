@@ -285,7 +285,7 @@ impl Daemon {
     fn release(&mut self, group: GroupId) {
         let is_gone = self.groups.release(group, &mut self.node);
         if is_gone {
-            self.companions.connections.end(group, &mut self.node, &mut self.jobs);
+            self.companions.connections.handle_released(group, &mut self.node, &mut self.jobs);
         }
         self.node.handle(Input::Released(group, is_gone));
     }

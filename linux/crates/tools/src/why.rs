@@ -61,8 +61,8 @@ fn one(report: &Status, group: &GroupReport, page: Page) -> String {
     if let Some(left) = group.maintenance_left_ms {
         let left = span(left);
         let said = format!(
-            "the group is in maintenance for another {left}: no node claims, moves or restarts \
-             it; a holder that loses its authority still stops it"
+            "the group is in maintenance for another {left}: it is neither moved nor restarted, \
+             unless it loses its holder"
         );
         text.push_str(&wrap("  ", &said));
     }

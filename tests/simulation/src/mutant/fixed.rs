@@ -134,6 +134,11 @@ pub const SET: &[Kill] = &[
         "scenarios::rehearsal::the_holder_knows_what_only_the_standby_can_see",
     ),
     kill(
+        "damping-keeps-down",
+        Layer::Scenarios,
+        "scenarios::liveness::a_holder_that_stays_broken_yields_although_its_moves_are_used_up",
+    ),
+    kill(
         "weight-of-a-peer-ignored",
         Layer::Scenarios,
         "scenarios::status::nobody_says_good_while_a_peer_fails_a_check_with_a_weight",

@@ -10,6 +10,7 @@ mod fence;
 mod floor;
 mod frame;
 mod lease;
+mod liveness;
 mod mac;
 mod network;
 mod node;
@@ -30,13 +31,13 @@ use super::Mutant;
 /// end of authority, to the operator's word, and from there to the dongle, to services, to the
 /// watchdog, to clients, to what leads them, to the kernel lease, to hardware addresses, to
 /// networks, to changes of the settings, to replicas and their floors, to the node, to its
-/// rehearsal, and to trust.
+/// rehearsal, to liveness, and to trust.
 pub fn all() -> impl Iterator<Item = &'static Mutant> {
     KINDS.into_iter().flatten()
 }
 
 /// The mutants of each kind of rule.
-pub(super) const KINDS: [&[Mutant]; 23] = [
+pub(super) const KINDS: [&[Mutant]; 24] = [
     frame::MUTANTS,
     voter::MUTANTS,
     authority::MUTANTS,
@@ -59,5 +60,6 @@ pub(super) const KINDS: [&[Mutant]; 23] = [
     floor::MUTANTS,
     node::MUTANTS,
     rehearsal::MUTANTS,
+    liveness::MUTANTS,
     trust::MUTANTS,
 ];

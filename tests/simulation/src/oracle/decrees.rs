@@ -122,7 +122,7 @@ impl Decrees {
         let (groups, _) = word.maintenance?;
         let until = *self.firm.get(place)?;
         let moves = match role {
-            Role::Claiming(_) => is_new,
+            Role::Claiming(claim) => is_new && claim.asked,
             Role::Holding { offered_until, .. } => offered_until.is_some() && !must_stop(reason),
             Role::Stopping(_) => matches!(reason, Reason::HandedTo(_)),
             Role::Idle | Role::Starting(_) | Role::Stuck(_) => false,

@@ -51,7 +51,7 @@ pub enum Rule {
     LivingTarget,
     /// A server that knows a group to be disabled neither starts nor keeps it.
     Disabled,
-    /// A server that knows a group to be in maintenance does not claim it, offer it or hand it
+    /// A server that knows a group to be in maintenance does not ask for it, offer it or hand it
     /// over.
     Maintenance,
     /// No earlier word of the operator takes the place of a later one.
@@ -68,6 +68,8 @@ pub enum Rule {
     /// Once faults have ended, the cluster serves and says GOOD in time, or names the command that
     /// it waits for.
     Recovers,
+    /// A group is served in time if a node with a quorum could safely serve it.
+    ServedIfSafe,
 }
 
 /// What a promise rests on.

@@ -203,6 +203,7 @@ impl<T: FnMut(Micros, &Seen, &Scene)> Player<T> {
         }
         if self.tries_status() {
             self.dare(World::try_status);
+            self.dare(World::try_service);
         }
         self.dare(|world| {
             faults.iter().for_each(|fault| world.apply(fault));

@@ -182,6 +182,7 @@ impl World {
                     self.set_running(place, id, false);
                 }
                 Order::Able | Order::Unable => {
+                    site.is_equipped = order == Order::Able;
                     self.command(host, |node, now| {
                         node.handle(Input::Equipped(id, order == Order::Able), now);
                     });

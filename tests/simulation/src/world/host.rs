@@ -46,6 +46,8 @@ pub(super) struct Site {
     pub(super) score: u64,
     /// Whether what the health check asks for works.
     pub(super) is_ready: bool,
+    /// Whether it has the interfaces of the group.
+    pub(super) is_equipped: bool,
     /// For how long in turns it works and does not, if it flaps.
     pub(super) flaps: Option<Micros>,
     /// The role that was told last.
@@ -64,6 +66,7 @@ impl Default for Site {
             has_replica: false,
             score: 0,
             is_ready: true,
+            is_equipped: true,
             flaps: None,
             role: (Role::Idle, Reason::Start),
         }

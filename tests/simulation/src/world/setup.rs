@@ -87,6 +87,9 @@ pub struct Setup {
     /// The servers that do not rehearse, like those of an earlier release.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub without_rehearsal: Vec<u8>,
+    /// For how long a failure counts, if not for 100 heartbeats.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub failure_window_ms: Option<u64>,
     /// Whether servers and witness servers know names, and so write frames of version 2.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_names: bool,
@@ -139,6 +142,7 @@ impl Setup {
             stop_ms: 6,
             watchdog_ms: 0,
             without_rehearsal: Vec::new(),
+            failure_window_ms: None,
             has_names: false,
             wiring: None,
             baud: 115_200,
@@ -236,8 +240,8 @@ impl Setup {
 
     /// Returns for how long a failure counts, and a move because of a health check.
     #[must_use]
-    pub const fn failure_window(&self) -> Duration {
-        Duration::from_millis(self.heartbeat_ms * 100)
+    pub fn failure_window(&self) -> Duration {
+        Duration::from_millis(self.failure_window_ms.unwrap_or(self.heartbeat_ms * 100))
     }
 
     /// Returns what a node knows of a server whose engine has `config`. Each group has a health

@@ -123,7 +123,7 @@ impl World {
     }
 
     /// Runs until something is so, for `bound` at most, and returns whether it is.
-    fn run_until(&mut self, bound: Micros, is_so: impl Fn(&Self) -> bool) -> bool {
+    pub(super) fn run_until(&mut self, bound: Micros, is_so: impl Fn(&Self) -> bool) -> bool {
         let end = self.now + bound;
         while !is_so(self) && self.now < end {
             self.run_for(self.setup.heartbeat_ms * 4000);
@@ -132,16 +132,16 @@ impl World {
     }
 
     /// Returns how long it takes until no process is paused and no machine stands still.
-    fn lasting_pause(&self) -> Micros {
+    pub(super) fn lasting_pause(&self) -> Micros {
         let ends = self.hosts.iter().filter_map(|host| host.held_until(self.now));
         ends.max().map_or(0, |end| end - self.now) + self.convergence_without_failures()
     }
 
-    fn daemons(&self) -> impl Iterator<Item = &Daemon> {
+    pub(super) fn daemons(&self) -> impl Iterator<Item = &Daemon> {
         (0..self.setup.nodes).filter_map(|number| self.daemon(number))
     }
 
-    fn blame(&mut self, rule: Rule, what: String) {
+    pub(super) fn blame(&mut self, rule: Rule, what: String) {
         self.convict(Wrong { rule, at: self.now, host: None, group: None, what, beyond: None });
     }
 }

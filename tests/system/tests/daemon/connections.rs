@@ -187,6 +187,28 @@ fn clients_of_an_address_that_comes_back_are_told() {
     });
 }
 
+#[test]
+fn connections_outlast_a_pause_for_all_and_end_once_another_node_holds() {
+    tried(Setup::patient_pair(), |trial| {
+        trial.begin();
+        let client = Waiting::begin(trial, "alpha", SERVICE);
+        let pairs = [("alpha", "beta"), ("alpha", trial::WITNESS), ("beta", trial::WITNESS)];
+        pairs.iter().for_each(|(one, other)| trial.lab().cut(one, other));
+        trial.await_that("both wait for a quorum", |trial| {
+            ["alpha", "beta"].iter().all(|it| trial.status(it)["groups"][0]["role"] == "claiming")
+        });
+        trial.lab().heal();
+        trial.await_holder("alpha");
+        trial.expect_throughout(1_000, "both ends are open", |_| {
+            client.end().is_none() && client.server_end().is_none()
+        });
+        pairs[..2].iter().for_each(|(one, other)| trial.lab().cut(one, other));
+        trial.await_holder("beta");
+        trial.lab().heal();
+        trial.await_that("the service is told", |_| client.server_end().is_some());
+    });
+}
+
 /// What comes from a group's address leaves from the group's hardware address, or switches and
 /// clients would be told something else.
 #[test]

@@ -104,19 +104,14 @@ fn maintenance_outlives_its_node_and_a_restart_and_ends_by_itself() {
     tried(pair(), |trial| {
         trial.order("alpha", &["maintenance", "on", "--for", "20s"]);
         trial.crash("alpha");
-        trial.await_nobody();
+        trial.await_holder("beta");
         // It is remembered on the disk, too.
         trial.stop("beta");
         trial.start_again("beta");
-        trial.await_that("beta knows", |trial| {
-            trial.status("beta")["word"]["maintenance_left_ms"].is_u64()
-        });
-        trial.expect_throughout(3_000, "nobody claims it", |trial| {
-            trial.lab().holders(0).is_empty()
-                || trial.status("beta")["word"]["maintenance_left_ms"].is_null()
-        });
         trial.await_holder("beta");
-        assert!(trial.status("beta")["word"]["maintenance_left_ms"].is_null());
+        let lasts = |trial: &Trial| trial.status("beta")["word"]["maintenance_left_ms"].is_u64();
+        assert!(lasts(trial));
+        trial.await_that("it ends", |trial| !lasts(trial));
     });
 }
 
@@ -204,4 +199,19 @@ fn walk(entries: fs::ReadDir) -> Vec<std::path::PathBuf> {
         _ => vec![path],
     };
     paths.flat_map(files).collect()
+}
+
+#[test]
+fn standby_outlives_a_restart_until_a_takeover() {
+    tried(pair(), |trial| {
+        for (word, on_standby) in [("standby", &["alpha"][..]), ("takeover", &[])] {
+            trial.order("alpha", &[word]);
+            trial.stop("alpha");
+            trial.start_again("alpha");
+            trial.await_that("beta shows it", |trial| {
+                trial.status("beta")["evidence"]["standby"] == serde_json::json!(on_standby)
+                    && trial.is_good("beta") == on_standby.is_empty()
+            });
+        }
+    });
 }

@@ -21,13 +21,13 @@ pub(crate) enum ClusterCommand {
     Move(MoveToArgs),
     /// Suspend automatic actions on all nodes for a while, for all groups or one
     ///
-    /// During maintenance no group is claimed, moved, offered or restarted. Failures are shown, but
+    /// During maintenance a held group is neither moved nor restarted. Failures are shown, but
     /// nothing is done about them. Maintenance ends by itself when its time is over, even if the
     /// node where it was started is dead. It can be ended earlier on any node.
     ///
     /// Maintenance never makes the cluster less safe. A node that loses its authority over a group
     /// (the promises of a quorum) still stops the group. A daemon that exits still stops its
-    /// groups. A group that has stopped stays down until maintenance ends.
+    /// groups. A group without a holder starts again, on whichever node can serve it.
     #[command(subcommand, after_help = MAINTENANCE_EXAMPLES)]
     Maintenance(MaintenanceCommand),
     /// Stop a group on all nodes, and keep it stopped until `lifesign enable`
@@ -95,7 +95,7 @@ pub(crate) struct MoveToArgs {
 
 const MAINTENANCE_EXAMPLES: &str = "\
 Examples:
-  lifesign maintenance on --for 2h         before you replace a network switch
+  lifesign maintenance on --for 2h         before you update the services by hand
   lifesign maintenance on --for 20m www
   lifesign maintenance off";
 

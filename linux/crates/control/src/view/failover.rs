@@ -72,7 +72,7 @@ impl View<'_> {
                 let all = hindered.iter().map(|(server, it)| self.hindrance(id, *server, *it, now));
                 all.collect::<Vec<String>>().join(", ")
             }
-            _ => "the group is in maintenance, so it is not moved".to_owned(),
+            _ => return None,
         };
         Some(FailoverReport { successor: None, obstacle: Some(why) })
     }

@@ -53,7 +53,7 @@ pub(crate) fn obstacle(obstacle: ChangeObstacle, settings: &Config) -> String {
             name(server)
         ),
         ChangeObstacle::Maintenance(group) => format!(
-            "{} would stop and stay down: end its maintenance first",
+            "{} would stop: end its maintenance first",
             settings.groups.get(group.index()).map_or("a group", |group| &group.name)
         ),
         _ => "a member runs an earlier lifesign or firmware that cannot take part: upgrade it \

@@ -35,7 +35,10 @@ impl<'f> Segment<'f> {
         let not_understood = || ReadError::NotUnderstood(origin.program.clone());
         let version = blocks.version();
         let said = expect(&mut blocks, Kind::Start)?;
-        let (start, addition) = read_start(said, version).ok_or_else(not_understood)?;
+        let (mut start, addition) = read_start(said, version).ok_or_else(not_understood)?;
+        if version <= 5 {
+            start.engine = start.engine.without_resumption();
+        }
         let (supplement, settings) = match addition {
             Some(Addition { supplement, settings }) => (Some(supplement), settings),
             None => (None, None),

@@ -5,11 +5,11 @@ use crate::mutant::{Change, Mutant, caught};
 pub(super) const MUTANTS: &[Mutant] = &[
     caught(
         "claims-in-maintenance",
-        "Nobody claims a group that is in maintenance.",
+        "Nobody claims a held group that is in maintenance.",
         &[Change {
             file: "core/src/engine/obstacle.rs",
-            find: "} else if let Some(until) = self.maintenance_end(group) {",
-            replace: "} else if let Some(until) = self.maintenance_end(group).filter(|_| false) {",
+            find: "} else if let Some(until) = self.pinned_until(group) {",
+            replace: "} else if let Some(until) = self.pinned_until(group).filter(|_| false) {",
         }],
     ),
     caught(

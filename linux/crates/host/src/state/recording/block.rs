@@ -36,8 +36,9 @@ use super::entry::check;
 
 /// The version of recordings that this code writes. It reads this one and all before it.
 ///
-/// It has to grow whenever an entry or the state of the engine is written in another way.
-pub const VERSION: u32 = 5;
+/// It has to grow whenever an entry or the state of the engine is written in another way, or the
+/// engine decides otherwise.
+pub const VERSION: u32 = 6;
 
 /// What a file begins with.
 pub const MAGIC: [u8; 12] = *b"lifesign-rec";

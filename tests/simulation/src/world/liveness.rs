@@ -1,0 +1,67 @@
+//! Whether every group is served that some node could safely serve.
+
+use lifesign_core::engine::Obstacle;
+use lifesign_core::group::GroupId;
+use lifesign_node::outlook;
+
+use super::{Micros, Mishap, World};
+use crate::oracle::Rule;
+
+/// What damping and back-off may add to an outage, by `safety.md`.
+const DAMPING: Micros = 10_000_000;
+const BACK_OFF: Micros = 30_000_000;
+
+impl World {
+    /// Gives a clone a whole network and honest agents; what is dead, unready, unable or ordered
+    /// stays so. Each group that a node with a quorum could serve must be served in time.
+    pub fn try_service(&mut self) {
+        let mut world = self.clone();
+        world.calm_down();
+        let groups = || GroupId::all().take(self.setup.groups.into());
+        let unserved = |world: &Self| {
+            let mut down = groups().filter(|id| !world.is_served(id.number()));
+            down.find(|id| (0..self.setup.nodes).any(|host| world.could_serve(host, *id)))
+        };
+        world.run_until(world.lasting_pause(), |it| groups().all(|id| it.is_served(id.number())));
+        world.run_until(self.convergence() + DAMPING + BACK_OFF, |it| unserved(it).is_none());
+        if let Some(id) = unserved(&world) {
+            let obstacles: Vec<_> = world.daemons().map(|it| it.engine().obstacle(id)).collect();
+            let what = format!("{id:?} could be served, with {obstacles:?}:{}", world.told());
+            self.blame(Rule::ServedIfSafe, what);
+        }
+    }
+
+    fn could_serve(&self, number: u8, id: GroupId) -> bool {
+        let Some((host, node)) = self.hosts.get(number).zip(self.daemon(number)) else {
+            return false;
+        };
+        let (site, engine) = (&host.sites[id.index()], node.engine());
+        let works = site.is_ready
+            && site.is_equipped
+            && self.is_reachable(number, id.number())
+            && !self.has(number, Mishap::Program(id.number()));
+        let has_quorum = engine
+            .config()
+            .quorum
+            .is_met_by(engine.member().peers.alive().with(engine.config().me));
+        // The exceptions of `safety.md`.
+        let is_agreed =
+            self.daemons().all(|it| it.engine().config().digest == engine.config().digest);
+        let is_barred = matches!(
+            engine.obstacle(id),
+            Some(
+                Obstacle::Disabled
+                    | Obstacle::Leaving
+                    | Obstacle::Unfenced(_)
+                    | Obstacle::Stale
+                    | Obstacle::With(_)
+                    | Obstacle::Apart(_)
+                    | Obstacle::Unreserved(_)
+            )
+        );
+        let is_standby = engine.obstacle(id) == Some(Obstacle::Standby);
+        let is_worked_on = (is_standby || engine.maintenance_end(id).is_some())
+            && outlook::holder(engine, id).is_some();
+        works && has_quorum && is_agreed && !is_barred && !is_worked_on
+    }
+}

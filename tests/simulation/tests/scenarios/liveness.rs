@@ -1,0 +1,121 @@
+//! What calms a cluster does not keep it down.
+
+use lifesign_core::group::Guard;
+use lifesign_node::alert::Alert;
+use lifesign_tests::fault::{Fault, Manner, Order};
+use lifesign_tests::story::{MS, expect_holder, group, safe};
+use lifesign_tests::world::{Setup, World};
+
+use super::say;
+
+/// Returns a cluster in which failures count for an hour.
+fn running(setup: Setup, seed: u64) -> World {
+    let mut world = World::running(Setup { failure_window_ms: Some(3_600_000), ..setup }, seed);
+    expect_holder(&mut world, 3000, Some(0));
+    world
+}
+
+fn pause(world: &mut World, millis: u64) {
+    world.cut_networks();
+    world.run_for(millis * MS);
+    world.heal();
+}
+
+fn expect_service(world: &mut World) {
+    world.try_service();
+    safe(world);
+}
+
+#[test]
+fn a_holder_that_stays_broken_yields_although_its_moves_are_used_up() {
+    let mut world = running(Setup::standard(2, 1), 1);
+    for (host, holder) in [(0, 1), (1, 0), (0, 1), (1, 0), (0, 0), (0, 0), (0, 0)] {
+        say(&mut world, host, Order::Unready);
+        expect_holder(&mut world, 6000, Some(holder));
+        say(&mut world, host, Order::Ready);
+        world.run_for(3000 * MS);
+    }
+    say(&mut world, 0, Order::Unready);
+    expect_service(&mut world);
+    expect_holder(&mut world, 11_000, Some(1));
+}
+
+#[test]
+fn a_failure_of_all_nodes_uses_up_no_move() {
+    let mut world = running(Setup::standard(2, 1), 2);
+    for _ in 0..5 {
+        for (host, order) in
+            [(0, Order::Unready), (1, Order::Unready), (0, Order::Ready), (1, Order::Ready)]
+        {
+            say(&mut world, host, order);
+            world.run_for(3000 * MS);
+            let alerts = world.daemon(host).unwrap().alerts();
+            assert!(alerts.iter().all(|it| it.0 != Alert::Damped(group())), "{}", world.told());
+        }
+    }
+}
+
+#[test]
+fn a_group_that_has_failed_everywhere_is_tried_again() {
+    for is_alone in [false, true] {
+        let mut world = running(Setup::standard(2, 1), 3);
+        if is_alone {
+            world.crash(1);
+        }
+        say(&mut world, 0, Order::Failed);
+        // Outages are excused only while faults go on.
+        for host in [0, 1].repeat(1000) {
+            world.apply(&Fault::Agent { host, group: 0, manner: Manner::FailStart });
+            world.run_for(u64::from(host) * 1000 * MS);
+        }
+        assert!(!world.is_served(0));
+        expect_service(&mut world);
+    }
+}
+
+#[test]
+fn maintenance_keeps_no_group_without_a_holder() {
+    let accidents: [fn(&mut World); 4] = [
+        |world| pause(world, 3000),
+        |world| world.crash(0),
+        |world| say(world, 0, Order::Leave),
+        |world| {
+            say(world, 0, Order::Leave);
+            world.crash(1);
+            world.start(1);
+        },
+    ];
+    for (accident, has_replicas) in accidents.iter().flat_map(|it| [(it, false), (it, true)]) {
+        let mut world = running(Setup { has_replicas, ..Setup::standard(2, 1) }, 4);
+        say(&mut world, 1, Order::Maintain(7_200_000 * MS));
+        world.run_for(1000 * MS);
+        accident(&mut world);
+        world.run_for(3000 * MS);
+        world.apply(&Fault::Boot { host: 0 });
+        expect_service(&mut world);
+        world.run_for(30_000 * MS);
+        assert!(world.is_served(0), "{}", world.told());
+    }
+}
+
+#[test]
+fn after_a_pause_for_all_the_last_holder_resumes() {
+    let fenced = Setup { guard: Guard::Fence, has_fence_agents: true, ..Setup::standard(2, 1) };
+    for setup in [Setup::standard(2, 1), Setup::standard(3, 0), Setup::standard(4, 1), fenced] {
+        for (holder, millis) in (0..setup.nodes).cycle().zip((300..8000).step_by(70)) {
+            let mut world = running(Setup { has_names: true, ..setup.clone() }, millis);
+            say(&mut world, holder, Order::Takeover);
+            expect_holder(&mut world, 3000 + millis % 190, Some(holder));
+            pause(&mut world, millis);
+            expect_holder(&mut world, 1200, Some(holder));
+        }
+    }
+}
+
+#[test]
+fn a_holder_that_has_died_in_the_pause_is_not_waited_for_long() {
+    let mut world = running(Setup::standard(2, 1), 5);
+    world.crash(0);
+    pause(&mut world, 3000);
+    expect_holder(&mut world, 2000, Some(1));
+}
