@@ -256,8 +256,10 @@ mishap("arp-inspection", PAIR, "metallb/metallb#259: the switch drops ARP from t
 mishap("group-mac-filtered", MAC,
        "acassen/keepalived#1503: a hypervisor does not pass the group's MAC address",
        switch_drops(f"ether saddr {GROUP_MAC}"))
-mishap("holder-port-lossy", TWO_LINKS, "a bad cable loses 30 % each way", lossy("alpha-eth0", 30))
-mishap("standby-port-lossy", SEPARATE, "a bad cable loses 50 % each way", lossy("beta-eth0", 50))
+mishap("holder-port-lossy", TWO_LINKS, "a bad cable loses 30 % each way",
+       lossy("alpha-eth0", 30), partly=True)
+mishap("standby-port-lossy", SEPARATE, "a bad cable loses 50 % each way",
+       lossy("beta-eth0", 50), partly=True)
 mishap("holder-filters-arp", PAIR, "a rule for direct routing is copied to the wrong host",
        firewall(HOLDER, f"arp daddr ip {VIP}", family="arp"))
 mishap("standby-filters-arp", PAIR, "the same on a standby",

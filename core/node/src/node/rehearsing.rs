@@ -21,6 +21,8 @@ use crate::serial_notes::SerialNote;
 
 /// For how long an announcement of another machine counts although that answers no request.
 const CONFLICT_LASTS: Duration = Duration::from_millis(10_000);
+/// After how long the host has reported the neighbours that have not learned a virtual IP.
+const LEARNING: Duration = Duration::from_millis(3000);
 
 /// What a node has of the rehearsal.
 #[derive(Clone, Debug, Default, Hash)]
@@ -215,12 +217,15 @@ impl<E: Driven> Node<E> {
         let is = |it: &Condition, kind| (it.kind, it.group) == (kind, Some(id));
         let test = own.schedule.entries.iter().find(|it| is(&it.test.condition, Kind::Address))?;
         let address = test.condition(false, self.now)?.state;
-        // A holder cannot ask itself, but neighbours tell whether the network passes its frames.
-        let reach = match own.of_host.iter().find(|it| is(it, Kind::Neighbours)) {
-            Some(it) if it.state == State::Fails => Reach::Filtered,
-            _ => group.sight.as_ref()?.reach,
-        };
-        group.filtered.take_if(|it| it.has_ended(reach, address))
+        let sight = group.sight.as_ref()?;
+        let is_holder = sight.question.holder == self.engine.config().me;
+        let reach = if is_holder { Reach::Unverified } else { sight.reach };
+        // A holder cannot ask itself, but a router that has learned shows that the network works.
+        let has_learned = address == State::Holds
+            && group.failing_since.is_some_and(|it| self.now.since(it) >= LEARNING)
+            && group.answers.iter().any(|it| it.router == Outcome::Holds)
+            && own.of_host.iter().any(|it| is(it, Kind::Neighbours) && it.state == State::Holds);
+        group.filtered.take_if(|it| it.has_ended(reach, address) || has_learned)
     }
 
     /// Notes what stands for the keys in use. It does not help to find them.
