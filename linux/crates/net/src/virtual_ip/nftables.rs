@@ -201,7 +201,11 @@ impl Nftables {
     /// [`Error::Expired`] where one of them answers no more; [`Error::TooShort`]; [`Error::Call`].
     pub(crate) fn renew(&mut self, subjects: &[Subject], to: Extension) -> Result<(), Error> {
         self.keep(INSPECT_EVERY_US)?;
-        self.extend(subjects, to, true)
+        match self.extend(subjects, to, true) {
+            // Elements are missing too if their table was deleted since the last inspection.
+            Err(Error::Expired) => self.keep(0).and_then(|()| self.extend(subjects, to, true)),
+            outcome => outcome,
+        }
     }
 
     /// Closes `subjects` at once, whether or not they are open.

@@ -143,6 +143,17 @@ fn granted() -> (Nftables, [Subject; 1], Extension) {
 }
 
 #[test]
+fn a_table_that_is_deleted_between_two_inspections_ends_no_lease() {
+    let name = "virtual_ip::nftables::content::tests::\
+                a_table_that_is_deleted_between_two_inspections_ends_no_lease";
+    let Some(_) = enter(name, Users::New).unwrap() else { return };
+    let (mut tables, subjects, to) = granted();
+    run("nft delete table arp lifesign");
+    tables.inspected_us = Some(now_us());
+    assert_eq!(tables.renew(&subjects, to), Ok(()));
+}
+
+#[test]
 fn own_changes_cost_no_comparison_and_those_of_others_no_new_table() {
     let name = "virtual_ip::nftables::content::tests::\
                 own_changes_cost_no_comparison_and_those_of_others_no_new_table";
