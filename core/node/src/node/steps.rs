@@ -177,7 +177,7 @@ impl<E: Driven> Node<E> {
                 && !self.engine.is_disabled(id)
                 && outlook::holder(&self.engine, id).is_none_or(|holder| {
                     self.summary_of(holder)
-                        .is_some_and(|it| it.started.intersection(it.unserved).contains(id))
+                        .is_some_and(|it| !it.started.difference(it.unserved).contains(id))
                 });
         let Some(group) = self.groups.get_mut(id.index()) else { return };
         let (me, peers) = (self.engine.config().me, &self.engine.member().peers);
