@@ -273,12 +273,22 @@ fn repair(world: &mut World, tally: &mut Tally) -> Result<(), String> {
         // Whoever has a file of former days may know none of the members.
         for server in servers() {
             if !world.hosts[server].is_settled(latest) {
-                world.hosts[server].reload(in_force.file);
+                let copied = file_of_survivor(world, server).filter(|_| remedy == 2);
+                world.hosts[server].reload(copied.unwrap_or(in_force.file));
                 world.restart(server, 2);
             }
         }
     }
     Err(format!("not at rest {}", world.told()))
+}
+
+/// Returns what `lifesign settings --write` on another server gives to one that has lost its disk.
+/// That is an earlier file if only the lost disk knew of the end of a change.
+fn file_of_survivor(world: &World, server: usize) -> Option<usize> {
+    let servers = world.in_force().members().filter(|host| *host < SERVERS);
+    let epoch = servers.filter_map(|it| Some(world.hosts[it].disk.record?.version.epoch)).max()?;
+    let (disk, (_, active)) = (&world.hosts[server].disk, world.epochs.get(&epoch)?);
+    (disk.is_lost && disk.record.is_none()).then_some(active.file)
 }
 
 /// Adds the servers that a change under way makes members as the manual says: with its file, and

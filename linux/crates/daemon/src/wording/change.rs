@@ -109,7 +109,7 @@ pub(super) fn alert(alert: Alert, node: &Node) -> Option<String> {
     Some(match alert {
         Alert::OtherBindings(server) => format!(
             "{} has another witness, or other services in a guarded group, so this node claims \
-             nothing: give both nodes the same file",
+             nothing: give both nodes the same file, from `lifesign settings --write` there",
             name(server)
         ),
         Alert::OtherWitness(server) => format!(
