@@ -249,9 +249,7 @@ fn repair(world: &mut World, tally: &mut Tally) -> Result<(), String> {
         }
         let (in_force, latest) = (world.in_force(), world.latest);
         let servers = || in_force.members().filter(|host| *host < SERVERS);
-        if !world.is_served() && servers().any(|it| world.hosts[it].says_good()) {
-            return Err(format!("GOOD, and not served {}", world.told()));
-        }
+        judge_verdicts(world)?;
         if remedy == 3 {
             break;
         } else if remedy == 1 {
@@ -280,6 +278,31 @@ fn repair(world: &mut World, tally: &mut Tally) -> Result<(), String> {
         }
     }
     Err(format!("not at rest {}", world.told()))
+}
+
+/// Fails if a server says GOOD while something is not served. One that was installed anew with
+/// other services is installed once more, with the right file.
+fn judge_verdicts(world: &mut World) -> Result<(), String> {
+    let in_force = world.in_force();
+    let servers = || in_force.members().filter(|host| *host < SERVERS);
+    let is_false =
+        |world: &World| !world.is_served() && servers().any(|it| world.hosts[it].says_good());
+    if !is_false(world) {
+        return Ok(());
+    }
+    servers().for_each(|it| world.hosts[it].rehearse());
+    // Until the first conditions have arrived, no server says GOOD.
+    world.pass(3000)?;
+    if is_false(world) {
+        return Err(format!("GOOD, and not served {}", world.told()));
+    }
+    let is_wrong = |it: &&mut Member| {
+        it.says_other_services() && it.disk.is_lost && !it.has_file(in_force.file)
+    };
+    if let Some(host) = world.hosts.iter_mut().find(is_wrong) {
+        host.lose_disk(in_force.file, world.now + 2);
+    }
+    Ok(())
 }
 
 /// Returns what `lifesign settings --write` on another server gives to one that has lost its disk.

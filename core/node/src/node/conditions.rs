@@ -8,6 +8,7 @@ use lifesign_core::time::Duration;
 
 use super::{Group, Node};
 use crate::engine::Driven;
+use crate::fingerprint::Fingerprint;
 use crate::lifecycle::Progress;
 use crate::outlook;
 use crate::rehearsal::clients::{Answers, Reach, Sight};
@@ -110,12 +111,24 @@ impl<E: Driven> Node<E> {
         all.push(Condition::new(Kind::Node, None).unless(state));
         let differs = !engine.settings_in_force().1 || !engine.with_other_bindings().is_empty();
         let differs = differs.then_some(Cause::OtherConfiguration);
-        all.push(Condition::new(Kind::Configuration, None).unless(differs));
+        let (own, blank) = (self.service_names(), Condition::new(Kind::Configuration, None));
+        let mut summaries = self.rehearsing.evidence.summaries(engine);
+        let unlike = summaries.find(|it| own.zip(it.1.services).is_some_and(|it| it.0 != it.1));
+        all.push(match unlike.filter(|_| differs.is_none()) {
+            Some((node, _)) => blank.about(node).with(State::Fails, Cause::OtherServices),
+            None => blank.unless(differs),
+        });
         let quorum = || Condition::new(Kind::Quorum, None);
         let alive = engine.member().peers.alive().with(self.me());
         let unheard = engine.config().quorum.members().difference(alive);
         all.extend(unheard.iter().map(|it| quorum().about(it).with(State::Fails, Cause::Unheard)));
         all.extend(unheard.is_empty().then(quorum));
+    }
+
+    /// The digest of a first configuration leaves these out.
+    fn service_names(&self) -> Option<[u8; 2]> {
+        let names = self.groups().flat_map(|it| &it.1.config.services).map(|it| it.name);
+        (!self.reload.waits_for_group).then(|| Fingerprint::sum(names))
     }
 
     fn add_keys(&self, all: &mut Vec<Condition>) {
@@ -275,6 +288,7 @@ impl<E: Driven> Node<E> {
         Summary {
             digest: engine.config().digest.to_le_bytes(),
             keys: own.keys,
+            services: self.service_names(),
             findings: findings(conditions).max((!self.alerts().is_empty()).into()),
             voters: outlook::voting(engine),
             informed: own.evidence.informed(engine),

@@ -189,6 +189,8 @@ pub enum Cause {
     Omitted(u16),
     /// Its last start has failed on this node, and only a start can show that the cause has ended.
     FailedStart,
+    /// The member has other services, in a group whose guard allows that.
+    OtherServices,
 }
 
 impl Condition {

@@ -38,6 +38,8 @@ pub struct Summary {
     pub digest: [u8; 4],
     /// Stands for the sender's keys.
     pub keys: [u8; 3],
+    /// Stands for the names of its services, unless a change waits for the start of a group.
+    pub services: Option<[u8; 2]>,
     /// How many of its conditions fail or are unknown.
     pub findings: u16,
     /// The voters that it is in contact with, and itself.

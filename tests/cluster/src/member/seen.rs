@@ -5,6 +5,7 @@ use lifesign_core::group::GroupId;
 use lifesign_core::node::NodeId;
 use lifesign_core::time::Instant;
 use lifesign_node::Node;
+use lifesign_node::rehearsal::condition::Cause;
 use lifesign_node::verdict::Verdict;
 
 use super::server::Server;
@@ -42,6 +43,12 @@ impl Member {
     #[must_use]
     pub fn says_good(&self) -> bool {
         self.node().is_some_and(|node| node.verdict() == Verdict::Good)
+    }
+
+    /// Returns whether a server says that it has other services than a peer.
+    pub(crate) fn says_other_services(&self) -> bool {
+        let mut all = self.node().into_iter().flat_map(|node| node.conditions().conditions);
+        all.any(|it| it.0.cause == Cause::OtherServices)
     }
 
     /// Returns whether its kernel answers for an address.

@@ -291,16 +291,17 @@ impl Member {
 
     /// Returns what the node knows of a configuration.
     pub(super) fn node_config(&self, config: &Config) -> NodeConfig {
-        let service = |bit: u8| {
+        let service = |group: &str, bit: u8| {
+            let name = group.bytes().map(u64::from).sum::<u64>() * u64::from(bit);
             let mut service = ServiceConfig::default();
-            (service.name, service.program) = (u64::from(bit).into(), u64::from(bit).into());
+            (service.name, service.program) = (name.into(), u64::from(bit).into());
             service.monitor_interval = Duration::from_millis(600_000);
             service
         };
         let groups = config.groups_in_use().iter().map(|known| {
             let mut group = GroupConfig::default();
             (group.nodes, group.guard) = (known.prefer.to_vec(), known.guard);
-            group.services = services_of(known).map(service).collect();
+            group.services = services_of(known).map(|bit| service(&known.name, bit)).collect();
             group
         });
         let (mut node, mut fence) = (NodeConfig::default(), FenceConfig::default());

@@ -93,3 +93,25 @@ fn a_server_without_the_subnet_of_a_group_says_that_and_not_that_it_has_no_carri
         trial.await_that("beta can serve", |trial| is_well(trial, "alpha", "beta"));
     });
 }
+
+#[test]
+fn nodes_that_first_meet_with_other_services_are_not_good() {
+    let service =
+        "[[group.service]]\nname = \"db\"\nstart = [\"/bin/true\"]\nstop = [\"/bin/true\"]\n";
+    trial::run(PROGRAM, Setup::pair().with_services(service), |trial| {
+        let without = trial.write_changed("without.toml", service, "");
+        [WITNESS, "alpha"].into_iter().for_each(|name| trial.start(name));
+        trial.start_with("beta", &without);
+        trial.await_ready();
+        for name in ["alpha", "beta"] {
+            trial.await_that("it is told", |trial| {
+                let worst = &trial.status(name)["evidence"]["conditions"][0];
+                worst["kind"] == "configuration" && worst["member"].is_string()
+            });
+        }
+        trial.stop("beta");
+        std::fs::remove_file(trial.cluster().directory().join("beta/beta.settings")).unwrap();
+        trial.start_again("beta");
+        trial.await_that("that ends it", |trial| trial.is_good("alpha") && trial.is_good("beta"));
+    });
+}

@@ -70,6 +70,7 @@ pub(crate) fn sentence(condition: &Condition, node: NodeId, settings: &Config) -
         | Cause::Leaving
         | Cause::Unheard
         | Cause::OtherKeys
+        | Cause::OtherServices
         | Cause::Silent
         | Cause::EarlierRelease
         | Cause::Omitted(_)
@@ -104,6 +105,7 @@ fn cause(condition: &Condition, settings: &Config) -> String {
         Cause::Overdue => format!("the test of the condition `{kind}` is overdue"),
         Cause::Unheard => format!("is not in contact with {member}"),
         Cause::OtherKeys => format!("has other keys than {member}: copy the key file, and reload"),
+        Cause::OtherServices => format!("has other services than {member}: compare the files"),
         Cause::OtherSigner(theirs, ours) => format!(
             "{member} has last signed with key {theirs}, and this node signs with key {ours}: give \
              all members the same keys, and reload them"
