@@ -6,10 +6,10 @@ use std::net::IpAddr;
 
 use lifesign_net::gateway::{self, Entry, Origin};
 use lifesign_net::virtual_ip::asking::loopback::passes_solicitations;
-use lifesign_net::virtual_ip::asking::{ArpRules, Passage};
+use lifesign_net::virtual_ip::asking::{Passage, arp_passages};
 use lifesign_net::virtual_ip::error::Error;
 use lifesign_net::virtual_ip::mac::{GroupMac, MacOn};
-use lifesign_net::virtual_ip::netlink::{Installed, Netlink};
+use lifesign_net::virtual_ip::netlink::{Installed, LOOPBACK, Netlink};
 use lifesign_net::virtual_ip::{Place, ServiceAddress, is_link_local, same_subnet};
 use lifesign_node::rehearsal::condition::{Impact, Kind};
 use lifesign_node::rehearsal::schedule::Outcome;
@@ -20,8 +20,8 @@ use serde::{Deserialize, Serialize};
 use super::{Precondition, Probe, Resource, Site};
 use crate::config::Group;
 
-/// The index of `lo` in every namespace.
-const LOOPBACK: u32 = 1;
+/// Lists the tables of `arptables-legacy`.
+const LEGACY_TABLES: &str = "/proc/net/arp_tables_names";
 
 /// The virtual IPs of a group.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -130,15 +130,11 @@ impl Addresses {
         let installed = Netlink::open()?.addresses()?;
         let mut ipv6: Vec<_> = on_ethernet.filter(|it| it.0.ip.is_ipv6()).collect();
         ipv6.dedup_by_key(|it| it.1.index);
-        let dropped = || ipv6.iter().find_map(|it| without_discovery(it, &installed));
-        match ignored
-            .or(mute)
-            .or_else(dropped)
-            .map_or_else(|| self.have_way_back(&installed), Ok)?
-        {
-            Outcome::Holds => self.pass_arp_rules(&placed, &installed),
-            other => Ok(other),
-        }
+        let dropped = ipv6.iter().find_map(|it| without_discovery(it, &installed));
+        let rest = [self.have_way_back(&installed)?, self.pass_arp_rules(&placed, &installed)?];
+        let all = [ignored, mute, dropped].into_iter().flatten().chain(rest);
+        let rank = |it: &Outcome| (!matches!(it, Outcome::Fails(_)), *it == Outcome::Holds);
+        Ok(all.min_by_key(rank).unwrap_or(Outcome::Holds))
     }
 
     fn pass_arp_rules(
@@ -146,15 +142,20 @@ impl Addresses {
         placed: &[Placed<'_>],
         installed: &[Installed],
     ) -> Result<Outcome, Error> {
-        let rules = ArpRules::read()?.unwrap_or_default();
-        let all =
-            placed.iter().filter(|it| it.1.is_ethernet()).filter_map(|(address, place, _)| {
-                let IpAddr::V4(ip) = address.ip else { return None };
-                let passage = rules.passage(ip, (!self.has_macvlan).then_some(&place.name));
-                // For direct routing a standby hides its copy so, and a service may lift the rule.
-                let is_hidden = installed.iter().any(|it| it.ip == ip && it.index == LOOPBACK);
-                Some((if is_hidden { passage.max(Passage::Uncertain) } else { passage }, ip))
-            });
+        let on_ethernet = placed.iter().filter(|it| it.1.is_ethernet());
+        let asked = on_ethernet.filter_map(|(address, place, _)| match address.ip {
+            IpAddr::V4(ip) => Some((ip, (!self.has_macvlan).then_some(place.name.as_str()))),
+            IpAddr::V6(_) => None,
+        });
+        let asked: Vec<_> = asked.collect();
+        if asked.is_empty() {
+            return Ok(Outcome::Holds);
+        }
+        let all = arp_passages(&asked)?.into_iter().zip(asked).map(|(passage, (ip, _))| {
+            // For direct routing a standby hides its copy so, and a service may lift the rule.
+            let is_hidden = installed.iter().any(|it| it.ip == ip && it.index == LOOPBACK);
+            (if is_hidden { passage.max(Passage::Uncertain) } else { passage }, ip)
+        });
         Ok(match all.min() {
             Some((Passage::Dropped, ip)) => Outcome::Fails(format!(
                 "the firewall drops ARP for {ip}; see `nft list ruleset arp`"
@@ -162,6 +163,10 @@ impl Addresses {
             Some((Passage::Uncertain, ip)) => Outcome::Unverified(format!(
                 "the firewall may drop ARP for {ip}; see `nft list ruleset arp`"
             )),
+            _ if fs::read(LEGACY_TABLES).is_ok_and(|it| !it.is_empty()) => Outcome::Unverified(
+                "the rules of `arptables-legacy` are not read; see `arptables-legacy -L`"
+                    .to_owned(),
+            ),
             Some((Passage::Passed, _)) | None => Outcome::Holds,
         })
     }

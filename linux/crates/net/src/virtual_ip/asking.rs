@@ -24,7 +24,7 @@ use self::segment::{Form, Segment, exchange};
 use super::error::Error;
 use super::mac::{Mac, written};
 use super::netlink::Netlink;
-pub use super::nftables::host_rules::{ArpRules, Passage};
+pub use super::nftables::host_rules::{Passage, arp_passages};
 use super::{ServiceAddress, same_subnet};
 
 /// How many requests an interface gets at least in step 1, and each host in steps 2 and 3.

@@ -183,6 +183,11 @@ impl<'a> Attributes<'a> {
     pub(crate) fn value(mut self, wanted: u16) -> Option<&'a [u8]> {
         self.find(|(kind, _)| *kind == wanted).map(|(_, value)| value)
     }
+
+    /// Returns the same as a number in network byte order, as netfilter has them.
+    pub(crate) fn number(self, wanted: u16) -> Option<u32> {
+        self.value(wanted)?.first_chunk().copied().map(u32::from_be_bytes)
+    }
 }
 
 impl<'a> Iterator for Attributes<'a> {

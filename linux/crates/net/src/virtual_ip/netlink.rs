@@ -332,7 +332,7 @@ fn request_flags(flags: i32) -> u16 {
 /// The most that one datagram of a dump holds, as the kernel caps it.
 pub(super) const BUFFER_LEN: usize = 1 << 15;
 /// The number of the loopback adapter, in each network namespace.
-pub(super) const LOOPBACK: u32 = 1;
+pub const LOOPBACK: u32 = 1;
 /// How often a list is asked for that changes while it is read.
 const MOST_DUMPS: usize = 32;
 /// The lifetime of an address that has no end.

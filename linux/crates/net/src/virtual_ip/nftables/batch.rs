@@ -306,7 +306,7 @@ const SET_NUMBER: u16 = 10;
 /// What the kernel keeps for `nft`: a kind, a length and a value each.
 const SET_NOTES: u16 = 13;
 const SET_TIMES_OUT: u32 = 0x10;
-const ELEMENT_TABLE: u16 = 1;
+pub(super) const ELEMENT_TABLE: u16 = 1;
 pub(super) const ELEMENT_SET: u16 = 2;
 pub(super) const ELEMENTS: u16 = 3;
 pub(super) const ELEMENT_KEY: u16 = 1;

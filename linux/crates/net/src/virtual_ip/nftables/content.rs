@@ -114,10 +114,7 @@ impl Nftables {
         self.netlink.begin(GET_GENERATION, 0).put(&[0; NETFILTER_HEADER_LEN]);
         self.netlink.ask(
             || READ.to_owned(),
-            |answer| {
-                let value = answer.attributes(NETFILTER_HEADER_LEN).value(GENERATION);
-                generation = value.and_then(<[u8]>::first_chunk).copied().map(u32::from_be_bytes);
-            },
+            |answer| generation = answer.attributes(NETFILTER_HEADER_LEN).number(GENERATION),
         )?;
         let generation = generation.ok_or_else(|| Error::NoAnswer { what: READ.to_owned() })?;
         Ok(generation.wrapping_sub(self.own_batches))

@@ -218,7 +218,7 @@ pub(super) const DATA_VALUE: u16 = 1;
 pub(super) const LIST_ITEM: u16 = 1;
 pub(super) const DROP: u32 = 0;
 pub(super) const ACCEPT: u32 = 1;
-const JUMP: u32 = (-3_i32).cast_unsigned();
+pub(super) const JUMP: u32 = (-3_i32).cast_unsigned();
 /// The first register of sixteen bytes.
 pub(super) const REGISTER: u32 = 1;
 pub(super) const ETHERNET: u32 = 0;
