@@ -186,6 +186,10 @@ mishap("file-wrong", PAIR,
        changed(STANDBY, FILE, "echo 'moves =' >>"))
 mishap("file-wrong-reloaded", PAIR, "acassen/keepalived#1707: a file with an error is reloaded",
        changed(HOLDER, FILE, "echo 'moves =' >>", then=RELOAD))
+mishap("standby-installed-without-service", COMMANDS,
+       "a standby is installed anew with a file that lacks the service",
+       changed(STANDBY, FILE, "sed -i '/group.service/,$d'",
+               then=f"{end_daemon('TERM')}; rm -r /var/lib/lifesign/*; {START}"))
 mishap("key-removed", PAIR, "the key file is deleted under a running daemon", removed(STANDBY, KEY))
 mishap("key-replaced", PAIR, "a playbook makes a new key on one node",
        changed(STANDBY, KEY, "lifesign keygen --force", then=RELOAD))
@@ -264,8 +268,10 @@ mishap("holder-filters-arp", PAIR, "a rule for direct routing is copied to the w
        firewall(HOLDER, f"arp daddr ip {VIP}", family="arp"))
 mishap("standby-filters-arp", PAIR, "the same on a standby",
        firewall(STANDBY, f"arp daddr ip {VIP}", family="arp"))
-mishap("holder-filters-arp-by-set", PAIR, "the rule names several addresses",
-       firewall(HOLDER, f"arp daddr ip {{ {VIP}, 10.77.0.222 }}", family="arp"))
+mishap("holder-filters-arp-by-client", PAIR, "the rule names the clients too",
+       firewall(HOLDER, f"arp daddr ip {VIP} arp saddr ip != 10.77.0.222", family="arp"))
+mishap("standby-filters-arp-by-set", PAIR, "the rule names several addresses",
+       firewall(STANDBY, f"arp daddr ip {{ {VIP}, 10.77.0.222 }}", family="arp"))
 harmless("other-arp-filtered", PAIR, "a standby hides the address of another cluster",
          firewall(STANDBY, "arp daddr ip 10.77.0.222", family="arp"))
 mishap("holder-filters-icmpv6", IPV6, "a firewall drops neighbour discovery with all of ICMPv6",

@@ -249,7 +249,10 @@ fn repair(world: &mut World, tally: &mut Tally) -> Result<(), String> {
         }
         let (in_force, latest) = (world.in_force(), world.latest);
         let servers = || in_force.members().filter(|host| *host < SERVERS);
-        judge_verdicts(world)?;
+        if !world.is_served() && servers().any(|it| world.hosts[it].says_good()) {
+            return Err(format!("GOOD, and not served {}", world.told()));
+        }
+        reinstall(world);
         if remedy == 3 {
             break;
         } else if remedy == 1 {
@@ -257,8 +260,8 @@ fn repair(world: &mut World, tally: &mut Tally) -> Result<(), String> {
             let is_gone = |it: &usize| !FILES[world.hosts[*it].disk.file].servers.contains(it);
             let off = (0..SERVERS).filter(is_gone).filter(|it| world.hosts[*it].node().is_none());
             let gone = off.fold(0, |all, host| all | 1 << host);
-            tally.recoveries +=
-                u64::from(servers().any(|it| world.hosts[it].recover(gone).is_ok()));
+            let is_recovered = servers().any(|it| world.hosts[it].recover(gone).is_ok());
+            tally.recoveries += u64::from(is_recovered);
             continue;
         }
         // Nodes refuse a start of the witness that another machine has displaced meanwhile.
@@ -280,29 +283,15 @@ fn repair(world: &mut World, tally: &mut Tally) -> Result<(), String> {
     Err(format!("not at rest {}", world.told()))
 }
 
-/// Fails if a server says GOOD while something is not served. One that was installed anew with
-/// other services is installed once more, with the right file.
-fn judge_verdicts(world: &mut World) -> Result<(), String> {
+/// Installs a server once more that was installed with other services, with the right file.
+fn reinstall(world: &mut World) {
     let in_force = world.in_force();
-    let servers = || in_force.members().filter(|host| *host < SERVERS);
-    let is_false =
-        |world: &World| !world.is_served() && servers().any(|it| world.hosts[it].says_good());
-    if !is_false(world) {
-        return Ok(());
-    }
-    servers().for_each(|it| world.hosts[it].rehearse());
-    // Until the first conditions have arrived, no server says GOOD.
-    world.pass(3000)?;
-    if is_false(world) {
-        return Err(format!("GOOD, and not served {}", world.told()));
-    }
     let is_wrong = |it: &&mut Member| {
         it.says_other_services() && it.disk.is_lost && !it.has_file(in_force.file)
     };
     if let Some(host) = world.hosts.iter_mut().find(is_wrong) {
         host.lose_disk(in_force.file, world.now + 2);
     }
-    Ok(())
 }
 
 /// Returns what `lifesign settings --write` on another server gives to one that has lost its disk.

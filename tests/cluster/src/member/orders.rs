@@ -84,14 +84,6 @@ impl Member {
         Ok(())
     }
 
-    /// Has a server tell the others its conditions from now on, as daemons always do.
-    pub(crate) fn rehearse(&mut self) {
-        let now = self.now();
-        if let Some(server) = self.server() {
-            server.node.set_tests(Vec::new(), now);
-        }
-    }
-
     /// Writes the state of a server as a recording does, and goes on with what is read of it.
     ///
     /// # Panics

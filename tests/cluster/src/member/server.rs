@@ -141,6 +141,9 @@ impl Member {
             marks: VecDeque::new(),
         });
         self.take_up(&mut server);
+        if !self.is_earlier {
+            server.node.set_tests(Vec::new(), self.now());
+        }
         Some(server)
     }
 

@@ -133,3 +133,13 @@ fn a_removed_server_speaks_for_nobody_else_and_can_be_added_again() {
         assert!(world.is_at_rest() && world.hosts[0].says_good(), "{}", world.told());
     }
 }
+
+/// The digest of a first configuration leaves out services without a guard.
+#[test]
+fn no_server_is_good_while_one_was_installed_with_other_services() {
+    let mut world = running(TWO_AND_WITNESS, Guard::Address);
+    assert!(world.hosts[0].says_good(), "{}", world.told());
+    world.hosts[1].lose_disk(SERVICES_MOVE, 0);
+    live(&mut world, 3000, "they meet");
+    assert!(!world.hosts[0].says_good() && !world.hosts[1].says_good(), "{}", world.told());
+}

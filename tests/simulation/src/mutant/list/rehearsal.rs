@@ -228,4 +228,13 @@ pub(super) const MUTANTS: &[Mutant] = &[
             replace: "recovered.intersection(GroupSet::EMPTY)",
         }],
     ),
+    caught(
+        "other-services-are-good",
+        "No node says GOOD while another one has other services.",
+        &[Change {
+            file: "core/node/src/node/conditions.rs",
+            find: "unlike.filter(|_| differs.is_none())",
+            replace: "unlike.filter(|_| differs.is_some())",
+        }],
+    ),
 ];
