@@ -189,7 +189,9 @@ mishap("file-wrong-reloaded", PAIR, "acassen/keepalived#1707: a file with an err
 mishap("standby-installed-without-service", COMMANDS,
        "a standby is installed anew with a file that lacks the service",
        changed(STANDBY, FILE, "sed -i '/group.service/,$d'",
-               then=f"{end_daemon('TERM')}; rm -r /var/lib/lifesign/*; {START}"))
+               then=f"{end_daemon('TERM')}; rm -r /var/lib/lifesign/*; {START}"),
+       # Once it is alone, it serves all that its configuration has.
+       partly=True)
 mishap("key-removed", PAIR, "the key file is deleted under a running daemon", removed(STANDBY, KEY))
 mishap("key-replaced", PAIR, "a playbook makes a new key on one node",
        changed(STANDBY, KEY, "lifesign keygen --force", then=RELOAD))
@@ -300,6 +302,20 @@ harmless("firewall-flushed", PAIR, "a reload of the firewall deletes all tables"
 
 # Routes and rules
 
+for node, role in [(HOLDER, "holder"), (STANDBY, "standby")]:
+    mishap(f"{role}-routes-asymmetrically", TWO_LINKS,
+           "metallb/metallb#610: with rp_filter, the default route moves to another interface",
+           sysctl(node, "ipv4.conf.all.rp_filter", 1)
+           + on(node, "ip route replace default via 10.78.0.254",
+                "ip route replace default via 10.77.0.254"), by_kernel=True)
+mishap("virtual-ip-routed-away", IPV6,
+       "tailscale/tailscale#17936: a VPN's table comes before that of the own addresses",
+       dead_end(HOLDER, "tun0", "10.8.0.6/24")
+       + on(HOLDER, "ip -6 rule add pref 32765 table local; ip -6 rule del pref 0; "
+                    f"ip -6 rule add pref 5270 table 52; ip route add {VIP6} dev tun0 table 52"),
+       by_kernel=True)
+harmless("part-of-subnet-routed-away", PAIR, "a VPN gets some unused addresses beside the virtual IP",
+         dead_end(HOLDER, "tun0", "10.8.0.6/24") + added(HOLDER, "route", "10.77.0.96/28 dev tun0"))
 mishap("holder-default-route-lost", PAIR,
        "acassen/keepalived#1078: the holder has its virtual IP, but no default route",
        on(HOLDER, "ip route del default", ifup(HOLDER)), by_kernel=True)

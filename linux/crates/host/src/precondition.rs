@@ -42,6 +42,7 @@ pub struct Precondition {
 pub enum Probe {
     Addresses(network::Addresses),
     Forwarding(network::Addresses),
+    ReversePath(network::Addresses),
     RoutesAccepted(network::Routes),
     RoutesUsed(network::Routes),
     Programs(program::Programs),
@@ -170,6 +171,7 @@ impl Probe {
         let of_kernel = match self {
             Self::Addresses(addresses) => addresses.are_answered(),
             Self::Forwarding(addresses) => addresses.are_forwarded(),
+            Self::ReversePath(addresses) => addresses.pass_reverse_path(),
             Self::RoutesAccepted(routes) => routes.are_accepted(),
             Self::RoutesUsed(routes) => routes.are_used(),
             Self::Programs(programs) => return programs.test(role),
@@ -193,7 +195,7 @@ impl Probe {
     pub const fn period(&self) -> Duration {
         match self {
             Self::RoutesAccepted(_) | Self::RoutesUsed(_) => Duration::from_millis(3000),
-            Self::Addresses(_) => Duration::from_millis(4000),
+            Self::Addresses(_) | Self::ReversePath(_) => Duration::from_millis(4000),
             Self::Forwarding(_) | Self::Programs(_) => PERIOD.scaled(1, 3),
             Self::Unit(_) | Self::Agent(_) | Self::Fence(_) => PERIOD,
         }

@@ -2,7 +2,7 @@
 //! follows interfaces and their carriers by the kernel's events.
 
 use std::fs;
-use std::net::IpAddr;
+use std::net::{IpAddr, Ipv4Addr};
 
 use lifesign_net::gateway::{self, Entry, Origin};
 use lifesign_net::virtual_ip::asking::loopback::passes_solicitations;
@@ -53,6 +53,14 @@ impl Resource for Addresses {
                 Probe::Addresses(self.clone()),
             ));
         }
+        // The routes of groups come and go, and have conditions of their own.
+        if self.all.iter().any(|it| it.ip.is_ipv4())
+            && !self.has_macvlan
+            && site.settings.groups.iter().all(|group| group.routes.is_empty())
+        {
+            let probe = Probe::ReversePath(self.clone());
+            all.push(site.needs((Kind::Route, Impact::Service), "back", probe));
+        }
         let is_apart = |one: &ServiceAddress, other: &ServiceAddress| {
             one.ip.is_ipv4() == other.ip.is_ipv4()
                 && (!one.covers(other.ip) || one.adapter != other.adapter)
@@ -84,6 +92,15 @@ impl Resource for Routes {
 
 /// A virtual IP with its interface, and whether the host has an address of its subnet there.
 type Placed<'a> = (&'a ServiceAddress, Place, bool);
+
+/// The subnet of a virtual IP on this host.
+struct Subnet {
+    ip: IpAddr,
+    prefix: u8,
+    /// The virtual IP on its holder. A standby asks with its own address there.
+    source: Installed,
+    interfaces: Vec<u32>,
+}
 
 impl Addresses {
     pub(super) fn new(all: &[ServiceAddress], mac: Option<GroupMac>, has_routes: bool) -> Self {
@@ -171,27 +188,55 @@ impl Addresses {
         })
     }
 
-    /// Tests that answers leave by an interface in the subnet of their virtual IP. A standby asks
-    /// with its own address there.
-    fn have_way_back(&self, installed: &[Installed]) -> Result<Outcome, Error> {
+    /// Returns the subnets of the virtual IPs in which the host has an address.
+    fn subnets(&self, installed: &[Installed]) -> Vec<Subnet> {
         let mut all: Vec<_> = self.all.iter().filter(|it| !is_link_local(it.ip)).collect();
         all.dedup_by(|next, one| one.covers(next.ip));
-        for ServiceAddress { ip, .. } in all {
-            let near = || installed.iter().filter(|it| same_subnet(it.ip, *ip, it.prefix));
-            let has_subnet = near().any(|it| it.prefix <= if ip.is_ipv4() { 29 } else { 125 });
-            let Some(source) = near().max_by_key(|it| it.ip == *ip).filter(|_| has_subnet) else {
-                continue;
-            };
-            let is_astray =
-                |way: &Option<u32>| way.is_some_and(|index| near().all(|it| it.index != index));
-            if gateway::ways_back(*ip, source.ip)?.iter().all(is_astray) {
+        let subnet = |&ServiceAddress { ip, .. }| {
+            let near = || installed.iter().filter(|it| same_subnet(it.ip, ip, it.prefix));
+            let longest = if ip.is_ipv4() { 29 } else { 125 };
+            let prefix = near().map(|it| it.prefix).filter(|it| *it <= longest).max()?;
+            let source = *near().max_by_key(|it| it.ip == ip)?;
+            Some(Subnet { ip, prefix, source, interfaces: near().map(|it| it.index).collect() })
+        };
+        all.into_iter().filter_map(subnet).collect()
+    }
+
+    /// Tests that requests stay on this host, and that answers leave by an interface in the subnet
+    /// of their virtual IP.
+    fn have_way_back(&self, installed: &[Installed]) -> Result<Outcome, Error> {
+        for Subnet { ip, prefix, source, interfaces } in self.subnets(installed) {
+            let is_astray = |index| !interfaces.contains(&index);
+            if !gateway::has_way_back((ip, prefix), source.ip, &interfaces)?
+                || gateway::forwarded_to((source.ip, source.index))?.is_some_and(is_astray)
+            {
                 return Ok(Outcome::Doubtful(format!(
-                    "a route or rule of the host rejects answers to the subnet of {ip}, or leads \
+                    "a route or rule of the host rejects packets for the subnet of {ip}, or leads \
                      them to another interface; see `ip route` and `ip rule`"
                 )));
             }
         }
         Ok(Outcome::Holds)
+    }
+
+    /// Strict reverse path filtering drops what comes through a router that answers would not use.
+    pub(super) fn pass_reverse_path(&self) -> Result<Outcome, Error> {
+        let mut netlink = Netlink::open()?;
+        let (names, mut outcome) = (netlink.adapters()?, Outcome::Skipped);
+        for subnet in self.subnets(&netlink.addresses()?).iter().filter(|it| it.ip.is_ipv4()) {
+            let Subnet { ip, source, interfaces, .. } = subnet;
+            if gateway::has_way_back((Ipv4Addr::UNSPECIFIED.into(), 0), source.ip, interfaces)? {
+                return Ok(Outcome::Holds);
+            }
+            let own = names.iter().filter(|it| it.index == source.index).map(|it| it.name.as_str());
+            if own.chain(["all"]).filter_map(|it| sysctl(*ip, it, "rp_filter")).max() == Some(1) {
+                outcome = Outcome::Absent(format!(
+                    "rp_filter drops clients of {ip} behind a router, because no default route \
+                     leads back by their interface; see `ip route` and `ip rule`"
+                ));
+            }
+        }
+        Ok(outcome)
     }
 
     /// The larger of the interface's `arp_ignore` and that of `all` counts. With 8 the kernel

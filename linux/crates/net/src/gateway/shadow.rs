@@ -43,19 +43,28 @@ pub fn shadowed(entries: &[Entry], origins: &[Origin]) -> Result<Option<Fault>, 
     Ok(None)
 }
 
-/// Returns the interfaces by which packets from `source` go to the nearest neighbours of `ip`.
-/// There is none if the host's routes or rules reject them.
-pub fn ways_back(ip: IpAddr, source: IpAddr) -> Result<Vec<Option<u32>>, Error> {
+/// Returns whether packets from `source` to any part of a network leave by one of `interfaces`.
+pub fn has_way_back(
+    (ip, len): (IpAddr, u8),
+    source: IpAddr,
+    interfaces: &[u32],
+) -> Result<bool, Error> {
     let mut kernel = Kernel::open()?;
-    let neighbours = [1, 2].map(|bit| flip(ip, bit));
-    let ways =
-        neighbours.into_iter().filter_map(|to| match kernel.route_of(to, Some((source, 0))) {
-            Ok(route) => {
-                Some(route.filter(|it| it.is_direct || it.via.is_some()).and_then(|it| it.index))
-            }
-            Err(error) => (!rejects(&error)).then_some(None),
-        });
-    Ok(ways.collect())
+    Ok(destinations(Prefix { ip, len }).any(|to| match kernel.route_of(to, Some((source, 0))) {
+        // A route with several next hops names no interface.
+        Ok(Some(route)) if route.index.is_none() => true,
+        Ok(route) => route.and_then(way_out).is_some_and(|index| interfaces.contains(&index)),
+        Err(error) => len > 0 && !rejects(&error),
+    }))
+}
+
+/// Returns the interface to which the host forwards what arrives for one of its own addresses.
+pub fn forwarded_to((ip, index): Origin) -> Result<Option<u32>, Error> {
+    Ok(Kernel::open()?.route_of(ip, Some((flip(ip, 1), index))).ok().flatten().and_then(way_out))
+}
+
+fn way_out(route: Listed) -> Option<u32> {
+    route.index.filter(|_| route.is_direct || route.via.is_some())
 }
 
 /// Returns whether this is how the kernel answers for `blackhole`, `unreachable` or `prohibit`.
