@@ -27,6 +27,7 @@ pub mod plan;
 mod session;
 mod steps;
 pub mod surroundings;
+mod takers;
 mod text;
 
 use core::fmt;
@@ -46,6 +47,9 @@ use crate::operate;
 pub const SETTINGS: &str = "/etc/lifesign.toml";
 /// Where the settings of a quorum server are.
 pub const WITNESS_SETTINGS: &str = "/etc/lifesign-witness.toml";
+/// The usual control sockets of a daemon and of a witness server.
+pub const CONTROL: &str = "/run/lifesign/control";
+pub const WITNESS_CONTROL: &str = "/run/lifesign/witness";
 /// Where the key is.
 pub const KEY_FILE: &str = "/etc/lifesign/key";
 
@@ -127,7 +131,7 @@ fn is_usual(file: &Path) -> bool {
 /// Says how to change its settings.
 fn expect_no_daemon(file: &Path) -> Result<(), InitError> {
     let is_witness = file == Path::new(WITNESS_SETTINGS);
-    let control = if is_witness { "/run/lifesign/witness" } else { "/run/lifesign/control" };
+    let control = if is_witness { WITNESS_CONTROL } else { CONTROL };
     if !is_usual(file) || operate::status(Path::new(control)).is_err() {
         return Ok(());
     }

@@ -84,6 +84,34 @@ fn two_servers_and_a_quorum_server_fetch_their_settings_and_survive_a_crash() {
     });
 }
 
+#[test]
+fn an_offer_in_a_running_cluster_ends_when_the_missing_node_has_it() {
+    needs::program("hostname");
+    trial::run(PROGRAM, Setup::three(), |trial| {
+        trial.write_script("named", NAMED);
+        trial.begin();
+        trial.stop("gamma");
+        let control = format!("control = {:?}\n", trial.cluster().control("alpha"));
+        let text = control + &fs::read_to_string(trial.settings()).unwrap();
+        fs::write(settings(trial, "alpha"), text).unwrap();
+        let offer = words(trial, "alpha", "--offer --wait 1m");
+        trial.write_script(
+            "offer",
+            &format!("#!/bin/sh\n({offer}; echo ended $?) >$0.log 2>&1 &\n"),
+        );
+        let script = trial.cluster().directory().join("offer");
+        trial.run_on("alpha", &format!("sh {}", script.display()));
+        let said = |start: &str| {
+            let log = fs::read_to_string(script.with_extension("log")).ok()?;
+            log.lines().find_map(|line| line.strip_prefix(start).map(str::to_owned))
+        };
+        trial.await_that("the code", |_| said("The code is ").is_some());
+        let join = format!("--join 10.77.0.1 --force --code {}", said("The code is ").unwrap());
+        trial.run_on("gamma", &words(trial, "gamma", &join));
+        trial.await_that("the offer has succeeded", |_| said("ended ").is_some_and(|it| it == "0"));
+    });
+}
+
 fn start_quorum_server(trial: &mut Trial, settings: &Path) {
     let state = trial.cluster().directory().join("quorum-state");
     fs::create_dir(&state).unwrap();

@@ -5,7 +5,6 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use lifesign_core::auth::KEY_LEN;
-use lifesign_core::node::NodeId;
 use lifesign_core::time::Duration;
 use lifesign_host::config::key::{KeyFile, KeyFileExt};
 use lifesign_host::config::{Config, LoadError};
@@ -17,11 +16,13 @@ use super::files::{NewFile, expect_room, rewrite, write_all};
 use super::offer::{Giver, Offer, Parcel};
 use super::plan::{Plan, Role, Witness, node_name};
 use super::surroundings::Surroundings;
+use super::takers::{self, Taker};
 use super::text::PORT;
 use super::{
     Administrator, Given, InitError, Places, Question, SETTINGS, WITNESS_SETTINGS, checked, dongle,
     expect_no_daemon, steps,
 };
+use crate::operate;
 use crate::quorum_disk;
 
 /// Makes the settings of two servers, and offers them for as long as `span` if that is wanted.
@@ -231,7 +232,7 @@ fn offer_again(
     offer(plan, file, key, span, (own, around), administrator)
 }
 
-/// Offers the files until all others have them.
+/// Offers the files until all others have them that do not run yet.
 fn offer(
     plan: Plan,
     file: &Path,
@@ -241,6 +242,10 @@ fn offer(
     administrator: &mut dyn Administrator,
 ) -> Result<(), InitError> {
     let ip = plan.links[0][0].ip;
+    let settings = Config::load(file).map_err(InitError::Settings)?;
+    let takers = takers::all(&settings, &plan.names[0]);
+    let (awaited, is_running) =
+        (takers::awaited(&takers), operate::report(&settings.control).is_ok());
     let offer = Offer::open(SocketAddr::new(ip, PORT), span)?;
     administrator.say(&format!(
         "\n\
@@ -249,20 +254,22 @@ fn offer(
          The code is {}\n\
          Waiting for them, for {} ..",
         steps::firewall(true),
-        others(&plan),
+        if awaited.is_empty() { "any one member".to_owned() } else { list(&awaited) },
         offer.code(),
         said(span)
     ));
-    let waiting = plan.others().into_iter().map(|(_, name, _)| name.to_owned()).collect();
-    let mut handover = Handover { plan, file, key, own, around, waiting, administrator };
+    let mut handover = Handover { plan, file, key, own, around, takers, administrator };
     let served = offer.serve(&mut handover);
-    let Handover { plan, waiting, administrator, .. } = handover;
+    let Handover { plan, takers, administrator, .. } = handover;
     if let Err(why) = served {
-        let waiting: Vec<&str> = waiting.iter().map(String::as_str).collect();
+        let waiting = takers::awaited(&takers);
         return Err(InitError::Failed(format!(
             "{why}; still without a configuration: {}; `lifesign init --offer` offers it again",
-            list(&waiting)
+            if waiting.is_empty() { "nobody".to_owned() } else { list(&waiting) }
         )));
+    }
+    if is_running {
+        return Ok(());
     }
     conclude(&plan, file, "this node", around, administrator)
 }
@@ -274,8 +281,7 @@ struct Handover<'h> {
     key: KeyFile,
     own: &'h Facts,
     around: &'h dyn Surroundings,
-    /// Who has nothing yet.
-    waiting: Vec<String>,
+    takers: Vec<Taker>,
     administrator: &'h mut dyn Administrator,
 }
 
@@ -303,8 +309,8 @@ impl Handover<'_> {
         }
         Config::parse(&path.to_string(), &new_text).map_err(|wrong| wrong.to_string())?;
         rewrite(self.file, &new_text, 0o600)?;
-        for waiting in self.waiting.iter_mut().filter(|name| **name == self.plan.names[1]) {
-            waiting.clone_from(&plan.names[1]);
+        for taker in self.takers.iter_mut().filter(|it| it.name == self.plan.names[1]) {
+            taker.name.clone_from(&plan.names[1]);
         }
         self.plan = plan;
         self.administrator.say(&format!("{path} was corrected: {}", news.join("; ")));
@@ -314,21 +320,19 @@ impl Handover<'_> {
 
 impl Giver for Handover<'_> {
     fn give(&mut self, taker: &Facts, from: IpAddr) -> Result<(String, Parcel), String> {
-        let role = self.plan.role_of(taker, from)?;
-        let is_witness = role == Role::QuorumServer;
+        let at = takers::find(&self.takers, taker, from)?;
+        let is_witness = self.takers[at].member.is_witness();
         let settings =
             if is_witness { self.plan.witness_text() } else { self.settings_for(taker)? };
-        let others = self.plan.others();
-        let name = others.iter().find(|(other, ..)| *other == role).map(|(_, name, _)| *name);
-        let name = name.unwrap_or_default().to_owned();
-        let witness = NodeId::witness(0).filter(|_| is_witness);
+        let Taker { member, name, .. } = self.takers[at].clone();
+        let witness = is_witness.then_some(member);
         let key = witness.map_or_else(|| self.key.text(), |it| self.key.for_witness(it).text());
         Ok((name, Parcel { is_witness, settings, key }))
     }
 
     fn note(&mut self, name: &str) -> bool {
-        self.waiting.retain(|waiting| waiting != name);
-        !self.waiting.is_empty()
+        self.takers.iter_mut().for_each(|taker| taker.is_awaited &= taker.name != name);
+        !takers::awaited(&self.takers).is_empty()
     }
 
     fn say(&mut self, line: &str) {

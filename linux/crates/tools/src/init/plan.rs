@@ -69,16 +69,15 @@ impl End {
 }
 
 impl Plan {
-    /// Returns what settings of two servers say, as seen from the one with the host name `host`.
+    /// Returns what settings say of the server with the host name `host`, and of the first other.
     ///
     /// # Errors
     /// They are of other servers, or these have no UDP link.
     pub(super) fn of(settings: &Config, host: &str) -> Result<Self, String> {
         let me = settings.node_of_host(host);
         let me = me.ok_or_else(|| format!("no node in this configuration is called {host}"))?;
-        let peer = NodeId::at(1 - me.index().min(1)).filter(|_| settings.nodes.len() == 2);
-        let peer =
-            peer.ok_or("only a configuration of two nodes can be offered: copy the file instead")?;
+        let peer = NodeId::at(1 - me.index().min(1)).filter(|_| settings.nodes.len() > 1);
+        let peer = peer.ok_or("this configuration has no other node")?;
         let both = [me, peer];
         let ends = |link: &Link| {
             let end = |node| {
@@ -114,20 +113,6 @@ impl Plan {
             Witness::Dongle(_) | Witness::Nobody => None,
         };
         peer.into_iter().chain(witness).collect()
-    }
-
-    /// Returns which of the others a machine is, by its addresses, one of which it calls from.
-    ///
-    /// # Errors
-    /// None of them; says whom the settings name.
-    pub(super) fn role_of(&self, taker: &Facts, from: IpAddr) -> Result<Role, String> {
-        let others = self.others();
-        let found = others.iter().find(|(.., ip)| *ip == from || taker.has(*ip));
-        found.map(|(role, ..)| *role).ok_or_else(|| {
-            let named = others.iter().map(|(_, name, ip)| format!("{name} at {ip}"));
-            let named: Vec<String> = named.collect();
-            format!("the configuration does not name this host, but {}", named.join(" and "))
-        })
     }
 
     /// Takes in what the other server says of itself: its name, its adapters, its serial port and
@@ -293,22 +278,5 @@ pub(super) mod tests {
         for wrong in ["", "localhost", "localhost.localdomain", "be ta", "b\u{e4}ta"] {
             assert!(named(wrong).unwrap_err().contains("hostnamectl"), "{wrong}");
         }
-    }
-
-    #[test]
-    fn a_machine_is_known_by_its_address() {
-        let ip: IpAddr = [10, 9, 0, 9].into();
-        let plan = plan(Witness::QuorumServer { name: "quorum".to_owned(), ip });
-        let at = |ip: &str| server("any", &[("eth0", ip, 24)]);
-        let nowhere = [10, 1, 1, 1].into();
-        assert_eq!(plan.role_of(&at("10.77.0.2"), nowhere), Ok(Role::Server));
-        assert_eq!(plan.role_of(&at("10.9.0.9"), nowhere), Ok(Role::QuorumServer));
-        assert_eq!(plan.role_of(&at("192.0.2.1"), ip), Ok(Role::QuorumServer), "behind a router");
-        let why = plan.role_of(&at("10.77.0.3"), nowhere).unwrap_err();
-        assert_eq!(
-            why,
-            "the configuration does not name this host, but beta at 10.77.0.2 and quorum at \
-             10.9.0.9"
-        );
     }
 }
