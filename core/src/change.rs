@@ -32,8 +32,8 @@ use crate::time::{Duration, Instant};
 /// A digest of the settings on which all servers must agree.
 pub type Digest = [u8; 4];
 
-/// The group that is the change lock. It has no resources. So while the settings of a cluster
-/// change, it has one group less than [`MAX_GROUPS`].
+/// The group that is the change lock. It has no resources. In a cluster with [`MAX_GROUPS`], the
+/// last of them is down while the settings change.
 pub const LOCK: GroupId = match GroupId::new(31) {
     Some(group) => group,
     None => panic!("there is a last group"),

@@ -1,5 +1,10 @@
 //! The change lock: a group without resources that a server claims to begin a change of the
 //! settings.
+//!
+//! A 32nd group has the number of the lock, and is down during each change. Voters accept a change
+//! without regard to their promises of that number. That is safe: while a quorum has promised the
+//! lock, nobody has authority over the group; a later holder needs a larger token than the ballot,
+//! and no voter that has promised such a token accepts.
 
 use serde::{Deserialize, Serialize};
 
@@ -7,7 +12,7 @@ use super::Engine;
 use crate::authority::Support;
 use crate::change::{Digest, LOCK, Next};
 use crate::frame::{Phase, Want};
-use crate::group::Token;
+use crate::group::{GroupConfig, Token};
 use crate::node::{NodeId, NodeSet};
 use crate::time::{Duration, Instant};
 
@@ -64,6 +69,24 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
         Some(Want { group: LOCK, phase: Phase::Claiming, token, promise_ms })
     }
 
+    /// Returns the group that has the number of the change lock, if there is one.
+    pub(super) fn group_of_lock(&self) -> Option<&GroupConfig> {
+        self.settings(LOCK).filter(|_| self.may_share_lock())
+    }
+
+    pub(super) const fn may_share_lock(&self) -> bool {
+        self.member.founding.is_on && !self.never_resumes
+    }
+
+    /// Returns whether that group has to be down.
+    pub(super) fn needs_lock(&self) -> bool {
+        self.group_of_lock().is_some()
+            && (self.settings.lock.claim.is_some()
+                || (self.member.change.latest().is_some() && !self.must_fence_for_change(LOCK))
+                || self.wish().is_some()
+                || self.member.peers.all_settings().any(|(_, told)| told.lock.is_some()))
+    }
+
     /// Returns how long the change lock is promised: as long as the groups, which all voters
     /// promise.
     fn lock_promise(&self) -> Duration {
@@ -100,7 +123,9 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
             None if self.member.founding.is_on && self.member.change.coming().is_some() => false,
             None => self.wish().is_some(),
         };
-        let is_free = self.member.voter.promise(LOCK, self.now).is_none();
+        // A claim tells the holder of the lock's group to stop.
+        let is_free = self.want(LOCK).is_none()
+            && (self.member.voter.promise(LOCK, self.now).is_none() || self.is_lock_held_up());
         if !is_stuck || !is_free || self.leaving {
             self.settings.lock.clear_since = None;
             return;
@@ -131,7 +156,8 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
         let (token, promise, heartbeat) =
             (claim.token, self.lock_promise(), self.config.timing.heartbeat);
         // Those who are heard have said whether they know of a change.
-        let fresh = claim.support.newer_than(self.now - promise);
+        let life = self.group_of_lock().map_or(promise, |group| group.authority);
+        let fresh = claim.support.newer_than(self.now - life);
         let mut voters = fresh.intersection(self.member.peers.alive());
         let (me, boot) = (self.config.me, self.member.sequence.boot());
         let own = self.member.voter.promise(LOCK, self.now).map(|promise| promise.to);
@@ -157,8 +183,15 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
             }
             self.give_up_lock(heartbeat.times(PATIENCE));
         } else if self.now.since(claim.since) > promise.times(2) {
+            if self.is_lock_held_up() {
+                return self.settings.lock.claim.iter_mut().for_each(|it| it.since = self.now);
+            }
             self.give_up_lock(heartbeat.times(4));
         }
+    }
+
+    fn is_lock_held_up(&self) -> bool {
+        self.group_of_lock().is_some() && self.holder(LOCK).is_some()
     }
 
     fn give_up_lock(&mut self, pause: Duration) {

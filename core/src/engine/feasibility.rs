@@ -2,6 +2,7 @@
 //! explain.
 
 use super::{Candidate, Engine, Terms};
+use crate::change::LOCK;
 use crate::config::Config;
 use crate::frame::Progress;
 use crate::group::{GroupId, GroupSet, Guard};
@@ -94,6 +95,7 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
         }
         let stopped = next.absent.union(terms.restarted);
         let silent = self.unfenced_by((&next.config, stopped)).difference(alive).iter().next();
+        let stopped = self.group_of_lock().map_or(stopped, |_| stopped.with(LOCK));
         let kept = GroupId::all().zip(&next.config.groups).filter(|it| !next.absent.contains(it.0));
         let mut stops = kept.filter(|(id, group)| {
             let own = self.group(*id).is_some_and(|it| it.role.is_up()).then_some(self.config.me);

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use super::change_lock::Lock;
 use super::{Engine, Group};
 use crate::authority::Support;
-use crate::change::{Change, Digest, Record, Version};
+use crate::change::{Change, Digest, LOCK, Record, Version};
 use crate::config::Config;
 use crate::group::{GroupId, GroupSet, MAX_GROUPS};
 use crate::node::{NodeId, NodeSet, rearranged};
@@ -136,7 +136,8 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
         if usize::try_from(members.len()).is_ok_and(|count| count > MEMBERS) {
             return Err(NoRoom::Members);
         }
-        if self.config.groups.len().max(read.config.groups.len()) >= MAX_GROUPS {
+        let groups = self.config.groups.len().max(read.config.groups.len());
+        if groups >= MAX_GROUPS && !self.may_share_lock() {
             return Err(NoRoom::Groups);
         }
         self.member.voter.raise_longest(read.config.timing.longest_promise);
@@ -193,6 +194,7 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
         let change = &self.member.change;
         let coming = change.latest().and_then(|next| self.known(next.digest));
         self.has_settings()
+            && !(group == LOCK && self.needs_lock())
             && allow((&self.config, self.settings.absent))
             && (coming.is_none_or(allow) || self.must_fence_for_change(group))
     }

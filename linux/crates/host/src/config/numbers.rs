@@ -8,7 +8,7 @@
 use std::fmt::Write;
 
 use lifesign_core::config::Config as EngineConfig;
-use lifesign_core::group::{GroupId, GroupSet};
+use lifesign_core::group::{GroupId, GroupSet, MAX_GROUPS};
 use lifesign_core::node::{LinkId, MAX_LINKS, MAX_NODES, MemberName, NodeId, NodeSet};
 use lifesign_core::quorum::Quorum;
 use lifesign_core::time::Duration;
@@ -19,7 +19,7 @@ use super::digest_extension::Mark;
 use super::safety::{UnsafeError, first_word};
 use super::{Config, Group, Link, LinkKind, Node, UdpLinkSettings};
 
-/// The most groups of a cluster whose settings change while it runs: the core needs one number.
+/// The most groups that a change of the settings leaves running: the core needs one number.
 pub const MOST_GROUPS: usize = lifesign_core::change::LOCK.index();
 
 /// Which name has which number; an empty name where none has it.
@@ -92,10 +92,11 @@ impl Numbers {
     /// # Errors
     /// There is no room for the names of both.
     pub fn after(&self, file: &Self) -> Result<Self, String> {
+        let room = file.groups.len().max(MOST_GROUPS);
         Ok(Self {
             nodes: carried("nodes", &self.nodes, &file.nodes, MAX_NODES)?,
             links: carried("links", &self.links, &file.links, MAX_LINKS)?,
-            groups: carried("groups", &self.groups, &file.groups, MOST_GROUPS)?,
+            groups: carried("groups", &self.groups, &file.groups, room)?,
             mark: None,
         })
     }
@@ -228,7 +229,7 @@ impl Config {
     pub fn with_room(mut self) -> Self {
         let promise = self.groups().map(|(_, group)| group.promise).min();
         let vacant = Group::vacant(promise.unwrap_or(self.timing.longest_promise));
-        self.groups.resize(self.groups.len().max(MOST_GROUPS), vacant);
+        self.groups.resize(MAX_GROUPS, vacant);
         self.links.resize(MAX_LINKS, vacant_link());
         self
     }

@@ -47,6 +47,9 @@ pub(super) fn warnings(settings: &Config) -> Vec<String> {
             "clock_error below 0.06 %: NTP may slew a clock by 0.05 %, and quartz drifts by 0.01 %",
         );
     }
+    if settings.groups.len() > lifesign_host::config::numbers::MOST_GROUPS {
+        warn("32 groups: the last one stops for a moment in each change of the configuration");
+    }
     if settings.nodes.len() == 1 {
         warn("one node: no other node can take over");
     }
