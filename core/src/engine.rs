@@ -24,6 +24,7 @@ mod candidate;
 mod change_lock;
 mod colocation;
 mod consent;
+mod deciding_vote;
 mod event;
 mod feasibility;
 mod floors;

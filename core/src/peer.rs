@@ -8,6 +8,9 @@
 //! A fresh frame opens a [`Session`]: one start of a peer. While a session lives, a frame with
 //! another boot id neither replaces the session nor changes the echo. Once it has ended, the newest
 //! other start is echoed so that it can prove itself, and a start that was replaced never returns.
+//!
+//! A start is not replaced while it still sends, even if it hears nothing. The other start is then
+//! a copy of its machine, and the two could each form a quorum with one vote.
 
 mod link;
 mod sequence;
@@ -230,6 +233,11 @@ impl<const ECHOES: usize, const GROUPS: usize, const LINKS: usize> Peer<ECHOES, 
         if self.session.is_some() { None } else { self.past.last() }
     }
 
+    /// Returns whether the last session that has ended did so by a farewell.
+    pub(crate) const fn has_last_left(&self) -> bool {
+        matches!(self.past.last(), Some(Ending::Left(_)))
+    }
+
     /// Returns what the peer's frames on `link` have told.
     #[must_use]
     pub fn link(&self, link: LinkId) -> Option<&PeerLink> {
@@ -264,6 +272,12 @@ impl<const ECHOES: usize, const GROUPS: usize, const LINKS: usize> Peer<ECHOES, 
     /// Returns whether `boot` is a start of this peer: the living one or a newer one.
     fn has_start(&self, boot: BootId) -> bool {
         self.session.as_ref().is_some_and(|session| session.boot == boot) || self.unproven.is(boot)
+    }
+
+    /// Returns whether `boot` is the start of the living session, or else of one that has lapsed.
+    fn is_original(&self, boot: BootId) -> bool {
+        self.session.as_ref().is_some_and(|session| session.boot == boot)
+            || self.ending() == Some(Ending::Lost(boot))
     }
 
     /// Echoes the start `boot` no longer, as if it had fallen silent.

@@ -17,7 +17,9 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
     pub fn authority_end(&self, group: GroupId) -> Option<Instant> {
         let state = self.group(group)?;
         let _claimed = state.role.token()?;
-        let since = self.quorum_since(&state.support, self.own_support(group))?;
+        let own = self.own_support(group);
+        let alone = own.filter(|_| self.has_deciding_vote(group)).map(|(_, since)| since);
+        let since = alone.or_else(|| self.quorum_since(&state.support, own))?;
         let end = since + self.authority_span(group, since)?;
         // After a lapse a follower does not answer before its leader.
         let woken = self.leader(group).filter(|leader| self.lapse_end(*leader).is_some());

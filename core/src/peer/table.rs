@@ -32,6 +32,9 @@ pub struct Peers<
     /// looked at: a quorum server has thousands of tables, far more than fit into a cache.
     #[serde(skip)]
     unused: u8,
+    /// Whether a start that still sends can be displaced, as in recordings up to version 5.
+    #[serde(skip)]
+    pub(crate) admits_copies: bool,
 }
 
 /// What a snapshot leaves out of each peer: what it says of the settings, and when frames arrived
@@ -66,6 +69,7 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
             dead,
             heartbeat,
             unused: 0,
+            admits_copies: false,
         }
     }
 
@@ -116,11 +120,18 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
         fresh: bool,
         now: Instant,
     ) -> Result<Accepted, Stale> {
-        let heartbeat = self.heartbeat;
-        match self.get_mut(header.sender) {
-            Some(peer) => peer.accept(header, body, link, fresh, heartbeat, now),
-            None => Err(Stale::OtherStart),
+        let (heartbeat, dead) = (self.heartbeat, Some(self.dead).filter(|_| !self.admits_copies));
+        let peer = self.get_mut(header.sender).ok_or(Stale::OtherStart)?;
+        let unproven = dead.and_then(|dead| peer.newcomer(dead, now));
+        if unproven.is_some_and(|boot| boot != header.boot && peer.is_original(boot)) {
+            return Err(Stale::OtherStart);
         }
+        let result = peer.accept(header, body, link, fresh, heartbeat, now);
+        // The copy may be getting the frames for the original, whose session will lapse then.
+        if unproven.is_some() && result == Err(Stale::NotFresh) {
+            peer.unproven.record(header.boot, now);
+        }
+        result
     }
 
     /// Ends the sessions of peers that have been silent too long, and returns these peers.

@@ -21,7 +21,7 @@ impl Config {
         if self.quorum.nodes().len() == 1 {
             Some("the cluster has one node".to_owned())
         } else if !needed.is_empty() {
-            Some(format!("if {} stops or fails, the quorum is lost", needed.join(" or ")))
+            Some(format!("if {} fails, the quorum is lost", needed.join(" or ")))
         } else if let [only] = group.prefer[..] {
             Some(format!("only {} may hold {}", self.name_of(only), group.name))
         } else {

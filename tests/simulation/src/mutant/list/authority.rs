@@ -44,8 +44,8 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "The kernel lease ends with authority, however late it is looked at.",
         &[Change {
             file: "core/src/engine/holder.rs",
-            find: "self.quorum_since(&state.support, self.own_support(group))?;",
-            replace: "self.quorum_since(&state.support, self.own_support(group)).map(|_| self.now)?;",
+            find: "self.quorum_since(&state.support, own)",
+            replace: "self.quorum_since(&state.support, own).map(|_| self.now)",
         }],
     ),
     caught(
