@@ -1,7 +1,9 @@
 //! What a server runs with while others settings than those in force are known to it: it hears and
 //! addresses the members of both, and groups have what both give them.
 
-use super::{Config, LinkKind, Node};
+use lifesign_core::node::NodeId;
+
+use super::{Config, Link, LinkKind, Node};
 
 impl Config {
     /// Returns these settings with the members that `next` has besides: they have no vote, and may
@@ -39,6 +41,22 @@ impl Config {
         joint
     }
 
+    /// Returns each node that `next` lacks, with the new one that has one of its addresses there.
+    pub fn renamed_in<'c>(&'c self, next: &'c Self) -> impl Iterator<Item = (NodeId, NodeId)> {
+        let only = |one: &'c Self, other: &'c Self| {
+            let all = one.links.iter().filter_map(Link::udp).flat_map(|link| &link.members);
+            all.filter(move |it| {
+                !it.0.is_witness()
+                    && other
+                        .links
+                        .iter()
+                        .all(|link| link.udp().is_none_or(|link| link.address(it.0).is_none()))
+            })
+        };
+        only(self, next)
+            .filter_map(move |old| Some((old.0, only(next, self).find(|new| new.1 == old.1)?.0)))
+    }
+
     /// Returns these settings without the addresses that `next` takes from their groups.
     #[must_use]
     pub fn without_addresses_lost_to(&self, next: &Self) -> Self {
@@ -68,8 +86,6 @@ fn fill_all<T: Clone>(table: &mut Vec<T>, entries: &[T], is_vacant: impl Fn(&T) 
 
 #[cfg(test)]
 mod tests {
-    use lifesign_core::node::NodeId;
-
     use super::*;
     use crate::config::sample::EXAMPLE;
 

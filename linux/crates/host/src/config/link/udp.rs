@@ -46,13 +46,17 @@ impl UdpLinkSettings {
     /// Returns what to open on node `me`, or `None` if it is not on this link.
     #[must_use]
     pub fn spec(&self, me: NodeId) -> Option<UdpSpec> {
+        // During a change, an address can have its old and its new member.
+        let own = self.address(me)?;
+        let mut known = std::collections::BTreeSet::from([own]);
+        let once = |(_, address): (NodeId, IpAddr)| known.insert(address).then_some(address);
         Some(UdpSpec {
             adapter: self.adapter(me)?.to_owned(),
             delivery: self.delivery,
             port: self.port,
-            own: self.address(me)?,
-            peers: self.peers(me).map(|(_, address)| address).collect(),
-            witnesses: self.witnesses().map(|(_, address)| address).collect(),
+            own,
+            peers: self.peers(me).filter_map(once).collect(),
+            witnesses: self.witnesses().map(|it| it.1).filter(|it| *it != own).collect(),
         })
     }
 
