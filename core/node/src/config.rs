@@ -71,6 +71,15 @@ pub struct GroupConfig {
     pub actions: Vec<ActionConfig>,
     /// Its first service, if that is promotable.
     pub replica: Option<ReplicaConfig>,
+    pub(crate) fences_if_stuck: bool,
+}
+
+#[cfg(feature = "__internal")]
+impl GroupConfig {
+    /// Says whether this node has itself fenced when a service of the group does not stop.
+    pub const fn set_fence_if_stuck(&mut self, is_on: bool) {
+        self.fences_if_stuck = is_on;
+    }
 }
 
 impl Default for GroupConfig {
@@ -90,6 +99,7 @@ impl Default for GroupConfig {
             requires_ready: false,
             actions: Vec::new(),
             replica: None,
+            fences_if_stuck: false,
         }
     }
 }

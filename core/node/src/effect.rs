@@ -255,9 +255,9 @@ pub enum Save {
     Floors(Revision),
     /// The [stamps](crate::Node::stamps) of the replicas.
     Stamps,
-    /// Whether the node is on standby for all groups.
+    /// Whether the node is on standby for all groups, and for which single ones.
     #[cfg(feature = "__internal")]
-    Standby(bool),
+    Standby(bool, lifesign_core::group::GroupSet),
 }
 
 /// What people are told once. What lasts is an [alert](crate::alert).

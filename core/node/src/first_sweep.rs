@@ -4,7 +4,7 @@
 use alloc::vec::Vec;
 use core::cmp::Reverse;
 
-use lifesign_core::group::{GroupId, Guard, Token};
+use lifesign_core::group::{GroupId, GroupSet, Guard, Token};
 use lifesign_core::node::NodeId;
 use lifesign_core::time::Instant;
 
@@ -21,6 +21,8 @@ pub struct FirstSweep {
     passes: Vec<Pass>,
     /// The groups of which others take a frame or the watchdog for proof that nothing runs.
     strict: Vec<GroupId>,
+    /// Those that start nowhere else before this server is fenced.
+    fenced: GroupSet,
     swept: Swept,
 }
 
@@ -48,6 +50,7 @@ impl FirstSweep {
         Self {
             passes: groups.iter().map(pass).collect(),
             strict: strict.map(|(id, _)| *id).collect(),
+            fenced: groups.iter().filter(|it| it.1.guard == Guard::Fence).map(|it| it.0).collect(),
             swept: Swept::default(),
         }
     }
@@ -67,6 +70,10 @@ impl FirstSweep {
         let pass = self.passes.last_mut()?;
         let (service, fate) = pass.handle(finding)?;
         self.swept.0.push((pass.group, service, fate));
+        // What is left of them may carry this service, and the server will not start anyway.
+        if fate == Fate::Stuck && self.fenced.contains(pass.group) {
+            self.passes.retain(|pass| !self.fenced.contains(pass.group));
+        }
         Some(fate)
     }
 

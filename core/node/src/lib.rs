@@ -38,6 +38,7 @@
 //! | [`witness_keys`] | what counts under the derived key of a witness |
 //! | `rehearsal` | which conditions hold on each node, so that GOOD is proved |
 //! | [`alert`], [`outlook`], [`verdict`] | what is wrong, and what the next failure would do |
+//! | `advice` | what an operator should do |
 
 #![no_std]
 #![forbid(unsafe_code)]
@@ -49,6 +50,8 @@
 extern crate alloc;
 
 pub mod actions;
+#[cfg(feature = "__internal")]
+pub mod advice;
 pub mod alert;
 pub mod apply;
 pub mod checks;
@@ -85,4 +88,6 @@ pub mod verdict;
 pub mod watchdog;
 pub mod witness_keys;
 
+#[cfg(feature = "__internal")]
+pub use self::node::RestartRefusal;
 pub use self::node::{Group, Node, Refusal, Start, Wake};

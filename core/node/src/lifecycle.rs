@@ -13,6 +13,8 @@
 //!
 //! *Early* services start before the addresses too, and stop after these have fallen silent. A
 //! restart in place leaves the addresses as they are.
+//!
+//! A stop ends at a service that does not stop: those before it carry it, as a file system does.
 
 use alloc::vec::Vec;
 
@@ -76,7 +78,12 @@ pub struct Lifecycle {
     progress: Progress,
     /// By which each service is asked before its start and after its stop, or not.
     services: Vec<Conventions>,
-    is_failing: bool,
+    /// The last service that has not stopped.
+    unstopped: Option<usize>,
+    /// Whether a stop goes on beyond it, because another node may start the group regardless.
+    pub(crate) is_forced: bool,
+    /// Whether the restart pauses before its first start, so that other services can come in.
+    is_exchanging: bool,
     /// Which service is restarted in place, with those after it.
     restarted: Option<usize>,
     /// Whether the first service is promotable.
@@ -105,7 +112,9 @@ impl Lifecycle {
         Self {
             progress: Progress::Down,
             services: services.iter().copied().map(Conventions::new).collect(),
-            is_failing: false,
+            unstopped: None,
+            is_forced: false,
+            is_exchanging: false,
             restarted: None,
             is_promotable,
             early: 0,
@@ -116,11 +125,13 @@ impl Lifecycle {
     }
 
     /// Starts the group with these services from now on. While any of it is up, they are as many as
-    /// before.
+    /// before, except in the pause of a restart.
     pub fn set_services(&mut self, services: &[Probes], is_promotable: bool) {
         if !self.is_up() {
             self.services = services.iter().copied().map(Conventions::new).collect();
             self.is_promotable = is_promotable;
+        } else if self.paused_at().is_some() {
+            self.services.resize_with(services.len(), Conventions::default);
         }
         for (conventions, probes) in self.services.iter_mut().zip(services) {
             conventions.next = *probes;
@@ -192,7 +203,7 @@ impl Lifecycle {
         } else {
             (Progress::Acquiring, Step::Acquire)
         };
-        self.progress = progress;
+        (self.progress, self.is_forced) = (progress, false);
         (self.early, self.started) = (self.next_early.min(self.services.len()), 0);
         Some(step)
     }
@@ -214,14 +225,21 @@ impl Lifecycle {
 
     /// Returns whether the first service is being stopped, or was.
     pub(crate) const fn is_first_stopping(&self) -> bool {
-        matches!(
-            self.progress,
-            Progress::Cancelling(0)
-                | Progress::Stopping(0)
-                | Progress::Releasing
-                | Progress::Stuck
-                | Progress::Down
-        )
+        match self.progress {
+            Progress::Cancelling(0) | Progress::Stopping(0) | Progress::Down => true,
+            Progress::Releasing | Progress::Stuck => !self.has_spared_services(),
+            _ => false,
+        }
+    }
+
+    /// Returns the service at which the stop has failed.
+    pub(crate) const fn unstopped(&self) -> Option<usize> {
+        self.unstopped
+    }
+
+    /// Returns whether services run on because they carry that one.
+    pub(crate) const fn has_spared_services(&self) -> bool {
+        matches!(self.unstopped, Some(1..)) && !self.is_forced
     }
 
     /// The first service is to be promoted, or not.
@@ -279,8 +297,8 @@ impl Lifecycle {
                 self.stopped_in_place(at, is_good)
             }
             (Progress::Stopping(at), Action::Stop | Action::Verify) if at == service => {
-                self.is_failing |= !is_good;
-                self.stop_service(at.checked_sub(1))
+                self.unstopped = self.unstopped.max((!is_good).then_some(at));
+                self.stop_service(at.checked_sub(1).filter(|_| is_good || self.is_forced))
             }
             _ => None,
         }
@@ -292,13 +310,31 @@ impl Lifecycle {
         if self.progress != Progress::Up || service >= self.services.len() {
             return None;
         }
-        self.restarted = Some(service);
+        (self.restarted, self.is_exchanging) = (Some(service), false);
         self.stop_service(self.services.len().checked_sub(1))
+    }
+
+    /// Does the same with a pause between the stops and the starts. All services may be `kept`.
+    pub(crate) fn exchange(&mut self, kept: usize) -> Option<Step> {
+        let step = self.restart(kept);
+        (self.restarted, self.is_exchanging) = (Some(kept), true);
+        step
+    }
+
+    /// Returns how many services run, if a restart is in that pause.
+    pub(crate) fn paused_at(&self) -> Option<usize> {
+        self.restarted.filter(|_| self.progress == Progress::Up)
+    }
+
+    /// Ends that pause.
+    pub(crate) fn resume(&mut self) -> Option<Step> {
+        let first = self.paused_at()?;
+        self.early = self.next_early.min(self.services.len());
+        self.start_service(first)
     }
 
     /// Begins to stop, from wherever it is.
     pub fn stop(&mut self) -> Option<Step> {
-        self.is_failing = false;
         self.restarted = None;
         match self.progress {
             Progress::Down => Some(Step::Stopped),
@@ -312,7 +348,10 @@ impl Lifecycle {
                 Some(Step::Cancel)
             }
             Progress::Up => self.stop_service(self.services.len().checked_sub(1)),
-            Progress::Stuck => self.stop_service(self.services.len().checked_sub(1)),
+            Progress::Stuck => {
+                let again = self.unstopped.take();
+                self.stop_service(again)
+            }
             Progress::Cancelling(_) | Progress::Stopping(_) | Progress::Releasing => None,
         }
     }
@@ -330,7 +369,7 @@ impl Lifecycle {
         if self.progress != Progress::Releasing {
             return None;
         }
-        let is_stopped = is_gone && !self.is_failing;
+        let is_stopped = is_gone && self.unstopped.is_none();
         self.progress = if is_stopped { Progress::Down } else { Progress::Stuck };
         Some(if is_stopped { Step::Stopped } else { Step::StopFailed })
     }
@@ -343,6 +382,10 @@ impl Lifecycle {
             self.restarted = None;
             self.progress = Progress::Up;
             return Some(Step::Failed);
+        }
+        if at == first && self.is_exchanging {
+            self.progress = Progress::Up;
+            return None;
         }
         if at > first { self.stop_service(at.checked_sub(1)) } else { self.start_service(first) }
     }

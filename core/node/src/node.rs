@@ -1,10 +1,13 @@
 //! The node: its parts, and which input goes to which of them.
 
 mod actions;
+#[cfg(feature = "__internal")]
+mod advising;
 mod agreement;
 mod alerts;
 mod applying;
 mod conditions;
+mod failed_stop;
 mod fitness;
 mod group;
 mod leases;
@@ -15,10 +18,12 @@ mod quorum_disk;
 mod rehearsing;
 mod replica_status;
 mod replicas;
+mod restart;
 mod saving;
 mod services;
 mod status;
 mod steps;
+mod strangers;
 mod strays;
 mod turn;
 mod unfencing;
@@ -41,7 +46,10 @@ use self::applying::Applying;
 pub use self::group::Group;
 pub use self::orders::Refusal;
 use self::rehearsing::Rehearsing;
+#[cfg(feature = "__internal")]
+pub use self::restart::RestartRefusal;
 use self::saving::Saving;
+use self::strangers::Strangers;
 use self::turn::Turn;
 pub use self::turn::Wake;
 use self::unfencing::Unfencing;
@@ -105,6 +113,7 @@ pub struct Node<E> {
     groups: Vec<Group>,
     standings: Standings,
     rehearsing: Rehearsing,
+    strangers: Strangers,
     reports: Reports,
     serial_notes: SerialNotes,
     interfaces: Interfaces,
@@ -144,6 +153,7 @@ impl<E: Driven> Node<E> {
             groups: Vec::new(),
             standings: Standings::default(),
             rehearsing: Rehearsing::default(),
+            strangers: Strangers::default(),
             reports: Reports::default(),
             serial_notes: SerialNotes::default(),
             fencing: Fencing::new(boot, start.tested_lines),
@@ -164,6 +174,7 @@ impl<E: Driven> Node<E> {
             is_ailing: false,
         };
         node.configure(config);
+        node.saving.standby = node.standby();
         node.take_in_stamps(&start.stamps);
         node.take_in_first_sweep(&start.swept);
         node
@@ -189,6 +200,7 @@ impl<E: Driven> Node<E> {
         self.turn.has_events = true;
         self.now = self.now.max(now);
         let heard = self.engine.handle_frame(link, bytes, self.now);
+        self.strangers.handle_frame((bytes, &heard), &self.engine);
         match heard {
             Err(Rejected::SetBack) => self.turn.is_set_back = true,
             // The farewell that a daemon leaves with its supervisor has the last number.

@@ -166,11 +166,11 @@ fn a_restart_in_place_stops_and_starts_what_comes_after_too() {
 fn addresses_answer_until_the_last_service_has_stopped() {
     let mut group = up(2);
     assert_eq!(group.stop(), Some(Step::Run(1, Action::Stop)));
-    assert_eq!(group.done(1, Action::Stop, false), Some(Step::Run(0, Action::Stop)));
+    assert_eq!(group.done(1, Action::Stop, true), Some(Step::Run(0, Action::Stop)));
     assert!(group.has_addresses());
-    assert_eq!(group.done(0, Action::Stop, true), Some(Step::Release));
+    assert_eq!(group.done(0, Action::Stop, false), Some(Step::Release));
     assert_eq!(group.released(true), Some(Step::StopFailed));
-    assert_eq!(group.stop(), Some(Step::Run(1, Action::Stop)));
+    assert_eq!(group.stop(), Some(Step::Run(0, Action::Stop)));
     assert!(!group.has_addresses(), "another attempt to stop does not bring them back");
 }
 
@@ -219,8 +219,7 @@ fn a_service_that_does_not_stop_is_not_started_again_in_place() {
     group.restart(1);
     assert_eq!(group.done(1, Action::Stop, false), Some(Step::Failed));
     assert_eq!(group.stop(), Some(Step::Run(1, Action::Stop)), "tried again");
-    assert_eq!(group.done(1, Action::Stop, false), Some(Step::Run(0, Action::Stop)));
-    assert_eq!(group.done(0, Action::Stop, true), Some(Step::Release));
+    assert_eq!(group.done(1, Action::Stop, false), Some(Step::Release));
     assert_eq!(group.released(true), Some(Step::StopFailed));
 }
 
@@ -291,6 +290,7 @@ fn a_stop_that_lies_is_a_failed_one() {
     group.done(1, Action::Start, true);
     group.stop();
     group.done(1, Action::Stop, true);
+    group.is_forced = true;
     assert_eq!(
         group.done(1, Action::Verify, false),
         Some(Step::Run(0, Action::Stop)),
@@ -381,15 +381,15 @@ fn a_command_counts_where_it_is_waited_for_and_nowhere_else() {
                     either(Step::Run(0, Stop), Step::Run(1, Look))
                 }
                 (Progress::Stopping(1), Stop | Verify, false) => {
-                    either(Step::Run(0, Stop), Step::Failed)
+                    either(Step::Release, Step::Failed)
                 }
                 _ => None,
             };
             let what = format!("{progress:?} {restarted:?}: {action:?} of {service}, {is_good}");
             assert_eq!(step, expected, "{what}");
             assert!(step.is_some() || group.progress() == progress, "{what}");
-            let has_not_stopped = step == Some(Step::Run(0, Stop)) && !is_good;
-            assert_eq!(group.is_failing, has_not_stopped, "{what}");
+            let has_not_stopped = step == Some(Step::Release);
+            assert_eq!(group.unstopped == Some(1), has_not_stopped, "{what}");
         }
     }
 }

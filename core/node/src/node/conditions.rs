@@ -109,6 +109,9 @@ impl<E: Driven> Node<E> {
         ];
         let state = states.into_iter().find(|it| it.0).map(|it| it.1);
         all.push(Condition::new(Kind::Node, None).unless(state));
+        // It still takes such a group if it is the last, so this is only shown.
+        let shown = |id| Condition::new(Kind::Node, Some(id)).with(State::Holds, Cause::Standby);
+        all.extend(self.standby().1.iter().map(shown));
         let differs = !engine.settings_in_force().1 || !engine.with_other_bindings().is_empty();
         let differs = differs.then_some(Cause::OtherConfiguration);
         let (own, blank) = (self.service_names(), Condition::new(Kind::Configuration, None));

@@ -191,7 +191,12 @@ impl Group {
         }
         self.strays.forget();
         if self.lifecycle.is_up() {
-            let is_monitored = self.lifecycle.progress() == Progress::Up;
+            if let Some(kept) = self.lifecycle.paused_at() {
+                self.services.truncate(kept);
+                self.services.extend(new.services.iter().skip(kept).copied().map(Service::new));
+            }
+            let is_monitored =
+                self.lifecycle.progress() == Progress::Up && self.lifecycle.paused_at().is_none();
             for (service, new) in self.services.iter_mut().zip(&new.services) {
                 service.configure(*new, is_monitored, now);
             }
@@ -223,6 +228,7 @@ impl Group {
     pub(super) fn poll_timeout(&self) -> Option<Instant> {
         let own = [
             self.retry,
+            self.lifecycle.paused_at().map(|_| self.change_since),
             self.failures.poll_timeout(),
             self.checks.poll_timeout(),
             self.strays.due,

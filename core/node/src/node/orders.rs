@@ -69,7 +69,7 @@ impl<E: Driven> Node<E> {
         if self.ids().any(|id| group.is_none_or(|group| group == id) && self.lacks_successor(id)) {
             return Err(Refusal::Obstacle(Obstacle::Unready));
         }
-        self.change_standby(Call::Standby(group));
+        self.call(Call::Standby(group));
         Ok(())
     }
 
@@ -98,7 +98,7 @@ impl<E: Driven> Node<E> {
             self.clear_damping(id);
             self.forgive(id);
         }
-        self.change_standby(Call::Takeover(group));
+        self.call(Call::Takeover(group));
         for id in self.ids().filter(is_meant) {
             let waits = self.is_outranked(id) || (group.is_none() && self.is_too_early(id));
             if let Some(it) = self.groups.get_mut(id.index()) {
@@ -234,16 +234,6 @@ impl<E: Driven> Node<E> {
         let has_started = |holder| !self.rehearsing.is_on || self.has_started(id, holder);
         self.engine.maintenance_end(id).is_some()
             && outlook::holder(&self.engine, id).is_some_and(has_started)
-    }
-
-    /// Makes a call that may begin or end the standby of this node, and has that saved.
-    fn change_standby(&mut self, call: Call) {
-        let was_on = self.engine.is_standby();
-        self.call(call);
-        if self.engine.is_standby() != was_on {
-            #[cfg(feature = "__internal")]
-            self.save(crate::effect::Save::Standby(!was_on));
-        }
     }
 
     fn refuse_in_maintenance(&self, group: Option<GroupId>) -> Result<(), Refusal> {

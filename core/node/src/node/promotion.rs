@@ -2,7 +2,7 @@
 //! the addresses, and before the group is given up.
 
 use lifesign_core::engine::{FloorInput, Right};
-use lifesign_core::group::{GroupId, Guard, Reason};
+use lifesign_core::group::{GroupId, Reason};
 use lifesign_core::node::NodeSet;
 use lifesign_core::time::Instant;
 
@@ -11,7 +11,6 @@ use super::replicas::peers;
 use crate::effect::{Job, News};
 use crate::engine::{Call, Driven};
 use crate::interface::State;
-use crate::outlook::Prospects;
 use crate::primary::{Phase, Primary, Surroundings};
 use crate::replica::Replica;
 use crate::replica::task::Verdict;
@@ -235,14 +234,5 @@ impl<E: Driven> Node<E> {
             self.groups.get_mut(id.index()).into_iter().for_each(|group| group.deferred = None);
             self.call(call);
         }
-    }
-
-    /// Returns whether only the fencing of this server lets another replica be promoted.
-    pub(super) fn needs_fencing(&self, id: GroupId) -> bool {
-        let group = self.group(id).filter(|it| it.is_stuck() && it.config.guard == Guard::Fence);
-        let first = group.and_then(|group| group.services.first());
-        first.is_some_and(|it| it.stops >= MEANS_TO_STOP && *it.state() != service::State::Stopped)
-            && self.can_fence(self.me())
-            && !self.followers(id, self.primary_report(id).as_ref(), |it| it.is_current).is_empty()
     }
 }

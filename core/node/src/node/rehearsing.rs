@@ -66,6 +66,8 @@ pub(super) struct GroupRehearsal {
     pub(super) changing_since: Option<Instant>,
     /// Since when tests have shown that this holder does not serve.
     pub(super) failing_since: Option<Instant>,
+    /// Since when only maintenance has kept it from a standby that clients can reach.
+    pub(super) cut_off_since: Option<Instant>,
     /// Whether the last start of a service has failed here.
     pub(super) has_failed_start: bool,
     pub(super) filtered: Option<Filtered>,
@@ -148,7 +150,9 @@ impl<E: Driven> Node<E> {
             Some(Known::Fresh(summary, _)) => summary.started.contains(id),
             Some(Known::EarlierRelease) => true,
             Some(Known::Silent | Known::Foreign) => false,
-            None => self.group(id).is_some_and(|it| it.lifecycle.progress() == Progress::Up),
+            None => self.group(id).is_some_and(|it| {
+                it.lifecycle.progress() == Progress::Up && it.lifecycle.paused_at().is_none()
+            }),
         }
     }
 
@@ -337,6 +341,7 @@ impl<E: Driven> Node<E> {
         let before = core::mem::replace(&mut self.rehearsing.summary, summary);
         self.ids().for_each(|id| self.note_failures(id, &conditions));
         self.ids().for_each(|id| self.tell_ready(id));
+        self.ids().for_each(|id| self.yield_in_maintenance(id, &conditions));
         if before.unfit != summary.unfit {
             self.call(Call::Impaired(self.is_impaired()));
         }

@@ -20,6 +20,8 @@ pub(super) struct Saving {
     pending: Vec<Pending>,
     /// The groups that the engine may hold under tokens that are not saved.
     unsaved: GroupSet,
+    /// The standby that was loaded, or saved last.
+    pub(super) standby: (bool, GroupSet),
 }
 
 #[derive(Clone, Debug, Hash)]
@@ -52,7 +54,7 @@ impl Saving {
                 Save::Record(_) => Alert::RecordUnsaved,
                 Save::AdminState(_) => Alert::AdminStateUnsaved,
                 #[cfg(feature = "__internal")]
-                Save::Standby(_) => Alert::AdminStateUnsaved,
+                Save::Standby(..) => Alert::AdminStateUnsaved,
                 Save::TestedLines(_) => Alert::LinesUnsaved,
                 Save::Floors(_) => Alert::FloorsUnsaved,
                 Save::Stamps => Alert::StampsUnsaved,
@@ -109,6 +111,21 @@ impl<E: Driven> Node<E> {
             }
         }
         self.allow_unsaved_tokens();
+    }
+
+    /// Returns whether this node is on standby for all groups, and for which single ones.
+    pub(super) fn standby(&self) -> (bool, GroupSet) {
+        let is_standby = |id: &_| self.engine.group(*id).is_some_and(|it| it.is_standby());
+        (self.engine.is_standby(), self.ids().filter(is_standby).collect())
+    }
+
+    pub(super) fn save_standby(&mut self) {
+        let standby = self.standby();
+        if core::mem::replace(&mut self.saving.standby, standby) != standby {
+            self.rehearsing.is_touched = true;
+            #[cfg(feature = "__internal")]
+            self.save(Save::Standby(standby.0, standby.1));
+        }
     }
 
     pub(super) fn retry_saving(&mut self) {

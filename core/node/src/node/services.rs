@@ -76,6 +76,7 @@ impl<E: Driven> Node<E> {
         said: Said,
     ) {
         let ServiceCommand { group: id, service: at, action, .. } = command;
+        self.force_stop(id);
         // In maintenance a dead service is shown and monitored on, and nothing is done about it.
         let is_left_alone = self.engine.maintenance_end(id).is_some();
         let Some(group) = self.groups.get_mut(id.index()) else { return };

@@ -35,8 +35,10 @@ impl<E: Driven> Node<E> {
         };
         let group = |(id, group): (GroupId, &lifesign_core::group::GroupConfig)| {
             let role = engine.group(id).map(|state| state.role());
+            // Nothing is missing at a number that no group has.
+            let vacant = self.group(id).filter(|it| it.config.nodes.is_empty()).map(|_| me);
             GroupFacts {
-                holder: outlook::holder(engine, id).and_then(place),
+                holder: outlook::holder(engine, id).or(vacant).and_then(place),
                 is_changing: matches!(role, Some(Role::Starting(_) | Role::Stopping(_))),
                 is_stuck: matches!(role, Some(Role::Stuck(_))),
                 is_disabled: engine.is_disabled(id),

@@ -68,7 +68,8 @@ impl<E: Driven> Node<E> {
             next = self.take_step(id, step);
         }
         self.supervise(id);
-        if is_down && self.reload.waits_for_group {
+        let is_paused = self.group(id).is_some_and(|it| it.lifecycle.paused_at().is_some());
+        if (is_down || is_paused) && self.reload.waits_for_group {
             self.out.push(Effect::TakeUp { is_new: false });
         }
     }

@@ -274,6 +274,8 @@ impl<E: Driven> Node<E> {
         self.call(Call::Timeout);
         self.retry_saving();
         for id in self.ids() {
+            self.force_stop(id);
+            self.resume_restart(id);
             self.retry_step(id);
             self.monitor(id);
             self.end_penalty(id);
@@ -309,6 +311,7 @@ impl<E: Driven> Node<E> {
     fn review(&mut self) {
         self.continue_apply();
         self.review_agreement();
+        self.save_standby();
         self.ids().for_each(|id| self.tell_report(id));
         self.tell_standings();
         for id in self.ids() {
@@ -339,6 +342,7 @@ impl<E: Driven> Node<E> {
             self.turn.host_due,
             self.standings.poll_timeout(),
             self.rehearsing.due,
+            self.next_forced_stop(),
             self.saving.poll_timeout(),
             self.apply.own.as_ref().and_then(Application::poll_timeout),
             self.fencing.poll_timeout(),

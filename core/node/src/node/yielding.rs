@@ -114,6 +114,41 @@ impl<E: Driven> Node<E> {
             && self.standbys(id).iter().any(is_proved)
     }
 
+    /// Gives up a group in maintenance that clients have not reached for a while, if a standby
+    /// could serve it. Only its services and health checks are left to the operator.
+    pub(super) fn yield_in_maintenance(&mut self, id: GroupId, conditions: &[Condition]) {
+        let family = self.engine.maintenance_end(id).map_or(GroupSet::EMPTY, |_| self.family(id));
+        let is_cut_off = |id: GroupId| {
+            let fails = |it: &Condition| {
+                (it.group, it.state, it.impact) == (Some(id), State::Fails, Impact::Service)
+                    && !matches!(it.kind, Kind::Group | Kind::Replica | Kind::Agent)
+            };
+            self.group(id).filter(|it| it.lifecycle.is_up()).is_some_and(|it| {
+                !it.is_equipped
+                    || !self.interfaces.reaches(id, &it.fallback, &self.engine)
+                    || conditions.iter().any(fails)
+            })
+        };
+        // Programs are not tested in maintenance, so their last results count.
+        let stands_in_way = |it: &Condition| {
+            let is_meant = |id| {
+                family.contains(id) && (it.impact != Impact::Verdict || it.kind == Kind::Group)
+            };
+            it.state == State::Fails && it.group.map_or(it.kind == Kind::Evidence, is_meant)
+        };
+        let is_fit = |node| {
+            self.conditions_of(node)
+                .is_some_and(|(fresh, all)| fresh.is_some() && !all.iter().any(stands_in_way))
+        };
+        let is_due = family.iter().any(is_cut_off) && self.standbys(id).iter().any(is_fit);
+        let Some(group) = self.groups.get_mut(id.index()) else { return };
+        let since = &mut group.rehearsal.cut_off_since;
+        *since = since.or(Some(self.now)).filter(|_| is_due && group.config.with.is_none());
+        if since.take_if(|since| self.now.since(*since) >= LONGEST_DAMPING).is_some() {
+            self.give_up(id);
+        }
+    }
+
     /// Notes since when a group has not been served here.
     pub(super) fn note_failures(&mut self, id: GroupId, conditions: &[Condition]) {
         let (Some(group), now) = (self.groups.get_mut(id.index()), self.now) else { return };

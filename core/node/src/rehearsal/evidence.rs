@@ -17,7 +17,7 @@ use lifesign_core::node::{BootId, NodeId, NodeSet};
 use lifesign_core::time::{Duration, Instant};
 use serde::{Deserialize, Serialize};
 
-use super::condition::{Cause, Condition, State};
+use super::condition::{Cause, Condition};
 
 /// How often a node repeats what has not changed.
 pub(crate) const REPEAT: Duration = Duration::from_millis(2000);
@@ -82,7 +82,7 @@ type Page<Row> = (Summary, u16, Vec<Row>);
 
 /// Returns the pages with `conditions`, which are sorted: with all, or else one page.
 pub(crate) fn write(summary: &Summary, conditions: &[Condition], is_all: bool) -> Vec<Vec<u8>> {
-    let told = conditions.iter().filter(|it| is_all || it.state != State::Holds);
+    let told = conditions.iter().filter(|it| is_all || it.cause != Cause::None);
     let mut rows = told.take(MOST_CONDITIONS).map(|it| bytes(&shortened(it))).peekable();
     let (mut pages, mut first) = (Vec::new(), 0_u16);
     while pages.is_empty() || (is_all && rows.peek().is_some()) {

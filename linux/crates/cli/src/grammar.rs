@@ -24,7 +24,7 @@ use std::path::{Path, PathBuf};
 use clap::builder::{PathBufValueParser, TypedValueParser};
 use clap::{Args, Parser, Subcommand};
 use clap_complete::Shell;
-use lifesign_tools::init::{SETTINGS, WITNESS_SETTINGS};
+use lifesign_tools::init::{SETTINGS, WITNESS_CONTROL, WITNESS_SETTINGS};
 use lifesign_web::webhook::Address;
 
 use self::advise::{ADVISE_EXAMPLES, AdviseArgs};
@@ -189,7 +189,7 @@ pub(super) enum Command {
     ///
     /// This node offers the group, and hands it over as soon as another node can take it.
     /// Afterwards this node takes the group again only if no other node can, until `lifesign
-    /// takeover`. Without a group, this applies to all groups, also after a reboot; the node still
+    /// takeover`, also after a reboot. Without a group, this applies to all groups; the node still
     /// votes. To keep a group stopped on all nodes, use `lifesign disable`.
     ///
     /// Waits for the result, then prints where the groups are and how long it took. Exit status 1
@@ -204,6 +204,21 @@ pub(super) enum Command {
     /// means that they have not moved.
     #[command(after_help = TAKEOVER_EXAMPLES)]
     Takeover(MoveArgs),
+    /// Restart the services of a group on this node, which holds it; activates changed services
+    ///
+    /// The virtual IPs stay up. With a service, restarts that one and those after it. A promotable
+    /// service and a reservation keep running.
+    ///
+    /// Waits until the services have started. Exit status 1 means that they have not; if a stop or
+    /// a start has failed, the group moves to another node.
+    #[command(after_help = "Examples:\n  lifesign restart www\n  lifesign restart www/nginx")]
+    Restart {
+        #[command(flatten)]
+        at: ControlArgs,
+        /// The group, or one of its services
+        #[arg(value_name = "GROUP[/SERVICE]")]
+        what: String,
+    },
     #[command(flatten)]
     Cluster(ClusterCommand),
     /// Move a group to another node and back, and measure what its clients notice
@@ -258,8 +273,8 @@ pub(super) enum Command {
     /// Create a key file, or rotate its keys
     ///
     /// Without an option, writes a new file with one random key. Only the owner can read the file,
-    /// and an existing file is not replaced. Every node and witness of a cluster needs the same
-    /// file.
+    /// and an existing file is not replaced. Every node of a cluster needs the same file; a witness
+    /// gets the one that --for-witness derives from it.
     ///
     /// To rotate keys, finish each step on all members before the next: --add a key, --sign with
     /// it, --remove the old key. After each step, copy the file and reload lifesign (SIGHUP). The
@@ -423,8 +438,7 @@ pub(super) struct CheckArgs {
 }
 
 /// The usual control socket of the daemon.
-pub(super) const CONTROL: &str = "/run/lifesign/control";
-const WITNESS_CONTROL: &str = "/run/lifesign/witness";
+pub(super) const CONTROL: &str = lifesign_tools::init::CONTROL;
 
 fn is_witness_server() -> bool {
     !Path::new(SETTINGS).exists() && Path::new(WITNESS_SETTINGS).exists()

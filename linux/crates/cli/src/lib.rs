@@ -35,6 +35,7 @@ mod rehearse;
 mod screen;
 mod settings;
 mod top;
+mod usage;
 mod watch;
 
 use std::io::{self, BufRead, IsTerminal, Write};
@@ -73,7 +74,8 @@ use self::grammar::{CheckArgs, Cli, Command, MoveArgs, StatusArgs, WhyArgs};
 /// program, `run` may turn into `lifesign-daemon`.
 #[must_use]
 pub fn main(build: Option<Build>) -> ExitCode {
-    match Cli::parse_from(heartbeat::words()).command {
+    let parsed = Cli::try_parse_from(heartbeat::words());
+    match parsed.unwrap_or_else(|error| usage::with_useful_tips(error).exit()).command {
         Command::Init(args) => init::main(&args),
         Command::Run(args) => run(args, build),
         Command::Witness { file, state_dir, control } => {
@@ -90,6 +92,9 @@ pub fn main(build: Option<Build>) -> ExitCode {
         Command::Replay(args) => replay(args),
         Command::Standby(args) => move_groups(&args, Move::Away),
         Command::Takeover(args) => move_groups(&args, Move::Here),
+        Command::Restart { at, what } => {
+            print_outcome(progress::shown(&at.control, || operate::restart(&at.control, &what)))
+        }
         Command::Cluster(command) => run_cluster_command(command),
         Command::Rehearse(args) => rehearse::main(&args),
         Command::Drill(args) => drill::main(&args),

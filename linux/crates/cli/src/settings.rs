@@ -30,7 +30,7 @@ pub(super) fn apply(args: &ApplyArgs) -> ExitCode {
 pub(super) fn show(args: &SettingsArgs) -> ExitCode {
     let result = active_config::in_force(&args.at.control).and_then(|in_force| {
         if args.write {
-            in_force.write()
+            in_force.write().inspect(|_| active_config::reload(&args.at.control))
         } else if args.diff {
             in_force.diff()
         } else {

@@ -179,7 +179,7 @@ fn unagreed(obstacle: &Obstacle, name: &dyn Fn(NodeId) -> String) -> (String, Ve
     match obstacle {
         Obstacle::OtherBindings(node) => (
             format!("{} has another witness, or other services in a guarded group", name(*node)),
-            vec!["the operator gives both nodes the same file, by `lifesign apply`".to_owned()],
+            vec!["the node with the wrong file is installed anew".to_owned()],
         ),
         _ => (
             "this node does not have the active configuration".to_owned(),

@@ -21,6 +21,7 @@
 //! `{"version":1,"order":"cancel_apply"}` and
 //! `{"version":1,"order":{"recover":{"gone":["beta"],"dry_run":false}}}` are accepted or refused.
 //! So are the orders `{"promote_stale":{"group":"db"}}` and `{"discard_data":{"group":"db"}}`.
+//! So are `{"restart":{"group":"db","service":null}}` and `"reload"`.
 //! `{"rehearse":{"begin":true}}` is answered with a report.
 //!
 //! The [`server`](super::server) is made for an event loop that never waits. The
@@ -153,6 +154,10 @@ pub enum Order {
     DiscardData { group: String },
     /// Have the replicas of a group show that they are connected, if their lag is unknown.
     ProveReplicas { group: String },
+    /// Restart a service of a group in place with those after it, or all its services.
+    Restart { group: String, service: Option<String> },
+    /// Read the configuration and the keys again.
+    Reload,
     /// Return a report with all conditions of all nodes; if it is to `begin`, have them test anew.
     Rehearse { begin: bool },
     /// Fence a node once this one holds a group, unless that was done within the time waited. It

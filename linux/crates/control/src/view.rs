@@ -251,7 +251,6 @@ impl View<'_> {
             }
             _ => {}
         }
-        explained.would_change.extend(self.way_out().filter(|_| self.holder(group).is_none()));
         explained
     }
 

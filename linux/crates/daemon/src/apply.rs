@@ -69,7 +69,7 @@ impl Daemon {
         let read = read_outcome(said).and_then(|loaded| self.takeable(&loaded)).map(|known| {
             let (in_force, next) = (&self.agreement.in_force, &known.agreed);
             self.given.effects = effects(&in_force.agreed, next);
-            self.given.effects.extend(wording::change::moves(next, &self.node));
+            self.given.effects.extend(wording::change::moves(&known, &self.node));
             self.given.members = Some(in_force.agreed.with_members_of(next));
             self.given.source = known.file.source;
             id_of(&self.given.source)

@@ -12,7 +12,7 @@ use lifesign_host::state::active_config::AgreedFile;
 use lifesign_host::state::admin::{self, Keep, Kept};
 use lifesign_host::state::floors::FloorFiles;
 use lifesign_host::state::promises::LongestPromise;
-use lifesign_host::state::standby::StandbyFile;
+use lifesign_host::state::standby::{Standby, StandbyFile};
 use lifesign_host::state::tested_lines::TestedLines;
 use lifesign_host::state::tokens::Reservation;
 use lifesign_node::effect::Save;
@@ -34,7 +34,7 @@ pub(super) struct Disk {
     pub(super) tested_lines: NodeSet,
     pub(super) promises: LongestPromise,
     pub(super) stamps: Vec<(GroupName, Stamp)>,
-    is_standby: bool,
+    standby: Standby,
     standby_file: StandbyFile,
     floors: Vec<(GroupName, Mark)>,
     floor_files: FloorFiles,
@@ -67,7 +67,7 @@ impl Disk {
         let stamps = floor_files.load().map_err(|error| error.to_string())?;
         let standby_file = StandbyFile::new(&settings.state_dir, name);
         Ok(Self {
-            is_standby: standby_file.load().map_err(|error| error.to_string())?,
+            standby: standby_file.load().map_err(|error| error.to_string())?,
             standby_file,
             reserved,
             tested_lines,
@@ -90,8 +90,11 @@ impl Disk {
             engine.handle_saved_admin(state, now);
         }
         outset.begin(engine, now);
-        if self.is_standby {
+        if self.standby.is_for_all {
             engine.handle_standby(None, now);
+        }
+        for group in self.standby.groups.iter().filter_map(|it| outset.in_force.agreed.group(it)) {
+            engine.handle_standby(Some(group), now);
         }
     }
 
@@ -120,7 +123,10 @@ impl Disk {
                 Some(TestedLines::new(&node.settings.state_dir, &node.name()).file(&names))
             }
             Save::Floors(_) => Some(self.floor_files.file(node.engine().member().floors().all())),
-            Save::Standby(is_on) => Some(self.standby_file.file(is_on)),
+            Save::Standby(is_for_all, groups) => {
+                let groups = groups.iter().map(|id| node.group_name(id.index())).collect();
+                Some(self.standby_file.file(&Standby { is_for_all, groups }))
+            }
             Save::Stamps => Some(self.floor_files.file(&node.core.stamps())),
             _ => None,
         };

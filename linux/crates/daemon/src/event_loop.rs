@@ -120,7 +120,7 @@ impl Daemon {
             Exit::SetBack => SET_BACK,
             Exit::AddressKept => NOT_LOST,
             Exit::Unkillable => {
-                "a promoted replica cannot be killed: the daemon exits so that this node is fenced"
+                "a service cannot be stopped: the daemon exits so that this node is fenced"
             }
             _ => "the daemon exits, and its supervisor stops the remaining services",
         };

@@ -29,6 +29,8 @@ pub(super) struct Reload {
     pub(super) newer: Option<Box<Loaded>>,
     /// What is not in force.
     pub(super) waiting: Vec<Waiting>,
+    /// Whether the file cannot follow the active configuration, not even after a stop.
+    pub(super) is_unfit: bool,
     /// Its witnesses are not looked up again before.
     pub(super) next_lookup: Instant,
 }
@@ -41,6 +43,7 @@ impl Reload {
             file: Box::new(file),
             newer: None,
             waiting: Vec::new(),
+            is_unfit: false,
             next_lookup: Instant::ZERO,
         }
     }
@@ -54,6 +57,7 @@ impl Reload {
         };
         let engine = node.engine();
         let remedy = match (needs, engine.change_obstacle()) {
+            _ if self.is_unfit => "correct the file, and reload lifesign".to_owned(),
             (Needs::Agreement, None) if engine.present_wish() == Wish::Consent => {
                 "active once `lifesign apply` has sent it to all nodes".to_owned()
             }

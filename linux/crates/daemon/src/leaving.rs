@@ -35,7 +35,7 @@ impl Daemon {
         });
         // The next start has to know on which settings the servers have agreed.
         let is_record = |job: &Job| {
-            matches!(job, Job::Save(Save::Record(_) | Save::Standby(_)) | Job::SaveHistory)
+            matches!(job, Job::Save(Save::Record(_) | Save::Standby(..)) | Job::SaveHistory)
         };
         self.save_history();
         self.await_jobs(LAST_DELIVERIES, |daemon| daemon.jobs.find(is_record).is_none());

@@ -75,6 +75,7 @@ mod reload;
 mod report;
 mod requests;
 mod restart;
+mod service_restart;
 mod single_instance;
 pub mod startup;
 mod stop_time;

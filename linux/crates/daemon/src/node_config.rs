@@ -111,6 +111,7 @@ fn group(group: &Group, me: &str, replica: Option<ReplicaConfig>) -> GroupConfig
     config.requires_ready = group.require_ready && !config.checks.is_empty();
     config.actions = group.actions_on(me).map(|it| action(it, &group.name)).collect();
     config.replica = replica;
+    config.set_fence_if_stuck(group.fence_if_stuck);
     config
 }
 

@@ -23,6 +23,11 @@ impl Daemon {
         {
             self.groups.start_anew(command.group, command.service, &self.node.settings);
         }
+        if let (effect::Job::Service(command, _), Some(service)) = (job, self.service_of(job))
+            && lifesign_host::process::agent::is_empty(service, command.action)
+        {
+            return self.end_job(id, job, Outcome::Good, Said::default());
+        }
         let work = commands::work(job, self.service_of(job), &self.node);
         let (outcome, said) = match work.map(|it| self.jobs.submit_work(Job::Node(id, job), it)) {
             None => commands::without_command(job),

@@ -188,9 +188,11 @@ impl Daemon {
         let mut all: Vec<Condition> = alerts.map(|text| fails(Kind::Alert, None, text)).collect();
         for id in self.node.up().iter() {
             if self.has_outdated_services(id) {
-                let text = "it runs other services than the file has, until it starts again: \
-                            move it, or disable and enable it";
-                all.push(fails(Kind::Configuration, Some(id), text.to_owned()));
+                let text = format!(
+                    "a change of its services waits: run `lifesign restart {}` there, or move it",
+                    self.node.group_name(id.index())
+                );
+                all.push(fails(Kind::Configuration, Some(id), text));
             }
             all.extend(self.node.answering().contains(id).then(|| self.neighbours(id)));
         }

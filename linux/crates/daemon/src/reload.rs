@@ -65,7 +65,9 @@ impl Daemon {
         if self.node.quorum_disk.follow(&self.reload.file) {
             self.configure_node();
         }
-        let file = match self.agreement.numbered(&self.reload.file) {
+        let numbered = self.agreement.numbered(&self.reload.file);
+        self.reload.is_unfit = numbered.is_err() && self.node.engine().has_agreed();
+        let file = match numbered {
             Ok(_) if self.node.quorum_disk.needs_restart_for(&self.reload.file) => {
                 Err(Waiting { what: "the quorum disk".to_owned(), needs: Needs::Restart })
             }

@@ -1,5 +1,6 @@
 //! The report for the status: each part tells its own.
 
+use lifesign_control::report::evidence::EvidenceReport;
 use lifesign_control::report::overview::Overview;
 use lifesign_control::report::{
     AdminStateReport, Alert, Decision, EnforcerReport, FailoverReport, GroupReport, NodeState,
@@ -9,6 +10,7 @@ use lifesign_core::admin::Stamp;
 use lifesign_core::group::{GroupId, GroupSet};
 use lifesign_core::time::Instant;
 use lifesign_host::config::Config;
+use lifesign_node::alert::Alert::Conflict;
 use lifesign_node::outlook::{Doubt, Outlook};
 
 use super::alert::kind;
@@ -88,7 +90,7 @@ impl Daemon {
             watchdog: self.companions.watchdog.report(node, now),
             connections: self.companions.connections.report(&node.settings),
             alerts: node.journal.alerts().map(alert).collect(),
-            evidence: Some(wording::conditions::report(node, false)),
+            evidence: Some(self.evidence(false)),
             timing: (&node.settings.timing).into(),
             scheduling: node.scheduling.to_string(),
             enforcer: self.enforcer_report(),
@@ -97,11 +99,22 @@ impl Daemon {
         }
     }
 
+    /// Returns the evidence and the advice, with the conditions that hold if it `is_whole`.
+    pub(super) fn evidence(&self, is_whole: bool) -> EvidenceReport {
+        let (node, file) = (&self.node, &self.reload.options.file);
+        let advice = self.agreement.advice(&node.core).into_iter();
+        let advice = advice.map(|it| wording::advice::report(it, &node.settings, file)).collect();
+        EvidenceReport { advice, ..wording::conditions::report(node, is_whole) }
+    }
+
     fn group_reports(&self, now: Instant) -> Vec<GroupReport> {
         let (view, settings) = (self.view(), &self.node.settings);
         let groups = settings.groups().filter_map(|(id, group)| {
             let services = wording::service_states(id, &self.node);
             let mut told = view.group_report(id, group, &services, now)?;
+            let mut alerts = self.node.journal.alerts().filter(|_| told.holder.is_none());
+            let conflict = alerts.find(|it| *it.0 == super::alert::Alert::Node(Conflict(id)));
+            told.obstacle = conflict.map(|(.., text)| text.to_owned()).or(told.obstacle);
             told.services.extend(self.groups.routing_reports(id));
             let failures = wording::failures::report(id, &self.node);
             let readiness = wording::checks::report(id, &self.node);

@@ -12,6 +12,7 @@ use lifesign_core::time::{Duration, Instant};
 use lifesign_host::config::{Config, Group, Link};
 use lifesign_node::Refusal;
 use lifesign_node::fencing::REQUEST_LIFE;
+use lifesign_node::input::Input;
 
 use super::report::stamp_name;
 use super::wake_ups::Source;
@@ -35,6 +36,13 @@ impl Daemon {
                 Order::PromoteStale { group } => self.with_group(&group, Self::promote_stale),
                 Order::DiscardData { group } => self.with_group(&group, Self::discard_data),
                 Order::ProveReplicas { group } => self.with_group(&group, Self::prove_replicas),
+                Order::Restart { group, service } => {
+                    self.restart_services(&group, service.as_deref())
+                }
+                Order::Reload => {
+                    self.node.handle(Input::Reload);
+                    Response::Accepted { wait_ms: 0 }
+                }
                 Order::Rehearse { begin } => self.rehearse(begin, now),
                 Order::Fence { node, holding, waited_ms } => {
                     self.fence(&node, &holding, Duration::from_millis(waited_ms))
@@ -126,7 +134,7 @@ impl Daemon {
     fn rehearse(&mut self, is_new: bool, now: Instant) -> Response {
         self.node.core.order_rehearsal(is_new, now);
         let report = self.tell_report(now);
-        let evidence = Some(wording::conditions::report(&self.node, true));
+        let evidence = Some(self.evidence(true));
         Response::Report { report: Box::new(Status { evidence, ..report }) }
     }
 

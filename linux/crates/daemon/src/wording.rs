@@ -1,6 +1,7 @@
 //! What the node has decided and found, in words and with the names of the settings.
 
 pub(super) mod actions;
+pub(super) mod advice;
 pub(super) mod change;
 pub(super) mod checks;
 pub(super) mod conditions;

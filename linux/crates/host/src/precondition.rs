@@ -151,6 +151,7 @@ impl Resource for Group {
             failure_window: _,
             moves: _,
             require_ready: _,
+            fence_if_stuck: _,
             with: _,
             apart: _,
         } = self;

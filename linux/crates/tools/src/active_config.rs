@@ -24,6 +24,8 @@ const EACH: std::time::Duration = std::time::Duration::from_millis(50);
 /// two people are at work.
 const REPLACEABLE_MS: u64 = 3000;
 
+const RELOADING: Duration = Duration::from_millis(3000);
+
 /// What to do where the end is not known.
 const LOOK: &str = "`lifesign settings --diff` shows the active configuration on each node";
 
@@ -168,6 +170,17 @@ pub fn in_force(control: &Path) -> Result<InForce, String> {
         Response::Settings { file, text, .. } => Some(InForce { file, text }),
         _ => None,
     })
+}
+
+/// Has the daemon at `control` read its file again, and waits a moment for that.
+pub fn reload(control: &Path) {
+    // An earlier release does not know the order, and notices the file at its next reload.
+    let until = order(control, Order::Reload).map(|_| clock::now() + RELOADING);
+    while until.as_ref().is_ok_and(|until| clock::now() < *until)
+        && report(control).is_ok_and(|report| report.pending.is_some())
+    {
+        std::thread::sleep(EACH);
+    }
 }
 
 impl InForce {

@@ -2,8 +2,10 @@
 
 pub mod admin;
 mod rehearsal;
+mod restart;
 
 pub use self::admin::{AdminCommand, run_admin_command};
+pub use self::restart::restart;
 
 use std::path::Path;
 
@@ -173,7 +175,8 @@ fn failure<'r>(report: &'r Status, group: &GroupReport) -> Option<&'r String> {
 fn lack_of_successor(report: &Status, group: &GroupReport) -> Option<&'static str> {
     let peers = report.peers.iter().filter(|it| group.nodes.contains(&it.name));
     let mut running = peers.filter(|it| it.state == PeerState::Alive).peekable();
-    let is_standby = |name| report.evidence.as_ref().is_some_and(|it| it.standby.contains(name));
+    let is_standby =
+        |name: &str| report.evidence.iter().any(|it| it.standbys(&group.name).contains(&name));
     if group.role != GroupRole::Holding {
         None
     } else if running.peek().is_none() {

@@ -37,6 +37,7 @@ pub fn for_monitoring(answer: Result<Picture, impl std::fmt::Display>) -> (u8, S
 /// Returns `report` as a page.
 pub fn render(report: &Status, page: Page) -> String {
     let mut text = head(report, page);
+    text.push_str(&evidence::advice(report, page));
     write_members(&mut text, report, page);
     links::write(&mut text, report, page);
     write_rest(&mut text, report, page);
@@ -119,6 +120,7 @@ fn write_groups(text: &mut String, report: &Status, page: Page) {
         let line =
             wrap(&indent, &what).replacen(&indent, &format!("{name}  {holder}  {since:14}"), 1);
         let _ = writeln!(text, "{}", line.trim_end());
+        text.extend(evidence::standbys(report, &group.name));
         if let Some(failures) = &group.failures {
             text.push_str(&wrap("    failures  ", &failures_text(&group.name, failures)));
         }

@@ -21,7 +21,7 @@ pub fn render(report: &Status, group: Option<&str>, page: Page) -> Result<String
         });
     }
     let texts: Vec<String> = chosen.iter().map(|group| one(report, group, page)).collect();
-    Ok(texts.join("\n"))
+    Ok(texts.join("\n") + &crate::status::evidence::advice(report, page))
 }
 
 fn holding(me: &str, group: &GroupReport) -> String {

@@ -31,14 +31,18 @@ impl World {
         }
     }
 
+    fn is_connected(&self, number: u8, id: GroupId) -> bool {
+        self.hosts.get(number).is_some_and(|host| host.sites[id.index()].is_equipped)
+            && self.is_reachable(number, id.number())
+    }
+
     fn could_serve(&self, number: u8, id: GroupId) -> bool {
         let Some((host, node)) = self.hosts.get(number).zip(self.daemon(number)) else {
             return false;
         };
         let (site, engine) = (&host.sites[id.index()], node.engine());
         let works = site.is_ready
-            && site.is_equipped
-            && self.is_reachable(number, id.number())
+            && self.is_connected(number, id)
             && !self.has(number, Mishap::Program(id.number()));
         let has_quorum = engine
             .config()
@@ -60,8 +64,10 @@ impl World {
             )
         );
         let is_standby = engine.obstacle(id) == Some(Obstacle::Standby);
-        let is_worked_on = (is_standby || engine.maintenance_end(id).is_some())
-            && outlook::holder(engine, id).is_some();
+        let is_worked_on = outlook::holder(engine, id).is_some_and(|holder| {
+            let is_reached = self.is_connected(holder.number(), id);
+            is_standby || (engine.maintenance_end(id).is_some() && is_reached)
+        });
         works && has_quorum && is_agreed && !is_barred && !is_worked_on
     }
 }

@@ -99,6 +99,19 @@ fn maintenance_keeps_no_group_without_a_holder() {
 }
 
 #[test]
+fn maintenance_keeps_a_group_only_where_clients_reach_it() {
+    for (order, holder) in [(Order::Unready, 0), (Order::Unable, 1)] {
+        let mut world = running(Setup::standard(2, 1), 6);
+        say(&mut world, 1, Order::Maintain(7_200_000 * MS));
+        world.run_for(1000 * MS);
+        say(&mut world, 0, order);
+        expect_service(&mut world);
+        expect_holder(&mut world, 8000, Some(0));
+        expect_holder(&mut world, 6000, Some(holder));
+    }
+}
+
+#[test]
 fn after_a_pause_for_all_the_last_holder_resumes() {
     let fenced = Setup { guard: Guard::Fence, has_fence_agents: true, ..Setup::standard(2, 1) };
     for setup in [Setup::standard(2, 1), Setup::standard(3, 0), Setup::standard(4, 1), fenced] {

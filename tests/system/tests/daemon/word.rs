@@ -215,3 +215,17 @@ fn standby_outlives_a_restart_until_a_takeover() {
         }
     });
 }
+
+#[test]
+fn standby_for_one_group_outlives_a_restart_too() {
+    tried(pair(), |trial| {
+        for (word, on_standby) in [("standby", &["alpha"][..]), ("takeover", &[])] {
+            trial.order("alpha", &[word, "www"]);
+            trial.stop("alpha");
+            trial.start_again("alpha");
+            trial.await_that("both are good", |it| it.is_good("alpha") && it.is_good("beta"));
+            let shown = &trial.status("beta")["evidence"]["groups"][0]["standby"];
+            assert_eq!(*shown, serde_json::json!(on_standby));
+        }
+    });
+}

@@ -27,7 +27,8 @@ pub(crate) enum ClusterCommand {
     ///
     /// Maintenance never makes the cluster less safe. A node that loses its authority over a group
     /// (the promises of a quorum) still stops the group. A daemon that exits still stops its
-    /// groups. A group without a holder starts again, on whichever node can serve it.
+    /// groups. A group without a holder starts again, on whichever node can serve it. So does one
+    /// whose holder clients cannot reach for 10 s.
     #[command(subcommand, after_help = MAINTENANCE_EXAMPLES)]
     Maintenance(MaintenanceCommand),
     /// Stop a group on all nodes, and keep it stopped until `lifesign enable`

@@ -1,5 +1,6 @@
 //! The part of a report on which the verdict rests: the conditions of all living nodes.
 
+use lifesign_node::advice::Remedy;
 use lifesign_node::rehearsal::condition::Kind;
 pub use lifesign_node::rehearsal::condition::State;
 use serde::{Deserialize, Serialize};
@@ -16,6 +17,18 @@ pub struct EvidenceReport {
     pub rehearsing: Vec<String>,
     /// The nodes that are on standby for all groups.
     pub standby: Vec<String>,
+    /// What an operator should do about members and configurations, in that order.
+    pub advice: Vec<AdviceReport>,
+}
+
+/// One thing to do.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct AdviceReport {
+    pub remedy: Remedy,
+    /// Whom it is about, if not the reporting node.
+    pub members: Vec<String>,
+    /// A sentence, without a full stop.
+    pub text: String,
 }
 
 /// One condition on one node.
@@ -44,6 +57,8 @@ pub struct GroupEvidence {
     pub changing: bool,
     /// The members besides its holder whose failure would stop it.
     pub needs: Vec<String>,
+    /// The nodes that are on standby for this group alone.
+    pub standby: Vec<String>,
     /// Why the configuration does not let it survive every single failure.
     pub no_failover: Option<String>,
 }
@@ -52,6 +67,13 @@ impl EvidenceReport {
     /// Returns the conditions that rule out GOOD.
     pub fn findings(&self) -> impl Iterator<Item = &ConditionReport> + Clone {
         self.conditions.iter().filter(|it| it.state.is_finding())
+    }
+
+    /// Returns the nodes that are on standby for a group, or for all.
+    pub fn standbys(&self, group: &str) -> Vec<&str> {
+        let single = self.groups.iter().filter(|it| it.name == group).flat_map(|it| &it.standby);
+        let single = single.filter(|node| !self.standby.contains(node));
+        self.standby.iter().chain(single).map(String::as_str).collect()
     }
 
     pub fn is_unserved(&self, group: &str) -> bool {

@@ -27,17 +27,6 @@ impl View<'_> {
         names.iter().fold("lifesign recover".to_owned(), |command, name| command + " " + name)
     }
 
-    /// Returns when and how a person ends the lack of a quorum, if this server would allow it.
-    pub(super) fn way_out(&self) -> Option<String> {
-        let silent = self.engine.silent_members();
-        let when =
-            if silent.is_empty() { "no other node runs" } else { "those members are off for good" };
-        let is_open = self.engine.recovery_refusal(silent).is_none();
-        is_open.then(|| {
-            format!("the operator runs `{}` on this node, if {when}", self.recover_command())
-        })
-    }
-
     fn change_report(&self) -> Option<ChangeReport> {
         let member = self.engine.member();
         let next = member.change.latest()?;

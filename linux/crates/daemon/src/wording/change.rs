@@ -1,8 +1,10 @@
 //! Why settings do not change, and what a change does to the groups that are held.
 
 use lifesign_control::view::View;
+use lifesign_core::change::LOCK;
 use lifesign_core::engine::{ChangeObstacle, RecoveryRefusal};
-use lifesign_core::node::{NodeId, NodeSet};
+use lifesign_core::node::NodeSet;
+use lifesign_host::agreement::Known;
 use lifesign_host::config::Config;
 use lifesign_node::alert::Alert;
 use lifesign_node::apply::Refusal;
@@ -36,16 +38,16 @@ pub(crate) fn obstacle(obstacle: ChangeObstacle, settings: &Config) -> String {
             name(voter)
         ),
         ChangeObstacle::NoQuorum(missing) if settings.quorum_disk().is_some() => format!(
-            "a quorum disk has no vote on the configuration: start {}, or see `lifesign recover`",
+            "a quorum disk has no vote on the configuration: start {}",
             names(missing.intersection(settings.quorum.nodes()), settings)
         ),
         ChangeObstacle::NoQuorum(missing) => format!(
-            "there is no quorum without {}: start them, or see `lifesign recover`",
+            "there is no quorum without {}: start them, or see `lifesign status`",
             names(missing, settings)
         ),
         ChangeObstacle::NoNextQuorum(missing) => format!(
             "the new configuration has no quorum without {}, and a witness that moves has no vote \
-             on its own move: start the missing members first",
+             on its own move: start the missing members first; to rename a node, remove it first",
             names(missing, settings)
         ),
         ChangeObstacle::Unfenced(server) => format!(
@@ -141,15 +143,22 @@ pub(super) fn alert(alert: Alert, node: &Node) -> Option<String> {
 }
 
 /// Returns which groups the `next` settings take from their holders, in sentences.
-pub(crate) fn moves(next: &Config, node: &Node) -> Vec<String> {
+pub(crate) fn moves(next: &Known, node: &Node) -> Vec<String> {
+    let (next, is_change) = (&next.agreed, next.numbered.digest != node.engine().config().digest);
     let alive = node.engine().member().peers.alive().with(node.id);
+    let new = next.quorum.nodes().difference(node.engine().config().quorum.nodes());
     let moves = next.groups().filter_map(|(id, group)| {
         let from = holder(node.engine(), id).filter(|holder| !group.prefer.contains(holder))?;
         let (name, from) = (&group.name, node.settings.name_of(from));
-        Some(match group.prefer.iter().find(|server: &&NodeId| alive.contains(**server)) {
-            Some(to) => format!("{name} moves from {from} to {}", next.name_of(*to)),
-            None => format!("{name} stops on {from}, and no live node may hold it"),
+        // Which of them takes it depends on their health, and on who learns of the change first.
+        let takers = group.prefer.iter().filter(|it| alive.union(new).contains(**it));
+        Some(match takers.map(|it| next.name_of(*it)).collect::<Vec<_>>().join(" or ") {
+            to if to.is_empty() => format!("{name} stops on {from}, and no live node may hold it"),
+            to => format!("{name} moves from {from} to {to}"),
         })
     });
-    moves.collect()
+    let last = node.settings.groups().filter(|(id, _)| *id == LOCK && is_change);
+    let last =
+        last.map(|(_, it)| format!("{} stops during the change, as the 32nd group", it.name));
+    moves.chain(last).collect()
 }

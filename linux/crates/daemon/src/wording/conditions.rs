@@ -30,16 +30,21 @@ pub(crate) fn report(node: &Node, is_whole: bool) -> EvidenceReport {
         state: it.state,
         reason: sentence(it, *owner, settings),
     });
+    let standby = |group| {
+        let all = table.conditions.iter().filter(|it| it.0.cause == Cause::Standby);
+        names(all.filter(|it| it.0.group == group).map(|it| it.1).collect())
+    };
     let groups = settings.groups().map(|(id, group)| GroupEvidence {
         name: group.name.clone(),
         unserved: table.unserved.contains(id),
         changing: table.changing.contains(id),
         needs: names(node.core.needed_by_holder(id)),
+        standby: standby(Some(id)),
         no_failover: settings.lack_of_failover(group),
     });
-    let standby = table.conditions.iter().filter(|it| it.0.cause == Cause::Standby);
     EvidenceReport {
-        standby: names(standby.map(|it| it.1).collect()),
+        advice: Vec::new(),
+        standby: standby(None),
         conditions: conditions.collect(),
         groups: groups.collect(),
         rehearsing: names(table.rehearsing),

@@ -1,9 +1,12 @@
 //! What becomes of a file that a node has read, of a text from another node, and of a recovery.
 
 use lifesign_core::change::Version;
-use lifesign_core::engine::Engine;
+use lifesign_core::engine::{ChangeObstacle, Engine};
+use lifesign_core::group::GroupId;
+use lifesign_core::node::NodeSet;
 use lifesign_core::time::{Duration, Instant};
 use lifesign_node::Node;
+use lifesign_node::advice::Advice;
 use lifesign_node::apply::Refusal;
 use lifesign_node::engine::Driven;
 use lifesign_node::input::Input;
@@ -12,7 +15,7 @@ use lifesign_node::reload::Proposal;
 
 use super::{Agreement, Known, Loaded, Unfit, names};
 use crate::config::Config;
-use crate::config::change::{Change, Circumstances, Needs, Waiting, moves, needs_stop};
+use crate::config::change::{Change, Circumstances, Needs, Waiting, moves, needs_stop, restart};
 use crate::state::active_config::Text;
 use crate::state::promises::LongestPromise;
 
@@ -46,7 +49,28 @@ impl Agreement {
         }
         let candidate = file.candidate(self.me, self.overshoot).map_err(Refusal::Said)?;
         let obstacle = node.obstacle_to(self.in_force.compare(file), &candidate);
+        let obstacle = obstacle.or_else(|| self.lack_of_renamed(&file.agreed, node.engine()));
         obstacle.map_or(Ok(()), |obstacle| Err(Refusal::Cluster(obstacle)))
+    }
+
+    /// A new node cannot vote while a living one has its address.
+    fn lack_of_renamed(&self, next: &Config, engine: &Engine) -> Option<ChangeObstacle> {
+        let (alive, active) = (engine.member().peers.alive().with(self.me), &self.in_force.agreed);
+        let renamed = active.renamed_in(next).filter(|(old, _)| alive.contains(*old));
+        let renamed: NodeSet = renamed.map(|(_, new)| new).collect();
+        let new = next.quorum.members().difference(active.quorum.members());
+        let has_quorum = next.quorum.is_met_by(alive.union(new).difference(renamed));
+        (!renamed.is_empty() && !has_quorum).then_some(ChangeObstacle::NoNextQuorum(renamed))
+    }
+
+    /// Returns what an operator should do.
+    pub fn advice(&self, node: &Node<impl Driven>) -> Vec<Advice> {
+        // Nobody tells a removed node that the change is over.
+        let member = node.engine().member();
+        let is_left = member.change.has_accepted() && member.peers.alive().is_empty();
+        let next =
+            self.read.as_ref().filter(|it| is_left && node.next_settings() == Some(it.digest()));
+        node.advice(next.unwrap_or(&self.in_force).file.settings.node(&self.name).is_some())
     }
 
     /// Returns the configuration of a text with its numbers, if it has the digest that it claims.
@@ -113,13 +137,20 @@ impl Agreement {
     ) -> Change {
         let groups = node.engine().config().groups.iter();
         let authorities: Vec<Duration> = groups.map(|group| group.authority).collect();
+        let active = &self.in_force.numbered.settings;
+        let is_exchanged = |id: GroupId| {
+            let (old, new) = (active.groups.get(id.index())?, with.groups.get(id.index())?);
+            let kept = node.kept_services(id).filter(|_| old.name == new.name)?;
+            Some(restart::is_exchangeable(kept, (&old.services, &new.services)))
+        };
+        let up = node.groups_that(Lifecycle::is_up).iter();
         let here = Circumstances {
             me: self.me,
-            up: node.groups_that(Lifecycle::is_up),
+            up: up.filter(|id| is_exchanged(*id) != Some(true)).collect(),
             overshoot: self.overshoot,
             authorities: &authorities,
         };
-        compare(&self.in_force.numbered.settings, with, &here)
+        compare(active, with, &here)
     }
 
     /// Has the nodes agree on a file that this one has read, if it differs from the active

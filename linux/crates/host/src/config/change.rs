@@ -9,6 +9,7 @@ pub mod active;
 pub mod effects;
 pub mod moves;
 pub mod needs;
+pub mod restart;
 
 use lifesign_core::group::{GroupId, GroupSet, Guard};
 use lifesign_core::node::NodeId;

@@ -105,6 +105,7 @@ impl Reader {
         let overshoot = watchdog.filter(|_| is_guarded).map(Watchdog::overshoot);
         let default = safety::default_promise(guard, &services, overshoot, timing);
         let promise = own_promise(&table, promise, default, timing, mistakes);
+        let fence_if_stuck = read_fence_if_stuck(&mut table, guard, mistakes);
         let is_guard_written = table.has("guard");
         table.finish(mistakes);
         self.groups.push(Group {
@@ -112,6 +113,7 @@ impl Reader {
             guard,
             is_guard_written,
             watchdog: is_guarded,
+            fence_if_stuck,
             addresses,
             addresses_last,
             routes,
@@ -145,6 +147,15 @@ fn own_promise(
         check_promise(&promise, mistakes);
     }
     promise.into_inner()
+}
+
+fn read_fence_if_stuck(table: &mut Table<'_>, guard: Guard, mistakes: &mut Mistakes) -> bool {
+    let is_on = table.boolean("fence_if_stuck", false, mistakes);
+    if is_on && guard != Guard::Fence {
+        let hint = "write `guard = \"fence\"`, or leave it out";
+        table.refuse("fence_if_stuck", "a group that fences no node", hint, mistakes);
+    }
+    is_on
 }
 
 fn default_guard(services: &[Service]) -> Guard {

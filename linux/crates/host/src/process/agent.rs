@@ -188,6 +188,11 @@ pub fn run(
     })
 }
 
+/// Returns whether `action` has nothing to do: a reservation stays until another node takes it.
+pub fn is_empty(service: &Service, action: Action) -> bool {
+    action == Action::Stop && service.disk().is_some()
+}
+
 /// Judges what came of `action` of `service`.
 pub fn judge(service: &Service, action: Action, how: (&Outcome, &str)) -> Judgement {
     let mut judgement = convention::judge(service.convention, action, how.0, how.1);

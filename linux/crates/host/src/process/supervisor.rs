@@ -15,10 +15,11 @@ mod overdue;
 mod routing;
 mod update;
 
+use std::cmp::Reverse;
 use std::io;
 use std::os::fd::{AsRawFd, OwnedFd};
 
-use lifesign_core::group::{GroupId, MAX_GROUPS, Token};
+use lifesign_core::group::{GroupId, Guard, MAX_GROUPS, Token};
 use lifesign_core::time::{Duration, Instant};
 use lifesign_net::virtual_ip::take_down::TakeDownExt;
 use nix::errno::Errno;
@@ -344,17 +345,28 @@ fn listen(
 }
 
 /// Stops the services of the groups that were up, each group's in reverse order; returns those
-/// groups that have not stopped.
+/// groups that have not stopped. In a fenced group, what carries a stuck service stays.
 fn stop_services<'g>(
     mut stopping: Stopping<'_>,
     groups: &'g [Group],
     heard: &Heard,
 ) -> Vec<&'g Group> {
-    let mut running = Vec::new();
-    for ((group, token), missing) in groups.iter().zip(&heard.up).zip(&heard.missing) {
+    let leaders = |group: &'g Group| {
+        std::iter::successors(Some(group), |it| groups.get(it.with?.index())).take(groups.len())
+    };
+    let mut all: Vec<_> = groups.iter().zip(&heard.up).zip(&heard.missing).collect();
+    // No timer starts a fenced group elsewhere, so it can wait for those that follow it.
+    let is_fenced = |group: &Group| group.effective_guard() == Guard::Fence;
+    all.sort_by_key(|((it, _), _)| is_fenced(it).then(|| Reverse(leaders(it).count())));
+    let mut running: Vec<&Group> = Vec::new();
+    for ((group, token), missing) in all {
         let Some(token) = token.map(Token) else { continue };
-        let mut is_stopped = true;
+        let mut carrying = running.iter().flat_map(|it| leaders(it));
+        let mut is_stopped = !(is_fenced(group) && carrying.any(|it| it.name == group.name));
         for (at, service) in group.services.iter().enumerate().rev() {
+            if !is_stopped && is_fenced(group) {
+                break;
+            }
             is_stopped &= stopping.stop(group, (service, missing >> at & 1 == 1), token);
         }
         running.extend((!is_stopped).then_some(group));
@@ -378,7 +390,8 @@ impl Stopping<'_> {
             let _cancelled = self.executor.submit(&Request::CancelAll);
         }
         let mut ways = [None, Some(Task::Stop), Some(Task::Kill)].into_iter();
-        ways.any(|force| self.stop_by(force, group, service, token))
+        agent::is_empty(service.0, Action::Stop)
+            || ways.any(|force| self.stop_by(force, group, service, token))
     }
 
     /// Tries one way to stop a service. Only a replica has commands for `force`.

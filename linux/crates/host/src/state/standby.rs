@@ -6,6 +6,13 @@ use super::tokens::{StateError, checked, read};
 
 const ADVICE: &str = "remove it, and run `lifesign standby` again if the node is being serviced";
 
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Standby {
+    pub is_for_all: bool,
+    /// The names of single groups.
+    pub groups: Vec<String>,
+}
+
 #[derive(Debug)]
 pub struct StandbyFile(PathBuf);
 
@@ -15,20 +22,25 @@ impl StandbyFile {
         Self(state.join(format!("{name}.standby")))
     }
 
-    pub fn load(&self) -> Result<bool, StateError> {
-        let Some(text) = read(&self.0)? else { return Ok(false) };
-        let is_on = [true, false].into_iter().find(|it| contents(*it) == text);
-        is_on.ok_or_else(|| StateError::Damaged { path: self.0.clone(), advice: ADVICE })
+    pub fn load(&self) -> Result<Standby, StateError> {
+        let Some(text) = read(&self.0)? else { return Ok(Standby::default()) };
+        let groups = text.lines().filter_map(|line| line.strip_prefix("group "));
+        let is_for_all = text.lines().any(|line| line == "on");
+        let standby = Standby { is_for_all, groups: groups.map(str::to_owned).collect() };
+        let whole = Some(standby).filter(|standby| contents(standby) == text);
+        whole.ok_or_else(|| StateError::Damaged { path: self.0.clone(), advice: ADVICE })
     }
 
     /// Returns the file's path and contents.
-    pub fn file(&self, is_on: bool) -> (String, Vec<u8>) {
-        (self.0.to_string_lossy().into_owned(), contents(is_on).into_bytes())
+    pub fn file(&self, standby: &Standby) -> (String, Vec<u8>) {
+        (self.0.to_string_lossy().into_owned(), contents(standby).into_bytes())
     }
 }
 
-fn contents(is_on: bool) -> String {
-    checked(&format!("lifesign standby, version 1\n{}\n", if is_on { "on" } else { "off" }))
+fn contents(standby: &Standby) -> String {
+    let all = if standby.is_for_all { "on" } else { "off" };
+    let groups: String = standby.groups.iter().flat_map(|name| ["group ", name, "\n"]).collect();
+    checked(&format!("lifesign standby, version 1\n{all}\n{groups}"))
 }
 
 #[cfg(test)]
@@ -41,11 +53,12 @@ mod tests {
     fn a_torn_file_is_neither_on_nor_off() {
         let folder = Folder::new("standby");
         let standby = StandbyFile::new(&folder.path, "alpha");
-        for is_on in [true, false] {
-            let (path, bytes) = standby.file(is_on);
+        for (is_for_all, groups) in [(true, vec![]), (false, vec!["on".into(), "www".into()])] {
+            let saved = Standby { is_for_all, groups };
+            let (path, bytes) = standby.file(&saved);
             for len in 0..=bytes.len() {
                 std::fs::write(&path, &bytes[..len]).unwrap();
-                assert_eq!(standby.load().ok(), (len == bytes.len()).then_some(is_on));
+                assert_eq!(standby.load().ok(), (len == bytes.len()).then(|| saved.clone()));
             }
         }
     }

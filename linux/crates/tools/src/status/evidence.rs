@@ -28,3 +28,20 @@ pub(crate) fn forecast(report: &Status) -> String {
     let labels = ["forecast    "].into_iter().chain(std::iter::repeat("            "));
     labels.zip(&effects).map(|(label, effect)| wrap(label, effect)).collect()
 }
+
+/// Returns what an operator should do, as a paragraph, if anything.
+pub(crate) fn advice(report: &Status, page: Page) -> String {
+    let all = report.evidence.iter().flat_map(|it| &it.advice);
+    let lines: String = all.map(|it| wrap("  - ", &it.text)).collect();
+    if lines.is_empty() {
+        return lines;
+    }
+    format!("\n{}\n{lines}", page.paint(Paint::Heading, "WHAT TO DO"))
+}
+
+/// Returns the line on the nodes that are on standby for a group.
+pub(super) fn standbys(report: &Status, group: &str) -> Option<String> {
+    let nodes = report.evidence.as_ref()?.standbys(group).join(", ");
+    let said = format!("{nodes}, until `lifesign takeover` there");
+    (!nodes.is_empty()).then(|| wrap("    standby   ", &said))
+}

@@ -48,4 +48,128 @@ pub(super) const MUTANTS: &[Mutant] = &[
             replace: "gives_way.then_some(since)",
         }],
     ),
+    caught(
+        "stop-goes-on-beneath",
+        "A failed stop leaves the services before it alone.",
+        &[Change {
+            file: "core/node/src/lifecycle.rs",
+            find: "is_good || self.is_forced",
+            replace: "true",
+        }],
+    ),
+    caught(
+        "spared-services-outlive-authority",
+        "Without fencing, they stop when the authority ends.",
+        &[Change {
+            file: "core/node/src/node/failed_stop.rs",
+            find: "group.lifecycle.is_forced = true;",
+            replace: "",
+        }],
+    ),
+    caught(
+        "spared-services-stop-late",
+        "That does not wait for the next attempt.",
+        &[Change {
+            file: "core/node/src/node/failed_stop.rs",
+            find: "group.retry = Some(self.now);",
+            replace: "",
+        }],
+    ),
+    caught(
+        "stuck-node-exits-in-vain",
+        "A stuck node has itself fenced only if the others have a quorum.",
+        &[Change {
+            file: "core/node/src/node/failed_stop.rs",
+            find: "quorum.is_met_by(voters)",
+            replace: "quorum.is_met_by(voters.with(self.me()))",
+        }],
+    ),
+    caught(
+        "restart-during-a-change",
+        "Only a group that has started, and stays, is restarted.",
+        &[Change {
+            file: "core/node/src/node/restart.rs",
+            find: "!stays || !self.has_started",
+            replace: "!stays && !self.has_started",
+        }],
+    ),
+    caught(
+        "one-of-three-decides",
+        "No node has a deciding vote if the others are a quorum without it.",
+        &[
+            Change {
+                file: "core/src/engine/deciding_vote.rs",
+                find: "!quorum.is_met_by(others)",
+                replace: "true",
+            },
+            Change {
+                file: "core/src/engine/deciding_vote.rs",
+                find: "others.len() == 1",
+                replace: "true",
+            },
+        ],
+    ),
+    caught(
+        "deciding-vote-by-silence",
+        "Only a farewell gives the deciding vote.",
+        &[Change {
+            file: "core/src/peer.rs",
+            find: "matches!(self.past.last(), Some(Ending::Left(_)))",
+            replace: "self.past.last().is_some()",
+        }],
+    ),
+    caught(
+        "deciding-vote-in-a-change",
+        "The deciding vote does not count once a change has begun.",
+        &[Change {
+            file: "core/src/engine/deciding_vote.rs",
+            find: "member.change.next().is_none()",
+            replace: "true",
+        }],
+    ),
+    caught(
+        "last-group-keeps-the-lock",
+        "The 32nd group stops when another node claims the change lock.",
+        &[Change {
+            file: "core/src/engine/change_lock.rs",
+            find: "told.lock.is_some()",
+            replace: "told.lock.is_some() && false",
+        }],
+    ),
+    caught(
+        "recovery-advised-at-first-start",
+        "A node that has met nobody advises no recovery.",
+        &[Change {
+            file: "core/node/src/node/advising.rs",
+            find: "engine.has_agreed() ||",
+            replace: "true ||",
+        }],
+    ),
+    caught(
+        "recovery-advised-beside-a-holder",
+        "No recovery is advised while a witness supports another node.",
+        &[Change {
+            file: "core/node/src/node/advising.rs",
+            find: "!self.strangers.are_supported(engine)",
+            replace: "true",
+        }],
+    ),
+    caught(
+        "copy-displaces-the-original",
+        "A start that still sends is not replaced.",
+        &[Change {
+            file: "core/src/peer/table.rs",
+            find: "boot != header.boot && peer.is_original(boot)",
+            replace: "false && peer.is_original(boot)",
+        }],
+    ),
+    caught(
+        "maintenance-keeps-an-unreachable-holder",
+        "In maintenance, a holder that clients cannot reach gives its group up.",
+        &[Change {
+            file: "core/node/src/node/yielding.rs",
+            find: "self.give_up(id);",
+            replace: "",
+        }],
+    ),
 ];

@@ -104,9 +104,9 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "hung-primary-not-fenced",
         "A primary that cannot be killed is fenced.",
         &[Change {
-            file: "core/node/src/node/promotion.rs",
-            find: "it.stops >= MEANS_TO_STOP",
-            replace: "it.stops == u32::MAX",
+            file: "core/node/src/node/failed_stop.rs",
+            find: "replica.stops >= MEANS_TO_STOP",
+            replace: "replica.stops == u32::MAX",
         }],
     ),
     caught(

@@ -35,8 +35,8 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "A group with a service that has not stopped is never called stopped.",
         &[Change {
             file: "core/node/src/lifecycle.rs",
-            find: "self.is_failing |= !is_good;",
-            replace: "self.is_failing |= false;",
+            find: "(!is_good).then_some(at)",
+            replace: "None",
         }],
     ),
     caught(

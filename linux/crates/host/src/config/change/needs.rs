@@ -38,7 +38,9 @@ impl Needs {
 impl fmt::Display for Needs {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         formatter.write_str(match self {
-            Self::GroupStart => "active when the group next starts here",
+            Self::GroupStart => {
+                "active when the group next starts here, or by `lifesign restart GROUP`"
+            }
             Self::Restart => "restart lifesign on this node",
             Self::Agreement => {
                 "active once all live nodes have read the same file: install it there, and reload \

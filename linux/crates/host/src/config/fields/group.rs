@@ -36,6 +36,7 @@ impl Group {
             moves: _,
             ready: _,
             require_ready: _,
+            fence_if_stuck: _,
             actions: _,
             callers: _,
         } = self;
@@ -71,6 +72,7 @@ impl Group {
             routes,
             ready,
             require_ready,
+            fence_if_stuck,
             // `Change` takes these as far as the group's state allows.
             addresses: _,
             addresses_last: _,
@@ -91,6 +93,7 @@ impl Group {
         self.conflict_probe = *conflict_probe;
         self.failure_window = *failure_window;
         self.moves = *moves;
+        self.fence_if_stuck = *fence_if_stuck && self.guard == new.guard;
         self.actions.clone_from(actions);
         self.callers.clone_from(callers);
         if routing::agreement(&self.routes) == routing::agreement(routes) {
@@ -128,6 +131,7 @@ impl Group {
             moves: _,
             services: _,
             require_ready: _,
+            fence_if_stuck: _,
             actions: _,
             callers: _,
         } = &mut group;
@@ -164,6 +168,7 @@ impl Group {
             failure_window: _,
             moves: _,
             require_ready: _,
+            fence_if_stuck: _,
             callers: _,
             with: _,
             apart: _,
@@ -208,6 +213,7 @@ impl Group {
             failure_window: _,
             moves: _,
             require_ready: _,
+            fence_if_stuck: _,
             callers: _,
             with: _,
             apart: _,

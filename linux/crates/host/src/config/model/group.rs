@@ -25,6 +25,8 @@ pub struct Group {
     pub is_guard_written: bool,
     /// Whether a watchdog resets a server that does not stop it in time, where there is one.
     pub watchdog: bool,
+    /// Whether a node on which a service does not stop has itself fenced.
+    pub fence_if_stuck: bool,
     /// Its addresses.
     pub addresses: Vec<ServiceAddress>,
     /// Whether they come after the services, and go before them.
@@ -73,6 +75,7 @@ impl Group {
             watchdog: false,
             addresses: Vec::new(),
             addresses_last: false,
+            fence_if_stuck: false,
             routes: Vec::new(),
             mac: None,
             prefer: Vec::new(),
