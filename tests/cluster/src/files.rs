@@ -26,9 +26,18 @@ pub struct File {
     pub slowness: u64,
     /// How long promises last beyond the time for stopping, in milliseconds.
     pub promise: u64,
+    /// How many groups, of which nothing is judged, stand between the two.
+    pub fillers: usize,
+    /// A server that has the address with another number than its own.
+    pub moved: Option<(usize, usize)>,
 }
 
 impl File {
+    /// Returns the number of the address that it gives to a host.
+    pub(crate) fn address_of(&self, host: usize) -> usize {
+        self.moved.filter(|moved| moved.0 == host).map_or(host, |moved| moved.1)
+    }
+
     pub(crate) const fn has_witness(&self) -> bool {
         self.witness.is_some() || self.has_disk
     }
@@ -45,6 +54,8 @@ const fn file(name: &'static str, servers: &'static [usize], witness: Option<usi
         services,
         slowness: 1,
         promise: PROMISE,
+        fillers: 0,
+        moved: None,
     }
 }
 
@@ -52,15 +63,27 @@ const fn pair(name: &'static str) -> File {
     file(name, &[0, 1], Some(WITNESS))
 }
 
+const fn crowded(name: &'static str, servers: &'static [usize]) -> File {
+    File { fillers: 30, ..file(name, servers, None) }
+}
+
 const fn disk(name: &'static str) -> File {
     File { has_disk: true, ..file(name, &[0, 1], None) }
 }
 
-/// The first file with a quorum disk. All later ones have one.
+/// The first file with a quorum disk. Three more follow it.
 pub const WITH_DISK: usize = 22;
+/// Two servers alone.
+pub const NO_WITNESS: usize = 26;
+/// The first of five files at the limit of groups.
+pub const CROWDED: usize = 27;
+/// Files in which the third host has the address of the second, with a witness and without.
+pub const RENAMED: [usize; 2] = [32, 33];
+/// A file in which the second server has another address.
+pub const RENUMBERED: usize = 34;
 
 /// All files.
-pub static FILES: [File; 26] = [
+pub static FILES: [File; 35] = [
     pair("two and a witness"),
     file("three", &[0, 1, 2], None),
     file("four", &[0, 1, 2, 3], None),
@@ -91,6 +114,15 @@ pub static FILES: [File; 26] = [
         ..disk("a disk, and all changes groups")
     },
     File { servers: &[0, 2], ..disk("a disk, and the second was replaced") },
+    file("two", &[0, 1], None),
+    crowded("32 groups", &[0, 1, 2]),
+    File { addresses: [0b01, 0b00], services: [0b01, 0b00], ..crowded("31 groups", &[0, 1, 2]) },
+    File { addresses: [0b10, 0b01], ..crowded("32 groups with other addresses", &[0, 1, 2]) },
+    crowded("32 groups on other servers", &[1, 2, 3]),
+    File { fillers: 29, ..crowded("31 groups without a filler", &[0, 1, 2]) },
+    File { servers: &[0, 2], moved: Some((2, 1)), ..pair("the second was renamed") },
+    File { moved: Some((2, 1)), ..file("two, and the second was renamed", &[0, 2], None) },
+    File { moved: Some((1, 20)), ..pair("the second has another address") },
 ];
 
 /// How often most send a heartbeat, in milliseconds.

@@ -7,6 +7,7 @@
 //! millisecond.
 
 pub mod accidents;
+pub mod advice;
 pub mod database;
 pub mod files;
 mod member;
@@ -189,9 +190,14 @@ impl World {
     }
 
     fn send(&mut self, (from, to): (usize, usize), sent: Sent) {
+        let knows = |one: usize, other: usize| self.hosts[one].knows_address_of(&self.hosts[other]);
         if matches!(sent, Sent::Reset) {
             return self.restart(to, 20);
-        } else if self.cut[from][to] || self.random.below(100) < self.loss {
+        } else if self.cut[from][to]
+            || !knows(from, to)
+            || !knows(to, from)
+            || self.random.below(100) < self.loss
+        {
             return;
         }
         let is_doubled = self.operator.is_some() && self.random.below(20) == 0;

@@ -15,7 +15,7 @@ use std::collections::BTreeMap;
 use lifesign_core::auth::{Key, Keyring};
 use lifesign_core::change::{Digest, Record, Version};
 use lifesign_core::floor::{GroupName, Mark};
-use lifesign_core::group::{Failback, Guard, Token};
+use lifesign_core::group::{Failback, Guard, MAX_GROUPS, Token};
 use lifesign_core::node::BootId;
 use lifesign_core::time::{Duration, Instant};
 use lifesign_host::state::active_config::{LastRead, Text};
@@ -31,7 +31,7 @@ use super::files::{STOP_TIME, Settings, witness_id};
 use super::quorum_disk::Port;
 use super::storage::Initiator;
 use super::texts::installed;
-use super::{DONGLE, GROUPS, Parcel, SERVERS};
+use super::{DONGLE, Parcel, SERVERS};
 use lifesign_tests::random::Random;
 use lifesign_tests::world::dongle::Flash;
 use lifesign_tests::world::keyring;
@@ -66,7 +66,8 @@ pub struct Disk {
 /// One host.
 #[derive(Debug)]
 pub struct Member {
-    host: usize,
+    /// Whose name it has. That of a copy is not its own number.
+    pub(super) host: usize,
     guard: Guard,
     process: Option<Process>,
     /// What survives the process.
@@ -89,15 +90,19 @@ pub struct Member {
     pub latency: u64,
     /// How long a service takes to stop.
     pub stop: u64,
+    /// The services that do not stop, one bit each.
+    pub stuck: u8,
+    /// Whether its groups have `fence_if_stuck`, from its next start on.
+    pub fences_if_stuck: bool,
     /// Its clock in microseconds, and how many of them a millisecond has.
     clock: u64,
     pub(super) rate: u64,
     off: u64,
     paused: u64,
     /// Until when the kernel answers for each group, and for which addresses.
-    leases: [(Instant, u8); GROUPS],
+    leases: [(Instant, u8); MAX_GROUPS],
     /// The services that run for each group.
-    running: [u8; GROUPS],
+    running: [u8; MAX_GROUPS],
     pub(super) mode: Option<Mode>,
     /// Its replica, if the first service is promotable.
     pub database: Database,
@@ -119,6 +124,8 @@ pub struct Member {
     pub dispute: Option<Duration>,
     /// Whether it has a link to other servers besides the dongle, likewise.
     pub has_network: bool,
+    /// The number of its address. Without one, it gets the frames of all servers.
+    pub(super) address: Option<usize>,
 }
 
 impl Member {
@@ -145,12 +152,14 @@ impl Member {
             is_earlier: false,
             latency: 1,
             stop: 0,
+            stuck: 0,
+            fences_if_stuck: false,
             clock,
             rate: 1000,
             off: 0,
             paused: 0,
-            leases: [(Instant::ZERO, 0); GROUPS],
-            running: [0; GROUPS],
+            leases: [(Instant::ZERO, 0); MAX_GROUPS],
+            running: [0; MAX_GROUPS],
             mode: None,
             database: Database::default(),
             keeps_floors: true,
@@ -162,6 +171,7 @@ impl Member {
             failback: Failback::Off,
             dispute: None,
             has_network: true,
+            address: None,
         }
     }
 
@@ -190,6 +200,7 @@ impl Member {
     pub fn repair(&mut self, now: u64) {
         self.upgrade(now);
         (self.off, self.paused, self.latency) = (self.off.min(now), self.paused.min(now), 1);
+        self.server().into_iter().for_each(|server| server.returns = 0);
     }
 
     pub(super) const fn begin_as_upgraded(&mut self, is_earlier: bool) {
@@ -216,7 +227,7 @@ impl Member {
 
     pub(super) fn end(&mut self, until: u64) {
         (self.process, self.off, self.paused) = (None, self.off.max(until), 0);
-        (self.leases, self.running) = ([(Instant::ZERO, 0); GROUPS], [0; GROUPS]);
+        (self.leases, self.running) = ([(Instant::ZERO, 0); MAX_GROUPS], [0; MAX_GROUPS]);
         self.database.lose_power();
         self.initiator.iter_mut().for_each(Initiator::lose_power);
     }
@@ -230,7 +241,7 @@ impl Member {
         let limit = |at: usize| self.leases[at].0 + Duration::from_millis(STOP_TIME);
         let runs = |at: usize| self.running[at] != 0 || at == 0 && self.database.is_promoted;
         let is_overdue = |at: usize| runs(at) && self.now() >= limit(at);
-        if self.guard == Guard::Stop && (0..GROUPS).any(is_overdue) {
+        if self.guard == Guard::Stop && (0..MAX_GROUPS).any(is_overdue) {
             self.end(now + 20);
         }
         if self.process.is_none() && now >= self.off && matches!(self.port, Port::Idle) {

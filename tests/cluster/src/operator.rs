@@ -5,8 +5,9 @@
 
 use lifesign_core::change::Digest;
 use lifesign_core::group::Guard;
+use lifesign_node::advice::Remedy;
 
-use super::files::{FILES, Settings, WITH_DISK};
+use super::files::{FILES, NO_WITNESS, Settings, WITH_DISK};
 use super::member::Disk;
 use super::quorum_disk::Path;
 use super::{HOSTS, Member, SERVERS, WITNESS, World};
@@ -67,6 +68,9 @@ impl Operator {
             world.disks.disturb(server);
         }
         let host = index(&mut world.random, HOSTS);
+        if world.in_force().file == NO_WITNESS && world.random.below(40) == 0 {
+            world.hosts[host].leave_until(world.now + world.random.below(200));
+        }
         // Servers that have never met are an exception.
         let has_met = |host: usize| world.hosts[host].disk.record.is_some();
         if world.latest.epoch == 0 && !world.in_force().members().all(has_met) {
@@ -118,7 +122,10 @@ impl Operator {
         let is_last = world.hosts.iter().all(|it| !it.disk.is_lost || it.disk.record.is_some());
         if is_last
             && world.hosts[host].disk.record.is_some()
-            && !Settings::of(file).is_quorum(is_blank)
+            && [Settings::of(file)]
+                .into_iter()
+                .chain(coming(world))
+                .all(|it| !it.is_quorum(is_blank))
         {
             world.hosts[host].lose_disk(file, world.now + 20);
             self.tally.lost_disks += 1;
@@ -287,7 +294,9 @@ fn repair(world: &mut World, tally: &mut Tally) -> Result<(), String> {
 fn reinstall(world: &mut World) {
     let in_force = world.in_force();
     let is_wrong = |it: &&mut Member| {
-        it.says_other_services() && it.disk.is_lost && !it.has_file(in_force.file)
+        it.advice().iter().any(|it| it.0 == Remedy::Reinstall)
+            && it.disk.is_lost
+            && !it.has_file(in_force.file)
     };
     if let Some(host) = world.hosts.iter_mut().find(is_wrong) {
         host.lose_disk(in_force.file, world.now + 2);
@@ -303,12 +312,17 @@ fn file_of_survivor(world: &World, server: usize) -> Option<usize> {
     (disk.is_lost && disk.record.is_none()).then_some(active.file)
 }
 
+/// Returns the settings of the change that is under way.
+fn coming(world: &World) -> Option<Settings> {
+    let digest = world.in_force().members().find_map(|it| world.hosts[it].coming())?;
+    world.hosts.iter().find_map(|it| it.offered.get(&digest).copied())
+}
+
 /// Adds the servers that a change under way makes members as the manual says: with its file, and
 /// without memory of another cluster.
 fn start_new_members(world: &mut World) {
+    let Some(next) = coming(world) else { return };
     let coming = world.in_force().members().find_map(|it| world.hosts[it].coming());
-    let offered = |digest| world.hosts.iter().find_map(|it| it.offered.get(&digest).copied());
-    let Some(next) = coming.and_then(offered) else { return };
     for server in next.members().filter(|it| *it < SERVERS) {
         let is_blank = |it: usize| it == server || world.hosts[it].disk.record.is_none();
         if world.is_foreign(server) && !next.is_quorum(is_blank) {

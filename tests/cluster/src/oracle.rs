@@ -36,7 +36,10 @@ impl World {
         let is_blank = |host: usize| self.hosts[host].disk.record.is_none();
         let runs = |it: usize| it == server || it >= SERVERS || self.hosts[it].has_file(file);
         let would_join = |it: usize| is_blank(it) && runs(it) || self.is_foreign(it);
-        is_blank(server) && Settings::of(file).is_quorum(would_join)
+        // Half of them are enough to teach those that have other files.
+        let would_teach = !Settings::of(file).is_quorum(|it| !would_join(it));
+        is_blank(server)
+            && Settings::of(file).is_quorum(|it| would_join(it) || would_teach && is_blank(it))
     }
 
     /// Returns whether all addresses and services of the latest settings are up, and no others.

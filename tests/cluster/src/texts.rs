@@ -23,6 +23,7 @@ const DEAD_WITH_DISK: u64 = 300;
 /// The last byte of the address of the first host, and of the first virtual IP.
 const FIRST_HOST: usize = 1;
 const FIRST_VIRTUAL_IP: usize = 100;
+const FIRST_FILLER: usize = 8;
 
 /// Returns all files with this guard, parsed.
 pub(crate) fn parsed(guard: Guard) -> &'static [Loaded] {
@@ -72,9 +73,19 @@ pub(crate) fn witness_of(config: &Config) -> Option<usize> {
     Some(last_byte(address) - FIRST_HOST)
 }
 
+/// Returns the numbers of the addresses that the link of the node `me` is opened with: its own, and
+/// those of its peers.
+pub(crate) fn link_of(config: &Config, me: NodeId) -> Option<(usize, Vec<usize>)> {
+    let spec = config.links().find_map(|(_, link)| link.udp()?.spec(me))?;
+    assert!(!spec.peers.contains(&spec.own), "no daemon starts with {spec:?}");
+    let number = |address| last_byte(address) - FIRST_HOST;
+    Some((number(spec.own), spec.peers.into_iter().map(number).collect()))
+}
+
 /// Returns the addresses of a group, one bit each.
 pub(crate) fn addresses_of(group: &Group) -> u8 {
-    group.addresses.iter().fold(0, |all, it| all | 1 << (last_byte(it.ip) - FIRST_VIRTUAL_IP))
+    let bits = group.addresses.iter().map(|it| last_byte(it.ip) - FIRST_VIRTUAL_IP);
+    bits.filter(|bit| *bit < FIRST_FILLER).fold(0, |all, bit| all | 1 << bit)
 }
 
 /// Returns the bit of each service of a group.
@@ -114,7 +125,7 @@ fn members(file: &File, guard: Guard) -> String {
     }
     text += "[[link]]\nname = 'lan'\ninterface = 'eth0'\n[link.members]\n";
     for host in file.servers.iter().chain(&file.witness).filter(|host| **host != DONGLE) {
-        text += &format!("{} = '10.0.0.{}'\n", NAMES[*host], FIRST_HOST + host);
+        text += &format!("{} = '10.0.0.{}'\n", NAMES[*host], FIRST_HOST + file.address_of(*host));
     }
     if file.witness == Some(DONGLE) {
         text += "[[link]]\nname = 'wire'\nkind = 'serial'\ndevice = '/dev/ttyACM0'\n\
@@ -144,6 +155,10 @@ fn groups(file: &File, guard: Guard) -> String {
                      stop = ['/stop', '{bit}']\nstop_timeout = '{STOP_TIME}ms'\n"
                 )
             }));
+        }
+        for filler in (0..file.fillers).filter(|_| at == 0) {
+            let address = address(FIRST_FILLER + filler);
+            text += &format!("[[group]]\nname = 'g{filler}'\naddresses = ['{address}']\n");
         }
         prefer.reverse();
     }

@@ -1,14 +1,17 @@
 //! Settings that change while the cluster runs.
 
+mod advice;
 mod apply;
 mod disaster;
 mod keys;
+mod limit;
 mod mistakes;
+mod pair;
 mod witness;
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
-use lifesign_cluster_tests::{Tally, World, play};
+use lifesign_cluster_tests::{Tally, World, play, play_with};
 use lifesign_core::group::Guard;
 
 /// The files by their places in the list.
@@ -59,6 +62,16 @@ fn ten_thousand_changes_of_an_operator_who_makes_mistakes() {
     let rarest = moved_witnesses.min(strays).min(lost_disks).min(restored_disks);
     assert!(rarest * 100 >= tally.changes, "{tally:?}");
     assert!(tally.recoveries * 500 <= tally.changes, "{tally:?}");
+}
+
+/// Has the operator who makes mistakes work with these files.
+fn play_files(files: &[usize], seeds: std::ops::Range<u64>) {
+    let mut tally = Tally::default();
+    for seed in seeds.clone() {
+        let played = play_with(seed, files.to_vec(), &mut tally);
+        played.unwrap_or_else(|wrong| panic!("seed {seed}: {wrong}"));
+    }
+    assert!(tally.changes * 2 >= seeds.end - seeds.start, "{tally:?}");
 }
 
 /// Returns a calm cluster that has met and serves.

@@ -6,3 +6,4 @@ mod changes;
 mod data;
 mod disks;
 mod quorum_disk;
+mod services;

@@ -1,5 +1,6 @@
 //! What a server does with configuration files and texts. The daemon's [`Agreement`] decides.
 
+use lifesign_core::group::MAX_GROUPS;
 use lifesign_core::time::Instant;
 use lifesign_host::agreement::{Agreement, Known, Loaded, Running};
 use lifesign_host::config::change::{Needs, Waiting};
@@ -12,8 +13,8 @@ use lifesign_node::input::Input;
 use super::Member;
 use super::engine::Tight;
 use super::server::Server;
-use crate::texts::{file_with, parsed, settings_of};
-use crate::{GROUPS, Parcel, Sent};
+use crate::texts::{file_with, link_of, parsed, settings_of};
+use crate::{Parcel, Sent};
 
 impl Server {
     pub(super) fn agreeing(&mut self, now: Instant) -> (&mut Agreement, Running<'_, Tight>) {
@@ -125,8 +126,11 @@ impl Member {
     fn adopt(&mut self, server: &mut Server) {
         let config = server.agreement.running(server.node.next_settings());
         if config != server.config {
+            // A node that is being removed keeps its link open.
+            let link = link_of(&config, server.node.engine().config().me);
+            server.link = link.or_else(|| server.link.take());
             server.config = config;
-            (0..GROUPS).for_each(|group| self.leases[group].1 &= server.addresses(group));
+            (0..MAX_GROUPS).for_each(|group| self.leases[group].1 &= server.addresses(group));
             server.node.handle(Input::Config(self.node_config(&server.config)), self.now());
         }
     }

@@ -52,6 +52,12 @@ impl Member {
         self.server().into_iter().for_each(|server| server.later(0, Input::Leave));
     }
 
+    /// Has the process leave in good order, and not start again before a moment.
+    pub fn leave_until(&mut self, until: u64) {
+        self.server().into_iter().for_each(|server| server.returns = until);
+        self.leave();
+    }
+
     /// Calls an `apply` off, and returns whether it was in time.
     pub fn call_off(&mut self) -> bool {
         let now = self.now();

@@ -5,14 +5,14 @@ use lifesign_core::group::GroupId;
 use lifesign_core::node::NodeId;
 use lifesign_core::time::Instant;
 use lifesign_node::Node;
-use lifesign_node::rehearsal::condition::Cause;
+use lifesign_node::advice::Remedy;
 use lifesign_node::verdict::Verdict;
 
 use super::server::Server;
 use super::{Member, Process, Tight};
 use crate::GROUPS;
 use crate::files::witness_id;
-use crate::texts::{host_of, settings_of};
+use crate::texts::{host_of, settings_of, witness_of};
 
 impl Member {
     /// Returns the node of a server that runs.
@@ -45,10 +45,37 @@ impl Member {
         self.node().is_some_and(|node| node.verdict() == Verdict::Good)
     }
 
-    /// Returns whether a server says that it has other services than a peer.
-    pub(crate) fn says_other_services(&self) -> bool {
-        let mut all = self.node().into_iter().flat_map(|node| node.conditions().conditions);
-        all.any(|it| it.0.cause == Cause::OtherServices)
+    /// Returns what the status of a server advises, with the hosts that it names.
+    pub(crate) fn advice(&self) -> Vec<(Remedy, Vec<usize>)> {
+        let Some(Server { agreement, node, config, .. }) = self.running_server() else {
+            return Vec::new();
+        };
+        let host =
+            |it: NodeId| if it.is_witness() { witness_of(config) } else { host_of(config, it) };
+        let all = agreement.advice(node).into_iter();
+        all.map(|it| (it.remedy, it.members.iter().filter_map(host).collect())).collect()
+    }
+
+    /// Returns the file that `lifesign settings` prints.
+    pub(crate) fn active_file(&self) -> Option<usize> {
+        let server = self.running_server().filter(|it| it.node.engine().settings_in_force().1)?;
+        Some(settings_of(&server.agreement.in_force, self.guard).file)
+    }
+
+    pub(crate) const fn is_running(&self) -> bool {
+        self.process.is_some()
+    }
+
+    pub(super) fn has_address(&self, server: &Server) -> bool {
+        self.address.is_none() || self.address == server.link.as_ref().map(|link| link.0)
+    }
+
+    /// Returns whether its link is open, and exchanges frames with the `other` host.
+    pub(crate) fn knows_address_of(&self, other: &Self) -> bool {
+        self.running_server().is_none_or(|server| {
+            let is_peer = |address| server.link.iter().any(|link| link.1.contains(&address));
+            self.has_address(server) && other.address.is_none_or(is_peer)
+        })
     }
 
     /// Returns whether its kernel answers for an address.

@@ -5,14 +5,14 @@ use std::collections::VecDeque;
 use lifesign_core::engine::Engine;
 use lifesign_core::fence::{AgentAnswer, FenceDevice, FenceMethod};
 use lifesign_core::frame::{LinkClass, MAX_FRAME_LEN};
-use lifesign_core::node::{BootId, LinkId, NodeId};
+use lifesign_core::node::{BootId, LinkId, LinkSet, NodeId};
 use lifesign_core::time::{Duration, Instant};
 use lifesign_host::agreement::{Agreement, Outset, Unfit};
 use lifesign_host::config::Config;
 use lifesign_host::state::active_config::{Agreed, Memory, Text};
 use lifesign_host::state::promises::{LongestPromise, LongestPromiseExt};
 use lifesign_node::config::{Config as NodeConfig, FenceConfig, GroupConfig, ServiceConfig};
-use lifesign_node::effect::{Effect, Job, JobId, Save};
+use lifesign_node::effect::{Effect, Exit, Job, JobId, Save};
 use lifesign_node::engine::Unrecorded;
 use lifesign_node::first_sweep::FirstSweep;
 use lifesign_node::input::{Input, Leased, Outcome, Said};
@@ -27,7 +27,7 @@ use super::replica::{MarkWrite, replicate};
 use super::{Disk, Member, derived_keys};
 use crate::files::witness_id;
 use crate::quorum_disk::Port;
-use crate::texts::{NAMES, addresses_of, host_of, services_of, witness_of};
+use crate::texts::{NAMES, addresses_of, host_of, link_of, services_of, witness_of};
 use crate::{DONGLE, Parcel, SERVERS, Sent};
 
 /// A running server.
@@ -40,8 +40,12 @@ pub(super) struct Server {
     pub(super) promises: LongestPromise,
     /// What it runs with.
     pub(super) config: Config,
+    /// Its own address there, and those of its peers.
+    pub(super) link: Option<(usize, Vec<usize>)>,
     /// When that became active.
     pub(super) agreed: Instant,
+    /// It is not started before, once it has left.
+    pub(super) returns: u64,
     /// A text that another server has sent.
     pub(super) fetched: Option<Text>,
     /// The file as it was read, and the one that `apply` has replaced.
@@ -125,6 +129,7 @@ impl Member {
         let mut start = self.disk.start(&node_config, &engine);
         start.last_read = (outset.last_read.digest, outset.last_read.epoch);
         let mut server = Box::new(Server {
+            link: link_of(&config, outset.me),
             node: Node::new(Tight(Unrecorded::new(engine)), node_config, start),
             host: self.host,
             keys,
@@ -132,6 +137,7 @@ impl Member {
             agreement: Agreement::new(outset, name, OVERSHOOT),
             config,
             agreed: self.now(),
+            returns: 0,
             fetched: None,
             file: self.disk.file,
             replaced: self.disk.file,
@@ -186,7 +192,11 @@ impl Member {
         loop {
             match server.node.poll(now, &mut buffer) {
                 Effect::ReadLinks => arrived.drain(..).for_each(|it| server.hear(it, sent, now)),
-                Effect::TendHost => self.learn(server, sent),
+                Effect::TendHost => {
+                    let up = LinkSet::first(self.has_address(server).into());
+                    server.node.handle(Input::Links(up), now);
+                    self.learn(server, sent);
+                }
                 Effect::Send { link, len, is_for_witnesses } => {
                     server.send(link, &buffer[..len], is_for_witnesses, sent);
                 }
@@ -199,9 +209,11 @@ impl Member {
                 Effect::Run(id, job) => self.run_job(server, (id, job), sent, time),
                 Effect::QuorumDisk(request, content) => self.port = Port::Sent(request, content),
                 Effect::Sleep(_) => break,
+                // Its services run on, and its first sweep lets no daemon start.
+                Effect::Exit(Exit::Unkillable) if self.stuck != 0 => break self.off = u64::MAX,
                 Effect::Exit(_) => {
                     self.finish_work(server, u64::MAX);
-                    break self.end(time + 2);
+                    break self.end(server.returns.max(time + 2));
                 }
                 effect => {
                     let answer = self.carry_out(server, &effect, time);
@@ -244,6 +256,8 @@ impl Member {
                 let service = service.expect("a service of its group");
                 if command.action == Action::Start {
                     self.running[group] |= service;
+                } else if command.action == Action::Stop && self.stuck & service != 0 {
+                    outcome = Outcome::Bad;
                 } else if command.action == Action::Stop {
                     due += self.stop;
                     server.stops.push((due, group, service));
@@ -305,12 +319,14 @@ impl Member {
             let mut group = GroupConfig::default();
             (group.nodes, group.guard) = (known.prefer.to_vec(), known.guard);
             group.services = services_of(known).map(|bit| service(&known.name, bit)).collect();
+            group.set_fence_if_stuck(self.fences_if_stuck);
             group
         });
         let (mut node, mut fence) = (NodeConfig::default(), FenceConfig::default());
         let (manner, limit) = (FenceMethod::Reboot, Duration::from_millis(50));
         fence.devices.push(FenceDevice { manner, level: 1, limit, tells: false });
         (node.groups, node.fences, node.has_file) = (groups.collect(), vec![fence; SERVERS], true);
+        node.retry = Duration::from_millis(if self.stuck == 0 { 0 } else { 500 });
         if let Some(mode) = self.mode {
             replicate(&mut node.groups[0], mode, self.keeps_floors);
             node.retry = Duration::from_millis(10);

@@ -1,0 +1,194 @@
+//! What has happened before the operator asks for advice.
+
+use super::{FOR_EVER, Site};
+use crate::files::{CROWDED, FILES, NO_WITNESS, RENAMED, RENUMBERED, Settings};
+use crate::{HOSTS, Member, SERVERS, WITNESS};
+
+const PAIR: usize = 0;
+const THREE: usize = 1;
+const THREE_AND_WITNESS: usize = 3;
+const ONE: usize = 9;
+const GROUP_LEFT: usize = 12;
+const WITNESS_MOVED: usize = 15;
+const WITH_DONGLE: usize = 17;
+const OTHER_SERVICES: usize = 18;
+
+type Played = Result<(), String>;
+
+/// One story.
+#[derive(Debug)]
+pub struct Story {
+    /// What it is about.
+    pub name: &'static str,
+    /// With one of these the cluster is installed.
+    pub(super) files: &'static [usize],
+    pub(super) play: fn(&mut Site) -> Played,
+}
+
+/// All stories.
+pub const STORIES: [Story; 12] = [
+    Story { name: "the limit of groups", files: &[CROWDED, CROWDED + 1], play: limit },
+    Story { name: "a renamed node", files: &[PAIR, NO_WITNESS], play: renamed },
+    Story { name: "a renumbered node", files: &[PAIR], play: renumbered },
+    Story { name: "a node removed by restarts", files: &[THREE, THREE_AND_WITNESS], play: removed },
+    Story { name: "a removed node boots", files: &[THREE_AND_WITNESS], play: removed_boots },
+    Story { name: "a copy boots", files: &[PAIR, THREE], play: copied },
+    Story { name: "restored backups", files: &[PAIR], play: restored },
+    Story { name: "the first node", files: &[PAIR, THREE, NO_WITNESS], play: first_node },
+    Story { name: "a firewall", files: &[PAIR, THREE], play: firewall },
+    Story { name: "a lost site", files: &[PAIR, THREE, WITH_DONGLE], play: lost_site },
+    Story { name: "a replacement with another file", files: &[PAIR], play: wrong_file },
+    Story { name: "a disk lost while the witness moves", files: &[PAIR], play: lost_in_move },
+];
+
+impl Site {
+    /// Writes the wanted file on its servers, and restarts one after the other.
+    fn roll_out(&mut self) -> Played {
+        for server in FILES[self.wanted].servers {
+            self.world.hosts[*server].disk.file = self.wanted;
+            self.world.hosts[*server].leave();
+            self.wait()?;
+        }
+        Ok(())
+    }
+
+    /// Applies a file on the first server, and returns whether it has become active.
+    fn apply(&mut self, file: usize) -> Result<bool, String> {
+        self.world.hosts[0].apply(file);
+        self.wait()?;
+        Ok(self.world.hosts[0].active_file() == Some(file))
+    }
+}
+
+fn limit(site: &mut Site) -> Played {
+    site.wait()?;
+    site.wanted = CROWDED + if site.wanted == CROWDED { site.random.pick(&[1, 2, 4]) } else { 0 };
+    if site.random.chance(50) { site.apply(site.wanted).map(drop) } else { site.roll_out() }
+}
+
+fn renamed(site: &mut Site) -> Played {
+    site.wait()?;
+    let is_bare = site.wanted == NO_WITNESS;
+    site.wanted = RENAMED[usize::from(is_bare)];
+    // Without a witness the refusal says to remove the node first.
+    if (is_bare || site.random.chance(50)) && !site.apply(site.wanted)? {
+        let is_untouched = site.world.hosts[..2].iter().all(|it| it.disk.file == NO_WITNESS);
+        if !is_untouched || !site.apply(ONE)? {
+            return Err(format!("the node cannot be renamed {}", site.world.told()));
+        }
+    }
+    site.world.hosts[1].leave_until(FOR_EVER);
+    site.world.pass(100)?;
+    site.world.hosts[2].address = Some(1);
+    site.world.hosts[2].lose_disk(site.wanted, 0);
+    site.world.pass(site.random.below(200))?;
+    site.world.hosts[0].reload(site.wanted);
+    Ok(())
+}
+
+fn renumbered(site: &mut Site) -> Played {
+    site.wait()?;
+    site.wanted = RENUMBERED;
+    site.world.hosts[1].address = Some(FILES[RENUMBERED].address_of(1));
+    site.world.hosts[site.random.pick(&[0, 1, 2])].reload(RENUMBERED);
+    Ok(())
+}
+
+fn removed(site: &mut Site) -> Played {
+    site.wait()?;
+    site.wanted = PAIR;
+    site.roll_out()?;
+    if site.random.chance(70) {
+        site.world.hosts[2].leave_until(FOR_EVER);
+    }
+    Ok(())
+}
+
+fn removed_boots(site: &mut Site) -> Played {
+    site.wait()?;
+    site.world.hosts[2].leave_until(FOR_EVER);
+    site.wait()?;
+    site.wanted = PAIR;
+    site.apply(PAIR)?;
+    site.world.hosts[2].repair(0);
+    Ok(())
+}
+
+/// Each other member sends to the one of the two whose MAC address it has learned.
+fn copied(site: &mut Site) -> Played {
+    site.wait()?;
+    let (world, original, copy) = (&mut site.world, site.random.pick(&[0, 1]), SERVERS - 1);
+    // One that is not heard is displaced. It has to have given up its groups by then.
+    if site.random.chance(30) {
+        world.hosts.iter_mut().for_each(|host| host.cannot_fence = true);
+        world.mute(original);
+        world.pass(100)?;
+    }
+    world.hosts[copy] = Member::new(original, site.wanted, world.guard, 0);
+    world.hosts[copy].disk = world.hosts[original].disk.clone();
+    world.hosts[copy].address = Some(original);
+    for sender in 0..HOSTS {
+        world.cut[sender][if site.random.chance(70) { original } else { copy }] = true;
+    }
+    world.pass(site.random.below(400))?;
+    world.hosts.iter_mut().for_each(|host| host.cannot_fence = false);
+    if world.cut[original].iter().all(|is_cut| *is_cut) || site.random.chance(70) {
+        site.switch_off_copy();
+    } else {
+        // Whichever of the two gets no frames cannot tell that from a disaster.
+        site.may_advise_recovery = vec![original, copy];
+    }
+    Ok(())
+}
+
+fn restored(site: &mut Site) -> Played {
+    site.wait()?;
+    let backups: Vec<_> = site.world.hosts.iter().map(|host| host.disk.clone()).collect();
+    site.apply(GROUP_LEFT)?;
+    let hosts: &[usize] = site.random.pick(&[&[0][..], &[1], &[WITNESS], &[0, 1]]);
+    if hosts.len() == 1 {
+        site.wanted = GROUP_LEFT;
+    } else {
+        site.may_advise_recovery = vec![0, 1];
+    }
+    for host in hosts {
+        site.world.hosts[*host].restore(backups[*host].clone(), site.world.now + 100);
+    }
+    Ok(())
+}
+
+fn first_node(site: &mut Site) -> Played {
+    (1..HOSTS).for_each(|host| site.world.restart(host, FOR_EVER));
+    site.wait()
+}
+
+/// Nothing that one server sends arrives, and it hears the others.
+fn firewall(site: &mut Site) -> Played {
+    site.wait()?;
+    site.world.mute(site.random.pick(&[0, 1]));
+    Ok(())
+}
+
+fn lost_site(site: &mut Site) -> Played {
+    site.wait()?;
+    let survivor = site.random.pick(&[0, 1]);
+    site.destroyed = Settings::of(site.wanted).members().filter(|it| *it != survivor).collect();
+    site.destroyed.iter().for_each(|host| site.world.restart(*host, FOR_EVER));
+    site.may_advise_recovery = vec![survivor];
+    Ok(())
+}
+
+fn wrong_file(site: &mut Site) -> Played {
+    site.wait()?;
+    site.world.hosts[1].lose_disk(site.random.pick(&[OTHER_SERVICES, GROUP_LEFT]), 0);
+    Ok(())
+}
+
+fn lost_in_move(site: &mut Site) -> Played {
+    site.wait()?;
+    (site.wanted, site.may_advise_recovery) = (WITNESS_MOVED, vec![0]);
+    (0..2).for_each(|server| site.world.hosts[server].reload(WITNESS_MOVED));
+    site.world.pass(site.random.below(40))?;
+    site.world.hosts[1].lose_disk(WITNESS_MOVED, site.world.now + 20);
+    Ok(())
+}

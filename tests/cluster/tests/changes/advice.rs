@@ -1,0 +1,29 @@
+//! Advice works.
+
+use lifesign_cluster_tests::advice::{STORIES, play};
+use lifesign_node::advice::Remedy::*;
+
+fn follow(seeds: std::ops::Range<u64>) {
+    let (mut followed, mut wrong) = (Vec::new(), Vec::new());
+    for story in &STORIES {
+        wrong.extend(seeds.clone().find_map(|seed| {
+            let why = play(story, seed).map(|remedies| followed.extend(remedies)).err()?;
+            Some(format!("{}, seed {seed}: {why}", story.name))
+        }));
+    }
+    assert!(wrong.is_empty(), "{}", wrong.join("\n"));
+    let on_members = [RepairLinks, SwitchOffCopy, Restart, OpenFirewall, Reach, Readmit, Recover];
+    for remedy in on_members.into_iter().chain([StopOrAdd, FetchFile, Reinstall, ApplyFile]) {
+        assert!(followed.contains(&remedy), "{remedy:?} is never needed");
+    }
+}
+
+#[test]
+fn an_operator_who_follows_the_advice_makes_the_cluster_good() {
+    follow(0..24);
+}
+
+#[test]
+fn many_more_operators() {
+    follow(1000..1300);
+}
