@@ -269,6 +269,7 @@ impl Daemon {
                 self.groups.recover(group, &mut self.node);
             }
         }
+        self.groups.take_new_addresses(&mut self.node);
         self.look_at_routing();
     }
 

@@ -36,6 +36,8 @@ pub(super) struct Groups {
     all: Vec<Group>,
     /// The interfaces that are gone or cannot be used, each with what is said of it.
     lost: Vec<(String, String)>,
+    /// The groups whose changed addresses wait for the kernel lease.
+    changing: GroupSet,
     /// Whether the supervisor has missed something of what is up, or a farewell.
     is_unsupervised: bool,
 }
@@ -70,7 +72,8 @@ impl Groups {
     ) -> Self {
         let all = node.settings.groups_in_use().iter().map(|_| Group::default()).collect();
         let (timeline, lost) = (Timeline::load(node), Vec::new());
-        Self { addresses, gateway, supervisor, timeline, all, lost, is_unsupervised: false }
+        let (changing, is_unsupervised) = (GroupSet::EMPTY, false);
+        Self { addresses, gateway, supervisor, timeline, all, lost, changing, is_unsupervised }
     }
 
     /// Returns all groups.

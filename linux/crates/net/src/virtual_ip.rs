@@ -85,6 +85,7 @@ use std::net::IpAddr;
 
 use lifesign_core::time::{Duration, Instant};
 
+pub use self::change::StagedChange;
 pub use self::counters::{Counters, MAX_ADDRESSES, Taken};
 pub use self::group_interfaces::GroupInterfaces;
 pub use self::interface_choice::AdapterStatus;
@@ -247,7 +248,9 @@ impl Addresses {
         deadline: Instant,
         now: Instant,
     ) -> Result<Taken, Error> {
-        let members = self.members(group)?;
+        let mut members = self.members(group)?;
+        let is_enforced = |slot: &Slot| self.lease.is_enforced(slot.subject);
+        members.retain(|at| self.slots.get(*at).is_some_and(is_enforced));
         members.iter().try_for_each(|slot| self.place_of(*slot).map(drop))?;
         let is_held =
             members.iter().any(|at| self.slots.get(*at).is_some_and(|it| it.is_installed));

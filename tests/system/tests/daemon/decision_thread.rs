@@ -1,4 +1,4 @@
-//! The decision thread waits for no disk.
+//! The decision thread waits for no disk, and for no program of the lease.
 
 use std::fs;
 
@@ -31,7 +31,7 @@ fn it_names_no_file_through_reload_apply_and_moves() {
         trial.start_with("beta", &copy);
         trial.await_ready();
         let (log, id) = (trial.cluster().directory().join("calls"), daemon(trial, "alpha"));
-        let words = format!("strace -qq -e trace=%file,accept4 -o {} -p {id}", log.display());
+        let words = format!("strace -qq -e trace=%file,accept4,bpf -o {} -p {id}", log.display());
         let mut strace = needs::command(&words).spawn().unwrap();
         let calls = || fs::read_to_string(&log).unwrap_or_default();
         trial.await_that("it is traced", |trial| {
@@ -57,5 +57,6 @@ fn it_names_no_file_through_reload_apply_and_moves() {
         let named: Vec<&str> =
             calls.lines().filter(|it| it.contains('"')).filter(is_file).collect();
         assert_eq!(named, [""; 0]);
+        assert!(!calls.contains("bpf("), "{calls}");
     });
 }

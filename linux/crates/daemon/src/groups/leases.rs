@@ -1,7 +1,10 @@
 //! The addresses of groups, and the leases under which they answer.
 
+use std::task::Poll;
+
 use lifesign_core::group::GroupId;
 use lifesign_core::time::{Duration, Instant};
+use lifesign_net::virtual_ip::StagedChange;
 use lifesign_net::virtual_ip::error::Error;
 use lifesign_node::effect::{Lease, LeaseStep};
 use lifesign_node::input::{Input, Leased};
@@ -34,7 +37,16 @@ impl Groups {
             let known = node.engine().config().groups.get(id.index());
             self.addresses
                 .know_authority(id.index(), known.map(|it| it.authority).unwrap_or_default());
-            self.addresses.acquire(id.index(), until, now).map(drop)
+            match (step, self.addresses.poll_enforced(id.index())) {
+                // A group starts with all of its addresses. The node asks again in a moment.
+                (LeaseStep::Take, Poll::Pending) => return Leased::TooShort,
+                (LeaseStep::Take, Poll::Ready(Err(error))) => Err(error),
+                // One that is held keeps those it has.
+                (_, Poll::Ready(Err(error))) => {
+                    self.addresses.acquire(id.index(), until, now).and(Err(error))
+                }
+                _ => self.addresses.acquire(id.index(), until, now).map(drop),
+            }
         };
         match result {
             Ok(()) if step == LeaseStep::Renew => Leased::Held,

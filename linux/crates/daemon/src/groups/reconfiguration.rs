@@ -6,11 +6,18 @@
 
 use lifesign_core::group::GroupId;
 use lifesign_host::config::{Config, Service};
-use lifesign_net::virtual_ip::ServiceAddress;
+use lifesign_net::virtual_ip::error::Error;
+use lifesign_net::virtual_ip::{ServiceAddress, StagedChange};
 
 use super::{Group, Groups};
 use crate::alert::Alert;
 use crate::node::Node;
+
+fn alert_unchanged(id: GroupId, error: Option<&Error>, node: &mut Node) {
+    let name = node.group_name(id.index());
+    let text = error.map(|it| format!("{name}: {it}; restart lifesign on this node"));
+    node.set_alert(Alert::AddressesUnchanged(id), text);
+}
 
 impl Groups {
     /// Goes on with the settings that `node` has by now in place of those `before`, and returns
@@ -41,14 +48,26 @@ impl Groups {
                 has_gone &= self.change_addresses(*id, &kept, node);
             }
         }
-        for id in moved {
-            let services = addresses(&node.settings, id);
-            self.change_addresses(id, &services, node);
-            // Addresses that have moved are taken again, and the others stay as they are.
-            self.recover(id, node);
+        for id in &moved {
+            self.change_addresses(*id, &addresses(&node.settings, *id), node);
+            self.changing.insert(*id);
         }
+        if let Err(error) = self.addresses.commit() {
+            moved.iter().for_each(|id| alert_unchanged(*id, Some(&error), node));
+        }
+        self.take_new_addresses(node);
         self.look_at_adapters(node);
         has_gone
+    }
+
+    /// Has held groups take their new addresses, once the kernel lease has answered.
+    pub(crate) fn take_new_addresses(&mut self, node: &mut Node) {
+        for id in self.changing.iter() {
+            if self.addresses.poll_enforced(id.index()).is_ready() {
+                self.changing.remove(id);
+                self.recover(id, node);
+            }
+        }
     }
 
     fn change_addresses(
@@ -57,11 +76,8 @@ impl Groups {
         services: &[ServiceAddress],
         node: &mut Node,
     ) -> bool {
-        let result = self.addresses.change(id.index(), services);
-        let name = node.group_name(id.index());
-        let text =
-            result.as_ref().err().map(|it| format!("{name}: {it}; restart lifesign on this node"));
-        node.set_alert(Alert::AddressesUnchanged(id), text);
+        let result = self.addresses.stage(id.index(), services);
+        alert_unchanged(id, result.as_ref().err(), node);
         result.is_ok()
     }
 

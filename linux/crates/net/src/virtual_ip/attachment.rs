@@ -1,7 +1,7 @@
 //! The lease's programs on every interface that is up: Linux answers for its addresses on all of
 //! them, on tunnels and on loopback too.
 //!
-//! There are two hooks. [`tcx`] disturbs nobody, but needs Linux 6.6, and each change waits for an
+//! There are two hooks. [`tcx`] disturbs nobody, but needs Linux 6.6, and attaching waits for an
 //! RCU grace period under the lock of all interfaces: some 15 ms. Filters on [`clsact`] are cheap,
 //! but nobody can add an `ingress` qdisc beside that one. So tcx is used where there is one, except
 //! for the interfaces of containers and guests beyond the first [`FEW`]. A new interface of that
@@ -120,6 +120,10 @@ impl Attachments {
     pub(super) fn with_tcx(&self) -> impl Iterator<Item = u32> {
         let attached = self.interfaces.iter().filter(|(_, it)| it.hook == Some(Hook::Tcx));
         attached.map(|(index, _)| *index)
+    }
+
+    pub(super) fn is_home(&self, index: u32) -> bool {
+        self.interfaces.get(&index).is_some_and(|known| known.is_home)
     }
 
     pub(super) fn name(&self, index: u32) -> Option<&str> {

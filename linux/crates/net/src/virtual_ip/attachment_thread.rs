@@ -1,5 +1,5 @@
 //! Keeps the lease's programs [attached](super::attachment): to interfaces that come, and again
-//! where somebody has removed them.
+//! where somebody has removed them. Replaces them when the subjects change.
 //!
 //! A thread of its own does that, because each step may wait for the kernel's lock of all
 //! interfaces, for seconds while hundreds of them are deleted.
@@ -22,7 +22,8 @@ use super::message::Messages;
 use super::monitor::subscribe;
 use super::netlink::{BUFFER_LEN, receive};
 use super::nftables::Nftables;
-use super::programs::Programs;
+use super::programs::{Programs, Records};
+use super::subject::Subject;
 
 /// The programs on all interfaces.
 #[derive(Debug)]
@@ -33,7 +34,20 @@ pub(super) struct Guard {
     worker: Option<Worker>,
     /// In a lock only so that `Addresses` is `Sync`.
     events: Mutex<Receiver<AddressEvent>>,
+    orders: Sender<Order>,
+    outcomes: Mutex<Receiver<Outcome>>,
 }
+
+/// The subjects for which there are to be programs.
+#[derive(Debug)]
+pub(super) struct Order {
+    pub(super) edition: u64,
+    pub(super) subjects: Vec<Subject>,
+    pub(super) records: Arc<Records>,
+}
+
+/// The edition of an order, and whether its programs are in force.
+pub(super) type Outcome = (u64, Result<(), Error>);
 
 #[derive(Debug)]
 struct State {
@@ -61,6 +75,7 @@ impl Guard {
             return Err(error);
         }
         let (state, (sender, events)) = (Arc::new(Mutex::new(state)), channel());
+        let ((orders, ordered), (done, outcomes)) = (channel(), channel());
         let watcher = Watcher {
             state: Arc::clone(&state),
             socket,
@@ -68,8 +83,12 @@ impl Guard {
             due: BTreeMap::new(),
             failed: BTreeMap::new(),
             events: sender,
+            orders: Mutex::new(ordered),
+            order: None,
+            outcomes: done,
         };
-        Ok(Self { state, watcher: Some(watcher), worker: None, events: Mutex::new(events) })
+        let (events, outcomes) = (Mutex::new(events), Mutex::new(outcomes));
+        Ok(Self { state, watcher: Some(watcher), worker: None, events, orders, outcomes })
     }
 
     /// Starts the thread, unless it has been started.
@@ -86,21 +105,22 @@ impl Guard {
         lock(&self.state).make_home(index)
     }
 
-    /// Attaches other programs everywhere. On each interface both run until the old one has gone.
-    ///
-    /// # Errors
-    /// An interface of `home` does not have them. For others the thread goes on trying.
-    pub(super) fn replace(&self, programs: Programs, home: &[u32]) -> Result<(), Error> {
-        let state = &mut *lock(&self.state);
-        state.programs = programs;
-        state.attachments.note_traffic_control();
-        for index in state.attachments.indices() {
-            let outcome = state.attach(index);
-            if home.contains(&index) {
-                outcome?;
-            }
-        }
-        Ok(())
+    /// Has the thread attach other programs everywhere. No interface is without any meanwhile.
+    pub(super) fn replace(&self, order: Order) {
+        // Nobody listens only while the daemon ends.
+        let _ = self.orders.send(order);
+        self.worker.iter().for_each(Worker::wake);
+    }
+
+    /// Returns what has last become of an order, if that is news.
+    pub(super) fn poll_outcome(&self) -> Option<Outcome> {
+        lock(&self.outcomes).try_iter().last()
+    }
+
+    /// Waits for the next outcome, and does the work of a thread that has not been started.
+    pub(super) fn await_outcome(&mut self) -> Option<Outcome> {
+        self.watcher.iter_mut().for_each(|watcher| watcher.take_orders(false));
+        lock(&self.outcomes).recv().ok()
     }
 
     /// Returns news of an interface that the programs cannot be attached to.
@@ -146,11 +166,17 @@ struct Watcher {
     /// The interfaces on which the last attempt has failed, and the name under which that was told.
     failed: BTreeMap<u32, Option<String>>,
     events: Sender<AddressEvent>,
+    /// In a lock only so that `Addresses` is `Sync`.
+    orders: Mutex<Receiver<Order>>,
+    /// The last order, if it has failed.
+    order: Option<Order>,
+    outcomes: Sender<Outcome>,
 }
 
 impl Watcher {
     fn run(mut self, alarm: &Alarm) {
         let (mut buffer, mut next_look) = (vec![0; BUFFER_LEN], clock::now() + LOOK_EVERY);
+        self.take_orders(false);
         loop {
             let until = self.due.values().copied().fold(next_look, Instant::min);
             if !alarm.wait(Some(self.socket.as_fd()), Some(until)) {
@@ -158,6 +184,7 @@ impl Watcher {
             }
             let now = clock::now();
             self.read_events(&mut buffer, now);
+            self.take_orders(now.has_reached(next_look));
             if now.has_reached(next_look) {
                 next_look = now.next_tick(LOOK_EVERY);
                 self.look(now);
@@ -168,6 +195,34 @@ impl Watcher {
                 self.attach(index, now);
             }
         }
+    }
+
+    /// Carries out the newest order, or with `may_retry` the one that has failed.
+    fn take_orders(&mut self, may_retry: bool) {
+        let newest = lock(&self.orders).try_iter().last();
+        let Some(order) = newest.or_else(|| self.order.take_if(|_| may_retry)) else { return };
+        let (edition, outcome) = (order.edition, self.replace(&order));
+        self.order = outcome.is_err().then_some(order);
+        let _ = self.outcomes.send((edition, outcome));
+    }
+
+    /// Fails if an interface for service addresses lacks the programs. Others are tried again.
+    fn replace(&mut self, order: &Order) -> Result<(), Error> {
+        let programs = Programs::load(&order.records, &order.subjects)?;
+        let mut state = lock(&self.state);
+        state.programs = programs;
+        state.attachments.note_traffic_control();
+        let indices = state.attachments.indices();
+        drop(state);
+        for index in indices {
+            let mut state = lock(&self.state);
+            match state.attach(index) {
+                Ok(_) => {}
+                Err(error) if state.attachments.is_home(index) => return Err(error),
+                Err(_) => _ = self.due.insert(index, clock::now()),
+            }
+        }
+        Ok(())
     }
 
     fn read_events(&mut self, buffer: &mut [u8], now: Instant) {

@@ -1,5 +1,7 @@
 //! Addresses that come to a group or leave it while it is held: all others go on answering.
 
+use std::task::Poll;
+
 use super::error::Error;
 use super::interface_set::AdapterSet;
 use super::place::Place;
@@ -7,18 +9,21 @@ use super::slot::Slot;
 use super::subject::Subject;
 use super::{Addresses, MAX_ADDRESSES, ServiceAddress};
 
-impl Addresses {
-    /// Gives up the addresses of `group` that are not among `services`, and adds those that are
-    /// new, closed.
-    ///
-    /// Where the group is held, [`acquire`](Self::acquire) takes the new ones besides those it has.
-    /// An address that went from another group has to leave that one first. The other process that
-    /// takes everything down learns of it by [`TakeDown::change`](super::TakeDown::change).
-    ///
-    /// # Errors
-    /// [`Error::NoGroup`], [`Error::Tied`], [`Error::TooMany`]: nothing has changed. Else as
-    /// [`release`](Self::release): what was not done yet is done by another call.
-    pub fn change(&mut self, group: usize, services: &[ServiceAddress]) -> Result<(), Error> {
+/// [`Addresses::change`] for several groups at once and without waiting, for the inner crates.
+pub trait StagedChange {
+    /// Changes the addresses of a group. Those that leave are gone when this returns.
+    fn stage(&mut self, group: usize, services: &[ServiceAddress]) -> Result<(), Error>;
+
+    /// Has the lease follow all that was staged.
+    fn commit(&mut self) -> Result<(), Error>;
+
+    /// Returns whether the lease covers every address of a group, as of the last
+    /// [`Addresses::handle_timeout`]. Until then [`Addresses::acquire`] leaves the new ones out.
+    fn poll_enforced(&self, group: usize) -> Poll<Result<(), Error>>;
+}
+
+impl StagedChange for Addresses {
+    fn stage(&mut self, group: usize, services: &[ServiceAddress]) -> Result<(), Error> {
         let members = self.members(group)?;
         let own = members.iter().filter_map(|slot| self.slots.get(*slot));
         let mut sets = own.filter_map(|slot| AdapterSet::of(&self.adapter_sets, slot.service.ip));
@@ -30,35 +35,61 @@ impl Addresses {
         if count > MAX_ADDRESSES {
             return Err(Error::TooMany { count });
         }
-        while let Some(at) = self
-            .slots
-            .iter()
-            .position(|slot| slot.group == group && !services.contains(&slot.service))
-        {
-            self.remove(at)?;
+        let goes = |slot: &Slot| !services.contains(&slot.service);
+        let mut gone = members;
+        gone.retain(|at| self.slots.get(*at).is_some_and(goes));
+        if !gone.is_empty() {
+            self.remove(&gone)?;
         }
-        let known = |slots: &[Slot], service: &ServiceAddress| {
-            slots.iter().any(|slot| slot.group == group && slot.service == *service)
-        };
-        let is_new = services.iter().any(|service| !known(&self.slots, service));
         for service in services {
-            if !known(&self.slots, service) {
+            if !self.slots.iter().any(|slot| slot.group == group && slot.service == *service) {
                 self.add(group, service)?;
             }
         }
-        if is_new { self.hear_of_all().and_then(|()| self.look_at_host()) } else { Ok(()) }
+        Ok(())
     }
 
-    /// Gives up the address in a slot, and the slot with it.
-    fn remove(&mut self, at: usize) -> Result<(), Error> {
-        let Some(place) = self.slots.get(at).map(|slot| slot.subject) else { return Ok(()) };
-        self.lease.revoke(&[place])?;
-        self.uninstall(&[at])?;
-        self.slots.remove(at);
+    fn commit(&mut self) -> Result<(), Error> {
+        let has_new = self.slots.iter().any(|slot| !self.lease.is_enforced(slot.subject));
+        self.lease.enforce();
+        if has_new { self.hear_of_all().and_then(|()| self.look_at_host()) } else { Ok(()) }
+    }
+
+    fn poll_enforced(&self, group: usize) -> Poll<Result<(), Error>> {
+        if self.slots.iter().all(|it| it.group != group || self.lease.is_enforced(it.subject)) {
+            return Poll::Ready(Ok(()));
+        }
+        self.lease.failure().map_or(Poll::Pending, |error| Poll::Ready(Err(error)))
+    }
+}
+
+impl Addresses {
+    /// Gives up the addresses of `group` that are not among `services`, and adds those that are
+    /// new, closed. Waits until the kernel enforces that.
+    ///
+    /// Where the group is held, [`acquire`](Self::acquire) takes the new ones besides those it has.
+    /// An address that went from another group has to leave that one first. The other process that
+    /// takes everything down learns of it by [`TakeDown::change`](super::TakeDown::change).
+    ///
+    /// # Errors
+    /// [`Error::NoGroup`], [`Error::Tied`], [`Error::TooMany`]: nothing has changed. Else as
+    /// [`release`](Self::release): what was not done yet is done by another call.
+    pub fn change(&mut self, group: usize, services: &[ServiceAddress]) -> Result<(), Error> {
+        let (staged, committed) = (self.stage(group, services), self.commit());
+        staged.and(committed).and(self.lease.await_enforcer())
+    }
+
+    /// Gives up the addresses in some slots, and the slots with them.
+    fn remove(&mut self, slots: &[usize]) -> Result<(), Error> {
+        let places = slots.iter().filter_map(|at| Some(self.slots.get(*at)?.subject));
+        let places: Vec<usize> = places.collect();
+        self.lease.revoke(&places)?;
+        self.uninstall(slots)?;
+        self.slots.retain(|slot| !places.contains(&slot.subject));
         self.count_members();
         self.keep_subnet_routes();
         // Only what is gone may be without a lease.
-        self.lease.replace(place, Subject::Vacant, &self.guarded)
+        places.into_iter().try_for_each(|place| self.lease.replace(place, Subject::Vacant))
     }
 
     /// Adds an address to a group, closed.
@@ -72,7 +103,8 @@ impl Addresses {
         slot.place = Place::find(service, &self.adapters, &installed, is_service);
         let sibling = self.slots.iter().find(|other| other.group == group);
         slot.refresh = sibling.map(|other| other.refresh.clone()).unwrap_or_default();
-        self.lease.replace(place, Subject::from(service.ip), &self.guarded)?;
+        slot.index().map_or(Ok(()), |index| self.guard(index))?;
+        self.lease.replace(place, Subject::from(service.ip))?;
         self.slots.push(slot);
         self.count_members();
         Ok(())
@@ -86,7 +118,6 @@ impl Addresses {
         places.sort_unstable_by_key(|place| place.index);
         places.dedup_by_key(|place| place.index);
         for place in places {
-            self.guard(place.index)?;
             let asked = self.asked_on(place.index);
             self.wires.connect(place.index, &services, &asked, &macs)?;
         }

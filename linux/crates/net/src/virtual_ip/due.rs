@@ -15,6 +15,7 @@ impl Addresses {
     pub fn handle_timeout(&mut self, now: Instant) {
         let now_us = now.as_micros();
         self.counters.failures += u64::from(self.start_threads().is_err());
+        self.lease.follow_enforcer();
         while let Some(event) = self.lease.poll_event() {
             self.tell(event);
         }
@@ -47,7 +48,8 @@ impl Addresses {
         };
         let unchallenged = self.slots.iter().filter(|slot| slot.challenger.is_none());
         let slots = unchallenged.filter_map(due).min().map(Instant::from_micros);
-        slots.into_iter().chain(self.source_routing.due()).chain(self.upkeep_due()).min()
+        let lease = self.lease.is_changing().then(|| clock::now() + MOMENT);
+        [slots, lease, self.source_routing.due(), self.upkeep_due()].into_iter().flatten().min()
     }
 
     /// Returns the adapters with addresses of IPv6 in these slots on which this machine is a

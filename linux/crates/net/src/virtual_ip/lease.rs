@@ -35,6 +35,7 @@ mod places;
 use std::net::IpAddr;
 
 use self::mechanism::Mechanism;
+use self::places::Editions;
 use super::bpf::word::Field;
 use super::error::Error;
 use super::event::AddressEvent;
@@ -56,6 +57,7 @@ pub(crate) struct Lease {
     subjects: Vec<Subject>,
     /// One for each subject.
     terms: Vec<Term>,
+    editions: Editions,
     refusals: Vec<Refusal>,
 }
 
@@ -104,8 +106,8 @@ impl Lease {
                 Ok(mechanism) => {
                     let terms = vec![Term::default(); subjects.len()];
                     let (nat, subjects) = (mechanism.covered(subjects), subjects.to_vec());
-                    let nat = NatGuard::open(nat);
-                    return Ok(Self { mechanism, nat, subjects, terms, refusals });
+                    let (nat, editions) = (NatGuard::open(nat), Editions::default());
+                    return Ok(Self { mechanism, nat, subjects, terms, editions, refusals });
                 }
                 Err(reason) => refusals.push(Refusal { enforcer, reason }),
             }

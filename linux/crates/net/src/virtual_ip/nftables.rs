@@ -271,20 +271,19 @@ impl Nftables {
         self.change("end the lease")
     }
 
-    /// Knows `after` in place of `before`, which is not installed.
+    /// Knows `subjects` in place of the earlier ones. Those that go are not installed.
     ///
     /// # Errors
     /// [`Error::Call`]: all is as it was.
-    pub(crate) fn replace(&mut self, before: Subject, after: Subject) -> Result<(), Error> {
+    pub(crate) fn replace(&mut self, subjects: &[Subject]) -> Result<(), Error> {
         self.amend_tables(|tables| {
             tables.batch.begin();
-            tables.batch.add(Standing::Known, &[before], None);
-            tables.batch.delete(Standing::Known, &[before]);
-            tables.batch.add(Standing::Known, &[after], None);
+            tables.batch.add(Standing::Known, &tables.subjects, None);
+            tables.batch.delete(Standing::Known, &tables.subjects);
+            tables.batch.add(Standing::Known, subjects, None);
             tables.change("change the lease's virtual IPs")
         })?;
-        self.subjects.retain(|subject| *subject != before);
-        self.subjects.extend(Some(after).filter(|it| matches!(it, Subject::Ip(..))));
+        self.subjects = subjects.to_vec();
         Ok(())
     }
 

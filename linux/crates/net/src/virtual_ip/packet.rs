@@ -32,6 +32,15 @@ impl PacketSocket {
         Ok(Self { socket })
     }
 
+    /// Hears what passes another filter. Closing a socket would wait for an RCU grace period.
+    pub(super) fn set_filter(&self, index: u32, filter: &[Operation]) -> Result<(), Error> {
+        let set = |filter: &[_]| attach(&self.socket, &[&only_of(index), filter].concat());
+        // The old filter and the new one together may be more than a socket has memory for.
+        let all = [Operation::end(true)];
+        let outcome = set(&all).and_then(|()| set(filter));
+        outcome.map_err(Error::call(format!("change a packet socket on interface {index}")))
+    }
+
     /// Sends one frame with its Ethernet header.
     ///
     /// # Errors

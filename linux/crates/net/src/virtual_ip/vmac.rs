@@ -410,10 +410,11 @@ impl Addresses {
         }
     }
 
-    /// Returns the places of a group's addresses in the lease.
+    /// Returns the places of a group's addresses in the lease, as far as that is enforced.
     pub(super) fn places(&self, group: usize) -> Result<impl Iterator<Item = usize>, Error> {
         let members = self.groups.get(group).ok_or(Error::NoGroup { group })?;
-        Ok(members.iter().filter_map(|slot| Some(self.slots.get(*slot)?.subject)))
+        let places = members.iter().filter_map(|slot| Some(self.slots.get(*slot)?.subject));
+        Ok(places.filter(|place| self.lease.is_enforced(*place)))
     }
 
     /// Returns the places of a group's addresses, and of its hardware address, in the lease.

@@ -74,7 +74,7 @@ impl Wires {
     }
 
     /// Opens the sockets on adapter `index`, which hear of `services`, answers of the stations
-    /// `asked`, and what comes from `macs`.
+    /// `asked`, and what comes from `macs`. Those that are open stay so.
     ///
     /// # Errors
     /// [`Error::Call`]
@@ -86,19 +86,23 @@ impl Wires {
         macs: &[Mac],
     ) -> Result<(), Error> {
         let (ipv4, ipv6) = apart(&[services, asked].concat());
-        let open = |is_wanted: bool, ethertype, filter: Vec<_>| {
-            is_wanted.then(|| PacketSocket::open(index, ethertype, &filter)).transpose()
-        };
-        let wire = Wire {
-            arp: open(!ipv4.is_empty(), arp::ETHERTYPE, arp::filter(&ipv4, macs))?,
-            ndp: open(!ipv6.is_empty(), ndp::ETHERTYPE, ndp::filter(&ipv6, macs))?,
-        };
-        for socket in wire.sockets() {
-            self.epoll
-                .add(socket, EpollEvent::new(EpollFlags::EPOLLIN, 0))
-                .map_err(Error::call("watch a packet socket"))?;
+        let mut fresh = Wire { arp: None, ndp: None };
+        let wire = self.wires.get_mut(&index).unwrap_or(&mut fresh);
+        for (socket, is_wanted, ethertype, filter) in [
+            (&mut wire.arp, !ipv4.is_empty(), arp::ETHERTYPE, arp::filter(&ipv4, macs)),
+            (&mut wire.ndp, !ipv6.is_empty(), ndp::ETHERTYPE, ndp::filter(&ipv6, macs)),
+        ] {
+            if let Some(open) = socket {
+                open.set_filter(index, &filter)?;
+            } else if is_wanted {
+                let new = PacketSocket::open(index, ethertype, &filter)?;
+                self.epoll
+                    .add(&new, EpollEvent::new(EpollFlags::EPOLLIN, 0))
+                    .map_err(Error::call("watch a packet socket"))?;
+                *socket = Some(new);
+            }
         }
-        self.wires.insert(index, wire);
+        self.wires.entry(index).or_insert(fresh);
         Ok(())
     }
 

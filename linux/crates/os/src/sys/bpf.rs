@@ -49,14 +49,20 @@ pub fn load(name: &CStr, instructions: &[u8]) -> Result<OwnedFd, Errno> {
     unsafe { call_for_descriptor(5, &mut attributes) }
 }
 
-/// Attaches a program to a hook of adapter `index`, before those that are there.
+/// Attaches a program to a hook of adapter `index`: in place of `old`, or before all others.
 ///
 /// # Errors
 /// EINVAL where the kernel has no such hook, ENODEV where the adapter went.
-pub fn attach(program: &OwnedFd, index: u32, hook: u32) -> Result<(), Errno> {
-    let flags = 1 << 3;
-    let mut attributes =
-        ProgramAttach { index, program: descriptor_number(program), hook, flags, relative: [0; 4] };
+pub fn attach(
+    program: &OwnedFd,
+    old: Option<&OwnedFd>,
+    index: u32,
+    hook: u32,
+) -> Result<(), Errno> {
+    // `BPF_F_BEFORE`, or `BPF_F_REPLACE`.
+    let (flags, old) = old.map_or((1 << 3, 0), |old| (1 << 2, descriptor_number(old)));
+    let (program, relative) = (descriptor_number(program), [old, 0, 0, 0]);
+    let mut attributes = ProgramAttach { index, program, hook, flags, relative };
     // SAFETY: the attributes are those of PROG_ATTACH and hold no pointers.
     unsafe { call(8, &mut attributes) }.map(drop)
 }

@@ -228,4 +228,22 @@ pub(super) const MUTANTS: &[Mutant] = &[
             replace: "",
         }],
     ),
+    caught(
+        "new-address-before-its-lease",
+        "A new address is installed only once the enforcer knows it.",
+        &[Change {
+            file: "linux/crates/net/src/virtual_ip.rs",
+            find: ".is_some_and(is_enforced)",
+            replace: ".map(is_enforced).is_some()",
+        }],
+    ),
+    caught(
+        "failed-programs-taken-for-enforced",
+        "Programs that could not be attached enforce nothing.",
+        &[Change {
+            file: "linux/crates/net/src/virtual_ip/lease/places.rs",
+            find: "outcome.is_err() || edition < *first",
+            replace: "edition < *first",
+        }],
+    ),
 ];

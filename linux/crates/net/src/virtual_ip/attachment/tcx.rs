@@ -24,7 +24,9 @@ pub(super) fn attach(index: u32, programs: &Programs) -> Result<(), Errno> {
             continue;
         }
         if !there.contains(&program.id) {
-            sys::attach(&program.descriptor, index, hook)?;
+            // A replacement waits for no grace period, so it keeps nobody from the RTNL lock.
+            let old = there.first().map_or(Ok(None), |first| ours(*first, role))?;
+            sys::attach(&program.descriptor, old.as_ref(), index, hook)?;
         }
         let others = there.into_iter().filter(|id| *id != program.id);
         detach_ours(others, index, (role, hook))?;

@@ -145,3 +145,38 @@ fn an_address_of_a_link_is_held_on_several_adapters() {
         addresses.close().unwrap();
     }
 }
+
+#[test]
+fn a_new_address_waits_for_its_lease_while_the_others_are_renewed() {
+    let name = "virtual_ip::change::tests::\
+                a_new_address_waits_for_its_lease_while_the_others_are_renewed";
+    let Some(enforcer) = under_test::enter(name) else { return };
+    let client = lay();
+    let both = ["10.77.0.100", "10.77.0.101"].map(service);
+    let mut addresses =
+        Addresses::open(&[both[..1].to_vec()], EnforcerChoice::Only(enforcer)).unwrap();
+    let ips = both.each_ref().map(|it| it.ip);
+    let answered = || client.run(move || ips.map(|ip| is_answered(ip, 900)));
+    let sockets = || std::fs::read_to_string("/proc/thread-self/net/packet").unwrap();
+    let inodes = || {
+        Vec::from_iter(sockets().lines().map(|it| it.split_whitespace().last().map(String::from)))
+    };
+    let before = inodes();
+    acquire(&mut addresses);
+    addresses.stage(0, &both).unwrap();
+    let now = clock::now();
+    addresses.renew(0, now + Duration::from_millis(600_000), now).unwrap();
+    acquire(&mut addresses);
+    assert_eq!(answered(), [true, false]);
+    addresses.commit().unwrap();
+    assert_eq!(addresses.poll_enforced(0).is_pending(), enforcer == Enforcer::Bpf);
+    under_test::await_that("the lease covers it", || {
+        addresses.handle_timeout(clock::now());
+        addresses.poll_enforced(0) == Poll::Ready(Ok(()))
+    });
+    acquire(&mut addresses);
+    assert_eq!(answered(), [true; 2]);
+    addresses.lease.revoke(&addresses.leased(0).unwrap()).unwrap();
+    assert_eq!(answered(), [false; 2]);
+    assert_eq!(inodes(), before, "to close a packet socket takes long");
+}

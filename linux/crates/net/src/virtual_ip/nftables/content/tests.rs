@@ -160,7 +160,8 @@ fn own_changes_cost_no_comparison_and_those_of_others_no_new_table() {
     let Some(_) = enter(name, Users::New).unwrap() else { return };
     let (mut tables, subjects, to) = granted();
     tables.renew(&subjects, to).unwrap();
-    tables.replace(Subject::Vacant, std::net::IpAddr::from([10, 77, 0, 7]).into()).unwrap();
+    let added = std::net::IpAddr::from([10, 77, 0, 7]).into();
+    tables.replace(&[&tables.subjects[..], &[added]].concat()).unwrap();
     let before = taken();
     assert_eq!((tables.inspect(), taken() - before), (Finding::Untouched, 1));
     run("nft add table inet own");
