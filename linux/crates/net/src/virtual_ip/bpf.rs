@@ -11,7 +11,7 @@
 //! |---|---|
 //! | arriving IP to the address | while it may be installed, unless it is for another MAC address |
 //! | leaving IP from it | unless it is in transit, or the address is there for direct routing |
-//! | leaving ARP or advertisement of it | the same, unless it is known to be gone (proxy ARP) |
+//! | leaving ARP or advertisement of it | the same, but once it is gone only on its own interface |
 //! | leaving IP of a local program to it | if DNAT has led it elsewhere |
 //! | leaving frame from a closed MAC address | unless it is in transit |
 //!
@@ -268,10 +268,16 @@ impl ProgramWriter<'_> {
         self.code.exit(VERDICT_DROP);
     }
 
-    /// Decides on a packet that says where the address is that was found.
+    /// Decides on a packet that says where the address is that was found. The host may be a proxy
+    /// for the holder, except where the holder answers itself.
     fn judge_advertised(&mut self) {
+        let own_link = self.code.label();
+        self.load_segment(1);
+        self.load(2, Field::Base);
+        self.code.jump_register(JUMP_EQUAL_REGISTER, 1, 2, own_link);
         self.load(1, Field::Installed);
         self.code.jump(JUMP_EQUAL, 1, 0, PASS);
+        self.code.place(own_link);
         self.judge_sent();
     }
 

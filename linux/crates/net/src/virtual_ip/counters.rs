@@ -10,6 +10,7 @@ use super::footprint::Footprint;
 use super::lease::{Enforcer, EnforcerChoice, Refusal};
 use super::netlink::Netlink;
 use super::nftables::arp_filter::ArpFilter;
+use super::nftables::old_sockets;
 use super::subnet_route::{self, Subnet};
 use super::take_down::delete_all;
 use super::{Addresses, MacPlan, ServiceAddress, Slot, TakeDown, conntrack, source_routing, vmac};
@@ -88,6 +89,7 @@ impl Addresses {
         vmac::clear(&mut self.netlink, self.source_routing.mark())?;
         source_routing::clear(&mut self.netlink, self.source_routing.mark())?;
         self.arp_filter.as_mut().map_or(Ok(()), ArpFilter::remove)?;
+        old_sockets::silence(&self.services());
         let forgotten = conntrack::forget_translated(&self.services());
         self.lease.remove().and(forgotten)
     }

@@ -4,6 +4,7 @@
 //! |---|---|
 //! | an address in the subnet | the service address is installed alone, as /32 or /128 |
 //! | none there | it gets its prefix, from which programs learn the subnet |
+//! | a /32 that comes later | the service address goes behind it, so as not to be the source |
 //! | the service address on loopback | it is left alone: that is direct routing |
 //! | the service address elsewhere, while it is not held | it is deleted |
 
@@ -24,7 +25,9 @@ impl Addresses {
                 let is_stray = has_come && !slot.is_installed && slot.footprint().covers(&address);
                 is_stray || slot.is_for_direct_routing(&address)
             } else {
-                has_come && !slot.has_host_address && self.shows_subnet(&address, slot)
+                let shows_subnet = !slot.has_host_address && is_in_subnet(&address, slot);
+                let is_rival = slot.is_installed && are_rivals(slot.installed(), address);
+                has_come && (shows_subnet || is_rival) && self.is_of_host(&address)
             }
         })
     }
@@ -34,6 +37,7 @@ impl Addresses {
         let installed = self.netlink.addresses()?;
         self.note_host(&installed);
         self.narrow_prefixes(&installed)?;
+        self.go_behind_host(&installed)?;
         let idle = self.slots.iter().filter(|slot| !slot.is_installed);
         let strays: Vec<(usize, Footprint)> = idle
             .map(|slot| (slot.group, slot.footprint()))
@@ -57,10 +61,32 @@ impl Addresses {
             let is_direct = installed.iter().any(|address| slot.is_for_direct_routing(address));
             self.lease.know_direct_routing(slot.subject, is_direct);
         }
+        self.silence_proxy();
     }
 
-    fn shows_subnet(&self, address: &Installed, slot: &Slot) -> bool {
-        is_in_subnet(address, slot) && self.slots.iter().all(|it| it.service.ip != address.ip)
+    fn is_of_host(&self, address: &Installed) -> bool {
+        self.slots.iter().all(|it| it.service.ip != address.ip)
+    }
+
+    /// Installs those addresses anew that come before a [rival](are_rivals) of the host. A copy
+    /// with another prefix answers meanwhile, and keeps the routes that name the address.
+    fn go_behind_host(&mut self, installed: &[Installed]) -> Result<(), Error> {
+        let own = installed.iter().enumerate().filter(|(_, it)| self.is_of_host(it));
+        let own: Vec<(usize, &Installed)> = own.collect();
+        for (rank, address) in installed.iter().enumerate() {
+            let Some(at) = self.slots.iter().position(|it| it.is_at(*address)) else { continue };
+            let first = own.iter().find(|(_, it)| are_rivals(*address, **it));
+            let (deadline, now) = (self.slots[at].deadline, clock::now());
+            let lifetime_s = self.enforcer().lifetime_s(deadline.as_micros(), now.as_micros());
+            if first.is_some_and(|it| rank < it.0) && now < deadline && lifetime_s > 0 {
+                let copy = Installed { prefix: 31, ..*address };
+                self.netlink.add_service_address(copy, lifetime_s)?;
+                let deleted = self.netlink.delete_address(*address);
+                let moved = deleted.and_then(|()| self.install(at, deadline, now));
+                self.netlink.delete_address(copy).and(moved)?;
+            }
+        }
+        Ok(())
     }
 
     /// Takes the prefix from IPv4 addresses whose subnet the host has joined since. Its own address
@@ -95,6 +121,13 @@ impl Slot {
     fn is_for_direct_routing(&self, address: &Installed) -> bool {
         address.index == LOOPBACK && address.ip == self.service.ip && self.index() != Some(LOOPBACK)
     }
+}
+
+/// Whether only their order decides which of two addresses is the source of the host's packets:
+/// without one in the gateway's subnet, the kernel takes the first (`inet_select_addr`).
+fn are_rivals(one: Installed, other: Installed) -> bool {
+    let is_alone = |it: &Installed| it.ip.is_ipv4() && it.prefix == 32;
+    one.index == other.index && one.index != LOOPBACK && is_alone(&one) && is_alone(&other)
 }
 
 fn is_in_subnet(own: &Installed, slot: &Slot) -> bool {

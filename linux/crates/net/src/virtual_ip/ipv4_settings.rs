@@ -9,15 +9,21 @@ use super::routing::number;
 /// A setting, with its number among `IPV4_DEVCONF_*`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Ipv4Setting {
+    ProxyArp = 3,
     ReversePathFilter = 8,
+    ArpAnnounce = 18,
     ArpIgnore = 19,
     PromoteSecondaries = 20,
+    ProxyArpPrivateVlan = 25,
 }
 
 impl Ipv4Setting {
     const fn name(self) -> &'static str {
         match self {
             Self::ReversePathFilter => "rp_filter",
+            Self::ProxyArp => "proxy_arp",
+            Self::ProxyArpPrivateVlan => "proxy_arp_pvlan",
+            Self::ArpAnnounce => "arp_announce",
             Self::ArpIgnore => "arp_ignore",
             Self::PromoteSecondaries => "promote_secondaries",
         }
@@ -25,7 +31,12 @@ impl Ipv4Setting {
 
     /// Reads it from `/proc/sys`, which unlike netlink does not wait for the RTNL lock.
     pub(super) fn of(self, interface: &Adapter) -> Option<u32> {
-        let path = format!("/proc/sys/net/ipv4/conf/{}/{}", interface.name, self.name());
+        self.of_name(&interface.name)
+    }
+
+    /// Reads it for the interface with a name, which may be `all`.
+    pub(super) fn of_name(self, interface: &str) -> Option<u32> {
+        let path = format!("/proc/sys/net/ipv4/conf/{interface}/{}", self.name());
         std::fs::read_to_string(path).ok()?.trim().parse().ok()
     }
 }

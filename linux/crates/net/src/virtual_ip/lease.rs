@@ -32,7 +32,7 @@ pub mod enforcer;
 mod mechanism;
 mod places;
 
-use std::net::IpAddr;
+use std::net::{IpAddr, Ipv4Addr};
 
 use self::mechanism::Mechanism;
 use self::places::Editions;
@@ -41,7 +41,8 @@ use super::error::Error;
 use super::event::AddressEvent;
 use super::mac::Mac;
 use super::nat_thread::{NatGuard, Translated};
-use super::nftables::Extension;
+use super::nftables::{Extension, old_sockets};
+use super::place::Place;
 use super::subject::{InterfaceName, Subject};
 
 pub(crate) use self::closer::Closer;
@@ -104,6 +105,7 @@ impl Lease {
             }
             match Mechanism::start(enforcer, subjects, left, home) {
                 Ok(mechanism) => {
+                    old_sockets::remove();
                     let terms = vec![Term::default(); subjects.len()];
                     let (nat, subjects) = (mechanism.covered(subjects), subjects.to_vec());
                     let (nat, editions) = (NatGuard::open(nat), Editions::default());
@@ -176,6 +178,24 @@ impl Lease {
         if let Mechanism::Bpf(records, _) = &self.mechanism {
             records.set(slot, Field::Base, base.into());
             records.set(slot, Field::Seat, seat.into());
+        }
+    }
+
+    /// Keeps the host's proxy ARP from answering for addresses on the adapters that they belong to.
+    /// To be repeated every second.
+    pub(crate) fn silence_proxy<'a>(
+        &mut self,
+        homes: impl Iterator<Item = (usize, Ipv4Addr, &'a Place)>,
+    ) -> Result<(), Error> {
+        match &mut self.mechanism {
+            Mechanism::Bpf(records, _) => {
+                homes.for_each(|(slot, _, home)| records.set(slot, Field::Base, home.index.into()));
+                Ok(())
+            }
+            Mechanism::Nftables(tables) => {
+                tables.silence_proxy(homes.map(|(_, ip, home)| (ip, home.name.as_str())))
+            }
+            Mechanism::ValidLifetime => Ok(()),
         }
     }
 

@@ -150,6 +150,12 @@ impl Mark {
         Some(mac)
     }
 
+    /// Returns how the further name of adapter `index` begins that ends with its own
+    /// `arp_announce`. No two adapters can have the same name.
+    pub(crate) fn announce_note(self, index: u32) -> String {
+        format!("ls-{:08x}-{index}-arp_announce-was-", self.0)
+    }
+
     /// Returns the number of a routing table of a group, which has [`TABLES_OF_A_GROUP`].
     pub(crate) fn table(self, group: usize, at: usize) -> u32 {
         self.tables() | u32::try_from(group * TABLES_OF_A_GROUP + at).unwrap_or(0) & 0xff

@@ -32,6 +32,8 @@ mod content;
 mod expression;
 pub(crate) mod host_rules;
 pub(crate) mod nat;
+pub(crate) mod old_sockets;
+mod proxy;
 mod rules;
 #[cfg(test)]
 mod saved;

@@ -10,6 +10,7 @@ use super::mac::Mark;
 use super::neighbour::forget_unanswered;
 use super::netlink::{Installed, Netlink};
 use super::nftables::arp_filter::ArpFilter;
+use super::nftables::old_sockets;
 use super::place::same_subnet;
 use super::subnet_route::{self, Subnet};
 use super::{ServiceAddress, conntrack, nat_thread, route, source_routing, vmac};
@@ -97,6 +98,7 @@ impl TakeDownExt for TakeDown {
         // A kernel without nftables has no such table.
         let _ = ArpFilter::open(Vec::new());
         let services: Vec<IpAddr> = self.services.iter().map(|service| service.ip).collect();
+        old_sockets::silence(&services);
         let forgotten = conntrack::forget_translated(&services);
         let uncovered = nat_thread::remove_tables();
         self.closer.remove().and(uncovered).and(forgotten)

@@ -13,6 +13,8 @@
 //! program takes it away again and again, comes back after a pause that becomes twice as long each
 //! time, up to [`LONGEST_PAUSE`].
 
+use std::net::IpAddr;
+
 use lifesign_core::time::{Duration, Instant};
 
 use super::Addresses;
@@ -28,6 +30,8 @@ pub(super) struct Upkeep {
     last: Option<(Instant, Duration)>,
     /// When everything is looked for again that nobody tells of.
     look: Option<Instant>,
+    /// From when on the host's proxy ARP is looked at again. Nobody wakes for that.
+    proxy: Option<Instant>,
 }
 
 impl Upkeep {
@@ -74,7 +78,22 @@ impl Addresses {
             self.counters.failures += self.refresher.take_failures();
             self.keep_arp_rules();
             self.keep_macvlans_loose();
+            self.keep_arp_senders();
+            self.remind_switches(now);
         }
+        if self.upkeep.proxy.is_none_or(|look| now.has_reached(look)) {
+            self.upkeep.proxy = Some(now.next_tick(LOOK_EVERY));
+            self.silence_proxy();
+        }
+    }
+
+    /// Keeps the host's proxy ARP from answering beside the holder.
+    pub(super) fn silence_proxy(&mut self) {
+        let homes = self.slots.iter().filter_map(|slot| match slot.service.ip {
+            IpAddr::V4(ip) => Some((slot.subject, ip, slot.place.as_ref()?)),
+            IpAddr::V6(_) => None,
+        });
+        self.counters.failures += u64::from(self.lease.silence_proxy(homes).is_err());
     }
 
     /// Returns when [`keep_up`](Self::keep_up) next has work.

@@ -16,6 +16,7 @@
 //! written have its [trailer](super::wire::Wires::trailer), but the kernel's have none. So once a
 //! trailer has come back, only an announcement without it is another machine's.
 
+mod forwarding;
 mod leftover;
 
 use lifesign_core::time::{Duration, Instant};
@@ -42,6 +43,8 @@ pub(super) struct VirtualMacs {
     vmacs: Vec<VirtualMac>,
     /// Whether what an earlier life left is gone, so that adapters may be made.
     is_cleared: bool,
+    /// When switches are next reminded of them.
+    remind_at: Instant,
 }
 
 /// The hardware address of a group.
@@ -108,7 +111,7 @@ impl VirtualMacs {
             }
         };
         let vmacs = macs.enumerate().map(vmac).collect();
-        Self { mark: Mark::new(plan.cluster), vmacs, is_cleared: false }
+        Self { mark: Mark::new(plan.cluster), vmacs, is_cleared: false, remind_at: Instant::ZERO }
     }
 
     /// Returns the hardware addresses, in the order of the lease.
@@ -313,6 +316,7 @@ impl Addresses {
         for slot in self.slots.iter_mut().filter(|slot| slot.group == group) {
             slot.vmac = Some((index, mac.address));
         }
+        self.keep_arp_senders();
         Ok(())
     }
 

@@ -246,4 +246,40 @@ pub(super) const MUTANTS: &[Mutant] = &[
             replace: "edition < *first",
         }],
     ),
+    caught(
+        "proxy-arp-beside-the-holder",
+        "The host's proxy ARP does not answer for a service address on its own interface.",
+        &[Change {
+            file: "linux/crates/net/src/virtual_ip/nftables/rules.rs",
+            find: "outside(V4.live).verdict(DROP)",
+            replace: "outside(V4.live).verdict(ACCEPT)",
+        }],
+    ),
+    caught(
+        "proxy-arp-beside-the-holder-in-bpf",
+        "The same where a program enforces it.",
+        &[Change {
+            file: "linux/crates/net/src/virtual_ip/bpf.rs",
+            find: "1, 2, own_link);",
+            replace: "1, 2, PASS);",
+        }],
+    ),
+    caught(
+        "old-sockets-speak-after-a-stop",
+        "No socket sends from a service address after the lease has been removed.",
+        &[Change {
+            file: "linux/crates/net/src/virtual_ip/counters.rs",
+            find: "old_sockets::silence(&self.services());",
+            replace: "old_sockets::silence(&[]);",
+        }],
+    ),
+    caught(
+        "old-sockets-speak-after-a-kill",
+        "The same where the supervisor removes it.",
+        &[Change {
+            file: "linux/crates/net/src/virtual_ip/take_down.rs",
+            find: "old_sockets::silence(&services);",
+            replace: "old_sockets::silence(&[]);",
+        }],
+    ),
 ];

@@ -347,7 +347,9 @@ fn requests_pass_once_the_address_is_gone_and_on_their_way_over_a_bridge() {
         host.set(0, Field::Installed, installed);
         assert!(host.passes(Ingress, &mut request.clone()));
         assert!(!host.passes(Egress, &mut packet(&ipv4(FIRST, OTHER))), "if the kernel is late");
-        assert_eq!(host.passes(Egress, &mut packet(&arp(2, FIRST, OTHER))), is_proxy_heard);
+        let answer = |interface| Packet { interface, ..packet(&arp(2, FIRST, OTHER)) };
+        assert_eq!(host.passes(Egress, &mut answer(GUEST)), is_proxy_heard);
+        assert!(!host.passes(Egress, &mut answer(LAN)), "there the holder answers");
     }
 }
 

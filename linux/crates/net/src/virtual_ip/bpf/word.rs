@@ -14,7 +14,7 @@ pub(in crate::virtual_ip) enum Field {
     Installed,
     /// Not zero while the administrator has the address on loopback.
     DirectRouting,
-    /// The interface on which the address is installed, or last was.
+    /// The interface on which the address is installed, or would be.
     Base,
     /// The macvlan on that interface if the address has one, else the interface again.
     Seat,

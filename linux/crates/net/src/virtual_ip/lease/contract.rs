@@ -141,6 +141,37 @@ fn old_sockets_send_nothing_from_an_address_that_has_left() {
     });
 }
 
+#[test]
+fn old_sockets_send_nothing_after_a_stop_or_after_the_supervisor() {
+    play("old_sockets_send_nothing_after_a_stop_or_after_the_supervisor", |site, enforcer| {
+        let client = site.client.run(|| UdpSocket::bind("[fd00:77::20]:9").unwrap());
+        let (before, to) = (traces(), client.local_addr().unwrap());
+        let next = || client.recv(&mut [0; 8]).unwrap();
+        for is_killed in [false, true] {
+            let mut addresses = open(enforcer);
+            assert!(!run("nft list tables").contains("lifesign_sockets"));
+            hold(&mut addresses, 0);
+            let old = UdpSocket::bind((SERVICES[1], 0)).unwrap();
+            assert_eq!((old.send_to(b"held", to).unwrap(), next()), (4, 4));
+            if is_killed {
+                let mut supervisor = addresses.take_down().unwrap();
+                drop(addresses);
+                supervisor.run().unwrap();
+                supervisor.remove_lease().unwrap();
+            } else {
+                addresses.close().unwrap();
+            }
+            let _ = old.send_to(b"left", to);
+            assert_eq!((udp_client(to).send_to(b"later", to).unwrap(), next()), (5, 5));
+            run("ip address add fd00:77::100/128 dev lan0 nodad");
+            await_that("others can use the address", || old.send_to(b"own", to).is_ok());
+            assert_eq!(next(), 3);
+        }
+        open(enforcer).close().unwrap();
+        assert_eq!(traces(), before);
+    });
+}
+
 /// The kernel remembers what DNAT has done to a connection, and gives the container's later packets
 /// the service address as their source.
 #[test]

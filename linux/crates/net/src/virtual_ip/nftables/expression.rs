@@ -24,8 +24,17 @@ impl<'a> Rule<'a> {
 
     /// Loads bytes of a header.
     pub(super) fn payload(&mut self, base: u32, offset: u32, len: u32) -> &mut Self {
+        self.payload_to(REGISTER, base, offset, len)
+    }
+
+    /// Loads them behind the name of an interface that is loaded.
+    pub(super) fn and_payload(&mut self, base: u32, offset: u32, len: u32) -> &mut Self {
+        self.payload_to(REGISTER + 1, base, offset, len)
+    }
+
+    fn payload_to(&mut self, register: u32, base: u32, offset: u32, len: u32) -> &mut Self {
         self.expression("payload", |data| {
-            for (kind, value) in (1..).zip([REGISTER, base, offset, len]) {
+            for (kind, value) in (1..).zip([register, base, offset, len]) {
                 data.number(kind, value);
             }
         })

@@ -13,6 +13,7 @@
 //! | inet | postrouting | packets from a closed address that is installed here, after NAT |
 //! | arp | input | ARP to a closed address; announcements by another holder pass |
 //! | arp | output | ARP from it; ARP of a group with a MAC address from another one |
+//! | arp | output | answers of the host's [proxy ARP](super::proxy) beside the holder |
 //! | netdev | `out..` | frames from a group's MAC address that is not `live` |
 //!
 //! Neighbour discovery needs no rule: an advertisement comes from the address that it is about.
@@ -34,7 +35,8 @@ use super::expression::{
     META_OUT_NAME, NETWORK, Rule,
 };
 use super::set::{
-    BOUND, FIRST_BOUND, Family, SPEAKER_SETS, SPEAKERS, Standing, bound, bound_set, key_of, octets,
+    BOUND, FIRST_BOUND, Family, PROXIED, SPEAKER_SETS, SPEAKERS, Standing, bound, bound_set,
+    key_of, octets,
 };
 
 impl Batch {
@@ -100,6 +102,11 @@ impl Batch {
         });
         self.add_chain(Family::Arp, "output", hook(ARP_OUTPUT, FIRST));
         self.add_rule(Family::Arp, "output", |rule| rule.arp_sender().closed(V4).verdict(DROP));
+        self.add_rule(Family::Arp, "output", |rule| {
+            rule.payload(NETWORK, ARP_OPERATION, 2).equal(&libc::ARPOP_REPLY.to_be_bytes());
+            rule.out_name().and_payload(NETWORK, ARP_SENDER, 4).within(PROXIED);
+            rule.arp_sender().outside(V4.live).verdict(DROP);
+        });
         for (number, (mac, keys)) in (0..).zip(bound(subjects)) {
             let name = bound_set(number);
             self.add_set(Family::Arp, FIRST_BOUND + number, (&name, &BOUND));
@@ -207,10 +214,11 @@ const ARP_INPUT: u32 = 0;
 pub(super) const ARP_OUTPUT: u32 = 1;
 const EGRESS: u32 = 1;
 /// The priority before connection tracking and NAT.
-const FIRST: i32 = -310;
+pub(super) const FIRST: i32 = -310;
 /// The priority behind connection tracking and NAT.
 pub(super) const LAST: i32 = 310;
 
+const ARP_OPERATION: u32 = 6;
 const ARP_SENDER_MAC: u32 = 8;
 pub(super) const ARP_SENDER: u32 = 14;
 pub(super) const ARP_TARGET: u32 = 24;

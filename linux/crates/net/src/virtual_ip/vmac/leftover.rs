@@ -101,6 +101,7 @@ pub(in crate::virtual_ip) fn clear(
     let mut removed = Vec::new();
     let mut outcome = Ok(());
     for layer in netlink.layers()? {
+        outcome = outcome.and(super::forwarding::restore(netlink, mark, &layer));
         if layer.is_macvlan && mark.is_ours(&layer.name) {
             let deleted = netlink.delete_adapter(layer.index);
             if deleted.is_ok() {

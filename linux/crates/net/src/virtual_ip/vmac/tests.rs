@@ -277,3 +277,41 @@ fn a_stranger_that_sends_from_the_mac_keeps_it_from_being_taken() {
     addresses.handle_timeout(clock::now() + Duration::from_millis(10_000));
     assert_eq!(addresses.poll_event(), None);
 }
+
+#[test]
+fn translated_packets_find_their_next_hop_and_the_adapter_is_put_right() {
+    let name = "virtual_ip::vmac::tests::\
+                translated_packets_find_their_next_hop_and_the_adapter_is_put_right";
+    let Some(_) = enter(name, Users::New).unwrap() else { return };
+    let router = Elsewhere::open().unwrap();
+    let [near, far] = [1, 2].map(|host| [([10, 77, 0, host].into(), 24)]);
+    cable::lay_to(&router, ("near", &near), ("far", &far)).unwrap();
+    let run = netlink::steps::run;
+    run("sysctl -qw net.ipv4.conf.near.arp_announce=1");
+    run("nft add table nat");
+    run("nft add chain nat out { type nat hook postrouting priority 100 ; snat to 10.77.0.100 ; }");
+    let mut killed = open(MacOn::Macvlan);
+    killed.prepare_macs().unwrap();
+    acquire(&mut killed, 600_000);
+    assert!(super::super::under_test::is_answered(far[0].0, 20_000));
+    assert!(router.run(move || run("ip neighbour show 10.77.0.100")).contains("02:00:5e:10:00:01"));
+    drop(killed);
+    open(MacOn::Macvlan).prepare_macs().unwrap();
+    assert_eq!(run("sysctl -n net.ipv4.conf.near.arp_announce"), "1\n");
+    assert_eq!(layer("near").unwrap().names, [""; 0]);
+}
+
+#[test]
+fn switches_hear_of_a_macvlan_before_they_forget_it() {
+    let name = "virtual_ip::vmac::tests::switches_hear_of_a_macvlan_before_they_forget_it";
+    let Some(_) = enter(name, Users::New).unwrap() else { return };
+    let mut addresses = open(MacOn::Macvlan);
+    addresses.prepare_macs().unwrap();
+    acquire(&mut addresses, 600_000);
+    let (far, begun) = (layer("far").unwrap().index, clock::now());
+    for second in (30..90).step_by(9) {
+        let socket = PacketSocket::open(far, arp::ETHERTYPE, &arp::filter(&[], &[MAC])).unwrap();
+        addresses.handle_timeout(begun + Duration::from_millis(second * 1000));
+        cable::await_that("a frame comes", || socket.receive(&mut [0; 64]).unwrap().is_some());
+    }
+}
