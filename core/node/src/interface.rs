@@ -52,9 +52,17 @@ pub(crate) struct Fallback {
     kept_until: Option<Instant>,
     /// When it is taken, because nobody holds or claims it.
     taken_from: Option<Instant>,
+    /// Whether all that it lacks here is the carrier of some of its interfaces.
+    pub(crate) is_partly_equipped: bool,
 }
 
 impl Fallback {
+    /// Returns whether a group that lacks a carrier is taken, because nobody else takes it.
+    pub(crate) fn does_without_carrier(&self, role: Role, now: Instant) -> bool {
+        let is_due = self.taken_from.is_some_and(|at| now.has_reached(at));
+        self.is_partly_equipped && is_due && !role.is_up()
+    }
+
     /// Keeps a group for a while that was offered and that nobody took, because its interface works
     /// on no other server either; forgets that when the group is gone.
     pub(crate) fn handle_role(&mut self, role: Role, reason: Reason, state: State, now: Instant) {
@@ -119,6 +127,8 @@ impl Interfaces {
         let delay = down.map(|(config, _)| timeouts(config, engine).down);
         let is_kept = |until: &Instant| delay.is_some() && !has_recovered && now < *until;
         fallback.kept_until = fallback.kept_until.filter(is_kept);
+        let delay = delay
+            .or_else(|| fallback.is_partly_equipped.then(|| engine.config().timing.dead.times(2)));
         let delay = delay.filter(|_| self.is_vacant(group, engine));
         fallback.taken_from = delay.map(|delay| fallback.taken_from.unwrap_or(now + delay));
     }

@@ -12,9 +12,26 @@ use super::{Group, Node};
 use crate::damping::Health;
 use crate::effect::News;
 use crate::engine::{Call, Driven};
+use crate::interface::State;
 use crate::lifecycle::Progress;
 use crate::standing::{Standing, Unready};
 use crate::watchdog::Device;
+
+#[cfg(feature = "__internal")]
+impl<E: Driven> Node<E> {
+    /// Takes in whether all that a group lacks here is the carrier of some of its interfaces.
+    pub fn set_partly_equipped(&mut self, id: GroupId, is_so: bool) {
+        if let Some(group) = self.groups.get_mut(id.index()) {
+            group.fallback.is_partly_equipped = is_so;
+        }
+    }
+
+    /// Returns the follower for whose interfaces this server leaves a group to others.
+    #[must_use]
+    pub fn follower_in_the_way(&self, id: GroupId) -> Option<GroupId> {
+        self.stranded_follower(id)
+    }
+}
 
 impl<E: Driven> Node<E> {
     /// Returns the standings of the other living servers for a group, as far as they are known.
@@ -32,6 +49,7 @@ impl<E: Driven> Node<E> {
             || self.engine.is_standby()
             || state.is_standby()
             || self.is_passed_over(id, self.me())
+            || self.stranded_follower(id).is_some()
             || matches!(
                 self.engine.obstacle(id),
                 Some(Obstacle::Apart(_) | Obstacle::NotInOrder | Obstacle::Stale)
@@ -60,6 +78,20 @@ impl<E: Driven> Node<E> {
             Some((server, standing)) => Some(Unready::Outweighed(*server, standing.lost_weight)),
             None => self.awaits_hold_off(id).then_some(Unready::HoldOff),
         }
+    }
+
+    /// Returns a follower of a group that clients cannot reach here. It can move only with that
+    /// group, whose own failure on its holder comes first.
+    fn stranded_follower(&self, id: GroupId) -> Option<GroupId> {
+        let is_up = self.engine.group(id)?.role().is_up();
+        let unreached = if is_up { State::Down } else { State::Returning };
+        let (follower, _) = self.groups().find(|(other, group)| {
+            (*other != id && group.config.with.is_some())
+                && (!group.is_equipped || self.interfaces.state_of(*other) >= unreached)
+                && self.family(id).contains(*other)
+        })?;
+        let holder = crate::outlook::holder(&self.engine, id).and_then(|it| self.summary_of(it));
+        holder.is_none_or(|it| !it.abandoned.contains(id)).then_some(follower)
     }
 
     /// Returns whether this server holds a group that its checks have moved away too often.
@@ -159,7 +191,7 @@ impl<E: Driven> Node<E> {
             self.note_shared_failure(id);
             self.tell_ready(id);
             self.tend_replica(id);
-        } else if self.engine.is_unready(id) {
+        } else if self.engine.is_unready(id) || self.stranded_follower(id).is_some() {
             self.tell_ready(id);
         }
         if self.group(id).is_some_and(|group| group.config.requires_ready) {
@@ -187,7 +219,8 @@ impl<E: Driven> Node<E> {
         let lacks_watchdog = self.config.requires_watchdog
             && group.config.watchdog.is_some()
             && matches!(self.watchdog, Device::Unusable | Device::Opening);
-        let is_able = group.is_equipped
+        let role = self.engine.group(id).map_or(Role::Idle, |state| state.role());
+        let is_able = (group.is_equipped || group.fallback.does_without_carrier(role, self.now))
             && !lacks_watchdog
             && (!group.config.requires_ready || group.checks.is_ready())
             && group.failures.penalised_until(self.now).is_none()
@@ -203,6 +236,7 @@ impl<E: Driven> Node<E> {
     pub(super) fn tell_ready(&mut self, id: GroupId) {
         let is_ready = self.why_unready(id).is_none()
             && !self.is_passed_over(id, self.me())
+            && self.stranded_follower(id).is_none()
             && !self.yields(id);
         let is_leader = self.group(id).is_some_and(|group| group.config.with.is_none());
         if is_leader && self.engine.is_unready(id) == is_ready {

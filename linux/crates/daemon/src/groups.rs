@@ -15,7 +15,7 @@ use lifesign_core::node::LinkId;
 use lifesign_host::config::{Config, Service};
 use lifesign_host::process::supervisor::Supervisor;
 use lifesign_net::gateway::Gateway;
-use lifesign_net::virtual_ip::Addresses;
+use lifesign_net::virtual_ip::{Addresses, GroupInterfaces};
 use lifesign_node::effect::Supervision;
 use lifesign_node::witness_keys::Room;
 
@@ -158,6 +158,15 @@ impl Groups {
     /// Returns whether this machine has the interfaces and routes that a group needs.
     pub(super) fn can_serve(&self, id: GroupId) -> bool {
         self.has_adapters(id) && self.routing_obstacle(id).is_none()
+    }
+
+    /// Returns whether a group could be started, and reached at one of its addresses at least.
+    pub(super) fn can_serve_in_part(&self, id: GroupId) -> bool {
+        let interfaces = || self.addresses.interfaces_of(id.index()).map(|(_, it)| it);
+        self.addresses.is_placed(id.index())
+            && interfaces().any(|it| it.carrier && !it.loopback)
+            && interfaces().all(|it| it.up)
+            && self.gateway.are_interfaces_up(id)
     }
 
     fn note_told(&mut self, is_told: bool, node: &mut Node) {

@@ -17,8 +17,10 @@ use super::{Daemon, wording};
 impl Daemon {
     /// Tells the node whether this machine has the interfaces and routes that a group needs.
     pub(super) fn tell_equipped(&mut self, group: GroupId) {
-        let is_equipped = self.groups.can_serve(group)
-            && self.reachability.networks.can_serve(group, &self.node.settings);
+        let has_networks = self.reachability.networks.can_serve(group, &self.node.settings);
+        let is_equipped = has_networks && self.groups.can_serve(group);
+        let is_partly = has_networks && !is_equipped && self.groups.can_serve_in_part(group);
+        self.node.core.set_partly_equipped(group, is_partly);
         self.node.handle(Input::Equipped(group, is_equipped));
     }
 
@@ -137,7 +139,12 @@ impl Surroundings for Daemon {
                 let worst = self.node.core.worst_condition(group, self.node.id)?;
                 Some(wording::conditions::text(&worst, &self.node.settings))
             };
-            wording::checks::why_unready(group, &self.node).or_else(rehearsed).unwrap_or_default()
+            let stranded = || {
+                let name = self.node.group_name(self.node.core.follower_in_the_way(group)?.index());
+                Some(format!("clients cannot reach its follower {name} here"))
+            };
+            let checked = wording::checks::why_unready(group, &self.node);
+            checked.or_else(stranded).or_else(rehearsed).unwrap_or_default()
         })
     }
 

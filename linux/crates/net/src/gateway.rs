@@ -210,6 +210,12 @@ impl Gateway {
         }
     }
 
+    /// Returns whether the interfaces of a group's routes take routes, with or without a carrier.
+    pub fn are_interfaces_up(&self, id: GroupId) -> bool {
+        let mut interfaces = self.wanted(id).iter().map(|entry| self.interfaces.of(entry));
+        interfaces.all(|found| found.is_ok_and(|it| it.is_none_or(|it| it.up)))
+    }
+
     /// Returns why an entry of a held group cannot be put back, and since when.
     pub fn lost(&self, id: GroupId) -> Option<&(Fault, Instant)> {
         self.groups[id.index()].lost.as_ref()

@@ -23,9 +23,9 @@ fn file<'p>(page: &'p str, path: &str) -> &'p str {
     blocks(page).find(|(_, text)| text.starts_with(&format!("# {path}\n"))).unwrap().1
 }
 
-/// Starts the cluster with the group of the page in place of its own.
-fn begin(trial: &mut Trial, page: &str) {
-    let group = blocks(page).find(|(language, _)| *language == "toml").unwrap().1;
+/// Starts the cluster with the groups of a block of the page in place of its own.
+fn begin(trial: &mut Trial, page: &str, block: usize) {
+    let group = blocks(page).filter(|(language, _)| *language == "toml").nth(block).unwrap().1;
     let text = fs::read_to_string(trial.settings()).unwrap();
     trial.write("lifesign.toml", &format!("{}{group}", text.split("[[group]]").next().unwrap()));
     trial.start_all();
@@ -81,7 +81,7 @@ fn haproxy_serves_where_it_works() {
                 needs::command(&format!("/usr/sbin/haproxy -db -f {}", path.display())),
             )
         });
-        begin(trial, HAPROXY);
+        begin(trial, HAPROXY, 0);
         await_answer(trial, "http://10.77.0.100/", "10.77.0.1");
         proxies[0].signal(Signal::SIGSTOP).unwrap();
         await_answer(trial, "http://10.77.0.100/", "10.77.0.2");
@@ -94,6 +94,15 @@ fn haproxy_serves_where_it_works() {
 
 #[test]
 fn a_gateway_translates_through_a_lost_carrier_and_a_crash() {
+    play_gateway(0);
+}
+
+#[test]
+fn a_gateway_with_mac_addresses_does_so_too() {
+    play_gateway(1);
+}
+
+fn play_gateway(block: usize) {
     trial::run(PROGRAM, Setup::pair().with_second_link(), |trial| {
         start_web_server(trial);
         // It is outside, where only the gateway leads.
@@ -108,7 +117,7 @@ fn a_gateway_translates_through_a_lost_carrier_and_a_crash() {
                 trial.run_on(node, &format!("{command} {}", copy.display()));
             }
         }
-        begin(trial, GATEWAY);
+        begin(trial, GATEWAY, block);
         let expect = |trial: &mut Trial, holder| {
             trial.await_holder(holder);
             await_answer(trial, "http://192.0.2.9:8080/", "10.78.0.100");
@@ -116,8 +125,14 @@ fn a_gateway_translates_through_a_lost_carrier_and_a_crash() {
         expect(trial, "alpha");
         trial.lab().set_carrier("alpha", 1, false).unwrap();
         expect(trial, "beta");
-        trial.lab().set_carrier("alpha", 1, true).unwrap();
+        // Without any outer carrier the inside address stays, and outlasts its holder.
+        trial.lab().set_carrier("beta", 1, false).unwrap();
+        let since = trial.lab().now_us();
+        trial::pause(2_000);
+        assert_eq!(trial.seen_since(since), [trial.lab().index_of("beta")]);
         trial.crash("beta");
+        trial.await_that("alpha answers", |it| it.lab().holders(0) == ["alpha"]);
+        trial.lab().set_carrier("alpha", 1, true).unwrap();
         expect(trial, "alpha");
     });
 }

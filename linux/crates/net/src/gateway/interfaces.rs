@@ -55,7 +55,7 @@ impl Interfaces {
         }
     }
 
-    fn of(&self, entry: &Entry) -> Result<Option<&Adapter>, Fault> {
+    pub(super) fn of(&self, entry: &Entry) -> Result<Option<&Adapter>, Fault> {
         let Some(name) = entry.dev() else { return Ok(None) };
         let found = self.present.iter().find(|interface| interface.name == name);
         found.map(Some).ok_or_else(|| Fault::new(entry, Cause::NoInterface))
