@@ -28,6 +28,15 @@ pub(super) fn update_alerts(node: &mut Node) {
     node.replace_alerts(|alert| matches!(alert, Alert::Node(_)), alerts.collect());
 }
 
+/// Says that another machine answers for a group, and how the group starts if that is a proxy.
+fn conflict(group: GroupId, said: &str, node: &Node) -> String {
+    let advice = match node.answering().contains(group) {
+        true => "",
+        false => "; if that is a router which answers every probe, set conflict_probe = \"off\"",
+    };
+    format!("{}: {said}{advice}", node.group_name(group.index()))
+}
+
 /// Returns the text of an alert, of which a program has `said` this.
 #[deny(clippy::wildcard_enum_match_arm, reason = "no alert may be dropped")]
 fn alert(alert: Kind, said: &str, node: &Node) -> Option<String> {
@@ -45,7 +54,7 @@ fn alert(alert: Kind, said: &str, node: &Node) -> Option<String> {
         }
         Kind::ServiceRestarted(group, at) => failures::restarted(group, at, node)?,
         Kind::GroupFailed(group) => failures::failed(group, node)?,
-        Kind::Conflict(group) => format!("{}: {said}", node.group_name(group.index())),
+        Kind::Conflict(group) => conflict(group, said, node),
         Kind::ActionBlocked(group) => actions::blocked(group, node),
         Kind::Unfed(group) => format!(
             "watchdog: not fed any more, the host will be reset: {} has not stopped",

@@ -45,3 +45,16 @@ fn an_address_that_is_stolen_stays_where_it_is_and_that_is_told() {
         trial.expect_to_stay("alpha", 1_000);
     });
 }
+
+#[test]
+fn the_setting_that_the_alert_names_starts_a_group_whose_probes_are_answered() {
+    with_pair(|trial| {
+        let setting = "conflict_probe = \"off\"";
+        trial.run_on("client", "ip address add 10.77.0.100/24 dev eth0");
+        trial.start_all();
+        trial.await_diagnosis("alpha", AlertKind::AddressConflict, &setting.replace('"', "\\\""));
+        let _ = trial.write_changed("lifesign.toml", "conflict_probe = \"50ms\"", setting);
+        ["alpha", "beta"].iter().for_each(|name| trial.reload(name));
+        trial.await_that("somebody takes it", |trial| trial.holder(0).is_some());
+    });
+}

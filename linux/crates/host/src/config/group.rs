@@ -36,6 +36,14 @@ pub(super) struct Basis<'b> {
 
 const SPANS: [&str; 3] = ["promise", "conflict_probe", "failure_window"];
 
+/// Reads one of [`SPANS`].
+fn span(key: &str) -> impl Fn(&str) -> Result<Duration, Misfit> {
+    move |text| match (key, text) {
+        ("conflict_probe", "off") => Ok(Duration::ZERO),
+        _ => value::span(text),
+    }
+}
+
 /// Reads the groups.
 pub(super) fn read(
     top: &mut Table<'_>,
@@ -89,7 +97,7 @@ impl Reader {
         let place = Place::read(&mut table, mistakes);
         let follows = place.follows();
         let (prefer, home, failback) = read_order(&mut table, &place, members, mistakes);
-        let [promise, probe, window] = SPANS.map(|key| table.parsed(key, mistakes, value::span));
+        let [promise, probe, window] = SPANS.map(|key| table.parsed(key, mistakes, span(key)));
         let moves = read_moves(&mut table, &place, prefer.len(), mistakes);
         let addresses_last = table.boolean("addresses_last", false, mistakes);
         let services =
