@@ -33,7 +33,7 @@ pub use self::entry::Entry;
 pub use self::fault::Fault;
 pub use self::forecast::forecast;
 pub use self::kernel::Kernel;
-pub use self::shadow::{Origin, forwarded_to, has_way_back, shadowed};
+pub use self::shadow::{Origin, has_way_back, is_forwarded, shadowed};
 
 use self::backoff::Backoff;
 use self::events::{Event, Events};

@@ -206,9 +206,8 @@ impl Addresses {
     /// of their virtual IP.
     fn have_way_back(&self, installed: &[Installed]) -> Result<Outcome, Error> {
         for Subnet { ip, prefix, source, interfaces } in self.subnets(installed) {
-            let is_astray = |index| !interfaces.contains(&index);
             if !gateway::has_way_back((ip, prefix), source.ip, &interfaces)?
-                || gateway::forwarded_to((source.ip, source.index))?.is_some_and(is_astray)
+                || gateway::is_forwarded((ip, source.index), &interfaces)?
             {
                 return Ok(Outcome::Doubtful(format!(
                     "a route or rule of the host rejects packets for the subnet of {ip}, or leads \

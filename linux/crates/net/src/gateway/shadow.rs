@@ -53,17 +53,26 @@ pub fn has_way_back(
     Ok(destinations(Prefix { ip, len }).any(|to| match kernel.route_of(to, Some((source, 0))) {
         // A route with several next hops names no interface.
         Ok(Some(route)) if route.index.is_none() => true,
-        Ok(route) => route.and_then(way_out).is_some_and(|index| interfaces.contains(&index)),
+        Ok(route) => {
+            route.as_ref().and_then(way_out).is_some_and(|index| interfaces.contains(&index))
+        }
         Err(error) => len > 0 && !rejects(&error),
     }))
 }
 
-/// Returns the interface to which the host forwards what arrives for one of its own addresses.
-pub fn forwarded_to((ip, index): Origin) -> Result<Option<u32>, Error> {
-    Ok(Kernel::open()?.route_of(ip, Some((flip(ip, 1), index))).ok().flatten().and_then(way_out))
+/// Returns whether what arrives for a virtual IP leaves by none of `interfaces`, even on its
+/// holder: by a table whose rule comes before that of the host's own addresses.
+pub fn is_forwarded((ip, index): Origin, interfaces: &[u32]) -> Result<bool, Error> {
+    let mut kernel = Kernel::open()?;
+    let route = kernel.route_of(ip, Some((flip(ip, 1), index))).ok().flatten();
+    let is_astray = |it: &Listed| way_out(it).is_some_and(|out| !interfaces.contains(&out));
+    let Some(route) = route.filter(is_astray) else { return Ok(false) };
+    let tables = [route.key.table, libc::RT_TABLE_LOCAL.into()];
+    let first = kernel.lookups(ip)?.into_iter().filter(|rule| tables.contains(&rule.1)).min();
+    Ok(first.is_some_and(|rule| rule.1 == route.key.table))
 }
 
-fn way_out(route: Listed) -> Option<u32> {
+fn way_out(route: &Listed) -> Option<u32> {
     route.index.filter(|_| route.is_direct || route.via.is_some())
 }
 
