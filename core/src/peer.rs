@@ -10,7 +10,8 @@
 //! other start is echoed so that it can prove itself, and a start that was replaced never returns.
 //!
 //! A start is not replaced while it still sends, even if it hears nothing. The other start is then
-//! a copy of its machine, and the two could each form a quorum with one vote.
+//! a copy of its machine, and the two could each form a quorum with one vote. A member that meets
+//! both at once takes the one that another member supports.
 
 mod link;
 mod sequence;
@@ -274,10 +275,12 @@ impl<const ECHOES: usize, const GROUPS: usize, const LINKS: usize> Peer<ECHOES, 
         self.session.as_ref().is_some_and(|session| session.boot == boot) || self.unproven.is(boot)
     }
 
-    /// Returns whether `boot` is the start of the living session, or else of one that has lapsed.
-    fn is_original(&self, boot: BootId) -> bool {
-        self.session.as_ref().is_some_and(|session| session.boot == boot)
-            || self.ending() == Some(Ending::Lost(boot))
+    /// Returns whether the unproven start `boot` has had the last session, and only lacks echoes.
+    fn is_original(&self, boot: BootId, now: Instant) -> bool {
+        match &self.session {
+            Some(it) => self.newcomer(now.since(it.heard), now) == Some(it.boot),
+            None => self.past.last() == Some(Ending::Lost(boot)),
+        }
     }
 
     /// Echoes the start `boot` no longer, as if it had fallen silent.

@@ -121,17 +121,28 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
         now: Instant,
     ) -> Result<Accepted, Stale> {
         let (heartbeat, dead) = (self.heartbeat, Some(self.dead).filter(|_| !self.admits_copies));
-        let peer = self.get_mut(header.sender).ok_or(Stale::OtherStart)?;
+        let peer = self.get(header.sender).ok_or(Stale::OtherStart)?;
         let unproven = dead.and_then(|dead| peer.newcomer(dead, now));
-        if unproven.is_some_and(|boot| boot != header.boot && peer.is_original(boot)) {
+        let comes_first =
+            |boot| peer.is_original(boot, now) || self.is_supported(header.sender, boot);
+        if unproven.filter(|boot| *boot != header.boot).is_some_and(comes_first) {
             return Err(Stale::OtherStart);
         }
+        let peer = self.get_mut(header.sender).ok_or(Stale::OtherStart)?;
         let result = peer.accept(header, body, link, fresh, heartbeat, now);
         // The copy may be getting the frames for the original, whose session will lapse then.
         if unproven.is_some() && result == Err(Stale::NotFresh) {
             peer.unproven.record(header.boot, now);
         }
         result
+    }
+
+    /// Returns whether a living peer has promised anything to the start `boot` of `node`.
+    fn is_supported(&self, node: NodeId, boot: BootId) -> bool {
+        self.sessions().any(|(_, Session { body, .. })| {
+            body.echo_of(node).is_some_and(|echo| echo.boot == boot)
+                && body.words.iter().any(|status| status.to == Some(node))
+        })
     }
 
     /// Ends the sessions of peers that have been silent too long, and returns these peers.

@@ -24,6 +24,14 @@ fn an_operator_who_follows_the_advice_makes_the_cluster_good() {
 }
 
 #[test]
+fn a_copy_of_a_node_gives_no_second_holder() {
+    let story = STORIES.iter().find(|story| story.name == "a copy boots").unwrap();
+    for seed in 1000..1400 {
+        play(story, seed).unwrap_or_else(|wrong| panic!("seed {seed}: {wrong}"));
+    }
+}
+
+#[test]
 fn many_more_operators() {
     follow(1000..1300);
 }

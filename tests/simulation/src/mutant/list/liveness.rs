@@ -159,8 +159,8 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "A start that still sends is not replaced.",
         &[Change {
             file: "core/src/peer/table.rs",
-            find: "boot != header.boot && peer.is_original(boot)",
-            replace: "false && peer.is_original(boot)",
+            find: "peer.is_original(boot, now)",
+            replace: "false",
         }],
     ),
     caught(
@@ -170,6 +170,15 @@ pub(super) const MUTANTS: &[Mutant] = &[
             file: "core/node/src/node/yielding.rs",
             find: "self.give_up(id);",
             replace: "",
+        }],
+    ),
+    caught(
+        "restarted-member-takes-the-copy",
+        "Of two starts, a member takes the one that another supports.",
+        &[Change {
+            file: "core/src/peer/table.rs",
+            find: "self.is_supported(header.sender, boot)",
+            replace: "false",
         }],
     ),
 ];
