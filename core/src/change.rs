@@ -7,7 +7,8 @@
 //!    says that the settings D come next: `(T, D)`. If a voter that supports it has heard of a
 //!    change before, it says the latest of these once more, and not its own.
 //! 2. *Count both.* A member that hears of a change counts the votes of both settings from its next
-//!    frame on: a server holds and claims groups only with a quorum by each.
+//!    frame on: a server holds and claims groups only with a quorum by each. Where stopping is the
+//!    guard and the next quorum is missing, it has stopped the group before that frame.
 //! 3. *Accept.* A voter accepts the change once all of its promises were renewed by frames that
 //!    count both. It saves that first. From then on it supports nobody who counts the votes of the
 //!    present settings alone.
@@ -355,13 +356,16 @@ impl Change {
     /// Begins to count the votes of the change of which this member has heard, once it has known
     /// the change for as long as `patience`. Returns whether it has begun.
     pub fn follow(&mut self, patience: Duration, now: Instant) -> bool {
-        let coming = self.coming();
-        let heard = self.heard.filter(|heard| Some(heard.next) == coming);
-        let due = heard.filter(|heard| now.since(heard.since) >= patience);
-        if let Some(Since { next, .. }) = due {
+        let due = self.overdue(patience, now);
+        if let Some(next) = due {
             self.next = Some(Since { next, since: now });
         }
         due.is_some()
+    }
+
+    /// Returns the coming change if this member has known it for as long as `patience`.
+    pub(crate) fn overdue(&self, patience: Duration, now: Instant) -> Option<Next> {
+        self.coming().filter(|_| self.heard.is_some_and(|it| now.since(it.since) >= patience))
     }
 
     /// Begins the change to `next`, because this member has the change lock.

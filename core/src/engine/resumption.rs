@@ -13,8 +13,7 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
     Engine<MEMBERS, ECHOES, GROUPS, LINKS>
 {
     /// Returns an engine that decides as in recordings up to version 5: the last holder does not
-    /// come first, nothing is claimed in maintenance, 32 groups cannot change, no node has a
-    /// deciding vote, and a copy of a node displaces it.
+    /// come first, and it lacks each other rule that asks for `never_resumes`.
     #[cfg(feature = "__internal")]
     #[must_use]
     pub fn without_resumption(mut self) -> Self {

@@ -9,7 +9,7 @@ use super::{Engine, Group};
 use crate::authority::Support;
 use crate::change::{Change, Digest, LOCK, Record, Version};
 use crate::config::Config;
-use crate::group::{GroupId, GroupSet, MAX_GROUPS};
+use crate::group::{GroupId, GroupSet, Guard, MAX_GROUPS, Reason, Role};
 use crate::node::{NodeId, NodeSet, rearranged};
 use crate::time::{Duration, Instant};
 
@@ -258,6 +258,9 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
         self.adopt_heartbeat();
         self.review_terms();
         let coming = self.member.change.coming();
+        if coming.is_some() {
+            self.stop_unsupported();
+        }
         let patience = coming.and_then(|next| self.patience(next.digest));
         if self.member.follow_change(patience, self.now) {
             self.schedule.record_news();
@@ -371,16 +374,46 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
             return up.next().is_none().then_some(Duration::ZERO);
         };
         let mut patience = Duration::ZERO;
-        for (id, state) in up {
+        for (id, _) in up {
             let settings = next.groups.get(id.index()).filter(|_| !absent.contains(id));
             settings?.rank(self.config.me)?;
-            let since = self.next_quorum_since(next, &state.support, self.own_support(id));
-            let end = since.and_then(|since| Some(since + self.authority_span(id, since)?));
-            if end.is_none_or(|end| self.now.has_reached(end)) {
+            if self.stops_before_counting(id, next) {
+                return None;
+            } else if !self.has_next_quorum(id, next) {
                 patience = self.config.timing.longest_promise;
             }
         }
         Some(patience)
+    }
+
+    fn has_next_quorum(&self, id: GroupId, next: &Config<GROUPS, LINKS>) -> bool {
+        let support = self.group(id).map(|state| &state.support);
+        let since = support.and_then(|it| self.next_quorum_since(next, it, self.own_support(id)));
+        let end = since.and_then(|since| Some(since + self.authority_span(id, since)?));
+        end.is_some_and(|end| self.now < end)
+    }
+
+    /// Returns whether no promise by the `next` settings would cover the stop of a group's
+    /// services. The change could end, and the group start elsewhere, while they still run.
+    fn stops_before_counting(&self, id: GroupId, next: &Config<GROUPS, LINKS>) -> bool {
+        self.settings(id).is_some_and(|group| group.guard == Guard::Stop)
+            && !self.never_resumes
+            && !self.has_next_quorum(id, next)
+    }
+
+    /// Stops those groups once this server has waited for the next quorum in vain.
+    #[cold]
+    fn stop_unsupported(&mut self) {
+        let due = self.member.change.overdue(self.config.timing.longest_promise, self.now);
+        for id in GroupId::all().take(self.groups.len()) {
+            if let Some((next, _)) = due.and_then(|next| self.known(next.digest))
+                && self.stops_before_counting(id, next)
+                && let Some(Role::Starting(token) | Role::Holding { token, .. }) =
+                    self.group(id).map(|state| state.role)
+            {
+                self.set_role(id, Role::Stopping(token), Reason::AuthorityLost);
+            }
+        }
     }
 }
 

@@ -80,6 +80,24 @@ fn a_service_is_down_everywhere_before_another_group_has_it() {
     }
 }
 
+/// It hears of the change through the witness, which has no vote afterwards.
+#[test]
+fn a_holder_without_the_next_quorum_has_stopped_before_the_change_ends() {
+    for moment in 0..16 {
+        let mut world = running(FIRST_LEFT, Guard::Stop);
+        world.hosts[2].stop = 8;
+        world.cut_between(0, 2);
+        (0..2).for_each(|server| world.hosts[server].reload(THREE));
+        live(&mut world, 200, "the new server is taught");
+        world.hosts[2].reload(THREE);
+        live(&mut world, moment, "before the cut");
+        world.cut_between(1, 2);
+        live(&mut world, 300, "the holder hears only the witness");
+        world.part(0);
+        serves(&mut world, 300, 1);
+    }
+}
+
 #[test]
 fn a_guarded_group_does_not_end_while_its_holder_hangs_unfenced() {
     let mut world = running(TWO_AND_WITNESS, Guard::Fence);

@@ -171,4 +171,13 @@ pub(super) const MUTANTS: &[Mutant] = &[
                 _ = preflight::prepare_agents(&mut parsed.settings, me, (\"\", \"\"), None);",
         }],
     ),
+    caught(
+        "change-ends-during-a-stop",
+        "A holder without the next quorum stops its services before it counts both votes.",
+        &[Change {
+            file: "core/src/engine/settings.rs",
+            find: "if self.stops_before_counting(id, next) {",
+            replace: "if false {",
+        }],
+    ),
 ];
