@@ -76,7 +76,8 @@ impl Addresses {
     /// [`release`](Self::release): what was not done yet is done by another call.
     pub fn change(&mut self, group: usize, services: &[ServiceAddress]) -> Result<(), Error> {
         let (staged, committed) = (self.stage(group, services), self.commit());
-        staged.and(committed).and(self.lease.await_enforcer())
+        let enforced = self.lease.await_enforcer();
+        staged.and(committed).and(enforced)
     }
 
     /// Gives up the addresses in some slots, and the slots with them.

@@ -16,7 +16,7 @@ use super::{Enforcer, Leftover, PLACES};
 /// An enforcer at work.
 #[derive(Debug)]
 pub(super) enum Mechanism {
-    Bpf(Arc<Records>, Guard),
+    Bpf(Arc<Records>, Box<Guard>),
     Nftables(Nftables),
     ValidLifetime,
 }
@@ -38,7 +38,7 @@ impl Mechanism {
                 }
                 let guard = Guard::open(Programs::load(&records, subjects)?, home)?;
                 clear_tables();
-                Ok(Self::Bpf(Arc::new(records), guard))
+                Ok(Self::Bpf(Arc::new(records), Box::new(guard)))
             }
             Enforcer::Nftables => {
                 let located = |left: &Leftover| match *subjects.get(left.place)? {

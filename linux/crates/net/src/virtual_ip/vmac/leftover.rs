@@ -101,7 +101,8 @@ pub(in crate::virtual_ip) fn clear(
     let mut removed = Vec::new();
     let mut outcome = Ok(());
     for layer in netlink.layers()? {
-        outcome = outcome.and(super::forwarding::restore(netlink, mark, &layer));
+        let restored = super::forwarding::restore(netlink, mark, &layer);
+        outcome = outcome.and(restored);
         if layer.is_macvlan && mark.is_ours(&layer.name) {
             let deleted = netlink.delete_adapter(layer.index);
             if deleted.is_ok() {
