@@ -144,6 +144,13 @@ GATEWAY = WIRED.but(
     hosts=TWO_PORTS | {"router": [SIDE, FAR]}, clients=[("near", address("far", FAR))],
     addresses=[f"{VIP}/24@eth0", "10.78.0.100/24@eth1"],
     group='routes = ["default via 10.78.0.254 dev eth1"]')
+MAC_GATEWAY = GATEWAY.but(addresses=GATEWAY.addresses[:1], group=f"""mac = "auto"
+[[group]]
+name = "outside"
+with = "www"
+addresses = {GATEWAY.addresses[1:]}
+mac = "auto"
+{GATEWAY.group}""")
 POLICY = GATEWAY.but(group='routes = ["10.79.0.0/24 via 10.78.0.254 dev eth1 table 7"]\n'
                            'rules = ["from 10.77.0.0/24 table 7"]')
 

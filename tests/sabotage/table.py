@@ -5,8 +5,8 @@ import dataclasses
 
 from hosts import LAN, SIDE, plug
 from scenes import (AGENT, ALL_ARP, ANSWER_ARP, CHECKED, COMMANDS, CROWDED, FAR_VOTER, FENCED,
-                    GATEWAY, GROUP_MAC, IPV6, MAC, MULTICAST, NGINX, NO_ARP, OWN_AGENT, PAIR,
-                    PASSWORD, PINGING, PLAIN_NGINX, POLICY, POSTGRES, REDIS, ROUTED, SCRIPTED,
+                    GATEWAY, GROUP_MAC, IPV6, MAC, MAC_GATEWAY, MULTICAST, NGINX, NO_ARP, OWN_AGENT,
+                    PAIR, PASSWORD, PINGING, PLAIN_NGINX, POLICY, POSTGRES, REDIS, ROUTED, SCRIPTED,
                     SEPARATE, START, START_WITNESS, THREE, TWO_LINKS, VIP, VIP6, Scene)
 from steps import (RELOAD, added, changed, dead_end, end_daemon, filled, firewall, frozen, ifup,
                    lossy, on, redis, removed, sql, switch_drops, sysctl, unplugged, wrong_vlan)
@@ -222,6 +222,8 @@ mishap("holder-without-ipv6", IPV6,
 mishap("holder-stops-forwarding", GATEWAY,
        "openshift/origin#9931: a restart of the network switches forwarding off",
        sysctl(HOLDER, "ipv4.ip_forward", 0))
+mishap("two-groups-stop-forwarding", MAC_GATEWAY, "the same where each side is a group",
+       sysctl(HOLDER, "ipv4.ip_forward", 0))
 mishap("standby-stops-forwarding", GATEWAY,
        "kairen/kubeadm-ansible#13: a reload of all sysctls switches forwarding off",
        sysctl(STANDBY, "ipv4.ip_forward", 0))
@@ -314,7 +316,7 @@ mishap("virtual-ip-routed-away", IPV6,
        + on(HOLDER, "ip -6 rule add pref 32765 table local; ip -6 rule del pref 0; "
                     f"ip -6 rule add pref 5270 table 52; ip route add {VIP6} dev tun0 table 52"),
        by_kernel=True)
-harmless("part-of-subnet-routed-away", PAIR, "a VPN gets some unused addresses beside the virtual IP",
+harmless("part-of-subnet-routed-away", PAIR, "a VPN gets unused addresses beside the virtual IP",
          dead_end(HOLDER, "tun0", "10.8.0.6/24") + added(HOLDER, "route", "10.77.0.96/28 dev tun0"))
 mishap("holder-default-route-lost", PAIR,
        "acassen/keepalived#1078: the holder has its virtual IP, but no default route",

@@ -4,6 +4,7 @@
 use std::fs;
 use std::net::{IpAddr, Ipv4Addr};
 
+use lifesign_core::group::GroupId;
 use lifesign_net::gateway::{self, Entry, Origin};
 use lifesign_net::virtual_ip::asking::loopback::passes_solicitations;
 use lifesign_net::virtual_ip::asking::{Passage, arp_passages};
@@ -65,10 +66,17 @@ impl Resource for Addresses {
             one.ip.is_ipv4() == other.ip.is_ipv4()
                 && (!one.covers(other.ip) || one.adapter != other.adapter)
         };
-        let firsts = [true, false].map(|v4| self.all.iter().find(|it| it.ip.is_ipv4() == v4));
-        if firsts.iter().flatten().any(|one| self.all.iter().any(|other| is_apart(one, other))) {
-            let impact = if self.has_routes { Impact::Service } else { Impact::Verdict };
-            all.push(site.needs((Kind::Forwarding, impact), "", Probe::Forwarding(self.clone())));
+        // With `mac`, the other side of a gateway is the group that this one follows.
+        let group = |id: GroupId| site.settings.groups.get(id.index());
+        let mut sides = self.clone();
+        if let Some(leader) = site.group.and_then(|id| group(group(id)?.with?)) {
+            sides.all.extend(leader.addresses.iter().filter(|_| !self.all.is_empty()).cloned());
+            sides.has_routes |= !leader.routes.is_empty();
+        }
+        let firsts = [true, false].map(|v4| sides.all.iter().find(|it| it.ip.is_ipv4() == v4));
+        if firsts.iter().flatten().any(|one| sides.all.iter().any(|other| is_apart(one, other))) {
+            let impact = if sides.has_routes { Impact::Service } else { Impact::Verdict };
+            all.push(site.needs((Kind::Forwarding, impact), "", Probe::Forwarding(sides)));
         }
         all
     }
