@@ -1,4 +1,4 @@
-//! What an operator should do when members or configurations keep the cluster from being GOOD.
+//! What an operator should do where the cluster does not become GOOD by itself.
 //! `status` and `why` put it into words, and a simulated operator follows it.
 
 use lifesign_core::node::{NodeId, NodeSet};
@@ -21,6 +21,8 @@ pub enum Remedy {
     RepairLinks,
     /// This node is no member: stop it, or apply a file that has it on a member.
     StopOrAdd,
+    /// A service does not stop on the members: end it, or correct its command.
+    MendStop,
     /// Two machines run as each of the members: switch the copy off.
     SwitchOffCopy,
     /// A copy has displaced the members: restart them, once it is off.
@@ -35,7 +37,7 @@ pub enum Remedy {
     Reinstall,
     /// This node's file waits for the members: apply it, or else write the active one.
     ApplyFile,
-    /// The members were declared gone, and are back: apply the file.
+    /// The members were declared gone, and are back: write the active file, and apply it.
     Readmit,
     /// Declare the members gone, if they are so for good.
     Recover,

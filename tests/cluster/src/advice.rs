@@ -123,11 +123,12 @@ impl Site {
                 self.world.hosts[wrong].lose_disk(wanted, self.world.now + 2);
             }
             Remedy::ApplyFile if own == wanted => return self.world.hosts[server].apply(own),
-            Remedy::ApplyFile => {
-                let host = &mut self.world.hosts[server];
-                host.reload(host.active_file().unwrap_or(own));
+            Remedy::ApplyFile => _ = self.write_settings(server),
+            Remedy::Readmit => {
+                let active = self.write_settings(server);
+                return self.world.hosts[server].apply(active);
             }
-            Remedy::Readmit => return self.world.hosts[server].apply(own),
+            Remedy::MendStop => hosts.iter().for_each(|host| self.world.hosts[*host].stuck = 0),
             Remedy::Recover if hosts.iter().all(|host| self.stays_off(*host)) => {
                 let gone = hosts.iter().fold(0, |gone, host| gone | 1 << host);
                 return self.world.hosts[server].recover(gone).is_ok();
@@ -135,6 +136,13 @@ impl Site {
             _ => return false,
         }
         true
+    }
+
+    /// Runs `lifesign settings --write`, and returns the file.
+    fn write_settings(&mut self, server: usize) -> usize {
+        let host = &mut self.world.hosts[server];
+        host.reload(host.active_file().unwrap_or(host.disk.file));
+        host.disk.file
     }
 
     fn reach(&mut self, server: usize, host: usize) -> bool {
@@ -147,7 +155,8 @@ impl Site {
             self.world.hosts[host].repair(now);
         } else if self.is_wanted(host) && self.world.is_served() {
             self.destroyed.retain(|other| *other != host);
-            self.world.hosts[host].lose_disk(self.wanted, now);
+            let backup = self.world.hosts[host].disk.file;
+            self.world.hosts[host].lose_disk(backup, now);
         } else {
             return false;
         }

@@ -32,15 +32,17 @@ impl<E: Driven> Node<E> {
         let sends = |it: &NodeId| {
             peers.get(*it).is_some_and(|it| it.newcomer(peers.dead(), engine.now()).is_some())
         };
-        let unlike =
-            self.own_conditions().into_iter().filter(|it| it.cause == Cause::OtherServices);
-        let unlike = unlike.filter_map(|it| it.member).chain(engine.with_other_bindings().iter());
+        let table = self.table().conditions;
+        let unlike = table.iter().filter(|it| it.1 == me && it.0.cause == Cause::OtherServices);
+        let unlike = unlike.filter_map(|it| it.0.member).chain(engine.with_other_bindings().iter());
         let awaited = match engine.change_obstacle() {
             Some(ChangeObstacle::Absent(node) | ChangeObstacle::Unread(node)) => Some(node),
             _ => None,
         };
         let returned = engine.gone().intersection(alive.with(me)).intersection(quorum.nodes());
+        let stuck = table.iter().filter(|it| it.0.cause == Cause::Stuck).map(|it| it.1);
         let all = [
+            Remedy::MendStop.about(stuck),
             Remedy::SwitchOffCopy.about(doubled.intersection(alive).iter()),
             Remedy::Restart.about(doubled.difference(alive).iter()),
             Remedy::OpenFirewall.about(absent.iter().filter(sends)),

@@ -237,6 +237,12 @@ impl View<'_> {
                 );
                 explained.would_change.extend(self.holder(group).is_none().then_some(lose));
             }
+            Obstacle::With(leader) if self.engine.is_disabled(*leader) => {
+                let leader = self.group_name(*leader);
+                explained.what = format!("the group runs with {leader}, which is disabled");
+                explained.would_change =
+                    vec![format!("the operator runs `lifesign enable {leader}`")];
+            }
             Obstacle::Waiting(_) => {
                 explained.what = self.around.unpromotable(group).unwrap_or(explained.what);
             }

@@ -71,7 +71,10 @@ impl Reload {
                     .to_owned()
             }
             _ if engine.has_agreed() && self.file.settings.cluster != node.settings.cluster => {
-                format!("{needs}; while they are stopped, delete NODE.settings in state_dir")
+                format!(
+                    "{needs}; while they are stopped, delete NODE.settings in state_dir, and \
+                     write the name into the file of the witness"
+                )
             }
             _ => needs.to_string(),
         };

@@ -16,7 +16,7 @@ use lifesign_node::rehearsal::condition::{Cause, Condition, Kind};
 use lifesign_node::rehearsal::schedule::{self, Outcome, Test};
 
 use super::Daemon;
-use super::alert::Alert;
+use super::alert::{Alert, kind};
 use super::jobs::{Job, Work};
 use super::node_config::fingerprint;
 use super::order::{Intent, Order, read_reply};
@@ -122,7 +122,8 @@ impl Daemon {
             Subject::Clients => Task::Clients(self.survey()),
             Subject::Restart => {
                 let keyring = self.node.engine().member().keyring();
-                Task::Restart(Box::new(self.reload.options.clone()), key_proof(keyring))
+                let cluster = self.node.settings.cluster.clone();
+                Task::Restart(Box::new(self.reload.options.clone()), cluster, key_proof(keyring))
             }
         })
     }
@@ -182,10 +183,12 @@ impl Daemon {
         let fails =
             |kind, group, text| Condition::new(kind, group).with(State::Fails, Cause::Said(text));
         let alerts = self.node.journal.alerts().filter(|it| !matches!(it.0, Alert::Condition(_)));
-        let alerts = alerts
-            .map(|(.., text)| text.to_owned())
-            .chain(self.reachability.broken_links(&self.node));
-        let mut all: Vec<Condition> = alerts.map(|text| fails(Kind::Alert, None, text)).collect();
+        let alerts = alerts.map(|(alert, _, text)| Condition {
+            subject: kind::of(alert, &self.node.settings).1,
+            ..fails(Kind::Alert, None, text.to_owned())
+        });
+        let links = self.reachability.broken_links(&self.node).into_iter();
+        let mut all: Vec<_> = alerts.chain(links.map(|it| fails(Kind::Alert, None, it))).collect();
         for id in self.node.up().iter() {
             if self.has_outdated_services(id) {
                 let text = format!(

@@ -64,6 +64,7 @@ impl Daemon {
         };
         let decision = |(at, text): (_, &str)| Decision { ago_ms: age(at), text: text.to_owned() };
         let (networks, addresses) = (&self.reachability.networks, &self.groups.addresses);
+        let evidence = self.evidence(false);
         Status {
             version: VERSION,
             node: node.name(),
@@ -73,7 +74,7 @@ impl Daemon {
             uptime_ms: age(node.started),
             digest: format!("{:08x}", node.engine().config().digest),
             quorum: view.quorum_report(),
-            groups: self.group_reports(now),
+            groups: self.group_reports(&evidence, now),
             peers: others.map(|peer| view.peer_report(peer, now)).collect(),
             links: self.reachability.link_reports(node, now),
             fencing: wording::fencing::reports(node),
@@ -90,7 +91,7 @@ impl Daemon {
             watchdog: self.companions.watchdog.report(node, now),
             connections: self.companions.connections.report(&node.settings),
             alerts: node.journal.alerts().map(alert).collect(),
-            evidence: Some(self.evidence(false)),
+            evidence: Some(evidence),
             timing: (&node.settings.timing).into(),
             scheduling: node.scheduling.to_string(),
             enforcer: self.enforcer_report(),
@@ -107,7 +108,7 @@ impl Daemon {
         EvidenceReport { advice, ..wording::conditions::report(node, is_whole) }
     }
 
-    fn group_reports(&self, now: Instant) -> Vec<GroupReport> {
+    fn group_reports(&self, evidence: &EvidenceReport, now: Instant) -> Vec<GroupReport> {
         let (view, settings) = (self.view(), &self.node.settings);
         let groups = settings.groups().filter_map(|(id, group)| {
             let services = wording::service_states(id, &self.node);
@@ -115,6 +116,10 @@ impl Daemon {
             let mut alerts = self.node.journal.alerts().filter(|_| told.holder.is_none());
             let conflict = alerts.find(|it| *it.0 == super::alert::Alert::Node(Conflict(id)));
             told.obstacle = conflict.map(|(.., text)| text.to_owned()).or(told.obstacle);
+            if let Some(holder) = told.holder.as_ref().filter(|_| evidence.is_stuck(&group.name)) {
+                told.obstacle = told.obstacle.map(|_| format!("{holder} cannot stop the group"));
+                told.would_change.clear();
+            }
             told.services.extend(self.groups.routing_reports(id));
             let failures = wording::failures::report(id, &self.node);
             let readiness = wording::checks::report(id, &self.node);

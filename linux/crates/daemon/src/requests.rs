@@ -295,6 +295,9 @@ impl Daemon {
         group: Option<GroupId>,
         now: Instant,
     ) -> Response {
+        if !self.agreement.is_listed(&self.node.core) {
+            return Response::refused("this node is no member any more; run the command on one");
+        }
         let command = match admin_command(request, group, &self.node.settings) {
             Ok(command) => command,
             Err(refusal) => return Response::refused(refusal),

@@ -25,7 +25,7 @@ pub(super) enum Task {
     Precondition(Probe, Role),
     Clients(Survey),
     /// Whether the daemon could start again from its files, and would be understood.
-    Restart(Box<Options>, KeyProof),
+    Restart(Box<Options>, String, KeyProof),
 }
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -59,15 +59,19 @@ pub(super) fn run(id: Fingerprint, ordered: Instant, task: &Task) -> Tested {
     match task {
         Task::Precondition(probe, role) => Tested::Outcome(probe.run(*role, &is_cancelled)),
         Task::Clients(survey) => survey.run(&is_cancelled).map_or(Tested::Nothing, Tested::Answers),
-        Task::Restart(options, key) => Tested::Outcome(match restart(options, *key) {
-            Ok(()) => Outcome::Holds,
-            Err(error) => Outcome::Fails(options::line(&error)),
-        }),
+        Task::Restart(options, cluster, key) => {
+            Tested::Outcome(match restart(options, cluster, *key) {
+                Ok(()) => Outcome::Holds,
+                Err(error) => Outcome::Fails(options::line(&error)),
+            })
+        }
     }
 }
 
-fn restart(options: &Options, key: KeyProof) -> Result<(), StartError> {
-    let (settings, _) = options::load(options)?;
+/// The `key` was derived for the running `cluster`, which the file may have renamed.
+fn restart(options: &Options, cluster: &str, key: KeyProof) -> Result<(), StartError> {
+    let (mut settings, _) = options::load(options)?;
+    cluster.clone_into(&mut settings.cluster);
     let keys = ServerKeys::load(&settings).map_err(refused)?.cluster;
     if keys.with_signer(key.0).is_none_or(|keys| key_proof(&keys) != key) {
         let file = settings.key_file.display();

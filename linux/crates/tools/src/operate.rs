@@ -1,6 +1,7 @@
 //! Sends commands to a running daemon, and waits until groups have moved.
 
 pub mod admin;
+mod followers;
 mod rehearsal;
 mod restart;
 
@@ -11,7 +12,7 @@ use std::path::Path;
 
 use lifesign_control::client::{ask, give_order};
 use lifesign_control::protocol::{Command, Order, Picture, Request, Response};
-use lifesign_control::report::evidence::State;
+use lifesign_control::report::evidence::{ConditionReport, State};
 use lifesign_control::report::replication::Failover;
 use lifesign_control::report::{GroupReport, GroupRole, PeerState, Status};
 use lifesign_core::time::{Duration, Instant};
@@ -152,21 +153,30 @@ fn has_started(report: &Status, group: &GroupReport) -> bool {
         && holder.and_then(|it| it.replica.as_deref()).is_none_or(|role| role == "promoted")
 }
 
-/// Returns whether a group has been stopped since `before`, and has started on some node.
-fn has_started_anew(before: &Status, report: &Status, group: &GroupReport) -> bool {
-    let mut earlier = chosen(before, Some(&group.name));
-    has_started(report, group)
-        && earlier.any(|it| has_started(before, it) && it.token < group.token)
+/// Returns whether a group has been stopped since `before` and has started on some node, or cannot
+/// be stopped. A replica is stopped with more force after a first failure.
+fn is_move_over(before: &Status, report: &Status, group: &GroupReport) -> bool {
+    let is_new = |it: &GroupReport| has_started(before, it) && it.token < group.token;
+    let has_replica = group.standings.iter().any(|it| it.replica.is_some());
+    (is_stuck(report, group) && !has_replica)
+        || (has_started(report, group) && chosen(before, Some(&group.name)).any(is_new))
 }
 
-/// Returns what another node than the holder of a group says has failed of it.
+fn is_stuck(report: &Status, group: &GroupReport) -> bool {
+    report.evidence.iter().any(|evidence| evidence.is_stuck(&group.name))
+}
+
+fn is_about_service(condition: &ConditionReport, group: &GroupReport) -> bool {
+    condition.subject.split_once('/').is_some_and(|(name, _)| name == group.name)
+}
+
+/// Returns what another node than the holder of a group says has failed of it, or a stuck holder.
 fn failure<'r>(report: &'r Status, group: &GroupReport) -> Option<&'r String> {
-    let service = format!(" {}/", group.name);
     let mut findings = report.evidence.as_ref()?.findings();
     let failed = findings.find(|it| {
         it.state == State::Fails
-            && Some(&it.node) != group.holder.as_ref()
-            && (it.group.as_ref() == Some(&group.name) || it.reason.contains(&service))
+            && (Some(&it.node) == group.holder.as_ref()) == is_stuck(report, group)
+            && (it.group.as_ref() == Some(&group.name) || is_about_service(it, group))
     });
     failed.map(|it| &it.reason)
 }
@@ -195,11 +205,13 @@ fn await_move(
     await_outcome(control, until, |report, now| {
         let is_decided = |group| {
             has_moved(before, report, group, to)
-                || has_started_anew(before, report, group)
+                || is_move_over(before, report, group)
                 || (to == Move::Away && lack_of_successor(report, group).is_some())
         };
         let is_over = chosen(report, group).all(is_decided) || now.has_reached(until);
-        Ok(is_over.then(|| outcome(before, report, group, to, now.since(start))))
+        let outcome = is_over.then(|| outcome(before, report, group, to, now.since(start)));
+        Ok(outcome
+            .and_then(|it| followers::added(it, (before, report), group, now.has_reached(until))))
     })
 }
 

@@ -26,7 +26,7 @@ pub struct Story {
 }
 
 /// All stories.
-pub const STORIES: [Story; 12] = [
+pub const STORIES: [Story; 13] = [
     Story { name: "the limit of groups", files: &[CROWDED, CROWDED + 1], play: limit },
     Story { name: "a renamed node", files: &[PAIR, NO_WITNESS], play: renamed },
     Story { name: "a renumbered node", files: &[PAIR], play: renumbered },
@@ -35,6 +35,7 @@ pub const STORIES: [Story; 12] = [
     Story { name: "a copy boots", files: &[PAIR, THREE], play: copied },
     Story { name: "restored backups", files: &[PAIR], play: restored },
     Story { name: "the first node", files: &[PAIR, THREE, NO_WITNESS], play: first_node },
+    Story { name: "a failed stop", files: &[PAIR], play: failed_stop },
     Story { name: "a firewall", files: &[PAIR, THREE], play: firewall },
     Story { name: "a lost site", files: &[PAIR, THREE, WITH_DONGLE], play: lost_site },
     Story { name: "a replacement with another file", files: &[PAIR], play: wrong_file },
@@ -169,12 +170,23 @@ fn firewall(site: &mut Site) -> Played {
     Ok(())
 }
 
+fn failed_stop(site: &mut Site) -> Played {
+    site.wait()?;
+    site.world.hosts[0].stuck = 1;
+    site.world.hosts[1].order(|node, group, now| node.order_takeover(Some(group), now));
+    Ok(())
+}
+
 fn lost_site(site: &mut Site) -> Played {
     site.wait()?;
     let survivor = site.random.pick(&[0, 1]);
     site.destroyed = Settings::of(site.wanted).members().filter(|it| *it != survivor).collect();
     site.destroyed.iter().for_each(|host| site.world.restart(*host, FOR_EVER));
     site.may_advise_recovery = vec![survivor];
+    // Its replacement gets the file from an old backup.
+    if site.wanted == PAIR {
+        site.world.hosts[1 - survivor].disk.file = GROUP_LEFT;
+    }
     Ok(())
 }
 

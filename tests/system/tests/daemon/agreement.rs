@@ -351,6 +351,11 @@ fn a_server_joins_with_two_commands_and_another_one_leaves() {
         trial.await_holder("gamma");
         let said = apply(trial, "gamma", &without_node(&three, "beta"), &[]);
         assert!(said.contains("beta is no longer a member\nactive as configuration #2"), "{said}");
+        trial.await_that("beta knows that it is out", |trial| {
+            trial.status("beta")["evidence"]["advice"][0]["remedy"] == "stop-or-add"
+        });
+        let said = trial.ask("beta", &["disable", "www"]);
+        assert_eq!(trial.status("beta")["groups"][0]["disabled"], false, "{said}");
         trial.stop("beta");
         trial.crash("gamma");
         trial.expect_throughout(1500, "alpha is no quorum", |trial| trial.holder(0).is_none());

@@ -99,6 +99,23 @@ fn a_move_shows_progress_and_ends_with_the_start() {
     });
 }
 
+#[test]
+fn a_move_fails_with_a_follower_or_a_stop() {
+    let follower = format!("with = 'www'\n{}", service("cache"));
+    served(Setup::patient_pair().with_table("more", "address", &follower), "", |trial| {
+        for (failing, to, named) in
+            [("beta.start.cache", "beta", "more/"), ("beta.stop.app", "alpha", "stop")]
+        {
+            trial.write(failing, "");
+            let ended = run(trial, "alpha", &["move", "www", to]);
+            assert_eq!(ended.status.code(), Some(1), "{ended:?}");
+            assert!(String::from_utf8_lossy(&ended.stdout).contains(named), "{ended:?}");
+        }
+        assert_eq!(trial.status("alpha")["evidence"]["advice"][0]["remedy"], "mend-stop");
+        fs::remove_file(trial.cluster().directory().join("beta.stop.app")).unwrap();
+    });
+}
+
 /// A fence agent that only notes what it is told.
 const FENCE: &str = "#!/bin/sh\ncase $(cat) in *=metadata*) echo '<resource-agent name=\"own\">\
     <actions><action name=\"reboot\"/><action name=\"monitor\"/></actions></resource-agent>' ;;\n\

@@ -17,7 +17,7 @@ pub struct EvidenceReport {
     pub rehearsing: Vec<String>,
     /// The nodes that are on standby for all groups.
     pub standby: Vec<String>,
-    /// What an operator should do about members and configurations, in that order.
+    /// What an operator should do, in that order.
     pub advice: Vec<AdviceReport>,
 }
 
@@ -55,6 +55,8 @@ pub struct GroupEvidence {
     pub unserved: bool,
     /// Whether it has a holder that has not said that all its services have started.
     pub changing: bool,
+    /// Whether its holder cannot stop it.
+    pub stuck: bool,
     /// The members besides its holder whose failure would stop it.
     pub needs: Vec<String>,
     /// The nodes that are on standby for this group alone.
@@ -74,6 +76,10 @@ impl EvidenceReport {
         let single = self.groups.iter().filter(|it| it.name == group).flat_map(|it| &it.standby);
         let single = single.filter(|node| !self.standby.contains(node));
         self.standby.iter().chain(single).map(String::as_str).collect()
+    }
+
+    pub fn is_stuck(&self, group: &str) -> bool {
+        self.groups.iter().any(|it| it.name == group && it.stuck)
     }
 
     pub fn is_unserved(&self, group: &str) -> bool {

@@ -17,9 +17,14 @@ pub(crate) fn report(advice: Advice, settings: &Config, file: &Path) -> AdviceRe
             "no link of this node is up: repair its interface or address, or correct them in \
              {file} and reload lifesign"
         ),
-        Remedy::StopOrAdd => "this node is not in the active configuration: stop lifesign here, \
-                              or apply a file with this node on a member"
+        Remedy::StopOrAdd => "this node is not in the active configuration: stop lifesign here; \
+                              to add it again, empty its state_dir, and apply a file with it on a \
+                              member"
             .to_owned(),
+        Remedy::MendStop => format!(
+            "a service does not stop on {names}: end it by hand, or correct its `stop` and reload \
+             lifesign; the group goes on once that command succeeds"
+        ),
         Remedy::SwitchOffCopy => format!("a second machine runs as {names}: switch the copy off"),
         Remedy::Restart => format!(
             "another machine has run as {names}: make sure that it is off, then restart lifesign \
@@ -46,7 +51,9 @@ pub(crate) fn report(advice: Advice, settings: &Config, file: &Path) -> AdviceRe
             "{file} waits for {names}: if it is the right file, run `lifesign apply {file}`; \
              if not, `lifesign settings --write`"
         ),
-        Remedy::Readmit => format!("give {names} a vote again: `lifesign apply {file}`"),
+        Remedy::Readmit => format!(
+            "give {names} a vote again: `lifesign settings --write`, then `lifesign apply {file}`"
+        ),
         Remedy::Recover if members.is_empty() => {
             "only if no node runs besides those that are listed as alive: `lifesign recover`"
                 .to_owned()

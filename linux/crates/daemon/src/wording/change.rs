@@ -45,9 +45,14 @@ pub(crate) fn obstacle(obstacle: ChangeObstacle, settings: &Config) -> String {
             "there is no quorum without {}: start them, or see `lifesign status`",
             names(missing, settings)
         ),
+        ChangeObstacle::NoNextQuorum(missing) if settings.witnesses.is_empty() => format!(
+            "the new configuration has no quorum without {}: start a new node with the new file \
+             first; to rename a node, remove it first",
+            names(missing, settings)
+        ),
         ChangeObstacle::NoNextQuorum(missing) => format!(
             "the new configuration has no quorum without {}, and a witness that moves has no vote \
-             on its own move: start the missing members first; to rename a node, remove it first",
+             on its own move: start the missing members first",
             names(missing, settings)
         ),
         ChangeObstacle::Unfenced(server) => format!(

@@ -37,6 +37,10 @@ pub(crate) fn report(node: &Node, is_whole: bool) -> EvidenceReport {
     let groups = settings.groups().map(|(id, group)| GroupEvidence {
         name: group.name.clone(),
         unserved: table.unserved.contains(id),
+        stuck: table
+            .conditions
+            .iter()
+            .any(|it| it.0.group == Some(id) && it.0.cause == Cause::Stuck),
         changing: table.changing.contains(id),
         needs: names(node.core.needed_by_holder(id)),
         standby: standby(Some(id)),

@@ -65,12 +65,17 @@ impl Agreement {
 
     /// Returns what an operator should do.
     pub fn advice(&self, node: &Node<impl Driven>) -> Vec<Advice> {
+        node.advice(self.is_listed(node))
+    }
+
+    /// Returns whether the configuration has this node.
+    pub fn is_listed(&self, node: &Node<impl Driven>) -> bool {
         // Nobody tells a removed node that the change is over.
         let member = node.engine().member();
         let is_left = member.change.has_accepted() && member.peers.alive().is_empty();
         let next =
             self.read.as_ref().filter(|it| is_left && node.next_settings() == Some(it.digest()));
-        node.advice(next.unwrap_or(&self.in_force).file.settings.node(&self.name).is_some())
+        next.unwrap_or(&self.in_force).file.settings.node(&self.name).is_some()
     }
 
     /// Returns the configuration of a text with its numbers, if it has the digest that it claims.

@@ -12,8 +12,8 @@ use lifesign_os::clock;
 use lifesign_os::text::{list, span};
 
 use super::{
-    MISMATCH, Outcome, answer, await_outcome, demand_known, failure, has_started, has_started_anew,
-    place, report, report_after_joins,
+    MISMATCH, Outcome, answer, await_outcome, demand_known, failure, followers, has_started,
+    is_move_over, place, report, report_after_joins,
 };
 
 /// A command for the whole cluster.
@@ -76,9 +76,11 @@ pub fn run_admin_command(
         let is_known = word.saved && word.unheard_by.is_empty();
         let moved = named_group(report, group).filter(|_| is_move);
         let is_decided = is_done(command, group, report)
-            || moved.is_some_and(|it| has_started_anew(&before, report, it));
+            || moved.is_some_and(|it| is_move_over(&before, report, it));
         let is_over = is_known && is_decided || now.has_reached(until);
-        Ok(is_over.then(|| outcome(command, group, report, word, now.since(start))))
+        let outcome = is_over.then(|| outcome(command, group, report, word, now.since(start)));
+        let (leader, is_late) = (group.filter(|_| is_move), now.has_reached(until));
+        Ok(outcome.and_then(|it| followers::added(it, (&before, report), leader, is_late)))
     })
 }
 
