@@ -211,7 +211,9 @@ fn another_program_is_meant_from_the_next_start_on() {
         await_said(trial, "(group www: services)", 0);
         trial.reload("beta");
         trial.await_that("the servers agree on it", |trial| {
-            trial.status("alpha")["pending"]["remedy"] == "active when the group next starts here"
+            trial.status("alpha")["pending"]["settings"]
+                .as_array()
+                .is_some_and(|all| all.iter().all(|it| it["needs"] == "group-start"))
         });
         trial.order("alpha", &["standby"]);
         trial.await_holder("beta");

@@ -101,10 +101,10 @@ fn a_move_shows_progress_and_ends_with_the_start() {
 
 #[test]
 fn a_move_fails_with_a_follower_or_a_stop() {
-    let follower = format!("with = 'www'\n{}", service("cache"));
-    served(Setup::patient_pair().with_table("more", "address", &follower), "", |trial| {
+    let follower = service("cache") + "[[group]]\nname = 'more'\nwith = 'www'\n";
+    served(Setup::patient_pair(), &follower, |trial| {
         for (failing, to, named) in
-            [("beta.start.cache", "beta", "more/"), ("beta.stop.app", "alpha", "stop")]
+            [("beta.start.disk", "beta", "more/"), ("beta.stop.cache", "alpha", "stop")]
         {
             trial.write(failing, "");
             let ended = run(trial, "alpha", &["move", "www", to]);
@@ -112,7 +112,7 @@ fn a_move_fails_with_a_follower_or_a_stop() {
             assert!(String::from_utf8_lossy(&ended.stdout).contains(named), "{ended:?}");
         }
         assert_eq!(trial.status("alpha")["evidence"]["advice"][0]["remedy"], "mend-stop");
-        fs::remove_file(trial.cluster().directory().join("beta.stop.app")).unwrap();
+        fs::remove_file(trial.cluster().directory().join("beta.stop.cache")).unwrap();
     });
 }
 

@@ -32,11 +32,18 @@ pub(crate) fn forecast(report: &Status) -> String {
 /// Returns what an operator should do, as a paragraph, if anything.
 pub(crate) fn advice(report: &Status, page: Page) -> String {
     let all = report.evidence.iter().flat_map(|it| &it.advice);
-    let lines: String = all.map(|it| wrap("  - ", &it.text)).collect();
+    let lines: String = all.map(|it| item(&it.text)).collect();
     if lines.is_empty() {
         return lines;
     }
     format!("\n{}\n{lines}", page.paint(Paint::Heading, "WHAT TO DO"))
+}
+
+/// Returns a sentence as an item of a list. No line ends within a command, which is to be copied.
+fn item(text: &str) -> String {
+    let parts = text.split('`').zip([" ", "\0"].into_iter().cycle());
+    let parts: Vec<String> = parts.map(|(part, blank)| part.replace(' ', blank)).collect();
+    wrap("  - ", &parts.join("`")).replace('\0', " ")
 }
 
 /// Returns the line on the nodes that are on standby for a group.
