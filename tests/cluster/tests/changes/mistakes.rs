@@ -1,6 +1,7 @@
 //! Files that come by a restart, to one server alone, or with a service in another group.
 
 use lifesign_cluster_tests::WITNESS;
+use lifesign_cluster_tests::files::CROWDED;
 
 use super::*;
 
@@ -80,21 +81,18 @@ fn a_service_is_down_everywhere_before_another_group_has_it() {
     }
 }
 
-/// It hears of the change through the witness, which has no vote afterwards.
+/// It is in contact only with the server that leaves.
 #[test]
 fn a_holder_without_the_next_quorum_has_stopped_before_the_change_ends() {
     for moment in 0..16 {
-        let mut world = running(FIRST_LEFT, Guard::Stop);
-        world.hosts[2].stop = 8;
-        world.cut_between(0, 2);
-        (0..2).for_each(|server| world.hosts[server].reload(THREE));
-        live(&mut world, 200, "the new server is taught");
-        world.hosts[2].reload(THREE);
-        live(&mut world, moment, "before the cut");
-        world.cut_between(1, 2);
-        live(&mut world, 300, "the holder hears only the witness");
-        world.part(0);
-        serves(&mut world, 300, 1);
+        let mut world = running(CROWDED + 3, Guard::Stop);
+        world.hosts[1].stop = 9;
+        [0, 2].into_iter().for_each(|server| world.cut_between(1, server));
+        [0, 1, 3].into_iter().for_each(|server| world.hosts[server].reload(CROWDED + 1));
+        live(&mut world, 100 + 3 * moment, "the holder is absent for the others");
+        assert_eq!(world.running(0), [1]);
+        world.hosts[2].reload(CROWDED + 1);
+        serves(&mut world, 400, 1);
     }
 }
 

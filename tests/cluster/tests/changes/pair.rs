@@ -51,14 +51,18 @@ fn the_deciding_vote_ends_when_a_change_begins() {
         let mut world = running(NO_WITNESS, Guard::Address);
         world.hosts[1].leave();
         serves(&mut world, 200, 0);
-        world.hosts[1].latency = 5;
-        reload_all(&mut world, TWO_AND_WITNESS);
+        world.hosts[1].latency = 3;
+        world.hosts[0].reload(TWO_AND_WITNESS);
+        serves(&mut world, 200, 0);
+        world.hosts[1].reload(TWO_AND_WITNESS);
         while world.hosts[0].node().is_some_and(|node| node.next_settings().is_none()) {
             live(&mut world, 1, "until the change begins");
             assert!(world.now < 1000, "{}", world.told());
         }
         live(&mut world, moment, "during the change");
         world.part(0b01);
-        live(&mut world, 100, "the holder is cut off");
+        live(&mut world, 7, "the holder is cut off");
+        world.hosts[0].pause(FOR_EVER);
+        live(&mut world, 100, "only its kernel lease ends");
     }
 }

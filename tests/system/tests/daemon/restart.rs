@@ -101,7 +101,8 @@ fn a_move_shows_progress_and_ends_with_the_start() {
 
 #[test]
 fn a_move_fails_with_a_follower_or_a_stop() {
-    let follower = service("cache") + "[[group]]\nname = 'more'\nwith = 'www'\n";
+    let follower = service("cache")
+        + "[[group]]\nname = 'more'\nwith = 'www'\naddresses = ['10.77.0.150/24']\n";
     served(Setup::patient_pair(), &follower, |trial| {
         for (failing, to, named) in
             [("beta.start.disk", "beta", "more/"), ("beta.stop.cache", "alpha", "stop")]
