@@ -17,7 +17,7 @@ use super::{Enforcer, Leftover, PLACES};
 #[derive(Debug)]
 pub(super) enum Mechanism {
     Bpf(Arc<Records>, Box<Guard>),
-    Nftables(Nftables),
+    Nftables(Box<Nftables>),
     ValidLifetime,
 }
 
@@ -50,7 +50,7 @@ impl Mechanism {
                 let left: Vec<Subject> = left.iter().filter_map(located).collect();
                 let tables = Nftables::open(subjects, &left, home)?;
                 clear_programs();
-                Ok(Self::Nftables(tables))
+                Ok(Self::Nftables(Box::new(tables)))
             }
             Enforcer::ValidLifetime if subjects.iter().any(Subject::is_mac) => {
                 Err(Error::NoMacLease)
