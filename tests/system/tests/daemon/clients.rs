@@ -128,14 +128,12 @@ fn floods_and_children_left_behind_are_bounded() {
     let settings = clients(&["flood", "mother"], "");
     kept(&settings, &[("flood", "floods"), ("mother", "leaves")], |trial| {
         await_state(trial, "mother", "given up");
-        trial.await_that("its children are gone", |trial| {
-            trial.cluster().directory().join("alpha.mother.child").exists()
+        assert!(trial.cluster().directory().join("alpha.mother.child").exists());
+        // A killed process is listed until it has run once more, and has been reaped.
+        let child = trial.noted_process("alpha", "alpha.mother.child");
+        trial.await_that("the last child ends with its mother", |_| {
+            child.is_none_or(|id| !Path::new(&format!("/proc/{id}")).exists())
         });
-        assert_eq!(
-            trial.noted_process("alpha", "alpha.mother.child"),
-            None,
-            "the last child ends with its mother"
-        );
         assert_eq!(client(trial, "flood")["state"], "running");
         let id = trial.noted_process("alpha", "alpha.flood.pid").expect("it runs");
         kill(Pid::from_raw(id), Signal::SIGKILL).unwrap();
