@@ -103,7 +103,9 @@ class Round:
         for step in self.row.steps:
             self.cluster.run(step.host, step.do)
         self.cluster.running = [it for it in self.cluster.running if it != self.row.silences]
-        return time.monotonic()
+        applied = time.monotonic()
+        wait(self.cluster.is_listening, PERIOD)
+        return applied
 
     def observe(self, when):
         """Judges the verdicts by the clients. Returns whether any node says GOOD, and whether all
@@ -169,7 +171,6 @@ class Round:
         holding = self.cluster.holding()
         known = self.cluster.unverified() if self.row.steps else set()
         self.apply()
-        wait(self.cluster.is_listening, PERIOD)
         patience = PERIOD if self.row.may_show else MOMENT
         wait(self.all_are_good, patience, lasting=2)
         status = self.cluster.rehearse()
