@@ -189,9 +189,7 @@ mishap("file-wrong-reloaded", PAIR, "acassen/keepalived#1707: a file with an err
 mishap("standby-installed-without-service", COMMANDS,
        "a standby is installed anew with a file that lacks the service",
        changed(STANDBY, FILE, "sed -i '/group.service/,$d'",
-               then=f"{end_daemon('TERM')}; rm -r /var/lib/lifesign/*; {START}"),
-       # Once it is alone, it serves all that its configuration has.
-       partly=True)
+               then=f"{end_daemon('TERM')}; rm -r /var/lib/lifesign/*; {START}"))
 mishap("key-removed", PAIR, "the key file is deleted under a running daemon", removed(STANDBY, KEY))
 mishap("key-replaced", PAIR, "a playbook makes a new key on one node",
        changed(STANDBY, KEY, "lifesign keygen --force", then=RELOAD))

@@ -12,6 +12,7 @@ mod fitness;
 mod group;
 mod leases;
 mod orders;
+mod other_services;
 mod promotion;
 mod proof;
 mod quorum_disk;

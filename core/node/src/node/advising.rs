@@ -3,6 +3,7 @@
 use alloc::vec::Vec;
 
 use lifesign_core::engine::ChangeObstacle;
+use lifesign_core::group::Role;
 use lifesign_core::node::{NodeId, NodeSet};
 
 use super::Node;
@@ -32,15 +33,14 @@ impl<E: Driven> Node<E> {
         let sends = |it: &NodeId| {
             peers.get(*it).is_some_and(|it| it.newcomer(peers.dead(), engine.now()).is_some())
         };
-        let table = self.table().conditions;
-        let unlike = table.iter().filter(|it| it.1 == me && it.0.cause == Cause::OtherServices);
-        let unlike = unlike.filter_map(|it| it.0.member).chain(engine.with_other_bindings().iter());
+        let unlike = self.node_with_other_services().filter(|_| has_text);
+        let unlike = unlike.into_iter().chain(engine.with_other_bindings().iter());
         let awaited = match engine.change_obstacle() {
             Some(ChangeObstacle::Absent(node) | ChangeObstacle::Unread(node)) => Some(node),
             _ => None,
         };
         let returned = engine.gone().intersection(alive.with(me)).intersection(quorum.nodes());
-        let stuck = table.iter().filter(|it| it.0.cause == Cause::Stuck).map(|it| it.1);
+        let stuck = quorum.nodes().iter().filter(|node| self.has_stuck_group(*node));
         let all = [
             Remedy::MendStop.about(stuck),
             Remedy::SwitchOffCopy.about(doubled.intersection(alive).iter()),
@@ -54,6 +54,14 @@ impl<E: Driven> Node<E> {
             self.possibly_gone().map(|members| Advice { remedy: Remedy::Recover, members }),
         ];
         all.into_iter().flatten().collect()
+    }
+
+    fn has_stuck_group(&self, node: NodeId) -> bool {
+        if node == self.me() {
+            let mut states = self.ids().filter_map(|id| self.engine.group(id));
+            return states.any(|state| matches!(state.role(), Role::Stuck(_)));
+        }
+        self.conditions_of(node).is_some_and(|it| it.1.iter().any(|it| it.cause == Cause::Stuck))
     }
 
     /// Returns the members to declare gone, if that would help and nothing shows that they run. A

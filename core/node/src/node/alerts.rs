@@ -82,7 +82,8 @@ impl<E: Driven> Node<E> {
         if group.failures.count(self.now) > 0 {
             all.push((Alert::GroupFailed(id), ""));
         }
-        all.extend(group.strays.stuck.iter().map(|at| (Alert::Stray(id, *at), "")));
+        let strays = group.strays.stuck.iter().filter(|_| !group.lifecycle.is_up());
+        all.extend(strays.map(|at| (Alert::Stray(id, *at), "")));
         all.extend(group.conflict.as_deref().map(|said| (Alert::Conflict(id), said)));
     }
 

@@ -8,7 +8,6 @@ use lifesign_core::time::Duration;
 
 use super::{Group, Node};
 use crate::engine::Driven;
-use crate::fingerprint::Fingerprint;
 use crate::lifecycle::Progress;
 use crate::outlook;
 use crate::rehearsal::clients::{Answers, Reach, Sight};
@@ -93,6 +92,8 @@ impl<E: Driven> Node<E> {
         }));
         for (id, group) in self.groups().filter(|it| it.1.is_ours || it.1.lifecycle.is_up()) {
             all.extend(self.of_group(id, group));
+            all.extend(self.of_missing_services(id));
+            all.extend(group.strays.condition(id));
             all.extend(self.of_clients(id, group));
             all.extend(self.of_router(id, group));
         }
@@ -114,24 +115,14 @@ impl<E: Driven> Node<E> {
         all.extend(self.standby().1.iter().map(shown));
         let differs = !engine.settings_in_force().1 || !engine.with_other_bindings().is_empty();
         let differs = differs.then_some(Cause::OtherConfiguration);
-        let (own, blank) = (self.service_names(), Condition::new(Kind::Configuration, None));
-        let mut summaries = self.rehearsing.evidence.summaries(engine);
-        let unlike = summaries.find(|it| own.zip(it.1.services).is_some_and(|it| it.0 != it.1));
-        all.push(match unlike.filter(|_| differs.is_none()) {
-            Some((node, _)) => blank.about(node).with(State::Fails, Cause::OtherServices),
-            None => blank.unless(differs),
-        });
+        let unlike = self.of_other_services();
+        let blank = Condition::new(Kind::Configuration, None);
+        all.push(unlike.filter(|_| differs.is_none()).unwrap_or_else(|| blank.unless(differs)));
         let quorum = || Condition::new(Kind::Quorum, None);
         let alive = engine.member().peers.alive().with(self.me());
         let unheard = engine.config().quorum.members().difference(alive);
         all.extend(unheard.iter().map(|it| quorum().about(it).with(State::Fails, Cause::Unheard)));
         all.extend(unheard.is_empty().then(quorum));
-    }
-
-    /// The digest of a first configuration leaves these out.
-    fn service_names(&self) -> Option<[u8; 2]> {
-        let names = self.groups().flat_map(|it| &it.1.config.services).map(|it| it.name);
-        (!self.reload.waits_for_group).then(|| Fingerprint::sum(names))
     }
 
     fn add_keys(&self, all: &mut Vec<Condition>) {

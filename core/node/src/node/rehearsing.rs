@@ -70,6 +70,8 @@ pub(super) struct GroupRehearsal {
     pub(super) cut_off_since: Option<Instant>,
     /// Whether the last start of a service has failed here.
     pub(super) has_failed_start: bool,
+    /// A present or former holder whose file has more services for it.
+    pub(super) lacks_services_of: Option<NodeId>,
     pub(super) filtered: Option<Filtered>,
 }
 
@@ -246,6 +248,7 @@ impl<E: Driven> Node<E> {
     pub(super) fn rehearse_anew(&mut self) {
         self.rehearsing.is_touched = true;
         self.rehearsing.history = History::default();
+        self.groups.iter_mut().for_each(|group| group.rehearsal.lacks_services_of = None);
         self.rehearsing.schedule.forget();
         self.rehearsing.schedule.request(|_| true, self.now);
     }
@@ -336,6 +339,7 @@ impl<E: Driven> Node<E> {
             return;
         }
         self.run_tests();
+        self.ids().for_each(|id| self.compare_services(id));
         let conditions = self.own_conditions();
         let summary = self.summarise(&conditions);
         let before = core::mem::replace(&mut self.rehearsing.summary, summary);

@@ -12,6 +12,7 @@ use crate::lifecycle::{Progress, Step};
 use crate::replica::task::Task;
 use crate::service::Judged;
 use crate::service::action::Action;
+use crate::sweep::finding::Fate;
 
 impl<E: Driven> Node<E> {
     pub(super) fn run_service(&mut self, id: GroupId, at: usize, action: Action) {
@@ -87,6 +88,8 @@ impl<E: Driven> Node<E> {
         if let Judged::Failed(Some(said)) = &judged {
             group.failures.note(Some((at, action)), said);
             group.rehearsal.has_failed_start |= action == Action::Start;
+        } else if (action, &judged) == (Action::Stop, &Judged::Good) {
+            group.strays.take_in(at, Some(Fate::Stopped));
         }
         match judged {
             Judged::Unmonitored => {}

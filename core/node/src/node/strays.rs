@@ -10,6 +10,7 @@ use crate::effect::{Job, News};
 use crate::engine::Driven;
 use crate::first_sweep::Swept;
 use crate::input::Outcome;
+use crate::rehearsal::condition::{Cause, Condition, Impact, Kind, State};
 use crate::service::action::Action;
 use crate::sweep::finding::{Fate, Finding};
 use crate::sweep::{Occasion, Pass, is_local};
@@ -20,7 +21,7 @@ pub(super) struct Strays {
     /// When the next one begins. There is none while the group is up, or one is under way.
     pub(super) due: Option<Instant>,
     pass: Option<Pass>,
-    /// The services that could not be stopped.
+    /// The services that could not be stopped. A start of their group does not mend that.
     pub(super) stuck: Vec<usize>,
     /// Those whose monitor succeeds whether or not they run.
     always_well: Vec<usize>,
@@ -34,8 +35,13 @@ impl Strays {
         self.always_well.clear();
     }
 
+    pub(super) fn condition(&self, id: GroupId) -> Option<Condition> {
+        let failed = Condition::new(Kind::Program, Some(id)).with(State::Fails, Cause::FailedStop);
+        (!self.stuck.is_empty()).then_some(Condition { impact: Impact::Start, ..failed })
+    }
+
     /// Takes in what has become of a service, and returns whether that is news.
-    fn take_in(&mut self, service: usize, fate: Option<Fate>) -> bool {
+    pub(super) fn take_in(&mut self, service: usize, fate: Option<Fate>) -> bool {
         let was_stuck = self.stuck.contains(&service);
         self.stuck.retain(|other| *other != service);
         match fate {
@@ -62,7 +68,7 @@ impl<E: Driven> Node<E> {
         let (config, strays) = (&group.config, &mut group.strays);
         if !group.is_ours || group.lifecycle.is_up() {
             strays.due = None;
-            return strays.stuck.clear();
+            return strays.stuck.retain(|_| group.is_ours);
         }
         // A replica is looked after all the time.
         let first = usize::from(config.replica.is_some());

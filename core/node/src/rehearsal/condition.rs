@@ -189,8 +189,13 @@ pub enum Cause {
     Omitted(u16),
     /// Its last start has failed on this node, and only a start can show that the cause has ended.
     FailedStart,
-    /// The member has other services, in a group whose guard allows that.
-    OtherServices,
+    /// The member has other services, in a group whose guard allows that. This node has so many in
+    /// each group.
+    OtherServices(Vec<usize>),
+    /// The member has held the group with more services than this node has.
+    MissingServices,
+    /// A service of it could not be stopped on this node, and has not been stopped since.
+    FailedStop,
 }
 
 impl Condition {

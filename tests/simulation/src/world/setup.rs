@@ -105,6 +105,9 @@ pub struct Setup {
     /// Whether groups have addresses alone; otherwise each has one service.
     #[serde(default)]
     pub is_bare: bool,
+    /// The nodes whose own file lacks the services.
+    #[serde(default)]
+    pub without_services: Vec<u8>,
     /// Whether that service is promotable, with a replica on each server.
     #[serde(default)]
     pub has_replicas: bool,
@@ -153,6 +156,7 @@ impl Setup {
             with: Vec::new(),
             apart: Vec::new(),
             is_bare: false,
+            without_services: Vec::new(),
             has_replicas: false,
             weight: None,
             has_fence_agents: false,
@@ -262,7 +266,7 @@ impl Setup {
         (replica.has_score, replica.has_follow) = (true, true);
         replica.monitor_interval = service.monitor_interval;
         let group = |(number, engine): (u64, &GroupConfig)| {
-            service.program = number.into();
+            (service.name, service.program) = (1.into(), number.into());
             let mut group = node::GroupConfig::default();
             (group.nodes, group.guard, group.with) =
                 (engine.order.to_vec(), self.guard, engine.with);
@@ -271,7 +275,8 @@ impl Setup {
             group.budget = Budget::new(self.failure_window(), 2, 1);
             group.has_addresses = true;
             group.watchdog = (self.guard == Guard::Stop).then(|| self.stop());
-            group.services = if self.is_bare { Vec::new() } else { vec![service] };
+            let is_bare = self.is_bare || self.without_services.contains(&config.me.number());
+            group.services = if is_bare { Vec::new() } else { vec![service] };
             (group.checks, group.requires_ready) = (vec![check], self.requires_ready);
             group.actions = self.action_us.iter().map(|_| action.clone()).collect();
             group.replica = self.has_replicas.then_some(replica);

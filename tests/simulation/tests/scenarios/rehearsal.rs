@@ -392,6 +392,41 @@ fn a_failed_start_is_not_verified_until_one_succeeds() {
 }
 
 #[test]
+fn a_failed_stop_counts_until_one_succeeds() {
+    let mut world = after(pair(), &[]);
+    world.apply(&Fault::Agent { host: 0, group: 0, manner: Manner::FailStop });
+    world.kill(0);
+    world.run_for(3000 * MS);
+    world.start(0);
+    expect_holder(&mut world, SHOWN, Some(1));
+    let objection = world.daemon(1).unwrap().objection_to_move(group(), NodeId::new(0).unwrap());
+    world.crash(1);
+    expect_holder(&mut world, 3000, Some(0));
+    world.start(1);
+    expect_holder(&mut world, 10 * SHOWN, Some(0));
+    expect_all(&world, is_degraded);
+    assert!(objection.is_some());
+    world.apply(&Fault::Agent { host: 0, group: 0, manner: Manner::Honest });
+    world.command(0, |node, now| node.order_restart((group(), 0), now).unwrap());
+    expect_holder(&mut world, SHOWN, Some(0));
+    expect_all(&world, is_good);
+}
+
+#[test]
+fn a_node_that_lacks_a_service_of_the_holder_does_not_serve() {
+    let setup = Setup { has_names: true, without_services: vec![1], ..pair() };
+    let mut world = World::running(setup, 1);
+    expect_holder(&mut world, SHOWN, Some(0));
+    expect_all(&world, is_degraded);
+    world.crash(0);
+    expect_holder(&mut world, 10 * SHOWN, Some(1));
+    expect_all(&world, is_down);
+    world.start(0);
+    expect_holder(&mut world, SHOWN, Some(0));
+    world.command(1, |node, now| assert!(node.order_takeover(Some(group()), now).is_err()));
+}
+
+#[test]
 fn a_node_that_has_missed_a_new_key_is_not_good() {
     let mut world = after(pair(), &[]);
     for (host, is_right) in [(0, is_degraded as fn(&Verdict) -> bool), (1, is_good)] {

@@ -79,7 +79,7 @@ pub(crate) fn sentence(condition: &Condition, node: NodeId, settings: &Config) -
         | Cause::Leaving
         | Cause::Unheard
         | Cause::OtherKeys
-        | Cause::OtherServices
+        | Cause::OtherServices(_)
         | Cause::Silent
         | Cause::EarlierRelease
         | Cause::Omitted(_)
@@ -114,7 +114,11 @@ fn cause(condition: &Condition, settings: &Config) -> String {
         Cause::Overdue => format!("the test of the condition `{kind}` is overdue"),
         Cause::Unheard => format!("is not in contact with {member}"),
         Cause::OtherKeys => format!("has other keys than {member}: copy the key file, and reload"),
-        Cause::OtherServices => format!("has other services than {member}: compare the files"),
+        Cause::MissingServices => {
+            format!("the file lacks a service that {member} has run: copy that node's file")
+        }
+        Cause::FailedStop => FAILED_STOP.to_owned(),
+        Cause::OtherServices(_) => format!("has other services than {member}: compare the files"),
         Cause::OtherSigner(theirs, ours) => format!(
             "{member} has last signed with key {theirs}, and this node signs with key {ours}: give \
              all members the same keys, and reload them"
@@ -155,5 +159,7 @@ fn cause(condition: &Condition, settings: &Config) -> String {
     }
 }
 
+const FAILED_STOP: &str = "a service could not be stopped here; correct its `stop`, and on the \
+                           holder try it with `lifesign restart`";
 const FILTERED: &str = "this node answers for its own address and not for a virtual IP; look for \
                         an ARP filter here or in the switch";

@@ -237,4 +237,22 @@ pub(super) const MUTANTS: &[Mutant] = &[
             replace: "unlike.filter(|_| differs.is_some())",
         }],
     ),
+    caught(
+        "failed-stop-forgotten",
+        "A stray service that could not be stopped counts after the start of its group.",
+        &[Change {
+            file: "core/node/src/node/strays.rs",
+            find: "retain(|_| group.is_ours)",
+            replace: "clear()",
+        }],
+    ),
+    caught(
+        "missing-service-is-served",
+        "A node that lacks a service of the last holder does not serve the group.",
+        &[Change {
+            file: "core/node/src/node/other_services.rs",
+            find: "impact: Impact::Service",
+            replace: "impact: Impact::Verdict",
+        }],
+    ),
 ];
