@@ -113,7 +113,7 @@ pub struct Engine<
     is_impaired: bool,
     /// Whether it replays a recording up to version 5.
     #[serde(skip)]
-    never_resumes: bool,
+    has_rules_of_0_2: bool,
     /// What it knows of other settings than those that it runs with.
     #[serde(skip)]
     settings: settings::Settings<MEMBERS, GROUPS, LINKS>,
@@ -169,7 +169,7 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
             admin: AdminRegister::EMPTY,
             pending: PendingFrame::default(),
             is_impaired: false,
-            never_resumes: false,
+            has_rules_of_0_2: false,
             settings: settings::Settings::default(),
             terms: terms::TermsState::default(),
             floors: floors::GroupFloors::default(),

@@ -135,7 +135,8 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
 
     /// Returns until when maintenance keeps `group` on another node. One without a holder is free.
     pub(super) fn pinned_until(&self, group: GroupId) -> Option<Instant> {
-        self.maintenance_end(group).filter(|_| self.never_resumes || self.holder(group).is_some())
+        self.maintenance_end(group)
+            .filter(|_| self.has_rules_of_0_2 || self.holder(group).is_some())
     }
 
     /// Records the admin state that a living peer with the same settings knows, and adopts it if it

@@ -75,7 +75,7 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
     }
 
     pub(super) const fn may_share_lock(&self) -> bool {
-        self.member.founding.is_on && !self.never_resumes
+        self.member.founding.is_on && !self.has_rules_of_0_2
     }
 
     /// Returns whether that group has to be down.

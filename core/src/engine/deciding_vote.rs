@@ -23,7 +23,7 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
             && member.change.next().is_none()
             && member.founding.is_established
             && self.has_settings()
-            && !self.never_resumes
+            && !self.has_rules_of_0_2
             // Floors need a quorum of disks.
             && self.floor(group).is_none()
     }

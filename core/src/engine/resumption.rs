@@ -12,15 +12,6 @@ use crate::time::{Duration, Instant};
 impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS: usize>
     Engine<MEMBERS, ECHOES, GROUPS, LINKS>
 {
-    /// Returns an engine that decides as in recordings up to version 5: the last holder does not
-    /// come first, and it lacks each other rule that asks for `never_resumes`.
-    #[cfg(feature = "__internal")]
-    #[must_use]
-    pub fn without_resumption(mut self) -> Self {
-        (self.never_resumes, self.member.peers.admits_copies) = (true, true);
-        self
-    }
-
     /// Returns whether this node has held `group` last, and has had no quorum until a moment ago.
     pub(super) fn resumes(&self, group: GroupId) -> bool {
         let is_new = |since| self.now.since(since) < self.head_start();
@@ -46,7 +37,7 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
 
     fn has_held_last(&self, group: GroupId) -> Option<bool> {
         let (last, _) = self.group(group)?.last_holder?;
-        (!self.never_resumes).then_some(last == self.config.me)
+        (!self.has_rules_of_0_2).then_some(last == self.config.me)
     }
 
     const fn head_start(&self) -> Duration {

@@ -397,7 +397,7 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
     /// services. The change could end, and the group start elsewhere, while they still run.
     fn stops_before_counting(&self, id: GroupId, next: &Config<GROUPS, LINKS>) -> bool {
         self.settings(id).is_some_and(|group| group.guard == Guard::Stop)
-            && !self.never_resumes
+            && !self.has_rules_of_0_2
             && !self.has_next_quorum(id, next)
     }
 

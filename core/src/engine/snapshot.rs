@@ -41,6 +41,14 @@ pub struct Agreement(Founding, TermsState);
 impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS: usize>
     Engine<MEMBERS, ECHOES, GROUPS, LINKS>
 {
+    /// Returns an engine that decides as release 0.2 did, to replay recordings up to version 5.
+    #[cfg(feature = "__internal")]
+    #[must_use]
+    pub fn with_rules_of_0_2(mut self) -> Self {
+        (self.has_rules_of_0_2, self.member.peers.admits_copies) = (true, true);
+        self
+    }
+
     /// Checks an engine that was written and read again, and gives it keys, with which it goes on.
     ///
     /// # Errors

@@ -37,7 +37,7 @@ impl<'f> Segment<'f> {
         let said = expect(&mut blocks, Kind::Start)?;
         let (mut start, addition) = read_start(said, version).ok_or_else(not_understood)?;
         if version <= 5 {
-            start.engine = start.engine.without_resumption();
+            start.engine = start.engine.with_rules_of_0_2();
         }
         let (supplement, settings) = match addition {
             Some(Addition { supplement, settings }) => (Some(supplement), settings),
