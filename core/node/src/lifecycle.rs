@@ -318,23 +318,28 @@ impl Lifecycle {
     pub(crate) fn exchange(&mut self, kept: usize) -> Option<Step> {
         let step = self.restart(kept);
         (self.restarted, self.is_exchanging) = (Some(kept), true);
+        if step.is_none() {
+            self.progress = Progress::Starting(kept);
+        }
         step
     }
 
     /// Returns how many services run, if a restart is in that pause.
     pub(crate) fn paused_at(&self) -> Option<usize> {
-        self.restarted.filter(|_| self.progress == Progress::Up)
+        self.restarted.filter(|at| self.is_exchanging && self.progress == Progress::Starting(*at))
     }
 
     /// Ends that pause.
     pub(crate) fn resume(&mut self) -> Option<Step> {
         let first = self.paused_at()?;
+        self.is_exchanging = false;
         self.early = self.next_early.min(self.services.len());
         self.start_service(first)
     }
 
     /// Begins to stop, from wherever it is.
     pub fn stop(&mut self) -> Option<Step> {
+        let is_paused = self.paused_at().is_some();
         self.restarted = None;
         match self.progress {
             Progress::Down => Some(Step::Stopped),
@@ -343,6 +348,7 @@ impl Lifecycle {
                 Some(Step::Stopped)
             }
             Progress::Acquiring => self.stop_service(self.started.checked_sub(1)),
+            Progress::Starting(at) if is_paused => self.stop_service(at.checked_sub(1)),
             Progress::Starting(at) => {
                 self.progress = Progress::Cancelling(at);
                 Some(Step::Cancel)
@@ -384,7 +390,7 @@ impl Lifecycle {
             return Some(Step::Failed);
         }
         if at == first && self.is_exchanging {
-            self.progress = Progress::Up;
+            self.progress = Progress::Starting(first);
             return None;
         }
         if at > first { self.stop_service(at.checked_sub(1)) } else { self.start_service(first) }

@@ -195,8 +195,7 @@ impl Group {
                 self.services.truncate(kept);
                 self.services.extend(new.services.iter().skip(kept).copied().map(Service::new));
             }
-            let is_monitored =
-                self.lifecycle.progress() == Progress::Up && self.lifecycle.paused_at().is_none();
+            let is_monitored = self.lifecycle.progress() == Progress::Up;
             for (service, new) in self.services.iter_mut().zip(&new.services) {
                 service.configure(*new, is_monitored, now);
             }

@@ -152,9 +152,7 @@ impl<E: Driven> Node<E> {
             Some(Known::Fresh(summary, _)) => summary.started.contains(id),
             Some(Known::EarlierRelease) => true,
             Some(Known::Silent | Known::Foreign) => false,
-            None => self.group(id).is_some_and(|it| {
-                it.lifecycle.progress() == Progress::Up && it.lifecycle.paused_at().is_none()
-            }),
+            None => self.group(id).is_some_and(|it| it.lifecycle.progress() == Progress::Up),
         }
     }
 
