@@ -20,11 +20,11 @@ use lifesign_tools::dongle::provision::{ProvisionOptions, Provisioning};
 use lifesign_tools::dongle::state::DongleState;
 use lifesign_tools::dongle::try_reset::ResetTest;
 use lifesign_tools::dongle::{DongleError, route, trial};
+use lifesign_tools::init::CONTROL;
 use nix::errno::Errno;
 use nix::sys::signal::{SigSet, Signal};
 use nix::sys::signalfd::{SfdFlags, SignalFd};
 
-use super::grammar::CONTROL;
 use super::grammar::dongle::{
     DaemonArgs, DeviceArgs, DongleCommand, EmulateArgs, FlashArgs, OutputArgs, ProvisionArgs,
     QueryArgs, TestArgs, TryResetArgs,

@@ -4,8 +4,8 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use lifesign_tools::drill::{drill, schedule};
+use lifesign_tools::init::CONTROL;
 
-use super::grammar::CONTROL;
 use super::grammar::drill::DrillArgs;
 use super::{fail, print_json, print_text};
 

@@ -24,7 +24,7 @@ use std::path::{Path, PathBuf};
 use clap::builder::{PathBufValueParser, TypedValueParser};
 use clap::{Args, Parser, Subcommand};
 use clap_complete::Shell;
-use lifesign_tools::init::{SETTINGS, WITNESS_CONTROL, WITNESS_SETTINGS};
+use lifesign_tools::init::{CONTROL, SETTINGS, WITNESS_CONTROL, WITNESS_SETTINGS};
 use lifesign_web::webhook::Address;
 
 use self::advise::{ADVISE_EXAMPLES, AdviseArgs};
@@ -436,9 +436,6 @@ pub(super) struct CheckArgs {
     #[arg(long, value_name = "NAME")]
     pub(super) node: Option<String>,
 }
-
-/// The usual control socket of the daemon.
-pub(super) const CONTROL: &str = lifesign_tools::init::CONTROL;
 
 fn is_witness_server() -> bool {
     !Path::new(SETTINGS).exists() && Path::new(WITNESS_SETTINGS).exists()

@@ -100,6 +100,27 @@ fn a_move_shows_progress_and_ends_with_the_start() {
 }
 
 #[test]
+fn enable_ends_with_the_start() {
+    served(Setup::patient_pair(), "", |trial| {
+        trial.order("beta", &["disable", "www"]);
+        trial.write("slow", "");
+        trial.order("beta", &["enable", "www"]);
+        assert!(calls(trial).ends_with("start app"));
+    });
+}
+
+#[test]
+fn a_renamed_cluster_does_not_blame_its_key() {
+    served(Setup::patient_pair(), "", |trial| {
+        let first = fs::read_to_string(trial.settings()).unwrap();
+        let line = first.lines().find(|line| line.starts_with("cluster")).unwrap();
+        fs::write(trial.settings(), first.replace(line, "cluster = 'renamed'")).unwrap();
+        let ended = run(trial, "alpha", &["rehearse"]);
+        assert!(ended.status.success(), "{ended:?}");
+    });
+}
+
+#[test]
 fn a_move_fails_with_a_follower_or_a_stop() {
     let follower = service("cache")
         + "[[group]]\nname = 'more'\nwith = 'www'\naddresses = ['10.77.0.150/24']\n";

@@ -113,7 +113,7 @@ fn is_done(command: &AdminCommand, group: Option<&str>, report: &Status) -> bool
     match command {
         AdminCommand::Maintain(_) | AdminCommand::Resume => true,
         AdminCommand::Disable => group.holder.is_none() && !group.role.is_up(),
-        AdminCommand::Enable => group.holder.is_some(),
+        AdminCommand::Enable => has_started(report, group),
         AdminCommand::Move(node) => {
             let is_up = *node != report.node || group.role == GroupRole::Holding;
             group.holder.as_ref() == Some(node) && is_up && has_started(report, group)
