@@ -72,6 +72,9 @@ pub enum Effect {
     Silence(GroupId),
     /// Remove them at the end of its stop. Answer: `Released`.
     Release(GroupId),
+    /// End the connections that clients still have with the virtual IPs of a released group.
+    #[cfg(feature = "__internal")]
+    EndConnections(GroupId),
     /// Tell the supervisor what it has to stop of a group if this process dies.
     Supervise(GroupId, Supervision),
     /// Feed the watchdog until a limit or without one, and have it armed or not. Answer, later:

@@ -219,6 +219,11 @@ impl Failures {
         self.failed.iter().filter(|at| self.counts(**at, now)).count()
     }
 
+    /// Returns whether that is twice or more, or as often as it may.
+    pub(crate) fn are_repeated(&self, now: Instant) -> bool {
+        self.count(now) >= self.share.min(2)
+    }
+
     /// Returns how often it may.
     #[must_use]
     pub const fn share(&self) -> usize {

@@ -55,6 +55,9 @@ pub enum Input {
     Displaced(GroupId),
     /// Whether this machine has the interfaces and routes that a group needs.
     Equipped(GroupId, bool),
+    /// All that it lacks of those is the carrier of some of the interfaces.
+    #[cfg(feature = "__internal")]
+    PartlyEquipped(GroupId),
     /// A route of a group has failed, as the text says. That counts like the failure of a service.
     RouteFailed(GroupId, String),
     /// Whether something is wrong with this machine that peers should tell people of.

@@ -45,6 +45,15 @@ pub struct Interfaces {
     pub(crate) wanted_on_disk: Option<GroupSet>,
 }
 
+/// Whether a machine has the interfaces and routes of a group.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Equipment {
+    Whole,
+    /// All that it lacks is the carrier of some of the interfaces.
+    Partial,
+    Lacking,
+}
+
 /// Why a group may be here although its interface is down: no other server does better.
 #[derive(Clone, Copy, Debug, Default, Hash)]
 pub(crate) struct Fallback {

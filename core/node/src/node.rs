@@ -7,6 +7,7 @@ mod agreement;
 mod alerts;
 mod applying;
 mod conditions;
+mod connections;
 mod failed_stop;
 mod fitness;
 mod group;
@@ -36,7 +37,7 @@ use alloc::vec::Vec;
 use lifesign_core::engine::Wish;
 use lifesign_core::floor::GroupName;
 use lifesign_core::frame;
-use lifesign_core::group::{GroupId, Guard};
+use lifesign_core::group::{GroupId, GroupSet, Guard};
 use lifesign_core::member::{AcceptedFrame, Rejected};
 use lifesign_core::node::{LinkId, NodeId, NodeSet};
 use lifesign_core::peer::Accepted;
@@ -61,7 +62,7 @@ use crate::engine::{Call, Driven};
 use crate::fencing::Fencing;
 use crate::first_sweep::Swept;
 use crate::input::{Input, Outcome, Said};
-use crate::interface::Interfaces;
+use crate::interface::{Equipment, Interfaces};
 use crate::reload::Reload;
 use crate::replication::Reports;
 use crate::serial_notes::{self, SerialNote, SerialNotes};
@@ -134,6 +135,8 @@ pub struct Node<E> {
     killed: NodeSet,
     /// Whether the host says that something is wrong with it.
     is_ailing: bool,
+    /// The released groups whose connections have not been ended.
+    kept_connections: GroupSet,
 }
 
 impl<E: Driven> Node<E> {
@@ -173,6 +176,7 @@ impl<E: Driven> Node<E> {
             fed: (None, false),
             killed: NodeSet::EMPTY,
             is_ailing: false,
+            kept_connections: GroupSet::EMPTY,
         };
         node.configure(config);
         node.saving.standby = node.standby();
@@ -258,7 +262,7 @@ impl<E: Driven> Node<E> {
             Input::QuorumDisk(answer) => self.handle_disk_answer(answer.as_deref()),
             Input::ExecutorGone => self.turn.is_executor_gone = true,
             Input::Leased(lease, result) => self.handle_leased(lease, result),
-            Input::Released(id, is_gone) => self.advance(id, |it| it.lifecycle.released(is_gone)),
+            Input::Released(id, is_gone) => self.handle_released(id, is_gone),
             Input::Free(id) => self.advance(id, |group| group.handle_probed(None)),
             Input::Conflict(id, said) => self.advance(id, |group| {
                 group.rehearsal.announced = Some(now);
@@ -266,7 +270,10 @@ impl<E: Driven> Node<E> {
             }),
             Input::ProbeFailed(id) => self.advance(id, |group| group.lifecycle.probed(false)),
             Input::Displaced(id) => self.restore(id),
-            Input::Equipped(id, is_equipped) => self.handle_equipped(id, is_equipped),
+            Input::Equipped(id, true) => self.handle_equipped(id, Equipment::Whole),
+            Input::Equipped(id, false) => self.handle_equipped(id, Equipment::Lacking),
+            #[cfg(feature = "__internal")]
+            Input::PartlyEquipped(id) => self.handle_equipped(id, Equipment::Partial),
             Input::RouteFailed(id, said) => self.handle_route_failed(id, &said),
             Input::Ailing(is_ailing) => self.is_ailing = is_ailing,
             Input::Mended(id) => self.forgive(id),
@@ -319,10 +326,7 @@ impl<E: Driven> Node<E> {
     /// Returns the groups whose life cycle `is_meant`.
     #[cfg(feature = "__internal")]
     #[must_use]
-    pub fn groups_that(
-        &self,
-        is_meant: fn(&crate::lifecycle::Lifecycle) -> bool,
-    ) -> lifesign_core::group::GroupSet {
+    pub fn groups_that(&self, is_meant: fn(&crate::lifecycle::Lifecycle) -> bool) -> GroupSet {
         self.groups().filter(|(_, it)| is_meant(it.lifecycle())).map(|(id, _)| id).collect()
     }
 

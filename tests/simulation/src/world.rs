@@ -118,6 +118,8 @@ pub struct World {
     pub outage: Vec<Micros>,
     /// Each action that has begun: its server, its state, and whether the group was held there.
     pub actions: Vec<(u8, lifesign_node::actions::State, bool)>,
+    /// The server of each order to end the connections of clients.
+    pub disconnections: Vec<u8>,
 }
 
 impl World {
@@ -153,6 +155,7 @@ impl World {
             counts: Counts::default(),
             outage: vec![0; groups],
             actions: Vec::new(),
+            disconnections: Vec::new(),
             random,
             setup,
         };

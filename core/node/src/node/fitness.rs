@@ -12,21 +12,14 @@ use super::{Group, Node};
 use crate::damping::Health;
 use crate::effect::News;
 use crate::engine::{Call, Driven};
-use crate::interface::State;
+use crate::interface::{Equipment, State};
 use crate::lifecycle::Progress;
 use crate::standing::{Standing, Unready};
 use crate::watchdog::Device;
 
 #[cfg(feature = "__internal")]
 impl<E: Driven> Node<E> {
-    /// Takes in whether all that a group lacks here is the carrier of some of its interfaces.
-    pub fn set_partly_equipped(&mut self, id: GroupId, is_so: bool) {
-        if let Some(group) = self.groups.get_mut(id.index()) {
-            group.fallback.is_partly_equipped = is_so;
-        }
-    }
-
-    /// Returns the follower for whose interfaces this server leaves a group to others.
+    /// Returns the follower for whose sake this server leaves a group to others.
     #[must_use]
     pub fn follower_in_the_way(&self, id: GroupId) -> Option<GroupId> {
         self.stranded_follower(id)
@@ -80,18 +73,28 @@ impl<E: Driven> Node<E> {
         }
     }
 
-    /// Returns a follower of a group that clients cannot reach here. It can move only with that
-    /// group, whose own failure on its holder comes first.
+    /// Returns a follower of a group that clients cannot reach here, or that fails here again and
+    /// again. It can move only with that group, whose own failure on its holder comes first.
     fn stranded_follower(&self, id: GroupId) -> Option<GroupId> {
         let is_up = self.engine.group(id)?.role().is_up();
         let unreached = if is_up { State::Down } else { State::Returning };
+        let holder = || crate::outlook::holder(&self.engine, id).and_then(|it| self.summary_of(it));
         let (follower, _) = self.groups().find(|(other, group)| {
+            let keeps_failing = || {
+                group.failures.are_repeated(self.now) && group.lifecycle.progress() != Progress::Up
+            };
+            // A follower that starts nowhere takes its leader to each node once.
+            let is_no_better = || {
+                let is_down = holder().is_some_and(|it| !it.started.contains(*other));
+                !is_up && group.rehearsal.has_failed_start && is_down
+            };
+            let is_unreached =
+                || !group.is_equipped || self.interfaces.state_of(*other) >= unreached;
             (*other != id && group.config.with.is_some())
-                && (!group.is_equipped || self.interfaces.state_of(*other) >= unreached)
+                && (is_unreached() || keeps_failing() || is_no_better())
                 && self.family(id).contains(*other)
         })?;
-        let holder = crate::outlook::holder(&self.engine, id).and_then(|it| self.summary_of(it));
-        holder.is_none_or(|it| !it.abandoned.contains(id)).then_some(follower)
+        holder().is_none_or(|it| !it.abandoned.contains(id)).then_some(follower)
     }
 
     /// Returns whether this server holds a group that its checks have moved away too often.
@@ -160,9 +163,10 @@ impl<E: Driven> Node<E> {
         }
     }
 
-    pub(super) fn handle_equipped(&mut self, id: GroupId, is_equipped: bool) {
+    pub(super) fn handle_equipped(&mut self, id: GroupId, equipment: Equipment) {
         if let Some(group) = self.groups.get_mut(id.index()) {
-            group.is_equipped = is_equipped;
+            group.is_equipped = equipment == Equipment::Whole;
+            group.fallback.is_partly_equipped = equipment == Equipment::Partial;
         }
         self.tell_able(id);
     }

@@ -95,8 +95,8 @@ impl<E: Driven> Node<E> {
         }
         let is_meant = |id: &GroupId| group.is_none_or(|group| group == *id);
         for id in self.ids().filter(is_meant) {
+            self.family(id).iter().for_each(|member| self.forgive(member));
             self.clear_damping(id);
-            self.forgive(id);
         }
         self.call(Call::Takeover(group));
         for id in self.ids().filter(is_meant) {

@@ -208,6 +208,7 @@ impl<E: Driven> Node<E> {
     pub(super) fn forgive(&mut self, id: GroupId) {
         if let Some(group) = self.groups.get_mut(id.index()) {
             group.failures.clear();
+            group.rehearsal.has_failed_start &= group.config.with.is_none();
             if group.rehearsal.filtered.take().is_some() {
                 self.rehearsing.is_touched = true;
                 self.review_rehearsal();

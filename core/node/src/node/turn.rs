@@ -312,6 +312,7 @@ impl<E: Driven> Node<E> {
         self.continue_apply();
         self.review_agreement();
         self.save_standby();
+        self.review_connections();
         self.ids().for_each(|id| self.tell_report(id));
         self.tell_standings();
         for id in self.ids() {

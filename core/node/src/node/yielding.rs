@@ -115,9 +115,12 @@ impl<E: Driven> Node<E> {
     }
 
     /// Gives up a group in maintenance that clients have not reached for a while, if a standby
-    /// could serve it. Only its services and health checks are left to the operator.
+    /// could serve it. Services, and health checks that may ask them, are left to the operator:
+    /// a service that was stopped by hand may be started by hand at any moment.
     pub(super) fn yield_in_maintenance(&mut self, id: GroupId, conditions: &[Condition]) {
         let family = self.engine.maintenance_end(id).map_or(GroupSet::EMPTY, |_| self.family(id));
+        let is_bare =
+            family.iter().filter_map(|it| self.group(it)).all(|it| it.services.is_empty());
         let is_cut_off = |id: GroupId| {
             let fails = |it: &Condition| {
                 (it.group, it.state, it.impact) == (Some(id), State::Fails, Impact::Service)
@@ -125,6 +128,7 @@ impl<E: Driven> Node<E> {
             };
             self.group(id).filter(|it| it.lifecycle.is_up()).is_some_and(|it| {
                 !it.is_equipped
+                    || (is_bare && it.checks.has_failed())
                     || !self.interfaces.reaches(id, &it.fallback, &self.engine)
                     || conditions.iter().any(fails)
             })

@@ -3,7 +3,6 @@
 //! It knows every part, and hands on what comes out of one part to the others.
 
 use lifesign_core::frame::MAX_FRAME_LEN;
-use lifesign_core::group::GroupId;
 use lifesign_core::node::LinkId;
 use lifesign_core::time::{Duration, Instant};
 use lifesign_host::process::SET_BACK;
@@ -20,6 +19,7 @@ use nix::sys::wait::{WaitPidFlag, WaitStatus, waitpid};
 
 use super::Daemon;
 use super::alert::Alert;
+use super::companions::connections::Connections;
 use super::notes::Said;
 use super::reachability::Reachability;
 use super::wake_ups::{Ready, Source};
@@ -76,7 +76,11 @@ impl Daemon {
             }
             Effect::Probe(group, window) => self.groups.probe(group, window, node, clock),
             Effect::Silence(group) => _ = self.groups.release(group, node),
-            Effect::Release(group) => self.release(group),
+            Effect::Release(group) => {
+                let is_gone = self.groups.release(group, node);
+                node.handle(Input::Released(group, is_gone));
+            }
+            Effect::EndConnections(group) => Connections::end(group, node, &mut self.jobs),
             Effect::Supervise(group, what) => self.groups.supervise(group, what, node),
             Effect::Watchdog(limit, is_needed) => self.companions.watchdog.set(limit, is_needed),
             Effect::Run(id, job) => self.run_program(id, job),
@@ -280,15 +284,6 @@ impl Daemon {
             self.companions.connections.tickle(lease.group, &mut self.node, clock);
         }
         self.node.handle(Input::Leased(lease, result));
-    }
-
-    /// Gives the addresses of a group up, and has what is left of their connections ended.
-    fn release(&mut self, group: GroupId) {
-        let is_gone = self.groups.release(group, &mut self.node);
-        if is_gone {
-            self.companions.connections.handle_released(group, &mut self.node, &mut self.jobs);
-        }
-        self.node.handle(Input::Released(group, is_gone));
     }
 
     /// Does what no frame waits for, and tells the node when there is more to do.

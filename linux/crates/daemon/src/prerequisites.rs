@@ -20,8 +20,10 @@ impl Daemon {
         let has_networks = self.reachability.networks.can_serve(group, &self.node.settings);
         let is_equipped = has_networks && self.groups.can_serve(group);
         let is_partly = has_networks && !is_equipped && self.groups.can_serve_in_part(group);
-        self.node.core.set_partly_equipped(group, is_partly);
-        self.node.handle(Input::Equipped(group, is_equipped));
+        self.node.handle(match is_partly {
+            true => Input::PartlyEquipped(group),
+            false => Input::Equipped(group, is_equipped),
+        });
     }
 
     /// Tells people and the node what has become of routes and rules.
@@ -141,7 +143,9 @@ impl Surroundings for Daemon {
             };
             let stranded = || {
                 let name = self.node.group_name(self.node.core.follower_in_the_way(group)?.index());
-                Some(format!("clients cannot reach its follower {name} here"))
+                Some(format!(
+                    "its follower {name} cannot be served here: see `lifesign why {name}`"
+                ))
             };
             let checked = wording::checks::why_unready(group, &self.node);
             checked.or_else(stranded).or_else(rehearsed).unwrap_or_default()

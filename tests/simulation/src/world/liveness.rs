@@ -51,22 +51,29 @@ impl World {
         // The exceptions of `safety.md`.
         let is_agreed =
             self.daemons().all(|it| it.engine().config().digest == engine.config().digest);
-        let is_barred = matches!(
-            engine.obstacle(id),
-            Some(
-                Obstacle::Disabled
-                    | Obstacle::Leaving
-                    | Obstacle::Unfenced(_)
-                    | Obstacle::Stale
-                    | Obstacle::With(_)
-                    | Obstacle::Apart(_)
-                    | Obstacle::Unreserved(_)
-            )
-        );
+        let is_better_for_leader = |leader| {
+            outlook::holder(engine, leader)
+                .is_some_and(|it| self.has(it.number(), Mishap::Program(id.number())))
+                && self.could_serve(number, leader)
+        };
+        let lacks_leader =
+            matches!(engine.obstacle(id), Some(Obstacle::With(it)) if !is_better_for_leader(it));
+        let is_barred = lacks_leader
+            || matches!(
+                engine.obstacle(id),
+                Some(
+                    Obstacle::Disabled
+                        | Obstacle::Leaving
+                        | Obstacle::Unfenced(_)
+                        | Obstacle::Stale
+                        | Obstacle::Apart(_)
+                        | Obstacle::Unreserved(_)
+                )
+            );
         let is_standby = engine.obstacle(id) == Some(Obstacle::Standby);
         let is_worked_on = outlook::holder(engine, id).is_some_and(|holder| {
-            let is_reached = self.is_connected(holder.number(), id);
-            is_standby || (engine.maintenance_end(id).is_some() && is_reached)
+            let may_be_stopped = !self.setup.is_bare && self.is_connected(holder.number(), id);
+            is_standby || (engine.maintenance_end(id).is_some() && may_be_stopped)
         });
         works && has_quorum && is_agreed && !is_barred && !is_worked_on
     }

@@ -2,6 +2,7 @@
 
 use lifesign_core::engine::{Engine, Event};
 use lifesign_core::group::{GroupId, Role};
+use lifesign_core::node::LinkId;
 use lifesign_core::reset::{self, Arm};
 use lifesign_core::time::{Duration, Instant};
 use lifesign_node::effect::{Effect, Exit, News, Note};
@@ -126,15 +127,8 @@ impl World {
             Effect::Exit(Exit::SetBack) => return Err(Ended::ByItself),
             Effect::Exit(_) => process.has_exited = true,
             Effect::Send { link, len, is_for_witnesses } => {
-                self.step(place, Step::Events)?;
-                self.tell_sent(number, process.node.engine());
                 let to = if is_for_witnesses { Audience::Everybody } else { Audience::Servers };
-                let me = process.node.engine().config().me;
-                match process.cable.as_mut().filter(|cable| cable.link() == link) {
-                    Some(cable) => cable.send(me, &self.buffer[..len]),
-                    None => self.send(number, to, link.number(), len),
-                }
-                self.step(place, Step::OneFrame)?;
+                self.send_frame(place, process, (link, to), len)?;
             }
             Effect::Note(note) => self.tell_servers(number, process, note),
             Effect::Test(order) => self.run_test(number, process, order),
@@ -153,6 +147,7 @@ impl World {
                 self.release(place, group);
                 answer = Some(Input::Released(group, true));
             }
+            Effect::EndConnections(_) => self.disconnections.push(number),
             Effect::Watchdog(limit, is_needed) => {
                 let is_news = self.feed_watchdog(place, limit.map(|it| it.until), is_needed);
                 let device = if is_needed { Device::Armed } else { Device::Open };
@@ -165,6 +160,23 @@ impl World {
         }
         answer.into_iter().for_each(|answer| process.node.handle(answer, began));
         Ok(())
+    }
+
+    fn send_frame(
+        &mut self,
+        place: usize,
+        process: &mut Process,
+        (link, to): (LinkId, Audience),
+        len: usize,
+    ) -> Result<(), Ended> {
+        let (number, me) = (self.hosts.at(place).number, process.node.engine().config().me);
+        self.step(place, Step::Events)?;
+        self.tell_sent(number, process.node.engine());
+        match process.cable.as_mut().filter(|cable| cable.link() == link) {
+            Some(cable) => cable.send(me, &self.buffer[..len]),
+            None => self.send(number, to, link.number(), len),
+        }
+        self.step(place, Step::OneFrame)
     }
 
     /// A test that is cancelled ends in its own time.

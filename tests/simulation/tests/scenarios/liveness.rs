@@ -2,9 +2,10 @@
 
 use lifesign_core::group::Guard;
 use lifesign_node::alert::Alert;
+use lifesign_node::input::Input;
 use lifesign_tests::fault::{Fault, Manner, Order};
 use lifesign_tests::story::{MS, expect_holder, group, safe};
-use lifesign_tests::world::{Setup, World};
+use lifesign_tests::world::{Mishap, Setup, World};
 
 use super::say;
 
@@ -99,9 +100,11 @@ fn maintenance_keeps_no_group_without_a_holder() {
 }
 
 #[test]
-fn maintenance_keeps_a_group_only_where_clients_reach_it() {
-    for (order, holder) in [(Order::Unready, 0), (Order::Unable, 1)] {
-        let mut world = running(Setup::standard(2, 1), 6);
+fn maintenance_leaves_only_services_to_the_operator() {
+    for (is_bare, order, holder) in
+        [(false, Order::Unready, 0), (false, Order::Unable, 1), (true, Order::Unready, 1)]
+    {
+        let mut world = running(Setup { is_bare, ..Setup::standard(2, 1) }, 6);
         say(&mut world, 1, Order::Maintain(7_200_000 * MS));
         world.run_for(1000 * MS);
         say(&mut world, 0, order);
@@ -119,8 +122,10 @@ fn after_a_pause_for_all_the_last_holder_resumes() {
             let mut world = running(Setup { has_names: true, ..setup.clone() }, millis);
             say(&mut world, holder, Order::Takeover);
             expect_holder(&mut world, 3000 + millis % 190, Some(holder));
+            world.disconnections.clear();
             pause(&mut world, millis);
             expect_holder(&mut world, 1200, Some(holder));
+            assert_eq!(world.disconnections, []);
         }
     }
 }
@@ -131,4 +136,73 @@ fn a_holder_that_has_died_in_the_pause_is_not_waited_for_long() {
     world.crash(0);
     pause(&mut world, 3000);
     expect_holder(&mut world, 2000, Some(1));
+}
+
+#[test]
+fn connections_end_once_another_node_is_seen_to_hold() {
+    let mut world = running(Setup::standard(2, 1), 7);
+    [1, 16].into_iter().for_each(|other| world.cut(0, other));
+    expect_holder(&mut world, 5000, Some(1));
+    assert_eq!(world.disconnections, []);
+    world.heal();
+    expect_holder(&mut world, 5000, Some(1));
+    assert_eq!(world.disconnections, [0]);
+    say(&mut world, 0, Order::Takeover);
+    expect_holder(&mut world, 1000, Some(0));
+    assert_eq!(world.disconnections, [0, 1]);
+}
+
+#[test]
+fn a_node_without_one_of_its_carriers_takes_what_no_other_node_takes() {
+    let (partial, lacking) = (Input::PartlyEquipped(group()), Input::Equipped(group(), false));
+    for (inputs, holder) in [
+        ([partial.clone(), Input::Other], Some(2)),
+        ([lacking.clone(), partial], Some(2)),
+        ([lacking.clone(), lacking], None),
+    ] {
+        let mut world = running(Setup::standard(3, 0), 8);
+        for (host, input) in (1..).zip(inputs) {
+            world.command(host, |node, now| node.handle(input, now));
+        }
+        expect_holder(&mut world, 3000, Some(0));
+        world.crash(0);
+        expect_holder(&mut world, 8000, holder);
+    }
+}
+
+/// Returns a pair whose second group follows the first, has died, and cannot start on these nodes.
+fn with_broken_follower(hosts: &[u8]) -> World {
+    let setup = Setup { groups: 2, with: vec![(1, 0)], ..Setup::standard(2, 1) };
+    let mut world = World::running(Setup { failure_window_ms: Some(600_000), ..setup }, 9);
+    // No test shows it in advance.
+    (0..2).for_each(|host| world.set_mishap(host, Mishap::Hang, true));
+    hosts.iter().for_each(|host| world.set_mishap(*host, Mishap::Program(1), true));
+    world.apply(&Fault::Order { host: 0, group: Some(1), order: Order::Failed });
+    // The second attempt follows after ten times `offer`.
+    expect_holder(&mut world, 190_000, Some(0));
+    world
+}
+
+#[test]
+fn a_follower_that_cannot_start_takes_its_leader_to_another_node() {
+    let mut world = with_broken_follower(&[0]);
+    expect_service(&mut world);
+    // The gap of the move is excused only while faults go on.
+    world.set_mishap(0, Mishap::Program(1), true);
+    expect_holder(&mut world, 20_000, Some(1));
+    assert!(world.is_served(1));
+}
+
+#[test]
+fn a_follower_that_starts_nowhere_moves_its_leader_once() {
+    let mut world = with_broken_follower(&[0, 1]);
+    for _ in 0..30 {
+        // Outages are excused only while faults go on.
+        world.set_mishap(0, Mishap::Hang, true);
+        expect_holder(&mut world, 60_000, Some(1));
+    }
+    world.set_mishap(0, Mishap::Program(1), false);
+    world.apply(&Fault::Order { host: 0, group: Some(0), order: Order::Takeover });
+    expect_holder(&mut world, 3000, Some(0));
+    assert!(world.is_served(1));
 }

@@ -28,7 +28,8 @@ pub(crate) enum ClusterCommand {
     /// Maintenance never makes the cluster less safe. A node that loses its authority over a group
     /// (the promises of a quorum) still stops the group. A daemon that exits still stops its
     /// groups. A group without a holder starts again, on whichever node can serve it. So does one
-    /// whose holder clients cannot reach for 10 s.
+    /// whose holder clients cannot reach for 10 s, and one without services whose health checks
+    /// fail for that long while another node is ready.
     #[command(subcommand, after_help = MAINTENANCE_EXAMPLES)]
     Maintenance(MaintenanceCommand),
     /// Stop a group on all nodes, and keep it stopped until `lifesign enable`
@@ -41,8 +42,8 @@ pub(crate) enum ClusterCommand {
     Disable(GroupArgs),
     /// Allow a disabled group to start again
     ///
-    /// Waits until a node holds the group. Exit status 0 means that every live node knows that the
-    /// group is enabled, even if none could start it yet.
+    /// Waits until its services have started. Exit status 0 means that every live node knows that
+    /// the group is enabled, even if none could start it yet.
     #[command(after_help = DISABLE_EXAMPLES)]
     Enable(GroupArgs),
 }

@@ -1,13 +1,12 @@
 //! Clients that are connected with service addresses: listed here while this node has an address,
 //! told to the other nodes in notes, and tickled by the node that takes the address over. When an
-//! address has gone from here, the executor ends what is left of its connections. If this node has
-//! only lost its quorum, that waits until another node holds the address.
+//! address has gone from here, the executor ends what is left of its connections.
 
 use std::net::IpAddr;
 
 use lifesign_control::report::ConnectionsReport;
 use lifesign_core::auth::Keyring;
-use lifesign_core::group::{GroupId, GroupSet, Reason};
+use lifesign_core::group::{GroupId, GroupSet};
 use lifesign_core::node::ClusterId;
 use lifesign_core::time::Instant;
 use lifesign_host::config::Config;
@@ -19,7 +18,6 @@ use lifesign_net::connections::note::{self, Heard, NoteError, Origin};
 use lifesign_net::connections::tickle::{Tickler, Tickling};
 use lifesign_net::connections::{Connection, EVERY, Known, MOST_LISTED, Own};
 use lifesign_net::link::{Audience, Link, Verdict};
-use lifesign_node::outlook;
 use lifesign_os::clock;
 
 use crate::alert::Alert;
@@ -51,8 +49,6 @@ pub(crate) struct Connections {
     tickled: u64,
     unsent: u64,
     destroyed: u64,
-    /// The groups whose connections are kept, because this node may resume.
-    paused: GroupSet,
 }
 
 impl Connections {
@@ -74,7 +70,6 @@ impl Connections {
             tickled: 0,
             unsent: 0,
             destroyed: 0,
-            paused: GroupSet::EMPTY,
         }
     }
 
@@ -118,12 +113,6 @@ impl Connections {
         now: Instant,
     ) {
         self.tickle_due(node);
-        for group in self.paused.iter() {
-            let holder = outlook::holder(node.engine(), group);
-            if holder.is_some_and(|it| it != node.id) || node.engine().is_disabled(group) {
-                self.end(group, node, jobs);
-            }
-        }
         if self.is_listing || !now.has_reached(self.due) {
             return;
         }
@@ -187,18 +176,8 @@ impl Connections {
         }
     }
 
-    /// Takes in that the addresses of a group have just gone from here.
-    pub(crate) fn handle_released(&mut self, group: GroupId, node: &mut Node, jobs: &mut Jobs) {
-        if node.engine().group(group).is_some_and(|it| it.reason().0 == Reason::AuthorityLost) {
-            self.paused.insert(group);
-        } else {
-            self.end(group, node, jobs);
-        }
-    }
-
     /// Has the connections ended that clients have with the addresses of a group.
-    fn end(&mut self, group: GroupId, node: &mut Node, jobs: &mut Jobs) {
-        self.paused = self.paused.without(group);
+    pub(crate) fn end(group: GroupId, node: &mut Node, jobs: &mut Jobs) {
         let services: Vec<IpAddr> =
             addresses(GroupSet::EMPTY.with(group), &node.settings).collect();
         if services.is_empty() {
@@ -236,7 +215,6 @@ impl Connections {
 
     /// Begins to tickle the clients of a group whose addresses have just come here.
     pub(crate) fn tickle(&mut self, group: GroupId, node: &mut Node, now: Instant) {
-        self.paused = self.paused.without(group);
         let services: Vec<IpAddr> =
             addresses(GroupSet::EMPTY.with(group), &node.settings).collect();
         let clients = self.known.of(&services, now);

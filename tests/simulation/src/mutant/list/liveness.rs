@@ -35,8 +35,8 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "A group without a holder is claimed in maintenance.",
         &[Change {
             file: "core/src/engine/admin.rs",
-            find: "self.never_resumes ||",
-            replace: "!self.never_resumes ||",
+            find: "self.has_rules_of_0_2 ||",
+            replace: "!self.has_rules_of_0_2 ||",
         }],
     ),
     caught(
@@ -179,6 +179,60 @@ pub(super) const MUTANTS: &[Mutant] = &[
             file: "core/src/peer/table.rs",
             find: "self.is_supported(header.sender, boot)",
             replace: "false",
+        }],
+    ),
+    caught(
+        "connections-ended-in-a-pause",
+        "A holder that has only lost its quorum keeps the connections of its clients.",
+        &[Change {
+            file: "core/node/src/node/connections.rs",
+            find: "is_gone && may_resume",
+            replace: "!is_gone && may_resume",
+        }],
+    ),
+    caught(
+        "connections-never-ended",
+        "Kept connections are ended once another node holds the group.",
+        &[Change {
+            file: "core/node/src/node/connections.rs",
+            find: "has_moved ||",
+            replace: "has_moved &&",
+        }],
+    ),
+    caught(
+        "follower-stays-down",
+        "A follower that keeps failing takes its leader to another node.",
+        &[Change {
+            file: "core/node/src/failures.rs",
+            find: ">= self.share.min(2)",
+            replace: "> self.share",
+        }],
+    ),
+    caught(
+        "follower-moves-for-ever",
+        "A follower that starts nowhere takes its leader to each node once.",
+        &[Change {
+            file: "core/node/src/node/fitness.rs",
+            find: "|| is_no_better()",
+            replace: "|| (is_up && is_no_better())",
+        }],
+    ),
+    caught(
+        "maintenance-keeps-a-dead-balancer",
+        "Maintenance does not keep a group without services on a node that is not ready.",
+        &[Change {
+            file: "core/node/src/node/yielding.rs",
+            find: "is_bare && it.checks.has_failed()",
+            replace: "is_bare && false",
+        }],
+    ),
+    caught(
+        "one-carrier-keeps-a-group-down",
+        "A node without one of its carriers takes a group that no other node takes.",
+        &[Change {
+            file: "core/node/src/interface.rs",
+            find: "self.is_partly_equipped && is_due",
+            replace: "false && is_due",
         }],
     ),
 ];
