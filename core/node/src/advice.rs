@@ -23,6 +23,8 @@ pub enum Remedy {
     StopOrAdd,
     /// A service does not stop on the members: end it, or correct its command.
     MendStop,
+    /// The members cannot be fenced: repair the device, or confirm that they are off.
+    MendFence,
     /// Two machines run as each of the members: switch the copy off.
     SwitchOffCopy,
     /// A copy has displaced the members: restart them, once it is off.

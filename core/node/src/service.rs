@@ -83,6 +83,8 @@ pub struct Service {
     stop_words: String,
     /// When it is next asked whether it is well.
     pub(crate) monitor_due: Option<Instant>,
+    /// When that would have been, while a rehearsal has it asked earlier.
+    pub(crate) regular_due: Option<Instant>,
 }
 
 impl Service {
@@ -98,6 +100,7 @@ impl Service {
             stops: 0,
             stop_words: String::new(),
             monitor_due: None,
+            regular_due: None,
         }
     }
 
@@ -126,7 +129,15 @@ impl Service {
     }
 
     pub(crate) fn arm_monitor(&mut self, now: Instant) {
+        self.regular_due = None;
         self.monitor_due = self.present.has_monitor.then(|| now + self.present.monitor_interval);
+    }
+
+    /// Has it asked now too. That answer is only shown: the service may still be getting ready.
+    pub(crate) fn monitor_early(&mut self, now: Instant) {
+        if self.monitor_due.is_some_and(|due| now < due) {
+            self.regular_due = self.monitor_due.replace(now);
+        }
     }
 
     /// Notes that a command begins, and returns whether a change begins with it.

@@ -8,6 +8,7 @@ use lifesign_core::node::{NodeId, NodeSet};
 
 use super::Node;
 use crate::advice::{Advice, Remedy};
+use crate::alert::Alert;
 use crate::engine::Driven;
 use crate::rehearsal::condition::Cause;
 
@@ -41,8 +42,13 @@ impl<E: Driven> Node<E> {
         };
         let returned = engine.gone().intersection(alive.with(me)).intersection(quorum.nodes());
         let stuck = quorum.nodes().iter().filter(|node| self.has_stuck_group(*node));
+        let unfenced = self.alerts().into_iter().filter_map(|(alert, _)| match alert {
+            Alert::FenceFailed(_, node, _) | Alert::Unfenceable(_, node) => Some(node),
+            _ => None,
+        });
         let all = [
             Remedy::MendStop.about(stuck),
+            Remedy::MendFence.about(unfenced.filter(|it| absent.contains(*it))),
             Remedy::SwitchOffCopy.about(doubled.intersection(alive).iter()),
             Remedy::Restart.about(doubled.difference(alive).iter()),
             Remedy::OpenFirewall.about(absent.iter().filter(sends)),

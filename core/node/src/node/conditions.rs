@@ -301,7 +301,12 @@ impl<E: Driven> Node<E> {
             forwarded: holding(Kind::Forwarding),
             validated: holding(Kind::Agent),
             round: own.round,
-            is_done: own.schedule.is_done(self.now),
+            is_done: own.schedule.is_done(self.now)
+                && self
+                    .groups
+                    .iter()
+                    .flat_map(|it| &it.services)
+                    .all(|it| it.regular_due.is_none()),
             wants_table: own.wants_table_until.is_some_and(|until| self.now < until),
         }
     }

@@ -75,7 +75,7 @@ impl<E: Driven> Node<E> {
 
     /// Returns a follower of a group that clients cannot reach here, or that fails here again and
     /// again. It can move only with that group, whose own failure on its holder comes first.
-    fn stranded_follower(&self, id: GroupId) -> Option<GroupId> {
+    pub(super) fn stranded_follower(&self, id: GroupId) -> Option<GroupId> {
         let is_up = self.engine.group(id)?.role().is_up();
         let unreached = if is_up { State::Down } else { State::Returning };
         let holder = || crate::outlook::holder(&self.engine, id).and_then(|it| self.summary_of(it));

@@ -212,7 +212,7 @@ impl Group {
 
     /// Monitors no service until the monitors are armed again.
     pub(super) fn forget_monitors(&mut self) {
-        self.services.iter_mut().for_each(|service| service.monitor_due = None);
+        self.services.iter_mut().for_each(|it| (it.monitor_due, it.regular_due) = (None, None));
     }
 
     /// Takes in whether another machine has its addresses, which ends a start that has not taken

@@ -99,6 +99,10 @@ impl<E: Driven> Node<E> {
             self.clear_damping(id);
         }
         self.call(Call::Takeover(group));
+        // That ends the pause after a failure.
+        for follower in group.map(|id| self.family(id).without(id)).unwrap_or_default().iter() {
+            self.call(Call::Takeover(Some(follower)));
+        }
         for id in self.ids().filter(is_meant) {
             let waits = self.is_outranked(id) || (group.is_none() && self.is_too_early(id));
             if let Some(it) = self.groups.get_mut(id.index()) {

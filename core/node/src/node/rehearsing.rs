@@ -66,7 +66,7 @@ pub(super) struct GroupRehearsal {
     pub(super) changing_since: Option<Instant>,
     /// Since when tests have shown that this holder does not serve.
     pub(super) failing_since: Option<Instant>,
-    /// Since when only maintenance has kept it from a standby that clients can reach.
+    /// Since when only an order has kept it from a node that could serve it.
     pub(super) cut_off_since: Option<Instant>,
     /// Whether the last start of a service has failed here.
     pub(super) has_failed_start: bool,
@@ -254,6 +254,8 @@ impl<E: Driven> Node<E> {
     fn join_round(&mut self, round: u32) {
         if round > self.rehearsing.round {
             self.rehearsing.round = round;
+            let services = self.groups.iter_mut().flat_map(|group| &mut group.services);
+            services.for_each(|service| service.monitor_early(self.now));
             self.rehearsing.schedule.request(|_| true, self.now);
         }
     }
@@ -343,7 +345,7 @@ impl<E: Driven> Node<E> {
         let before = core::mem::replace(&mut self.rehearsing.summary, summary);
         self.ids().for_each(|id| self.note_failures(id, &conditions));
         self.ids().for_each(|id| self.tell_ready(id));
-        self.ids().for_each(|id| self.yield_in_maintenance(id, &conditions));
+        self.ids().for_each(|id| self.yield_as_last_resort(id, &conditions));
         if before.unfit != summary.unfit {
             self.call(Call::Impaired(self.is_impaired()));
         }

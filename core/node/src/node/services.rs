@@ -91,11 +91,14 @@ impl<E: Driven> Node<E> {
         } else if (action, &judged) == (Action::Stop, &Judged::Good) {
             group.strays.take_in(at, Some(Fate::Stopped));
         }
+        let regular_due = service.regular_due.take();
+        self.rehearsing.is_touched |= regular_due.is_some();
         match judged {
             Judged::Unmonitored => {}
             _ if action != Action::Monitor => {
                 self.advance(id, |group| group.lifecycle.done(at, action, judged == Judged::Good));
             }
+            _ if regular_due.is_some() => service.monitor_due = regular_due,
             Judged::Failed(_) if !is_left_alone => self.handle_dead(id, at),
             _ => service.arm_monitor(self.now),
         }

@@ -1,12 +1,12 @@
-//! What the rehearsal means for the place of a group. It acts through readiness alone, so it never
-//! stops a group that no other node has claimed.
+//! What the rehearsal means for the place of a group. It acts through readiness, so only as a last
+//! resort does it stop a group that no other node has claimed.
 
 use lifesign_core::frame::Flags;
 use lifesign_core::group::{GroupId, GroupSet};
 use lifesign_core::node::{NodeId, NodeSet};
 use lifesign_core::time::Duration;
 
-use super::Node;
+use super::{Group, Node};
 use crate::damping::LONGEST_DAMPING;
 use crate::engine::Driven;
 use crate::lifecycle::Progress;
@@ -114,43 +114,66 @@ impl<E: Driven> Node<E> {
             && self.standbys(id).iter().any(is_proved)
     }
 
-    /// Gives up a group in maintenance that clients have not reached for a while, if a standby
-    /// could serve it. Services, and health checks that may ask them, are left to the operator:
-    /// a service that was stopped by hand may be started by hand at any moment.
-    pub(super) fn yield_in_maintenance(&mut self, id: GroupId, conditions: &[Condition]) {
-        let family = self.engine.maintenance_end(id).map_or(GroupSet::EMPTY, |_| self.family(id));
-        let is_bare =
-            family.iter().filter_map(|it| self.group(it)).all(|it| it.services.is_empty());
-        let is_cut_off = |id: GroupId| {
+    /// Gives up a group that has not been served here for a while, if only maintenance or a
+    /// `standby` keeps it from a node that could serve it. That node takes it once it is free.
+    pub(super) fn yield_as_last_resort(&mut self, id: GroupId, conditions: &[Condition]) {
+        let Some(group) = self.group(id).filter(|it| it.config.with.is_none()) else { return };
+        let mut others = group.config.nodes.iter().filter(|it| **it != self.me());
+        let is_due = group.lifecycle.is_up()
+            && self.is_unserved(id, conditions)
+            && others.any(|node| self.is_kept_from(id, *node));
+        let Some(group) = self.groups.get_mut(id.index()) else { return };
+        let since = &mut group.rehearsal.cut_off_since;
+        *since = since.or(Some(self.now)).filter(|_| is_due);
+        if since.take_if(|since| self.now.since(*since) >= LONGEST_DAMPING).is_some() {
+            self.give_up(id);
+        }
+    }
+
+    /// In maintenance, services and the health checks that may ask them are left to the operator: a
+    /// service that was stopped by hand may be started by hand at any moment.
+    fn is_unserved(&self, id: GroupId, conditions: &[Condition]) -> bool {
+        let family = self.family(id);
+        let members = || family.iter().filter_map(|id| Some((id, self.group(id)?)));
+        let is_bare = members().all(|it| it.1.services.is_empty());
+        let is_managed = is_bare || self.engine.maintenance_end(id).is_none();
+        let is_cut_off = |(id, group): (GroupId, &Group)| {
             let fails = |it: &Condition| {
                 (it.group, it.state, it.impact) == (Some(id), State::Fails, Impact::Service)
-                    && !matches!(it.kind, Kind::Group | Kind::Replica | Kind::Agent)
+                    && it.kind != Kind::Group
+                    && (is_managed || !matches!(it.kind, Kind::Replica | Kind::Agent))
             };
-            self.group(id).filter(|it| it.lifecycle.is_up()).is_some_and(|it| {
-                !it.is_equipped
-                    || (is_bare && it.checks.has_failed())
-                    || !self.interfaces.reaches(id, &it.fallback, &self.engine)
-                    || conditions.iter().any(fails)
-            })
+            !group.is_equipped
+                || (is_managed && group.checks.has_failed())
+                || !self.interfaces.reaches(id, &group.fallback, &self.engine)
+                || conditions.iter().any(fails)
         };
-        // Programs are not tested in maintenance, so their last results count.
+        members().filter(|it| it.1.lifecycle.is_up()).any(is_cut_off)
+            || (is_managed && self.stranded_follower(id).is_some())
+    }
+
+    /// Returns whether `node` could serve a group, and does not take it from its holder by order.
+    fn is_kept_from(&self, id: GroupId, node: NodeId) -> bool {
+        let Some((Some(summary), all)) = self.conditions_of(node) else { return false };
+        let family = self.family(id);
         let stands_in_way = |it: &Condition| {
             let is_meant = |id| {
                 family.contains(id) && (it.impact != Impact::Verdict || it.kind == Kind::Group)
             };
-            it.state == State::Fails && it.group.map_or(it.kind == Kind::Evidence, is_meant)
+            (it.state == State::Fails || (it.cause == Cause::FailedStart && it.group != Some(id)))
+                && it.group.map_or(it.kind == Kind::Evidence, is_meant)
         };
-        let is_fit = |node| {
-            self.conditions_of(node)
-                .is_some_and(|(fresh, all)| fresh.is_some() && !all.iter().any(stands_in_way))
-        };
-        let is_due = family.iter().any(is_cut_off) && self.standbys(id).iter().any(is_fit);
-        let Some(group) = self.groups.get_mut(id.index()) else { return };
-        let since = &mut group.rehearsal.cut_off_since;
-        *since = since.or(Some(self.now)).filter(|_| is_due && group.config.with.is_none());
-        if since.take_if(|since| self.now.since(*since) >= LONGEST_DAMPING).is_some() {
-            self.give_up(id);
-        }
+        let is_set_aside =
+            |it: &Condition| it.cause == Cause::Standby && it.group.is_none_or(|it| it == id);
+        // Programs are not tested in maintenance, so their last results count.
+        let is_ordered = self.engine.maintenance_end(id).is_some()
+            || (all.iter().any(is_set_aside) && summary.proved.covers(family));
+        let config = self.engine.config().groups.get(id.index());
+        let mut rivals = config.into_iter().flat_map(|it| it.apart.iter());
+        is_ordered
+            && !all.iter().any(stands_in_way)
+            && self.may_move(id, node)
+            && !rivals.any(|rival| outlook::holder(&self.engine, rival) == Some(node))
     }
 
     /// Notes since when a group has not been served here.

@@ -70,7 +70,8 @@ impl World {
                         | Obstacle::Unreserved(_)
                 )
             );
-        let is_standby = engine.obstacle(id) == Some(Obstacle::Standby);
+        // Without evidence, a holder does not know that a node on standby would do better.
+        let is_standby = engine.obstacle(id) == Some(Obstacle::Standby) && self.setup.links == 0;
         let is_worked_on = outlook::holder(engine, id).is_some_and(|holder| {
             let may_be_stopped = !self.setup.is_bare && self.is_connected(holder.number(), id);
             is_standby || (engine.maintenance_end(id).is_some() && may_be_stopped)

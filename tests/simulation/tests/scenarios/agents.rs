@@ -1,7 +1,10 @@
 //! Replicas and fence agents.
 
 use lifesign_core::group::Guard;
+use lifesign_core::node::LinkId;
+use lifesign_node::advice::Remedy;
 use lifesign_node::alert::Alert;
+use lifesign_node::input::Input;
 use lifesign_tests::fault::Fault;
 use lifesign_tests::story::{MS, expect_holder, safe};
 use lifesign_tests::world::{Setup, World};
@@ -29,6 +32,9 @@ fn a_group_waits_until_a_fence_agent_has_succeeded() {
     expect_holder(&mut world, 5000, Some(0));
     let alerts = world.daemon(1).unwrap().alerts();
     assert!(matches!(alerts[..], [(Alert::FenceFailed(..), _)]), "{alerts:?}");
+    let links = Input::Links(LinkId::new(0).into_iter().collect());
+    world.command(1, |node, now| node.handle(links, now));
+    assert_eq!(world.daemon(1).unwrap().advice(true)[0].remedy, Remedy::MendFence);
     world.apply(&Fault::ResetStuck { stuck: false });
     world.run_for(60_000 * MS);
     assert!(world.holder(0) == Some(1) && world.is_running(0), "{}", world.told());

@@ -206,3 +206,26 @@ fn a_follower_that_starts_nowhere_moves_its_leader_once() {
     expect_holder(&mut world, 3000, Some(0));
     assert!(world.is_served(1));
 }
+
+#[test]
+fn a_takeover_tries_a_follower_at_once() {
+    let mut world = with_broken_follower(&[0]);
+    world.set_mishap(0, Mishap::Program(1), false);
+    world.apply(&Fault::Order { host: 0, group: Some(0), order: Order::Takeover });
+    expect_holder(&mut world, 1000, Some(0));
+    assert!(world.is_served(1));
+}
+
+#[test]
+fn a_node_on_standby_serves_what_the_holder_does_not() {
+    for (group, is_follower) in [(None, false), (Some(0), false), (None, true)] {
+        let mut world =
+            running(Setup { groups: 2, with: vec![(1, 0)], ..Setup::standard(2, 1) }, 10);
+        world.apply(&Fault::Order { host: 1, group, order: Order::Standby });
+        world.set_mishap(0, Mishap::Program(1), is_follower);
+        let order = if is_follower { Order::Failed } else { Order::Unready };
+        world.apply(&Fault::Order { host: 0, group: Some(is_follower.into()), order });
+        expect_holder(&mut world, 8000, Some(0));
+        expect_service(&mut world);
+    }
+}

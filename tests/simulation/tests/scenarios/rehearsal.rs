@@ -451,3 +451,17 @@ fn a_requested_rehearsal_runs_on_all_nodes_and_brings_the_whole_table() {
         "{table:?}"
     );
 }
+
+#[test]
+fn a_requested_rehearsal_asks_the_monitors_and_restarts_nothing() {
+    let mut world = after(Setup { heartbeat_ms: 150, ..pair() }, &[]);
+    world.command(0, |node, now| node.order_restart((group(), 0), now).unwrap());
+    world.run_for(10 * MS);
+    order(&mut world, 0, Order::Failed);
+    world.command(1, |node, now| node.order_rehearsal(true, now));
+    world.run_for(900 * MS);
+    expect_all(&world, |it| !is_good(it));
+    assert!(!world.is_served(0));
+    world.run_for(400 * MS);
+    assert!(world.is_served(0), "{}", world.told());
+}

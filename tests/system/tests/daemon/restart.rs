@@ -121,6 +121,19 @@ fn a_renamed_cluster_does_not_blame_its_key() {
 }
 
 #[test]
+fn a_takeover_waits_for_a_follower_that_was_down() {
+    let follower = "[[group]]\nname = 'more'\nwith = 'www'\naddresses = ['10.77.0.150/24']\n";
+    served(Setup::patient_pair(), follower, |trial| {
+        trial.write("alpha.start.disk", "");
+        assert_eq!(run(trial, "alpha", &["restart", "more"]).status.code(), Some(1));
+        await_verdict(trial, false);
+        trial.write("slow", "");
+        trial.order("beta", &["takeover", "www"]);
+        assert!(calls(trial).ends_with("beta start app"));
+    });
+}
+
+#[test]
 fn a_move_fails_with_a_follower_or_a_stop() {
     let follower = service("cache")
         + "[[group]]\nname = 'more'\nwith = 'www'\naddresses = ['10.77.0.150/24']\n";

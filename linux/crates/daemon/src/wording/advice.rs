@@ -25,6 +25,11 @@ pub(crate) fn report(advice: Advice, settings: &Config, file: &Path) -> AdviceRe
             "a service does not stop on {names}: end it by hand, or correct its `stop` and reload \
              lifesign; the group goes on once that command succeeds"
         ),
+        Remedy::MendFence => format!(
+            "a group waits until {names} is fenced: repair the fence device; or make sure that the \
+             machine is off, and run `lifesign fence confirm {}` here",
+            members.first().map_or("NODE", String::as_str)
+        ),
         Remedy::SwitchOffCopy => format!("a second machine runs as {names}: switch the copy off"),
         Remedy::Restart => format!(
             "another machine has run as {names}: make sure that it is off, then restart lifesign \
@@ -35,8 +40,8 @@ pub(crate) fn report(advice: Advice, settings: &Config, file: &Path) -> AdviceRe
              machine has run, switch that off and restart lifesign here"
         ),
         Remedy::Reach => format!(
-            "start lifesign on {names}, or on a replacement; if it runs, {path}, and that all \
-             files have the right addresses and keys"
+            "start lifesign on {names}, or on a replacement; if it runs, {path}, that all files \
+             have the right addresses and keys, and that no copy of this machine runs"
         ),
         Remedy::FetchFile => format!(
             "if this node does not get the active configuration within some seconds, copy the \
@@ -54,17 +59,21 @@ pub(crate) fn report(advice: Advice, settings: &Config, file: &Path) -> AdviceRe
         Remedy::Readmit => format!(
             "give {names} a vote again: `lifesign settings --write`, then `lifesign apply {file}`"
         ),
-        Remedy::Recover if members.is_empty() => {
-            "only if no node runs besides those that are listed as alive: `lifesign recover`"
-                .to_owned()
-        }
-        Remedy::Recover => format!(
-            "only if {names} cannot be brought back and will stay off: `lifesign recover {}`",
-            members.join(" ")
-        ),
+        Remedy::Recover => recover(&members, &names),
         Remedy::Other => String::new(),
     };
     AdviceReport { remedy: advice.remedy, members, text }
+}
+
+fn recover(members: &[String], names: &str) -> String {
+    if members.is_empty() {
+        return "only if no node runs besides those that are listed as alive: `lifesign recover`"
+            .to_owned();
+    }
+    let members = members.join(" ");
+    format!(
+        "only if {names} cannot be brought back and will stay off: `lifesign recover {members}`"
+    )
 }
 
 fn path_check(settings: &Config) -> String {

@@ -5,8 +5,8 @@ use lifesign_control::report::{GroupReport, Status};
 
 use super::{Outcome, chosen, has_started, is_about_service};
 
-/// Returns the `outcome` of a move of `leader` with those followers that ran `before` and have
-/// failed. Returns nothing while one is still to start, unless it `is_late`.
+/// Returns the `outcome` of a move of `leader` with those followers that ran or failed `before`,
+/// and have failed now. Returns nothing while one is still to start, unless it `is_late`.
 pub(super) fn added(
     mut outcome: Outcome,
     (before, report): (&Status, &Status),
@@ -23,7 +23,10 @@ pub(super) fn added(
     };
     let mut waits = false;
     for group in report.groups.iter().filter(follows) {
-        let earlier = chosen(before, Some(&group.name)).find(|it| has_started(before, it));
+        let mut findings = before.evidence.iter().flat_map(EvidenceReport::findings);
+        let had_failed = findings.any(|it| is_about_service(it, group));
+        let earlier =
+            chosen(before, Some(&group.name)).find(|it| had_failed || has_started(before, it));
         let is_there = has_started(report, group) && group.holder == leader.holder;
         let Some(earlier) = earlier.filter(|_| !is_there && !group.disabled) else { continue };
         let was_tried = group.holder.is_none() && group.token > earlier.token;

@@ -222,8 +222,8 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "Maintenance does not keep a group without services on a node that is not ready.",
         &[Change {
             file: "core/node/src/node/yielding.rs",
-            find: "is_bare && it.checks.has_failed()",
-            replace: "is_bare && false",
+            find: "= is_bare ||",
+            replace: "= (is_bare && false) ||",
         }],
     ),
     caught(
@@ -233,6 +233,15 @@ pub(super) const MUTANTS: &[Mutant] = &[
             file: "core/node/src/interface.rs",
             find: "self.is_partly_equipped && is_due",
             replace: "false && is_due",
+        }],
+    ),
+    caught(
+        "standby-keeps-a-group-down",
+        "A node on standby gets a group that its holder does not serve.",
+        &[Change {
+            file: "core/node/src/node/yielding.rs",
+            find: "all.iter().any(is_set_aside)",
+            replace: "all.iter().take(0).any(is_set_aside)",
         }],
     ),
 ];

@@ -255,4 +255,13 @@ pub(super) const MUTANTS: &[Mutant] = &[
             replace: "impact: Impact::Verdict",
         }],
     ),
+    caught(
+        "rehearsal-trusts-old-monitors",
+        "A requested rehearsal asks the monitors.",
+        &[Change {
+            file: "core/node/src/service.rs",
+            find: "|due| now < due",
+            replace: "|due| now > due",
+        }],
+    ),
 ];
