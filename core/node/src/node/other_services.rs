@@ -44,7 +44,7 @@ impl<E: Driven> Node<E> {
                 Cause::OtherServices(counts) => Some(*counts.get(id.index())? > own),
                 _ => None,
             });
-            *known = has_more.unwrap_or(differs && known.is_some()).then_some(other);
+            *known = has_more.unwrap_or_else(|| differs && known.is_some()).then_some(other);
         }
     }
 
