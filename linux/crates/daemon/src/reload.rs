@@ -105,6 +105,7 @@ impl Daemon {
     pub(super) fn adopt(&mut self) -> bool {
         let settings = self.agreement.running(self.node.core.next_settings());
         let has_gone = settings == self.node.settings || self.adopt_settings(settings);
+        self.groups.finish_change(&self.node);
         // After the addresses, through which gateways are reached.
         self.groups.take_up_routing(&mut self.node);
         self.look_at_routing();

@@ -4,6 +4,8 @@
 //! be started in another way, another program may be meant. Then what runs is watched and stopped
 //! as it was started, and the next start is the first by the new settings.
 
+use std::task::Poll;
+
 use lifesign_core::group::GroupId;
 use lifesign_host::config::{Config, Service};
 use lifesign_net::virtual_ip::error::Error;
@@ -60,10 +62,20 @@ impl Groups {
         has_gone
     }
 
+    /// Has the kernel lease forget the addresses that have left, unless a change may yet add some.
+    pub(crate) fn finish_change(&mut self, node: &Node) {
+        if node.core.next_settings().is_none() {
+            self.addresses.finish();
+        }
+    }
+
     /// Has held groups take their new addresses, once the kernel lease has answered.
     pub(crate) fn take_new_addresses(&mut self, node: &mut Node) {
         for id in self.changing.iter() {
-            if self.addresses.poll_enforced(id.index()).is_ready() {
+            if let Poll::Ready(outcome) = self.addresses.poll_enforced(id.index()) {
+                if let Err(error) = outcome {
+                    alert_unchanged(id, Some(&error), node);
+                }
                 self.changing.remove(id);
                 self.recover(id, node);
             }

@@ -107,9 +107,13 @@ impl Attachments {
         if !self.interfaces.contains_key(&index) {
             self.list_again(Some(now))?;
         }
-        self.interfaces.entry(index).and_modify(|known| known.is_home = true);
+        self.set_home(index, true);
         self.note_traffic_control();
         Ok(())
+    }
+
+    pub(super) fn set_home(&mut self, index: u32, is_home: bool) {
+        self.interfaces.entry(index).and_modify(|known| known.is_home = is_home);
     }
 
     pub(super) fn indices(&self) -> Vec<u32> {

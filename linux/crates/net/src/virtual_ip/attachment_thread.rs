@@ -4,7 +4,7 @@
 //! A thread of its own does that, because each step may wait for the kernel's lock of all
 //! interfaces, for seconds while hundreds of them are deleted.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::os::fd::{AsFd, OwnedFd};
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::sync::{Arc, Mutex};
@@ -43,6 +43,8 @@ pub(super) struct Guard {
 pub(super) struct Order {
     pub(super) edition: u64,
     pub(super) subjects: Vec<Subject>,
+    /// The interfaces that get their first service address.
+    pub(super) homes: BTreeSet<u32>,
     pub(super) records: Arc<Records>,
 }
 
@@ -85,6 +87,7 @@ impl Guard {
             events: sender,
             orders: Mutex::new(ordered),
             order: None,
+            loaded: 0,
             outcomes: done,
         };
         let (events, outcomes) = (Mutex::new(events), Mutex::new(outcomes));
@@ -145,8 +148,10 @@ impl State {
     }
 
     fn make_home(&mut self, index: u32) -> Result<(), Error> {
+        let was_home = self.attachments.is_home(index);
         self.attachments.make_home(index, clock::now())?;
-        self.attach(index).map(drop)
+        // It gets no address then, and must not fail later orders.
+        self.attach(index).map(drop).inspect_err(|_| self.attachments.set_home(index, was_home))
     }
 
     fn attach(&mut self, index: u32) -> Result<Option<Instant>, Error> {
@@ -170,6 +175,8 @@ struct Watcher {
     orders: Mutex<Receiver<Order>>,
     /// The last order, if it has failed.
     order: Option<Order>,
+    /// The edition of the programs. Another attempt at an order keeps them.
+    loaded: u64,
     outcomes: Sender<Outcome>,
 }
 
@@ -208,9 +215,11 @@ impl Watcher {
 
     /// Fails if an interface for service addresses lacks the programs. Others are tried again.
     fn replace(&mut self, order: &Order) -> Result<(), Error> {
-        let programs = Programs::load(&order.records, &order.subjects)?;
+        if self.loaded != order.edition {
+            let programs = Programs::load(&order.records, &order.subjects)?;
+            (lock(&self.state).programs, self.loaded) = (programs, order.edition);
+        }
         let mut state = lock(&self.state);
-        state.programs = programs;
         state.attachments.note_traffic_control();
         let indices = state.attachments.indices();
         drop(state);
@@ -222,7 +231,7 @@ impl Watcher {
                 Err(_) => _ = self.due.insert(index, clock::now()),
             }
         }
-        Ok(())
+        order.homes.iter().try_for_each(|index| lock(&self.state).make_home(*index))
     }
 
     fn read_events(&mut self, buffer: &mut [u8], now: Instant) {

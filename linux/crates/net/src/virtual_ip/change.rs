@@ -14,8 +14,12 @@ pub trait StagedChange {
     /// Changes the addresses of a group. Those that leave are gone when this returns.
     fn stage(&mut self, group: usize, services: &[ServiceAddress]) -> Result<(), Error>;
 
-    /// Has the lease follow all that was staged.
+    /// Has the lease follow all that was staged, if an address is new. Those that have left stay
+    /// closed otherwise, so that a change in two phases replaces the programs once.
     fn commit(&mut self) -> Result<(), Error>;
+
+    /// Has the lease forget the addresses that have left, at the end of a change.
+    fn finish(&mut self);
 
     /// Returns whether the lease covers every address of a group, as of the last
     /// [`Addresses::handle_timeout`]. Until then [`Addresses::acquire`] leaves the new ones out.
@@ -50,9 +54,17 @@ impl StagedChange for Addresses {
     }
 
     fn commit(&mut self) -> Result<(), Error> {
-        let has_new = self.slots.iter().any(|slot| !self.lease.is_enforced(slot.subject));
-        self.lease.enforce();
-        if has_new { self.hear_of_all().and_then(|()| self.look_at_host()) } else { Ok(()) }
+        if self.slots.iter().all(|slot| self.lease.is_enforced(slot.subject)) {
+            return Ok(());
+        }
+        self.enforce();
+        self.hear_of_all().and_then(|()| self.look_at_host())
+    }
+
+    fn finish(&mut self) {
+        if self.lease.has_unordered() {
+            self.enforce();
+        }
     }
 
     fn poll_enforced(&self, group: usize) -> Poll<Result<(), Error>> {
@@ -76,8 +88,26 @@ impl Addresses {
     /// [`release`](Self::release): what was not done yet is done by another call.
     pub fn change(&mut self, group: usize, services: &[ServiceAddress]) -> Result<(), Error> {
         let (staged, committed) = (self.stage(group, services), self.commit());
+        self.finish();
         let enforced = self.lease.await_enforcer();
+        self.note_guarded();
         staged.and(committed).and(enforced)
+    }
+
+    /// Gives the enforcer the addresses, and the adapters on which it is not known to be in force.
+    fn enforce(&mut self) {
+        let homes = self.slots.iter().filter_map(Slot::index);
+        self.lease.enforce(homes.filter(|index| !self.guarded.contains(index)).collect());
+        self.note_guarded();
+    }
+
+    /// Takes in that the lease is in force on the adapters of the addresses that it covers.
+    pub(super) fn note_guarded(&mut self) {
+        let enforced = self.slots.iter().filter(|slot| self.lease.is_enforced(slot.subject));
+        self.guarded.extend(enforced.filter_map(Slot::index));
+        self.guarded.sort_unstable();
+        self.guarded.dedup();
+        self.keep_own_macs();
     }
 
     /// Gives up the addresses in some slots, and the slots with them.
@@ -104,7 +134,6 @@ impl Addresses {
         slot.place = Place::find(service, &self.adapters, &installed, is_service);
         let sibling = self.slots.iter().find(|other| other.group == group);
         slot.refresh = sibling.map(|other| other.refresh.clone()).unwrap_or_default();
-        slot.index().map_or(Ok(()), |index| self.guard(index))?;
         self.lease.replace(place, Subject::from(service.ip))?;
         self.slots.push(slot);
         self.count_members();

@@ -15,7 +15,9 @@ impl Addresses {
     pub fn handle_timeout(&mut self, now: Instant) {
         let now_us = now.as_micros();
         self.counters.failures += u64::from(self.start_threads().is_err());
-        self.lease.follow_enforcer();
+        if self.lease.follow_enforcer() {
+            self.note_guarded();
+        }
         while let Some(event) = self.lease.poll_event() {
             self.tell(event);
         }

@@ -247,6 +247,15 @@ pub(super) const MUTANTS: &[Mutant] = &[
         }],
     ),
     caught(
+        "new-interface-without-programs",
+        "A new address waits for the programs on its interface.",
+        &[Change {
+            file: "linux/crates/net/src/virtual_ip/attachment_thread.rs",
+            find: "order.homes.iter().try_for_each",
+            replace: "order.homes.iter().take(0).try_for_each",
+        }],
+    ),
+    caught(
         "proxy-arp-beside-the-holder",
         "The host's proxy ARP does not answer for a service address on its own interface.",
         &[Change {

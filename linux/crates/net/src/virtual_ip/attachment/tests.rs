@@ -8,7 +8,7 @@ use super::super::event::AddressEvent;
 use super::super::lease::{Enforcer, EnforcerChoice};
 use super::super::netlink::steps::run;
 use super::super::under_test::{await_that, forgo_tcx, traces};
-use super::super::{Addresses, ServiceAddress};
+use super::super::{Addresses, ServiceAddress, StagedChange};
 use super::*;
 use crate::namespace::{self, Users, cable};
 
@@ -168,4 +168,23 @@ fn a_crowd_of_containers_gets_filters_and_their_owner_a_head_start() {
     assert!(!is_guarded(&last));
     assert_eq!(attach_all(now + HEAD_START), None);
     assert!(is_guarded(&last) && !is_guarded("peer0"));
+}
+
+#[test]
+fn the_thread_attaches_to_the_interface_of_a_new_address() {
+    let Some(()) = enter("the_thread_attaches_to_the_interface_of_a_new_address") else { return };
+    run("ip link add new type veth peer name taken");
+    run("tc qdisc add dev taken ingress");
+    let on = |name: &str| {
+        [ServiceAddress { ip: [10, 88, 0, 100].into(), prefix: 24, adapter: name.into() }]
+    };
+    let mut addresses = Addresses::open(&[vec![]], EnforcerChoice::Only(Enforcer::Bpf)).unwrap();
+    addresses.stage(0, &on("new")).and_then(|()| addresses.commit()).unwrap();
+    assert!(!is_guarded("new") && addresses.poll_enforced(0).is_pending());
+    for (name, is_usable) in [("taken", false), ("new", true)] {
+        assert_eq!(addresses.change(0, &on(name)).is_ok(), is_usable);
+        let now = clock::now();
+        addresses.acquire(0, now + Duration::from_millis(600_000), now).unwrap();
+        assert_eq!([is_guarded(name), run("ip address").contains("10.88.0.100")], [is_usable; 2]);
+    }
 }

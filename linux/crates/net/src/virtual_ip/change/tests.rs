@@ -14,6 +14,7 @@ use super::*;
 use crate::namespace::elsewhere::Elsewhere;
 use crate::namespace::{Users, cable, enter};
 use crate::virtual_ip::lease::{Enforcer, EnforcerChoice};
+use crate::virtual_ip::netlink::steps::run;
 use crate::virtual_ip::under_test::{self, is_answered};
 
 fn service(ip: &str) -> ServiceAddress {
@@ -179,4 +180,33 @@ fn a_new_address_waits_for_its_lease_while_the_others_are_renewed() {
     addresses.lease.revoke(&addresses.leased(0).unwrap()).unwrap();
     assert_eq!(answered(), [false; 2]);
     assert_eq!(inodes(), before, "to close a packet socket takes long");
+}
+
+/// Returns the programs on the interface `near`, which differ after each replacement.
+fn programs() -> String {
+    let index = nix::net::if_::if_nametoindex("near").unwrap();
+    let on_tcx = lifesign_os::sys::bpf::query(index, 46).unwrap_or_default();
+    format!("{on_tcx:?} {}", run("tc filter show dev near ingress"))
+}
+
+#[test]
+fn a_new_address_in_place_of_another_replaces_the_programs_once() {
+    let name = "virtual_ip::change::tests::\
+                a_new_address_in_place_of_another_replaces_the_programs_once";
+    let Some(enforcer) = under_test::enter(name) else { return };
+    let _client = lay();
+    let [old, new] = ["10.77.0.100", "10.77.0.101"].map(service);
+    let mut addresses = Addresses::open(&[vec![old]], EnforcerChoice::Only(enforcer)).unwrap();
+    let mut replaces = |services: &[ServiceAddress], is_last: bool| {
+        let before = programs();
+        addresses.stage(0, services).and_then(|()| addresses.commit()).unwrap();
+        if is_last {
+            addresses.finish();
+        }
+        addresses.lease.await_enforcer().unwrap();
+        programs() != before
+    };
+    let is_bpf = enforcer == Enforcer::Bpf;
+    assert_eq!([replaces(&[], false), replaces(&[new], true)], [false, is_bpf]);
+    assert_eq!([false, true, true].map(|is_last| replaces(&[], is_last)), [false, is_bpf, false]);
 }

@@ -4,6 +4,7 @@
 //! The enforcer learns of all replacements at once, as a new *edition* of the subjects. That may
 //! take a thread some time, in which the new subjects are not *enforced* and must not be installed.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use lifesign_core::group::MAX_GROUPS;
@@ -54,7 +55,10 @@ impl Lease {
             self.terms.push(Term::default());
         }
         self.vacate(&[slot])?;
-        self.know_direct_routing(slot, false);
+        // The old programs go on judging an address that has left by this place.
+        if subject != Subject::Vacant {
+            self.know_direct_routing(slot, false);
+        }
         self.locate(slot, 0, 0);
         if let Some(known) = self.subjects.get_mut(slot) {
             *known = subject;
@@ -63,33 +67,35 @@ impl Lease {
         Ok(())
     }
 
-    /// Gives the enforcer the subjects, if it does not know all of them. Does not wait.
-    pub(crate) fn enforce(&mut self) {
-        if self.editions.unknown.is_empty() {
-            return;
-        }
+    /// Returns whether a subject has been replaced since the last edition.
+    pub(crate) fn has_unordered(&self) -> bool {
+        self.editions.unknown.iter().any(|(_, first)| self.editions.ordered < *first)
+    }
+
+    /// Gives the enforcer the subjects, and further interfaces that are to have service addresses.
+    /// Does not wait.
+    pub(crate) fn enforce(&mut self, homes: BTreeSet<u32>) {
         let edition = self.editions.ordered + 1;
         (self.editions.ordered, self.editions.failure) = (edition, None);
         match &mut self.mechanism {
             Mechanism::Bpf(records, guard) => {
                 let (subjects, records) = (self.subjects.clone(), Arc::clone(records));
-                guard.replace(Order { edition, subjects, records });
+                guard.replace(Order { edition, subjects, homes, records });
             }
             Mechanism::Nftables(tables) => {
-                self.editions.handle((edition, tables.replace(&self.subjects)));
+                let guarded = homes.into_iter().try_for_each(|index| tables.guard(index));
+                let outcome = guarded.and_then(|()| tables.replace(&self.subjects));
+                self.editions.handle((edition, outcome));
             }
             Mechanism::ValidLifetime => self.editions.handle((edition, Ok(()))),
         }
         self.nat.cover(self.mechanism.covered(&self.subjects));
     }
 
-    /// Takes in how far the enforcer has come.
-    pub(crate) fn follow_enforcer(&mut self) {
-        if let Mechanism::Bpf(_, guard) = &self.mechanism
-            && let Some(outcome) = guard.poll_outcome()
-        {
-            self.editions.handle(outcome);
-        }
+    /// Takes in how far the enforcer has come, and returns whether that is news.
+    pub(crate) fn follow_enforcer(&mut self) -> bool {
+        let Mechanism::Bpf(_, guard) = &self.mechanism else { return false };
+        guard.poll_outcome().map(|outcome| self.editions.handle(outcome)).is_some()
     }
 
     /// Waits for what [`enforce`](Self::enforce) has begun.
@@ -104,8 +110,9 @@ impl Lease {
     }
 
     /// Returns whether the enforcer has yet to answer.
-    pub(crate) const fn is_changing(&self) -> bool {
-        !self.editions.unknown.is_empty() && self.editions.failure.is_none()
+    pub(crate) fn is_changing(&self) -> bool {
+        let Editions { ordered, unknown, failure } = &self.editions;
+        unknown.iter().any(|(_, first)| first <= ordered) && failure.is_none()
     }
 
     /// Returns why the enforcer has not taken the subjects.
