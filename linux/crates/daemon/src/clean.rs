@@ -6,7 +6,7 @@ use std::path::Path;
 use lifesign_host::config::Config;
 use lifesign_net::gateway::Gateway;
 use lifesign_net::virtual_ip::lease::EnforcerChoice;
-use lifesign_net::virtual_ip::{Addresses, MacPlan, ServiceAddress};
+use lifesign_net::virtual_ip::{Addresses, MacPlan, ServiceAddress, take_down};
 
 use super::options::{StartError, refused};
 use super::preflight;
@@ -31,5 +31,7 @@ pub fn clean(file: &Path) -> Result<(), StartError> {
     // A lease of its own keeps the addresses silent until they are deleted.
     let mut addresses =
         Addresses::open_with_macs(&groups, Some(&macs), EnforcerChoice::Auto).map_err(refused)?;
-    addresses.remove_leftovers().and_then(|_| addresses.close()).map_err(refused)
+    addresses.remove_leftovers().and_then(|_| addresses.close()).map_err(refused)?;
+    take_down::remove_remains();
+    Ok(())
 }

@@ -62,7 +62,8 @@ fn changed(trial: &Trial, from: &str, to: &str) -> String {
     text.replacen(from, &to.replace('$', from), 1)
 }
 
-/// Returns the routes and rules of a server, without those that the kernel makes for addresses.
+/// Returns the routes and rules of a server, without those that the kernel makes for addresses
+/// and those that the lease has for ARP.
 fn routing(trial: &mut Trial, name: &str) -> Vec<String> {
     let commands = ["ip -N route show table all", "ip -N -4 rule", "ip -N -6 rule"];
     let text = commands.map(|command| trial.run_on(name, command)).concat();
@@ -74,7 +75,10 @@ fn routing(trial: &mut Trial, name: &str) -> Vec<String> {
         let kind = kinds.iter().find_map(|(code, kind)| Some((kind, line.strip_prefix(code)?)));
         kind.map_or_else(|| line.clone(), |(kind, rest)| format!("{kind} {rest}"))
     };
-    lines.filter(|line| !line.contains("proto 2 ")).map(named).collect()
+    lines
+        .filter(|line| !line.contains("proto 2 ") && !line.contains("fwmark 0x4c000000 "))
+        .map(named)
+        .collect()
 }
 
 fn has_all(lines: &[String]) -> bool {

@@ -47,6 +47,21 @@ fn the_supervisor_of_a_killed_daemon_leaves_nothing() {
 }
 
 #[test]
+fn clean_removes_what_a_stop_has_left_against_proxy_arp() {
+    trial::run(PROGRAM, Setup::pair(), |trial| {
+        trial.run_on("alpha", "sysctl -qw net.ipv4.conf.eth0.proxy_arp=1");
+        let left =
+            |trial: &mut Trial| ["ip rule", "nft list tables"].map(|it| trial.run_on("alpha", it));
+        let before = left(trial);
+        trial.begin();
+        trial.stop("alpha");
+        assert_ne!(left(trial), before);
+        assert_eq!(clean(trial), (Some(0), String::new()));
+        assert_eq!(left(trial), before);
+    });
+}
+
+#[test]
 fn clean_removes_what_killed_processes_have_left_and_nothing_of_a_running_daemon() {
     trial::run(PROGRAM, Setup::pair(), |trial| {
         trial.begin();

@@ -213,8 +213,8 @@ fn tell(event: AddressEvent, node: &mut Node) {
         AddressEvent::NatUnguarded { reason, .. } => {
             let modules =
                 "nf_tables, nft_chain_nat, nft_nat, nft_ct, nft_fib_ipv4 and nft_fib_ipv6";
-            let text =
-                format!("{}; load the modules {modules}", uncovered("the host's NAT", reason));
+            let ways = "the host's NAT, proxy ARP or old IPv6 sockets";
+            let text = format!("{}; it needs the modules {modules}", uncovered(ways, reason));
             node.set_alert(Alert::NatUncovered, Some(text));
         }
         AddressEvent::NatGuarded => node.set_alert(Alert::NatUncovered, None),

@@ -13,7 +13,7 @@ use super::message::{self, Listed, PROTOCOL};
 use crate::virtual_ip::error::Error;
 use crate::virtual_ip::message::Message;
 use crate::virtual_ip::netlink::{Adapter, Netlink};
-use crate::virtual_ip::routing::FAMILIES;
+use crate::virtual_ip::routing::{FAMILIES, is_rule_for_arp};
 
 /// A connection to the kernel's routes and rules.
 #[derive(Debug)]
@@ -131,7 +131,9 @@ impl Kernel {
     /// Lists the priorities and tables of the rules for the family of `ip`.
     pub(super) fn lookups(&mut self, ip: IpAddr) -> Result<Vec<(u32, u32)>, Error> {
         let family = FAMILIES[usize::from(ip.is_ipv6())];
-        self.list([family, 0], (libc::RTM_GETRULE, libc::RTM_NEWRULE), message::read_lookup)
+        self.list([family, 0], (libc::RTM_GETRULE, libc::RTM_NEWRULE), |rule| {
+            message::read_lookup(rule).filter(|_| !is_rule_for_arp(rule))
+        })
     }
 
     /// Lists the routes or rules of a family; of one protocol, unless that is zero.

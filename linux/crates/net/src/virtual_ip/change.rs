@@ -54,6 +54,7 @@ impl StagedChange for Addresses {
     }
 
     fn commit(&mut self) -> Result<(), Error> {
+        self.lease.know_homes(&self.slots);
         if self.slots.iter().all(|slot| self.lease.is_enforced(slot.subject)) {
             return Ok(());
         }

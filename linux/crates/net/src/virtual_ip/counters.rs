@@ -10,7 +10,6 @@ use super::footprint::Footprint;
 use super::lease::{Enforcer, EnforcerChoice, Refusal};
 use super::netlink::Netlink;
 use super::nftables::arp_filter::ArpFilter;
-use super::nftables::old_sockets;
 use super::subnet_route::{self, Subnet};
 use super::take_down::delete_all;
 use super::{Addresses, MacPlan, ServiceAddress, Slot, TakeDown, conntrack, source_routing, vmac};
@@ -89,7 +88,6 @@ impl Addresses {
         vmac::clear(&mut self.netlink, self.source_routing.mark())?;
         source_routing::clear(&mut self.netlink, self.source_routing.mark())?;
         self.arp_filter.as_mut().map_or(Ok(()), ArpFilter::remove)?;
-        old_sockets::silence(&self.services());
         let forgotten = conntrack::forget_translated(&self.services());
         self.lease.remove().and(forgotten)
     }
@@ -101,8 +99,8 @@ impl Addresses {
     pub fn take_down(&self) -> Result<TakeDown, Error> {
         let (netlink, closer, mark) =
             (Netlink::open()?, self.lease.closer()?, self.source_routing.mark());
-        let whereto = (self.footprints(), self.subnets());
-        Ok(TakeDown::new(netlink, closer, whereto, mark, self.ignoring()))
+        let services = self.slots.iter().map(|slot| slot.service.clone()).collect();
+        Ok(TakeDown::new(netlink, closer, services, mark, self.ignoring()))
     }
 
     fn footprints(&self) -> Vec<Footprint> {

@@ -61,7 +61,7 @@ impl Addresses {
             let is_direct = installed.iter().any(|address| slot.is_for_direct_routing(address));
             self.lease.know_direct_routing(slot.subject, is_direct);
         }
-        self.silence_proxy();
+        self.lease.know_homes(&self.slots);
     }
 
     fn is_of_host(&self, address: &Installed) -> bool {

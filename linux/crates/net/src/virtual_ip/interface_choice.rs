@@ -112,6 +112,7 @@ impl Addresses {
             let own = set.plan.services.iter().zip(&mut set.places);
             own.filter(|((_, other), _)| *other == origin).for_each(|(_, place)| *place = at);
         }
+        self.lease.know_homes(&self.slots);
         moved.dedup();
         Ok(moved)
     }

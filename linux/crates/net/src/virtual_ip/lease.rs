@@ -19,8 +19,8 @@
 //! A closed address is silent. Once it is known to be deleted its place is *vacated*, and what is
 //! on its way to the holder passes. Where nobody says so, that follows when its lifetime is over.
 //!
-//! Beside each enforcer, a `NatGuard` keeps the host's NAT from speaking for addresses that are
-//! not installed.
+//! Beside each enforcer, a `NatGuard` keeps the host's NAT, old sockets and proxy ARP from speaking
+//! for addresses that are not installed.
 //!
 //! The hardware address of a group has a lease too: no frame leaves from it while that is closed,
 //! whatever it carries. `valid_lft` cannot do that.
@@ -32,7 +32,7 @@ pub mod enforcer;
 mod mechanism;
 mod places;
 
-use std::net::{IpAddr, Ipv4Addr};
+use std::net::IpAddr;
 
 use self::mechanism::Mechanism;
 use self::places::Editions;
@@ -41,8 +41,9 @@ use super::error::Error;
 use super::event::AddressEvent;
 use super::mac::Mac;
 use super::nat_thread::{NatGuard, Translated};
-use super::nftables::{Extension, old_sockets};
-use super::place::Place;
+use super::nftables::Extension;
+use super::nftables::absent::{self, Home};
+use super::slot::Slot;
 use super::subject::{InterfaceName, Subject};
 
 pub(crate) use self::closer::Closer;
@@ -55,6 +56,8 @@ pub use self::enforcer::{Enforcer, EnforcerChoice, Refusal};
 pub(crate) struct Lease {
     mechanism: Mechanism,
     nat: NatGuard,
+    /// What it was last told of.
+    homes: Option<Vec<Home>>,
     subjects: Vec<Subject>,
     /// One for each subject.
     terms: Vec<Term>,
@@ -105,11 +108,18 @@ impl Lease {
             }
             match Mechanism::start(enforcer, subjects, left, home) {
                 Ok(mechanism) => {
-                    old_sockets::remove();
                     let terms = vec![Term::default(); subjects.len()];
                     let (nat, subjects) = (mechanism.covered(subjects), subjects.to_vec());
                     let (nat, editions) = (NatGuard::open(nat), Editions::default());
-                    return Ok(Self { mechanism, nat, subjects, terms, editions, refusals });
+                    return Ok(Self {
+                        mechanism,
+                        nat,
+                        homes: None,
+                        subjects,
+                        terms,
+                        editions,
+                        refusals,
+                    });
                 }
                 Err(reason) => refusals.push(Refusal { enforcer, reason }),
             }
@@ -181,21 +191,18 @@ impl Lease {
         }
     }
 
-    /// Keeps the host's proxy ARP from answering for addresses on the adapters that they belong to.
-    /// To be repeated every second.
-    pub(crate) fn silence_proxy<'a>(
-        &mut self,
-        homes: impl Iterator<Item = (usize, Ipv4Addr, &'a Place)>,
-    ) -> Result<(), Error> {
-        match &mut self.mechanism {
-            Mechanism::Bpf(records, _) => {
-                homes.for_each(|(slot, _, home)| records.set(slot, Field::Base, home.index.into()));
-                Ok(())
+    /// Takes in on which adapters the addresses belong, whether or not they are installed.
+    pub(super) fn know_homes(&mut self, slots: &[Slot]) {
+        if let Mechanism::Bpf(records, _) = &self.mechanism {
+            for slot in slots.iter().filter(|slot| slot.service.ip.is_ipv4()) {
+                records.set(slot.subject, Field::Base, slot.index().unwrap_or(0).into());
             }
-            Mechanism::Nftables(tables) => {
-                tables.silence_proxy(homes.map(|(_, ip, home)| (ip, home.name.as_str())))
-            }
-            Mechanism::ValidLifetime => Ok(()),
+        }
+        let homes = || slots.iter().map(|slot| (slot.service.ip, &slot.place));
+        if self.homes.is_none() || homes().ne(self.homes.iter().flatten().map(|it| (it.0, &it.1))) {
+            let homes: Vec<Home> = homes().map(|(ip, place)| (ip, place.clone())).collect();
+            self.nat.cover_absent(self.enforcer(), homes.clone());
+            self.homes = Some(homes);
         }
     }
 
@@ -306,6 +313,8 @@ impl Lease {
     /// # Errors
     /// [`Error::Call`]
     pub(crate) fn remove(&mut self) -> Result<(), Error> {
+        self.nat.end();
+        absent::leave(self.homes.as_deref().unwrap_or_default());
         let removed = match &mut self.mechanism {
             Mechanism::Bpf(_, guard) => guard.remove(),
             Mechanism::Nftables(tables) => tables.remove(),

@@ -1,5 +1,6 @@
 //! Makes the host's NAT follow the service addresses: keeps the [table](NatTable) for that in
-//! place, and deletes the tracked connections whose translation is out of date.
+//! place, and deletes the tracked connections whose translation is out of date. Keeps the
+//! tables for [`Absent`] addresses too.
 //!
 //! A thread of its own does that, because the host's firewall may come, go and be loaded anew at
 //! any time, and its lists may be long.
@@ -19,7 +20,9 @@ use super::conntrack;
 use super::error::Error;
 use super::event::AddressEvent;
 use super::interface;
+use super::lease::Enforcer;
 use super::netlink::{Installed, Netlink, connect, receive};
+use super::nftables::absent::{Absent, Home};
 use super::nftables::nat::{Covered, NatTable, has_any_legacy_nat};
 
 /// The thread, and the way to it.
@@ -37,6 +40,8 @@ pub(super) struct NatGuard {
 enum News {
     /// These are the service addresses now.
     Covered(Vec<Covered>),
+    /// The same with their interfaces, link-local ones included.
+    Homes(Enforcer, Vec<Home>),
     /// An address is being installed on the interface with this index.
     Taken(IpAddr, u32),
     /// Addresses have been deleted.
@@ -82,6 +87,12 @@ impl NatGuard {
         self.tell(News::Covered(addresses));
     }
 
+    /// Covers old sockets and proxy ARP for `homes`; at once if the thread has not been started.
+    pub(super) fn cover_absent(&mut self, enforcer: Enforcer, homes: Vec<Home>) {
+        self.tell(News::Homes(enforcer, homes));
+        self.watcher.iter_mut().for_each(Watcher::look);
+    }
+
     /// Takes in that `ip` is being installed on interface `index`. The thread learns of it at its
     /// next look, or at a [`wake`](Self::wake).
     pub(super) fn note_taken(&self, ip: IpAddr, index: u32) {
@@ -103,9 +114,14 @@ impl NatGuard {
         lock(&self.events).try_recv().ok()
     }
 
-    /// Ends the thread and removes the tables.
-    pub(super) fn remove(&mut self) -> Result<(), Error> {
+    /// Ends the thread.
+    pub(super) fn end(&mut self) {
         (self.watcher, self.worker) = (None, None);
+    }
+
+    /// Ends the thread and removes the tables for NAT.
+    pub(super) fn remove(&mut self) -> Result<(), Error> {
+        self.end();
         remove_tables()
     }
 
@@ -130,6 +146,9 @@ pub(super) fn remove_tables() -> Result<(), Error> {
 #[derive(Debug)]
 struct Watcher {
     tables: Option<[NatTable; 2]>,
+    absent: Option<Absent>,
+    /// When those tables are looked at next, and what was wrong the last time.
+    absent_look: (Instant, Option<Error>),
     tracked: conntrack::Count,
     /// Hears of the first change of the ruleset, while the thread rests.
     rules: Option<OwnedFd>,
@@ -161,6 +180,8 @@ impl Watcher {
     fn new(addresses: Vec<Covered>, news: Receiver<News>, events: Sender<AddressEvent>) -> Self {
         Self {
             tables: None,
+            absent: None,
+            absent_look: (Instant::ZERO, None),
             rules: None,
             tracked: conntrack::Count::default(),
             addresses,
@@ -192,6 +213,10 @@ impl Watcher {
         self.next_look = ready.fold(self.next_look, Instant::min);
         // A kernel without nftables has nothing to cover, unless iptables translates.
         let failure = outcome.err().filter(|_| self.tables.is_some() || has_any_legacy_nat());
+        if let Some(absent) = self.absent.as_mut().filter(|_| now.has_reached(self.absent_look.0)) {
+            self.absent_look = (now.next_tick(REST), absent.maintain(self.is_in_vrf).err());
+        }
+        let failure = failure.or_else(|| self.absent_look.1.clone());
         if std::mem::replace(&mut self.has_failed, failure.is_some()) != failure.is_some() {
             let unguarded = |reason| AddressEvent::NatUnguarded { reason };
             let _ = self.events.send(failure.map_or(AddressEvent::NatGuarded, unguarded));
@@ -206,6 +231,10 @@ impl Watcher {
                     let mut dropped = std::mem::replace(&mut self.addresses, addresses);
                     dropped.retain(|old| self.addresses.iter().all(|new| new.ip != old.ip));
                     self.gone.extend(dropped.iter().map(|address| address.ip));
+                }
+                News::Homes(enforcer, homes) => {
+                    self.absent.get_or_insert_with(|| Absent::new(enforcer)).follow(homes);
+                    self.absent_look.0 = Instant::ZERO;
                 }
                 News::Taken(ip, index) => {
                     self.taken
@@ -283,7 +312,7 @@ const LOOK_EVERY: Duration = Duration::from_millis(250);
 /// No event tells of a rule of iptables-legacy.
 const REST: Duration = Duration::from_millis(1_000);
 /// Each attempt may have the kernel look for a module.
-const AFTER_FAILURE: Duration = Duration::from_millis(5_000);
+pub(super) const AFTER_FAILURE: Duration = Duration::from_millis(5_000);
 
 #[cfg(test)]
 mod tests;

@@ -26,14 +26,13 @@
 //! while the machine is suspended, and lag where a hypervisor withholds the processor that counts
 //! them.
 
+pub(crate) mod absent;
 pub(crate) mod arp_filter;
 mod batch;
 mod content;
 mod expression;
 pub(crate) mod host_rules;
 pub(crate) mod nat;
-pub(crate) mod old_sockets;
-mod proxy;
 mod rules;
 #[cfg(test)]
 mod saved;

@@ -88,6 +88,14 @@ pub(super) fn first_routes(
     }
 }
 
+/// Returns whether a policy rule is one of those against proxy ARP, which no IP packet matches.
+pub(crate) fn is_rule_for_arp(rule: &Message<'_>) -> bool {
+    rule.attributes(HEADER_LEN).value(FRA_FWMARK).and_then(number) == Some(ARP_MARK)
+}
+
+/// The mark of ARP requests for service addresses. It has few bits, since others match by masks.
+pub(super) const ARP_MARK: u32 = 0x4c00_0000;
+pub(super) const FRA_FWMARK: u16 = 10;
 /// The table that routes are in unless another one is named.
 pub(crate) const MAIN_TABLE: u32 = 254;
 /// The most routes of a family that are looked at.

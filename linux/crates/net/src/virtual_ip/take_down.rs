@@ -9,9 +9,9 @@ use super::lease::Closer;
 use super::mac::Mark;
 use super::neighbour::forget_unanswered;
 use super::netlink::{Installed, Netlink};
+use super::nftables::absent;
 use super::nftables::arp_filter::ArpFilter;
-use super::nftables::old_sockets;
-use super::place::same_subnet;
+use super::place::{Place, same_subnet};
 use super::subnet_route::{self, Subnet};
 use super::{ServiceAddress, conntrack, nat_thread, route, source_routing, vmac};
 
@@ -24,6 +24,7 @@ use super::{ServiceAddress, conntrack, nat_thread, route, source_routing, vmac};
 pub struct TakeDown {
     netlink: Netlink,
     closer: Closer,
+    configured: Vec<ServiceAddress>,
     services: Vec<Footprint>,
     subnets: Vec<Subnet>,
     /// By what adapters and routing tables are known.
@@ -33,21 +34,24 @@ pub struct TakeDown {
 }
 
 impl TakeDown {
-    /// Returns a way to take `services` down, and to set adapters back.
+    /// Returns a way to take addresses down, and to set adapters back.
     pub(super) fn new(
         netlink: Netlink,
         closer: Closer,
-        (services, subnets): (Vec<Footprint>, Vec<Subnet>),
+        configured: Vec<ServiceAddress>,
         mark: Mark,
         ignoring: Vec<(u32, u32)>,
     ) -> Self {
-        Self { netlink, closer, services, subnets, mark, ignoring }
+        let services = configured.iter().map(Footprint::anywhere).collect();
+        let subnets = Subnet::all(configured.iter());
+        Self { netlink, closer, configured, services, subnets, mark, ignoring }
     }
 
     /// Takes down `services` from now on, and no others; see
     /// [`Addresses::change`](super::Addresses::change).
     pub fn change(&mut self, services: &[ServiceAddress]) {
         self.services = services.iter().map(Footprint::anywhere).collect();
+        self.configured = services.to_vec();
         self.subnets = Subnet::all(services.iter());
     }
 
@@ -98,11 +102,19 @@ impl TakeDownExt for TakeDown {
         // A kernel without nftables has no such table.
         let _ = ArpFilter::open(Vec::new());
         let services: Vec<IpAddr> = self.services.iter().map(|service| service.ip).collect();
-        old_sockets::silence(&services);
+        let adapters = self.netlink.adapters().unwrap_or_default();
+        let installed = self.netlink.addresses().unwrap_or_default();
+        let home = |it: &ServiceAddress| (it.ip, Place::find(it, &adapters, &installed, |_| false));
+        absent::leave(&self.configured.iter().map(home).collect::<Vec<_>>());
         let forgotten = conntrack::forget_translated(&services);
         let uncovered = nat_thread::remove_tables();
         self.closer.remove().and(uncovered).and(forgotten)
     }
+}
+
+/// Removes what a stop has left against proxy ARP, and against sockets that are closed by now.
+pub fn remove_remains() {
+    absent::leave(&[]);
 }
 
 /// Withdraws the routes to `services`, deletes those which are installed, and returns them.

@@ -13,8 +13,6 @@
 //! program takes it away again and again, comes back after a pause that becomes twice as long each
 //! time, up to [`LONGEST_PAUSE`].
 
-use std::net::IpAddr;
-
 use lifesign_core::time::{Duration, Instant};
 
 use super::Addresses;
@@ -30,8 +28,8 @@ pub(super) struct Upkeep {
     last: Option<(Instant, Duration)>,
     /// When everything is looked for again that nobody tells of.
     look: Option<Instant>,
-    /// From when on the host's proxy ARP is looked at again. Nobody wakes for that.
-    proxy: Option<Instant>,
+    /// From when on the lease is told again where addresses belong. Nobody wakes for that.
+    homes: Option<Instant>,
 }
 
 impl Upkeep {
@@ -81,19 +79,10 @@ impl Addresses {
             self.keep_arp_senders();
             self.remind_switches(now);
         }
-        if self.upkeep.proxy.is_none_or(|look| now.has_reached(look)) {
-            self.upkeep.proxy = Some(now.next_tick(LOOK_EVERY));
-            self.silence_proxy();
+        if self.upkeep.homes.is_none_or(|look| now.has_reached(look)) {
+            self.upkeep.homes = Some(now.next_tick(LOOK_EVERY));
+            self.lease.know_homes(&self.slots);
         }
-    }
-
-    /// Keeps the host's proxy ARP from answering beside the holder.
-    pub(super) fn silence_proxy(&mut self) {
-        let homes = self.slots.iter().filter_map(|slot| match slot.service.ip {
-            IpAddr::V4(ip) => Some((slot.subject, ip, slot.place.as_ref()?)),
-            IpAddr::V6(_) => None,
-        });
-        self.counters.failures += u64::from(self.lease.silence_proxy(homes).is_err());
     }
 
     /// Returns when [`keep_up`](Self::keep_up) next has work.

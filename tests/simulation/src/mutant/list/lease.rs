@@ -259,9 +259,9 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "proxy-arp-beside-the-holder",
         "The host's proxy ARP does not answer for a service address on its own interface.",
         &[Change {
-            file: "linux/crates/net/src/virtual_ip/nftables/rules.rs",
-            find: "outside(V4.live).verdict(DROP)",
-            replace: "outside(V4.live).verdict(ACCEPT)",
+            file: "linux/crates/net/src/virtual_ip/nftables/absent.rs",
+            find: "rule.set_mark(ARP_MARK);",
+            replace: "rule.set_mark(!ARP_MARK);",
         }],
     ),
     caught(
@@ -277,18 +277,90 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "old-sockets-speak-after-a-stop",
         "No socket sends from a service address after the lease has been removed.",
         &[Change {
-            file: "linux/crates/net/src/virtual_ip/counters.rs",
-            find: "old_sockets::silence(&self.services());",
-            replace: "old_sockets::silence(&[]);",
+            file: "linux/crates/net/src/virtual_ip/nftables/absent.rs",
+            find: "absent.follow(homes",
+            replace: "absent.former.clear(); absent.follow(homes",
         }],
     ),
     caught(
-        "old-sockets-speak-after-a-kill",
+        "old-sockets-speak-after-a-change",
+        "Nor after the address has left the settings.",
+        &[Change {
+            file: "linux/crates/net/src/virtual_ip/nftables/absent.rs",
+            find: "ipv6(&self.homes).chain(",
+            replace: "ipv6(&[]).chain(",
+        }],
+    ),
+    caught(
+        "old-sockets-speak-after-a-restart",
+        "Nor after a start without that address.",
+        &[Change {
+            file: "linux/crates/net/src/virtual_ip/nftables/absent.rs",
+            find: "ips.map(Ipv6Addr::from)",
+            replace: "ips.take(0).map(Ipv6Addr::from)",
+        }],
+    ),
+    caught(
+        "old-link-local-sockets-speak",
+        "Nor from a link-local address that the host has on another interface.",
+        &[Change {
+            file: "linux/crates/net/src/virtual_ip/nftables/absent.rs",
+            find: "&[0xfe, 0x80]",
+            replace: "&[0xfe, 0xc0]",
+        }],
+    ),
+    caught(
+        "proxy-arp-after-a-stop",
+        "Proxy ARP stays silent after the lease has been removed.",
+        &[Change {
+            file: "linux/crates/net/src/virtual_ip/lease.rs",
+            find: "absent::leave(self.homes.as_deref().unwrap_or_default());",
+            replace: "absent::leave(&[]);",
+        }],
+    ),
+    caught(
+        "proxy-arp-after-a-kill",
         "The same where the supervisor removes it.",
         &[Change {
             file: "linux/crates/net/src/virtual_ip/take_down.rs",
-            find: "old_sockets::silence(&services);",
-            replace: "old_sockets::silence(&[]);",
+            find: ".iter().map(home)",
+            replace: ".iter().take(0).map(home)",
+        }],
+    ),
+    caught(
+        "proxy-arp-by-an-earlier-rule",
+        "The rules against proxy ARP come before the host's.",
+        &[Change {
+            file: "linux/crates/net/src/virtual_ip/nftables/absent/proxy.rs",
+            find: ".min().unwrap_or(0)",
+            replace: ".min().map_or(0, |_| 32_765)",
+        }],
+    ),
+    caught(
+        "proxy-rules-silence-the-host",
+        "They let the host answer for an address that it has.",
+        &[Change {
+            file: "linux/crates/net/src/virtual_ip/nftables/absent/proxy.rs",
+            find: "[LOOKUP, BLACKHOLE]",
+            replace: "[BLACKHOLE]",
+        }],
+    ),
+    caught(
+        "absent-table-silences-a-vrf",
+        "An address in a VRF is not taken for absent.",
+        &[Change {
+            file: "linux/crates/net/src/virtual_ip/nftables/absent.rs",
+            find: "is_in_vrf(index)?.then_some(index)",
+            replace: "is_in_vrf(index)?.then_some(0)",
+        }],
+    ),
+    caught(
+        "missing-absent-table-unreported",
+        "A host that may speak for an absent address says so.",
+        &[Change {
+            file: "linux/crates/net/src/virtual_ip/nat_thread.rs",
+            find: "let failure = failure.or_else(|| self.absent_look.1.clone());",
+            replace: "",
         }],
     ),
 ];

@@ -162,35 +162,3 @@ fn a_host_without_a_subnet_speaks_from_its_own_address() {
     assert!(run("ip route get 192.0.2.1").contains("src 10.77.0.1 "));
     assert!(run("ip route get 10.9.0.1").contains("src 10.77.0.100 "));
 }
-
-#[test]
-fn proxy_arp_does_not_answer_beside_the_holder() {
-    let Some(enforcer) = enter("proxy_arp_does_not_answer_beside_the_holder") else { return };
-    run("sysctl -qw net.ipv4.ip_forward=1 net.ipv4.conf.all.proxy_arp=1");
-    cable::lay_silent("wan", "isp", &[]).unwrap();
-    run("ip route add default dev wan");
-    let [client, guest] = [("lan", 2), ("guest", 3)].map(|(name, host)| {
-        let machine = Elsewhere::open().unwrap();
-        cable::lay_to(&machine, (name, &[]), ("far", &[([10, 88, 0, host].into(), 24)])).unwrap();
-        run(&format!("ip route add 10.88.0.{host} dev {name}"));
-        run(&format!("ip ntable change name arp_cache dev {name} proxy_delay 0"));
-        machine
-    });
-    let learns = |machine: &Elsewhere, host: u8| {
-        machine.run(move || {
-            run("ip neighbour flush all");
-            under_test::is_answered([10, 88, 0, host].into(), 200);
-            run(&format!("ip neighbour show 10.88.0.{host}")).contains("lladdr")
-        })
-    };
-    let service = ServiceAddress { ip: [10, 88, 0, 100].into(), prefix: 24, adapter: "lan".into() };
-    let mut addresses = Addresses::open(&[vec![service]], EnforcerChoice::Only(enforcer)).unwrap();
-    for _ in 0..2 {
-        await_that("the host is a proxy", || learns(&client, 99) && learns(&guest, 100));
-        addresses.handle_timeout(clock::now());
-        assert!(!learns(&client, 100));
-        hold(&mut addresses, 0);
-        await_that("the holder answers", || learns(&client, 100));
-        addresses.release(0).unwrap();
-    }
-}

@@ -1,6 +1,7 @@
 //! The contract of `docs/safety.md`, a test for each row. Each runs with nftables and with
 //! `valid_lft`, and again with BPF on both of its hooks.
 
+mod absent;
 mod flow;
 mod site;
 
@@ -116,59 +117,6 @@ fn without_authority_the_host_is_silent_on_every_way_in() {
         // No longer lease came before this one, which would keep the addresses closed by itself.
         let_expire(&mut addresses, 0);
         (0..ROUNDS_WHILE_INSTALLED).for_each(|_| site.expect_silence(&every_way));
-    });
-}
-
-/// IPv6 sockets go on sending from an address that has been deleted.
-#[test]
-fn old_sockets_send_nothing_from_an_address_that_has_left() {
-    play("old_sockets_send_nothing_from_an_address_that_has_left", |site, enforcer| {
-        let mut addresses = open(enforcer);
-        hold(&mut addresses, 0);
-        let client = site.client.run(|| UdpSocket::bind("[fd00:77::20]:9").unwrap());
-        let [old, own] = [SERVICES[1], "fd00:77::1".parse().unwrap()].map(|ip| {
-            let socket = UdpSocket::bind((ip, 0)).unwrap();
-            socket.connect(client.local_addr().unwrap()).map(|()| socket).unwrap()
-        });
-        let next = || client.recv(&mut [0; 8]).unwrap();
-        assert_eq!((old.send(b"held").unwrap(), next()), (4, 4));
-        addresses.release(0).unwrap();
-        if enforcer != Enforcer::ValidLifetime {
-            // The refusal of nftables is an error of the sender, that of a program is not.
-            let _ = old.send(b"left");
-            assert_eq!((own.send(b"later").unwrap(), next()), (5, 5));
-        }
-    });
-}
-
-#[test]
-fn old_sockets_send_nothing_after_a_stop_or_after_the_supervisor() {
-    play("old_sockets_send_nothing_after_a_stop_or_after_the_supervisor", |site, enforcer| {
-        let client = site.client.run(|| UdpSocket::bind("[fd00:77::20]:9").unwrap());
-        let (before, to) = (traces(), client.local_addr().unwrap());
-        let next = || client.recv(&mut [0; 8]).unwrap();
-        for is_killed in [false, true] {
-            let mut addresses = open(enforcer);
-            assert!(!run("nft list tables").contains("lifesign_sockets"));
-            hold(&mut addresses, 0);
-            let old = UdpSocket::bind((SERVICES[1], 0)).unwrap();
-            assert_eq!((old.send_to(b"held", to).unwrap(), next()), (4, 4));
-            if is_killed {
-                let mut supervisor = addresses.take_down().unwrap();
-                drop(addresses);
-                supervisor.run().unwrap();
-                supervisor.remove_lease().unwrap();
-            } else {
-                addresses.close().unwrap();
-            }
-            let _ = old.send_to(b"left", to);
-            assert_eq!((udp_client(to).send_to(b"later", to).unwrap(), next()), (5, 5));
-            run("ip address add fd00:77::100/128 dev lan0 nodad");
-            await_that("others can use the address", || old.send_to(b"own", to).is_ok());
-            assert_eq!(next(), 3);
-        }
-        open(enforcer).close().unwrap();
-        assert_eq!(traces(), before);
     });
 }
 

@@ -18,6 +18,7 @@ use super::batch::{
     ELEMENTS, GET_CHAIN, GET_ELEMENT, GET_GENERATION, GET_RULE, GET_SET, GET_TABLE, RULE_CHAIN,
     RULE_EXPRESSIONS, SET_FLAGS, SET_NAME, TABLE_FLAGS, TABLE_NAME, answer_to,
 };
+use super::expression::DATA_VALUE;
 use super::set::Family;
 
 /// The tables as they were after their last change by this connection.
@@ -97,6 +98,13 @@ impl Nftables {
             self.remember(&families, foreign);
         }
         outcome
+    }
+
+    /// Returns the elements of all sets of a table that do not time out.
+    pub(super) fn permanent_keys(&mut self, family: Family) -> Result<Vec<Vec<u8>>, Error> {
+        let value =
+            |(_, key): (_, Vec<u8>)| Some(Attributes::new(&key).value(DATA_VALUE)?.to_vec());
+        Ok(self.read(family)?.elements.into_iter().filter_map(value).collect())
     }
 
     /// Reads the tables back. That counts if others have still sent only `foreign` batches.

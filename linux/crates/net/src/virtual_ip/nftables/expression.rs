@@ -50,6 +50,11 @@ impl<'a> Rule<'a> {
         self.load(META_OUT_NAME)
     }
 
+    /// Loads the name of the interface by which it has come.
+    pub(super) fn in_name(&mut self) -> &mut Self {
+        self.load(META_IN_NAME)
+    }
+
     /// Loads the name of an interface behind an IPv6 address that is loaded.
     pub(super) fn and_name(&mut self, key: u32) -> &mut Self {
         self.expression("meta", |data| {
@@ -65,12 +70,21 @@ impl<'a> Rule<'a> {
 
     /// Gives the packet a priority.
     pub(super) fn set_priority(&mut self, priority: u32) -> &mut Self {
+        self.set(META_PRIORITY, priority)
+    }
+
+    /// Gives the packet a mark.
+    pub(super) fn set_mark(&mut self, mark: u32) -> &mut Self {
+        self.set(META_MARK, mark)
+    }
+
+    fn set(&mut self, key: u32, value: u32) -> &mut Self {
         self.expression("immediate", |data| {
             data.number(1, REGISTER);
-            data.nest(2, |inside| inside.attribute(DATA_VALUE, &priority.to_ne_bytes()));
+            data.nest(2, |inside| inside.attribute(DATA_VALUE, &value.to_ne_bytes()));
         })
         .expression("meta", |data| {
-            data.number(2, META_PRIORITY);
+            data.number(2, key);
             data.number(3, REGISTER);
         })
     }
@@ -244,6 +258,8 @@ pub(super) const IPV6: u8 = 10;
 const LOCAL: [u8; 4] = 2_u32.to_ne_bytes();
 pub(super) const LOCAL_SOURCE: u32 = 1;
 pub(super) const LOCAL_DESTINATION: u32 = 2;
+/// With one of those: only an address of the interface by which the packet leaves is local.
+pub(super) const ON_WAY_OUT: u32 = 16;
 const CT_DIRECTION: u32 = 1;
 const CT_STATUS: u32 = 2;
 const CT_DESTINATION_IPV4: u32 = 20;

@@ -13,7 +13,6 @@
 //! | inet | postrouting | packets from a closed address that is installed here, after NAT |
 //! | arp | input | ARP to a closed address; announcements by another holder pass |
 //! | arp | output | ARP from it; ARP of a group with a MAC address from another one |
-//! | arp | output | answers of the host's [proxy ARP](super::proxy) beside the holder |
 //! | netdev | `out..` | frames from a group's MAC address that is not `live` |
 //!
 //! Neighbour discovery needs no rule: an advertisement comes from the address that it is about.
@@ -35,8 +34,7 @@ use super::expression::{
     META_OUT_NAME, NETWORK, Rule,
 };
 use super::set::{
-    BOUND, FIRST_BOUND, Family, PROXIED, SPEAKER_SETS, SPEAKERS, Standing, bound, bound_set,
-    key_of, octets,
+    BOUND, FIRST_BOUND, Family, SPEAKER_SETS, SPEAKERS, Standing, bound, bound_set, key_of, octets,
 };
 
 impl Batch {
@@ -102,11 +100,6 @@ impl Batch {
         });
         self.add_chain(Family::Arp, "output", hook(ARP_OUTPUT, FIRST));
         self.add_rule(Family::Arp, "output", |rule| rule.arp_sender().closed(V4).verdict(DROP));
-        self.add_rule(Family::Arp, "output", |rule| {
-            rule.payload(NETWORK, ARP_OPERATION, 2).equal(&libc::ARPOP_REPLY.to_be_bytes());
-            rule.out_name().and_payload(NETWORK, ARP_SENDER, 4).within(PROXIED);
-            rule.arp_sender().outside(V4.live).verdict(DROP);
-        });
         for (number, (mac, keys)) in (0..).zip(bound(subjects)) {
             let name = bound_set(number);
             self.add_set(Family::Arp, FIRST_BOUND + number, (&name, &BOUND));
@@ -146,7 +139,7 @@ impl Batch {
         });
     }
 
-    /// Adds the rules for IPv6 sockets, which go on sending from an address that has been deleted.
+    /// Adds the rules for sockets that send from an address which has been deleted, in a VRF too.
     fn add_standby_rules(&mut self) {
         self.add_for_both("output", |rule, ip| {
             rule.source(ip).within(ip.known).outside(ip.live).remote(LOCAL_SOURCE).verdict(DROP);
@@ -210,7 +203,7 @@ pub(super) const PREROUTING: u32 = 0;
 pub(super) const INPUT: u32 = 1;
 pub(super) const OUTPUT: u32 = 3;
 pub(super) const POSTROUTING: u32 = 4;
-const ARP_INPUT: u32 = 0;
+pub(super) const ARP_INPUT: u32 = 0;
 pub(super) const ARP_OUTPUT: u32 = 1;
 const EGRESS: u32 = 1;
 /// The priority before connection tracking and NAT.
@@ -218,7 +211,6 @@ pub(super) const FIRST: i32 = -310;
 /// The priority behind connection tracking and NAT.
 pub(super) const LAST: i32 = 310;
 
-const ARP_OPERATION: u32 = 6;
 const ARP_SENDER_MAC: u32 = 8;
 pub(super) const ARP_SENDER: u32 = 14;
 pub(super) const ARP_TARGET: u32 = 24;

@@ -119,7 +119,7 @@ fn a_saved_ruleset_loads_at_boot_and_keeps_nothing_silent() {
     run("sysctl -qw net.ipv4.conf.near.proxy_arp=1");
     let mut addresses = open(Enforcer::Nftables);
     let of_standby = run("nft list ruleset");
-    assert!(of_standby.contains("\"near\" . 10.77.0.100 timeout"), "{of_standby}");
+    assert!(of_standby.contains("\"near\" . 10.77.0.100"), "{of_standby}");
     hold(&mut addresses, 1_000);
     let of_holder = run("nft list ruleset");
     assert!(of_holder.contains("fe80::1 . \"near\""), "{of_holder}");

@@ -100,11 +100,7 @@ const INET_SETS: [Set; 9] = [
     Set::link_local("live_link"),
     Set::ipv4(GUARD, true),
 ];
-const ARP_SETS: [Set; 3] = [
-    Set::ipv4("own4", true),
-    Set::ipv4("live4", true),
-    Set { name: PROXIED, key_kind: INTERFACE_NAME << 6 | 7, key_len: 20, times_out: true },
-];
+const ARP_SETS: [Set; 2] = [Set::ipv4("own4", true), Set::ipv4("live4", true)];
 const NETDEV_SETS: [Set; 1] = [Set::mark("live")];
 const IPV4_SETS: [Set; 2] = [Set::ipv4("known4", false), Set::ipv4(IN_VRF, true)];
 const IPV6_SETS: [Set; 2] = [Set::ipv6("known6", false), Set::ipv6(IN_VRF, true)];
@@ -118,6 +114,10 @@ pub(super) const SPEAKER_SETS: [Set; 2] = [Set::ipv4("own4", false), Set::interf
 
 /// The set of the table for old sockets.
 pub(super) const SOCKET_SETS: [Set; 1] = [Set::ipv6("known6", false)];
+
+/// The set of the table for proxy ARP: interfaces, each with a service address that belongs there.
+pub(super) const PROXY_SET: Set =
+    Set { name: "homes", key_kind: INTERFACE_NAME << 6 | 7, key_len: 20, times_out: false };
 
 /// What the sets say of their elements.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -191,8 +191,6 @@ pub(super) fn key_of(mac: Mac) -> [u8; 4] {
 pub(super) const GUARD: &str = "guard";
 /// The set of the service addresses that the host has in a VRF.
 pub(super) const IN_VRF: &str = "in_vrf";
-/// The set of the interfaces with proxy ARP, each with a service address that belongs there.
-pub(super) const PROXIED: &str = "proxied";
 /// The set of the adapters by which ARP may leave.
 pub(super) const SPEAKERS: &str = "adapters";
 

@@ -3,6 +3,7 @@
 use super::super::super::netlink::steps::{self, machine};
 use super::*;
 use crate::namespace::MAIN;
+use crate::virtual_ip::take_down::TakeDownExt;
 
 /// Starts as a daemon does.
 fn start() -> Addresses {
@@ -35,6 +36,7 @@ fn a_move_is_put_right_after_every_step() {
     let before = machine();
     // What a supervisor has of a daemon; the tables are found by their names.
     let mut supervisor = start().take_down().unwrap();
+    let with_lease = machine();
     for step in 0.. {
         for is_supervised in [true, false] {
             if !steps::is_killed_at(name, step) {
@@ -45,11 +47,12 @@ fn a_move_is_put_right_after_every_step() {
             expect_one_adapter(step);
             if is_supervised {
                 supervisor.run().unwrap();
+                supervisor.remove_lease().unwrap();
             } else {
                 // Left as it is: the next one starts where nobody has put anything in order.
                 drop(start());
             }
-            expect_put_right(step, &before);
+            expect_put_right(step, if is_supervised { &before } else { &with_lease });
         }
     }
 }
