@@ -277,13 +277,12 @@ impl Nftables {
     /// # Errors
     /// [`Error::Call`]: all is as it was.
     pub(crate) fn replace(&mut self, subjects: &[Subject]) -> Result<(), Error> {
-        self.amend_tables(|tables| {
-            tables.batch.begin();
-            tables.batch.add(Standing::Known, &tables.subjects, None);
-            tables.batch.delete(Standing::Known, &tables.subjects);
-            tables.batch.add(Standing::Known, subjects, None);
-            tables.change("change the lease's virtual IPs")
-        })?;
+        self.batch.begin();
+        self.batch.add(Standing::Known, &self.subjects, None);
+        self.batch.delete(Standing::Known, &self.subjects);
+        self.batch.add(Standing::Known, subjects, None);
+        self.change("change the lease's virtual IPs")?;
+        self.intend_known(subjects);
         self.subjects = subjects.to_vec();
         Ok(())
     }

@@ -12,6 +12,7 @@ use std::collections::BTreeSet;
 use super::super::error::Error;
 use super::super::message::{Attributes, Message, NETFILTER_HEADER_LEN};
 use super::super::netlink::Netlink;
+use super::super::subject::Subject;
 use super::Nftables;
 use super::batch::{
     CHAIN_HOOK, CHAIN_KIND, CHAIN_NAME, CHAIN_POLICY, ELEMENT_KEY, ELEMENT_SET, ELEMENT_TIMEOUT,
@@ -19,7 +20,7 @@ use super::batch::{
     RULE_EXPRESSIONS, SET_FLAGS, SET_NAME, TABLE_FLAGS, TABLE_NAME, answer_to,
 };
 use super::expression::DATA_VALUE;
-use super::set::Family;
+use super::set::{Family, Standing, octets};
 
 /// The tables as they were after their last change by this connection.
 #[derive(Debug)]
@@ -102,9 +103,20 @@ impl Nftables {
 
     /// Returns the elements of all sets of a table that do not time out.
     pub(super) fn permanent_keys(&mut self, family: Family) -> Result<Vec<Vec<u8>>, Error> {
-        let value =
-            |(_, key): (_, Vec<u8>)| Some(Attributes::new(&key).value(DATA_VALUE)?.to_vec());
-        Ok(self.read(family)?.elements.into_iter().filter_map(value).collect())
+        Ok(self.read(family)?.elements.into_iter().map(|(_, key)| key).collect())
+    }
+
+    /// Takes in that the sets `known` have `subjects`. To read that back would fail beside a batch
+    /// of somebody else, and new tables close every address for a moment.
+    pub(super) fn intend_known(&mut self, subjects: &[Subject]) {
+        let known = subjects.iter().filter(|it| matches!(it, Subject::Ip(..)));
+        let element =
+            |it: &Subject| ([Standing::Known.set(*it), "\0"].concat().into(), octets(*it));
+        let mut tables = self.intended.iter_mut().flat_map(|it| &mut it.tables);
+        if let Some((_, content)) = tables.find(|(family, _)| *family == Family::Inet) {
+            // The elements of its other sets time out.
+            content.elements = known.map(element).collect();
+        }
     }
 
     /// Reads the tables back. That counts if others have still sent only `foreign` batches.
@@ -215,7 +227,8 @@ fn permanent_keys<'a>(message: &Message<'a>) -> impl Iterator<Item = &'a [u8]> {
     let list = message.attributes(NETFILTER_HEADER_LEN).value(ELEMENTS).unwrap_or_default();
     let elements = Attributes::new(list).map(|(_, element)| Attributes::new(element));
     let times_out = |it: &Attributes<'_>| it.value(ELEMENT_TIMEOUT).is_some_and(|ms| ms != [0; 8]);
-    elements.filter(move |it| !times_out(it)).map(|it| it.value(ELEMENT_KEY).unwrap_or_default())
+    let key = |it: Attributes<'a>| Attributes::new(it.value(ELEMENT_KEY)?).value(DATA_VALUE);
+    elements.filter(move |it| !times_out(it)).map(move |it| key(it).unwrap_or_default())
 }
 
 const READ: &str = "read lifesign's nftables tables";

@@ -182,3 +182,20 @@ fn what_others_alter_around_an_own_change_is_not_taken_for_intended() {
     tables.replace_tables(&Family::ADDRESSES, disturbed).unwrap();
     assert_eq!(tables.inspect(), Finding::Altered);
 }
+
+/// New tables would close every address for a moment.
+#[test]
+fn other_addresses_cost_no_new_table_while_others_change_the_ruleset() {
+    let name = "virtual_ip::nftables::content::tests::\
+                other_addresses_cost_no_new_table_while_others_change_the_ruleset";
+    let Some(_) = enter(name, Users::New).unwrap() else { return };
+    let (mut tables, ..) = granted();
+    let others = std::thread::spawn(|| {
+        (0..100).for_each(|number| drop(run(&format!("nft add table ip own{number}"))));
+    });
+    for ip in SERVICES.into_iter().cycle().take_while(|_| !others.is_finished()) {
+        tables.replace(&[ip.parse::<std::net::IpAddr>().unwrap().into()]).unwrap();
+        assert_ne!(tables.inspect(), Finding::Altered);
+    }
+    others.join().unwrap();
+}
