@@ -14,7 +14,7 @@ use lifesign_host::config::model::agent::Parameter;
 use lifesign_host::config::model::built_in::{parameter, parameter_of};
 use lifesign_host::config::model::service::floor_name;
 use lifesign_host::process::agent::database_protocol::{
-    ADDRESSES, KEY_FILE, PROGRESS, SERVERS, STATE_DIR,
+    ADDRESSES, DISABLED, HOLDER, KEY_FILE, PROGRESS, SERVERS, STATE_DIR,
 };
 use lifesign_host::state::floors::FloorFiles;
 use lifesign_node::stamp::Stamp;
@@ -71,6 +71,16 @@ impl Request {
     pub(crate) fn deadline(&self, percent: u32) -> Instant {
         let limit = env::var("OCF_RESKEY_CRM_meta_timeout").ok().and_then(|it| it.parse().ok());
         self.began + Duration::from_millis(limit.unwrap_or(10_000)) * percent / 100
+    }
+
+    /// Returns whether the daemon says that the group is disabled.
+    pub(crate) fn is_disabled(&self) -> bool {
+        variable(DISABLED).is_ok()
+    }
+
+    /// Returns whether it knows of a living holder.
+    pub(crate) fn is_held(&self) -> bool {
+        variable(HOLDER).is_ok()
     }
 
     /// Returns the server to `follow`.

@@ -50,6 +50,9 @@ pub(crate) fn run(operation: Operation, request: &Request) -> Result<Reply, Erro
         }
         (Operation::Start | Operation::Check | Operation::Validate, _)
         | (Operation::Stop | Operation::Demote, None) => {}
+        (Operation::Checkpoint | Operation::Discard, _) => {
+            return Ok(Reply::code(ocf::UNIMPLEMENTED));
+        }
         (_, None) => return Ok(Reply::code(ocf::NOT_RUNNING)),
         (Operation::Monitor, Some(status)) => return monitor(resource, &status),
         (Operation::Score, Some(status)) => {

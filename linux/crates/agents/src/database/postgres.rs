@@ -19,19 +19,27 @@
 //! | `history` | timelines, and where two of them part |
 //! | `follow` | the choice between streaming, a rewind and a new copy |
 //! | `replace` | the latter two, and setting data aside |
+//! | `own_config` | keeping a configuration that lies in the data directory |
+//! | `archive` | keeping the WAL archive whole |
+//! | `slots` | replication slots |
+//! | `health` | what the monitor warns of |
+//! | `warning` | the words for that |
 //! | `check` | what `lifesign check` says |
 //! | `validation` | `validate-all`, and slips in the settings |
 
 mod access;
+mod archive;
 mod check;
 mod config;
 mod data;
 mod error;
 mod files;
 mod follow;
+mod health;
 mod history;
 mod instance;
 mod overlay;
+mod own_config;
 mod primary;
 mod processes;
 mod readback;
@@ -39,9 +47,11 @@ mod replace;
 mod replay;
 mod server;
 mod session;
+mod slots;
 mod source;
 mod validation;
 mod volumes;
+mod warning;
 
 use std::thread::sleep;
 use std::time::{Duration, Instant};
@@ -99,19 +109,37 @@ fn answer(operation: Operation, request: &Request) -> Result<Reply> {
             _ => return Err(error),
         }
     }
+    carry_out(operation, &instance, request, passwords)
+}
+
+fn carry_out(
+    operation: Operation,
+    instance: &Instance,
+    request: &Request,
+    passwords: Result<Vec<String>>,
+) -> Result<Reply> {
     match operation {
-        Operation::Start => server::start(&instance, request)?,
-        Operation::Stop => server::stop(&instance, request)?,
-        Operation::Demote => server::demote(&instance, request)?,
-        Operation::Promote => primary::promote(&instance, request)?,
-        Operation::Follow => follow::follow(&instance, request, &passwords?)?,
-        Operation::WaitFor => return primary::wait_for(&instance, request, passwords),
-        Operation::CaughtUp => return primary::caught_up(&instance, request),
-        Operation::Monitor => return server::monitor(&instance, request),
-        Operation::Score => return Ok(Reply::text(score(&instance, request)?.to_string())),
-        Operation::Copy => return data::identity(&instance).map(Reply::text),
-        Operation::Validate => return validation::validate(&instance, request),
-        Operation::Check => return check::check(&instance, request).map(Reply::text),
+        Operation::Start => server::start(instance, request)?,
+        Operation::Stop => server::stop(instance, request)?,
+        Operation::Demote => server::demote(instance, request)?,
+        Operation::Promote => primary::promote(instance, request)?,
+        Operation::Follow => follow::follow(instance, request, &passwords?)?,
+        Operation::Checkpoint => primary::checkpoint(instance, request)?,
+        Operation::Discard => replace::discard(instance)?,
+        Operation::WaitFor => return primary::wait_for(instance, request, passwords),
+        Operation::CaughtUp => return primary::caught_up(instance, request),
+        Operation::Monitor => {
+            // A standby asks its primary, whose password follows a rotation of the key.
+            if let Some(password) = passwords.iter().flatten().next().filter(|_| request.is_held())
+            {
+                let _next_time = access::save_password(instance, password);
+            }
+            return server::monitor(instance, request);
+        }
+        Operation::Score => return Ok(Reply::text(score(instance, request)?.to_string())),
+        Operation::Copy => return data::identity(instance).map(Reply::text),
+        Operation::Validate => return validation::validate(instance, request),
+        Operation::Check => return check::check(instance, request).map(Reply::text),
     }
     Ok(Reply::DONE)
 }
@@ -147,6 +175,40 @@ fn poll(deadline: Instant, mut is_so: impl FnMut() -> Result<bool>) -> Result<bo
     Ok(true)
 }
 
+/// Does the same for as long as the position that `look` returns changes within each `patience`.
+/// It returns none at the goal.
+fn poll_while_advancing<P: PartialEq>(
+    patience: Duration,
+    mut look: impl FnMut() -> Result<Option<P>>,
+) -> Result<bool> {
+    let mut position = look()?;
+    while position.is_some() {
+        let before = position.take();
+        let is_there = poll(Instant::now() + patience, || {
+            position = look()?;
+            Ok(position.is_none())
+        })?;
+        if !is_there && position == before {
+            return Ok(false);
+        }
+    }
+    Ok(true)
+}
+
 fn in_seconds(seconds: u64) -> Instant {
     Instant::now() + Duration::from_secs(seconds)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_wait_outlasts_its_patience_only_while_the_position_changes() {
+        for (positions, is_there) in [([1, 2, 3], true), ([1, 2, 2], false)] {
+            let mut positions = positions.into_iter();
+            let waited = poll_while_advancing(Duration::ZERO, || Ok(positions.next()));
+            assert_eq!(waited.unwrap(), is_there);
+        }
+    }
 }

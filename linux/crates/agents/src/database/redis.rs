@@ -40,7 +40,9 @@ pub(crate) fn run(operation: Operation, request: &Request) -> Result<Reply, Erro
         Operation::Score => return Ok(Reply::text(State::ask(&mut local()?)?.score().to_string())),
         Operation::Copy => return Ok(Reply::text(State::ask(&mut local()?)?.copy())),
         Operation::CaughtUp => return caught_up(&mut local()?, request),
-        Operation::WaitFor => return Ok(Reply::code(ocf::UNIMPLEMENTED)),
+        Operation::WaitFor | Operation::Checkpoint | Operation::Discard => {
+            return Ok(Reply::code(ocf::UNIMPLEMENTED));
+        }
         Operation::Start => server::start(&config, request)?,
         Operation::Stop => server::stop(&config, request.deadline(75)),
         Operation::Promote => promote(&config, &mut local()?)?,

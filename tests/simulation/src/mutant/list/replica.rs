@@ -237,4 +237,13 @@ pub(super) const MUTANTS: &[Mutant] = &[
             replace: "it.is_empty()",
         }],
     ),
+    caught(
+        "first-unarchived-segment-skipped",
+        "A new primary archives the first segment that the old one has not.",
+        &[Change {
+            file: "linux/crates/agents/src/database/postgres/history.rs",
+            find: "**name >= *first",
+            replace: "**name > *first",
+        }],
+    ),
 ];

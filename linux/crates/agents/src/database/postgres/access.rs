@@ -19,6 +19,21 @@ const MARK: &str = "# kept by lifesign";
 const FUNCTIONS: &str = "pg_ls_dir(text, boolean, boolean), pg_stat_file(text, boolean), \
     pg_read_binary_file(text), pg_read_binary_file(text, bigint, bigint, boolean)";
 
+/// What a standby calls that synchronises slots.
+pub(super) const SNAPSHOT: &str = "pg_log_standby_snapshot()";
+/// Loading a dump can take these rights away: it makes the database `postgres` anew.
+const HAS_RIGHTS: &str = "rolcanlogin AND rolreplication \
+    AND pg_has_role(oid, 'pg_checkpoint', 'usage') \
+    AND pg_has_role(oid, 'pg_read_all_stats', 'usage') \
+    AND has_database_privilege(oid, 'postgres', 'connect') \
+    AND has_function_privilege(oid, 'pg_read_binary_file(text)', 'execute')";
+
+/// Saves the password for the WAL receiver, and returns its file.
+pub(super) fn save_password(instance: &Instance, password: &str) -> Result<PathBuf> {
+    let file = instance.own.join("password");
+    files::write(&file, format!("*:*:*:{ROLE}:{password}\n")).map(|_| file)
+}
+
 pub(super) fn rules_file(instance: &Instance) -> PathBuf {
     let default = || instance.config_file.with_file_name("pg_hba.conf");
     instance.config.get("hba_file").map_or_else(default, PathBuf::from)
@@ -45,7 +60,7 @@ pub(super) fn admit(
 ) -> Result<()> {
     let Some(secret) = passwords.first().map(|it| verifier(it)) else { return Ok(()) };
     let role = format!("pg_authid WHERE rolname = '{ROLE}'");
-    if !session.has(&format!("{role} AND rolpassword = '{secret}'"))? {
+    if !session.has(&format!("{role} AND rolpassword = '{secret}' AND {HAS_RIGHTS}"))? {
         let verb = if session.has(&role)? { "ALTER" } else { "CREATE" };
         session.ask(&format!(
             "SET lock_timeout = '1s'; SET log_min_duration_statement = -1; \
@@ -55,6 +70,13 @@ pub(super) fn admit(
              GRANT CONNECT ON DATABASE postgres TO {ROLE}; \
              GRANT EXECUTE ON FUNCTION {FUNCTIONS} TO {ROLE}; COMMIT"
         ))?;
+    }
+    if instance.syncs_slots()
+        && session.is(&format!(
+            "NOT has_function_privilege('{ROLE}', to_regprocedure('{SNAPSHOT}'), 'execute')"
+        ))?
+    {
+        session.ask(&format!("GRANT EXECUTE ON FUNCTION {SNAPSHOT} TO {ROLE}"))?;
     }
     if files::write(&rules_file(instance), rules(instance, request)?)? {
         processes::reload(instance)?;

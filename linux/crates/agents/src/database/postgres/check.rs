@@ -26,7 +26,8 @@ pub(super) fn check(instance: &Instance, request: &Request) -> Result<String> {
             "off" => ["off", "false", "no", "0"],
             _ => [value; 4],
         };
-        if config.get(name).is_some() && !config.is(name, &same) {
+        // That one is needed for a restore, and to look into the archive.
+        if name != "restore_command" && config.get(name).is_some() && !config.is(name, &same) {
             lines.push(format!("lifesign overrides {name}; remove it from PostgreSQL's settings"));
         }
     }

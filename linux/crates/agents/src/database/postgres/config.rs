@@ -51,6 +51,10 @@ impl Config {
         self.get(name)?.trim().parse().ok()
     }
 
+    pub(super) fn is_on(&self, name: &str) -> bool {
+        self.is(name, &["on", "true", "yes", "1"])
+    }
+
     /// Returns whether `name` is set to one of these words.
     pub(super) fn is(&self, name: &str, words: &[&str]) -> bool {
         self.get(name).is_some_and(|it| words.iter().any(|word| it.eq_ignore_ascii_case(word)))

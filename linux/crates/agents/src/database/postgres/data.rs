@@ -5,6 +5,8 @@ use std::os::unix::fs::MetadataExt;
 use std::path::PathBuf;
 use std::time::UNIX_EPOCH;
 
+use lifesign_host::process::agent::database_protocol::NEEDS_COMPARISON;
+
 use super::error::{At, Error, Result, parse};
 use super::files;
 use super::history::{self, History};
@@ -15,6 +17,9 @@ use crate::database::postgres::error::OLDEST_VERSION;
 pub(super) const MOVING: &str = "moving";
 /// A file of ours: the data has been set aside, and what replaces it is not consistent yet.
 pub(super) const INCOMPLETE: &str = "incomplete";
+/// A file of ours: this standby was stopped with its disabled group, whose primary may have been
+/// started by hand since.
+pub(super) const DISABLED: &str = "disabled";
 /// A file of ours with a random part of the copy's id.
 const COPY: &str = "copy";
 /// `initdb` numbers its objects below this, and everybody else from here on.
@@ -125,7 +130,8 @@ pub(super) fn identity(instance: &Instance) -> Result<String> {
     let born = file.created().ok().and_then(|time| time.duration_since(UNIX_EPOCH).ok());
     let (born, system) = (born.unwrap_or_default().as_nanos(), Control::read(instance)?.system()?);
     let id = format!("{}-{:x}-{born:x}-{system:x}", random.trim(), file.ino());
-    Ok(if is_pristine(instance)? { id } else { format!("{id} {system}") })
+    let doubt = if instance.own.join(DISABLED).exists() { NEEDS_COMPARISON } else { "" };
+    Ok(if is_pristine(instance)? { id } else { format!("{id} {system}{doubt}") })
 }
 
 pub(super) fn renew_identity(instance: &Instance) -> Result<()> {

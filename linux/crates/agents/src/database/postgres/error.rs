@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 use lifesign_os::error_text;
 
 use super::super::request::RequestError;
+use super::warning::Warning;
 use crate::validation::Unbound;
 
 pub(super) type Result<T> = core::result::Result<T, Error>;
@@ -19,7 +20,6 @@ pub(crate) enum Error {
     File(PathBuf, io::Error),
     NoCluster(String),
     SeveralVersions(String),
-    ConfigInData(PathBuf),
     NoUser(String),
     NotOwner(String),
     TooOld(u32),
@@ -37,6 +37,7 @@ pub(crate) enum Error {
     Vacant(PathBuf),
     Volume(VolumeError),
     Unfit(Unfit),
+    Warning(Warning),
     NotForced(&'static str),
     NoConnections,
     CommitLowered { reset: String },
@@ -62,9 +63,8 @@ impl fmt::Display for Error {
         match self {
             Self::Request(error) => error.fmt(f),
             Self::File(path, error) => write!(f, "{}: {}", path.display(), error_text(error)),
-            Self::NoCluster(name) => write!(f, "/etc/postgresql has no cluster {name}"),
+            Self::NoCluster(name) => write!(f, "this host has no PostgreSQL cluster {name}"),
             Self::SeveralVersions(name) => write!(f, "several versions have a cluster {name}"),
-            Self::ConfigInData(path) => write!(f, "a copy would replace {}", path.display()),
             Self::NoUser(name) => write!(f, "this host has no user {name}"),
             Self::NotOwner(name) => write!(f, "only root and {name} can query the database"),
             Self::TooOld(it) => write!(f, "PostgreSQL {it} is older than {OLDEST_VERSION}"),
@@ -84,6 +84,7 @@ impl fmt::Display for Error {
             Self::Vacant(data) => write!(f, "{} has no complete copy yet", data.display()),
             Self::Volume(error) => error.fmt(f),
             Self::Unfit(error) => error.fmt(f),
+            Self::Warning(warning) => warning.fmt(f),
             Self::NoConnections => {
                 f.write_str("new clients are refused; end some, or raise max_connections")
             }
@@ -93,8 +94,8 @@ impl fmt::Display for Error {
             Self::Paused => f.write_str("the replay of WAL is paused, which delays a failover"),
             Self::Unreplayed { bytes, note } => write!(
                 f,
-                "{bytes} bytes of received WAL are not replayed; raise start_timeout, or if \
-                 PostgreSQL logs an invalid record, remove {} to give them up",
+                "{bytes} bytes of received WAL are not replayed; if PostgreSQL logs an \
+                 invalid record, remove {} to give them up",
                 note.display()
             ),
             Self::NotInForce => f.write_str("synchronous_standby_names has not taken effect"),
@@ -125,7 +126,6 @@ impl Error {
         Some(match self {
             Self::NoCluster(_) => "install the package postgresql, or set `cluster` or `config`",
             Self::SeveralVersions(_) => "set the parameter `version`",
-            Self::ConfigInData(_) => "move it out of the data directory, and set data_directory",
             Self::NoUser(_) => "install the package postgresql, or set `user`",
             Self::TooOld(_) => "upgrade it",
             Self::DataVersion { .. } | Self::OtherVersion { .. } => {

@@ -6,6 +6,7 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 
 use lifesign_os::persist::{with_ending, write_new};
+use nix::unistd::syncfs;
 
 use super::error::{At, Result};
 
@@ -64,7 +65,12 @@ pub(super) fn remove(path: &Path) -> Result<()> {
     sync_parent(path)
 }
 
-fn sync_parent(path: &Path) -> Result<()> {
+/// Makes all of a file system durable.
+pub(super) fn sync(place: &Path) -> Result<()> {
+    syncfs(File::open(place).at(place)?).at(place)
+}
+
+pub(super) fn sync_parent(path: &Path) -> Result<()> {
     File::open(path.parent().unwrap_or(path)).and_then(|parent| parent.sync_all()).at(path)
 }
 

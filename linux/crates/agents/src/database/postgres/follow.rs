@@ -7,10 +7,11 @@ use super::error::{Error, Result};
 use super::history::{History, Need};
 use super::instance::Instance;
 use super::overlay::{self, Mode, standby_name};
-use super::replay::{RECEIVED, REPLAYED};
+use super::processes::{self, Postmaster};
+use super::replay::{END_READERS, RECEIVED, REPLAYED};
 use super::session::Session;
 use super::source::Source;
-use super::{Request, files, in_seconds, poll, processes, replace, server};
+use super::{Request, archive, files, in_seconds, own_config, poll, replace, server, slots};
 
 /// The replay pauses until a restart if the primary has more `max_connections` or the like.
 const IS_PAUSED: &str = "pg_is_wal_replay_paused()";
@@ -21,7 +22,10 @@ pub(super) fn follow(instance: &Instance, request: &Request, passwords: &[String
     // From now on the WAL of the source counts.
     files::remove(&instance.own.join(RECEIVED))?;
     let receiver = source.for_receiver(instance, request)?;
+    let slot = slots::reserve(instance, &request.node, &mut source.session)?;
+    let mode = Mode::Follow { source: &receiver, slot: &slot };
     let need = if is_related && !data::is_vacant(instance) && await_queries(instance, request)? {
+        slots::hand_over(instance, &mut source.session)?;
         judge(instance, request, &mut source)?
     } else {
         Need::Copy
@@ -33,19 +37,29 @@ pub(super) fn follow(instance: &Instance, request: &Request, passwords: &[String
         standby_name(&request.node)
     ))?;
     if need == Need::Stream {
-        overlay::write(instance, Mode::Follow(&receiver))?;
+        overlay::write(instance, mode)?;
         processes::reload(instance)?;
     } else {
         if need == Need::Copy || !replace::rewind(instance, request, &mut source)? {
             replace::copy(instance, request, &mut source)?;
         }
-        server::launch(instance, Mode::Follow(&receiver))?;
+        own_config::put_back(instance)?;
+        server::launch(instance, mode)?;
         if !await_queries(instance, request)? {
             return Err(Error::NotStreaming { said: server::last_complaint(instance) });
         }
         files::remove(&instance.own.join(INCOMPLETE))?;
     }
-    await_stream(instance, request, &receiver, source.position()?)
+    let goal = source.position()?;
+    await_stream(instance, request, mode, goal)?;
+    // The primary may have fewer `max_connections` or the like than the one before.
+    let title = processes::title(Postmaster::find(instance).ok_or(Error::Down)?.pid);
+    if overlay::has_surplus(&title, &overlay::raised_capacities(instance)?) {
+        restart(instance, request, mode)?;
+        await_stream(instance, request, mode, goal)?;
+    }
+    archive::fetch(instance, &mut source.session, goal)?;
+    files::remove(&instance.own.join(data::DISABLED))
 }
 
 /// Fails if the data here must not be replaced. Returns whether it stems from the same `initdb`.
@@ -70,10 +84,7 @@ fn await_queries(instance: &Instance, request: &Request) -> Result<bool> {
     let (mut before, mut deadline) = (None, in_seconds(60));
     while !server::await_ready(instance, in_seconds(1))? {
         request.progress("replaying its WAL");
-        // It has the segment that is being replayed.
-        let mut titles = processes::all(instance)?.into_iter().map(processes::title);
-        let title =
-            titles.find(|it| it.contains("startup recovering") || it.contains("waiting for"));
+        let title = processes::replay_title(instance)?;
         if title.is_none() || title != before {
             (before, deadline) = (title, in_seconds(60));
         } else if Instant::now() > deadline {
@@ -94,6 +105,7 @@ fn judge(instance: &Instance, request: &Request, source: &mut Source) -> Result<
     let mut session = Session::local(instance)?;
     while !poll(in_seconds(1), || session.has(IS_AT_END))? {
         request.progress("replaying its WAL");
+        end_blocking_readers(&mut session)?;
         if session.is(IS_PAUSED)? || !poll(in_seconds(5), || is_detached(&mut session))? {
             session = restart(instance, request, Mode::Closed)?;
         }
@@ -113,19 +125,29 @@ fn restart(instance: &Instance, request: &Request, mode: Mode<'_>) -> Result<Ses
     Session::local(instance)
 }
 
+/// Ends the readers if the replay waits for one, and returns whether it did. A standby that is not
+/// current must not stay so for their sake.
+fn end_blocking_readers(session: &mut Session) -> Result<bool> {
+    let is_blocked = session.has(
+        "pg_stat_activity WHERE backend_type = 'startup' \
+         AND (wait_event_type IN ('Lock', 'BufferPin') OR wait_event LIKE 'RecoveryConflict%')",
+    )?;
+    Ok(is_blocked && !session.ask(END_READERS)?.is_empty())
+}
+
 fn is_detached(session: &mut Session) -> Result<bool> {
     Ok(session.ask("SHOW primary_conninfo")?.is_empty() && !session.has("pg_stat_wal_receiver")?)
 }
 
 /// Waits until the standby streams, and has replayed the WAL up to `goal`.
-fn await_stream(instance: &Instance, request: &Request, receiver: &str, goal: u64) -> Result<()> {
+fn await_stream(instance: &Instance, request: &Request, mode: Mode<'_>, goal: u64) -> Result<()> {
     let mut session = Session::local(instance)?;
     let mut replayed: u64 = 0;
     loop {
         let before = replayed;
         let is_done = poll(in_seconds(10), || {
             if session.is(IS_PAUSED)? {
-                session = restart(instance, request, Mode::Follow(receiver))?;
+                session = restart(instance, request, mode)?;
             }
             replayed = session.value(REPLAYED)?;
             let left = goal.saturating_sub(replayed);
@@ -135,7 +157,7 @@ fn await_stream(instance: &Instance, request: &Request, receiver: &str, goal: u6
         if is_done {
             return Ok(());
         }
-        if replayed == before {
+        if !end_blocking_readers(&mut session)? && replayed == before {
             return Err(Error::NotStreaming { said: server::last_complaint(instance) });
         }
     }

@@ -72,6 +72,18 @@ impl History {
         let (high, low) = (begin >> 32, (begin & 0xffff_ffff) / size);
         (format!("pg_wal/{timeline:08X}{high:08X}{low:08X}"), end - begin)
     }
+
+    /// Returns the files of earlier timelines that a restore needs, from the name `first` on.
+    pub(super) fn inherited(&self, first: &str, size: u64) -> Vec<String> {
+        let own = self.0.last().map_or(0, |(_, begin)| begin / size);
+        let segments = (1..=own).rev().map(|end| self.segment(end * size, size).0);
+        let segments = segments.map(|path| path.trim_start_matches("pg_wal/").to_owned());
+        let mut all: Vec<String> = segments.take_while(|name| **name >= *first).collect();
+        let earlier = self.0.iter().skip(1).filter(|it| it.0 != self.timeline());
+        all.extend(earlier.map(|it| format!("{:08X}.history", it.0)).filter(|it| **it >= *first));
+        all.sort_unstable();
+        all
+    }
 }
 
 /// Reads a position such as `16/B374D848`.
@@ -101,6 +113,18 @@ mod tests {
             let own = History::parse(timeline, text).unwrap();
             assert_eq!(own.need(end, &source), need, "{own:?} to {end:x}");
         }
+    }
+
+    #[test]
+    fn a_promotion_inherits_whole_segments_and_histories_of_its_own_way() {
+        let history = History::parse(4, "1 0/3000100\n3 0/5000100").unwrap();
+        let name = |timeline: u32, segment: u32| format!("{timeline:08X}{segment:016X}");
+        let all = [name(1, 2), "00000003.history".to_owned(), name(3, 3), name(3, 4)];
+        for at in 0..all.len() {
+            assert_eq!(history.inherited(&all[at], 1 << 24), all[at..]);
+        }
+        assert_eq!(history.inherited(&name(1, 3), 1 << 24), all[1..]);
+        assert!(history.inherited(&name(3, 5), 1 << 24).is_empty());
     }
 
     #[test]

@@ -14,6 +14,11 @@ use super::error::{At, Error, Result, complaint, parse};
 use super::{Request, files};
 use crate::database::postgres::error::OWN_ENDING;
 
+/// How the `application_name` and the slot of each standby begin.
+pub(super) const STANDBY_PREFIX: &str = "lifesign_";
+/// A directory of ours with the configuration, while the data directory that had it is replaced.
+pub(super) const KEPT_CONFIG: &str = "config";
+
 /// What PostgreSQL calls a database cluster.
 #[derive(Debug)]
 pub(super) struct Instance {
@@ -49,6 +54,18 @@ impl Instance {
                 found.push(Self { log, ..Self::open(request, file, programs)? });
             }
         }
+        if found.is_empty() && request.parameter("cluster").is_none() {
+            // Red Hat's own package, and those of the PostgreSQL project.
+            for place in versions("/var/lib/pgsql")? {
+                let (data, programs) = match files::name(&place) {
+                    "data" => (place, "/usr/bin".to_owned()),
+                    version => (place.join("data"), format!("/usr/pgsql-{version}/bin")),
+                };
+                if data.is_dir() {
+                    found.push(Self::open(request, data.join("postgresql.conf"), programs.into())?);
+                }
+            }
+        }
         if found.is_empty() {
             let version = wanted.map(|it| format!("{it}/")).unwrap_or_default();
             return Err(Error::NoCluster(version + cluster));
@@ -64,12 +81,20 @@ impl Instance {
     }
 
     fn open(request: &Request, config_file: PathBuf, programs: PathBuf) -> Result<Self> {
-        let mut config = Config::read(&config_file)?;
-        let data = config.get("data_directory").map(|it| Path::new(it).components().as_path());
-        let Some(data) = data.filter(|data| !config_file.starts_with(data)) else {
-            return Err(Error::ConfigInData(config_file));
+        let real =
+            |path: &Path| path.canonicalize().unwrap_or_else(|_| path.components().collect());
+        let (folder, name) = (real(&config_file.with_file_name("")), files::name(&config_file));
+        let beside = with_ending(&folder, OWN_ENDING);
+        let kept = Config::read(&beside.join(KEPT_CONFIG).join(name));
+        let mut config = match kept.or_else(|_| Config::read(&config_file)) {
+            // It comes with the first copy.
+            Err(_) if folder.is_dir() && files::entries(&folder)?.is_empty() => Config::default(),
+            Err(_) if beside.exists() && !config_file.exists() => Config::default(),
+            read => read?,
         };
-        let data = data.canonicalize().unwrap_or_else(|_| data.to_owned());
+        let data =
+            config.get("data_directory").map_or_else(|| folder.clone(), |it| real(it.as_ref()));
+        let config_file = if folder == data { data.join(name) } else { config_file };
         config.0.extend(Config::read(&data.join("postgresql.auto.conf")).unwrap_or_default().0);
         let user = request.parameter("user").unwrap_or("postgres");
         let owner =
@@ -111,9 +136,32 @@ impl Instance {
     /// Returns one of PostgreSQL's programs.
     pub(super) fn tool(&self, name: &str) -> Command {
         let mut command = Command::new(self.programs.join(name));
-        command.env("PGDATA", &self.data).env("HOME", &self.owner.dir).env("LC_ALL", "C");
-        command.current_dir("/").stdin(Stdio::null());
+        self.prepare(&mut command);
         command
+    }
+
+    /// Gives a program the surroundings of the owner.
+    pub(super) fn prepare<'c>(&self, command: &'c mut Command) -> &'c mut Command {
+        command.env("PGDATA", &self.data).env("HOME", &self.owner.dir).env("LC_ALL", "C");
+        command.current_dir("/").stdin(Stdio::null())
+    }
+
+    /// Returns the environment that Debian's tools would give the server.
+    pub(super) fn variables(&self) -> Vec<(String, String)> {
+        Config::read(&self.config_file.with_file_name("environment")).unwrap_or_default().0
+    }
+
+    /// Returns whether standbys copy the logical slots, as they can from PostgreSQL 17 on.
+    pub(super) fn syncs_slots(&self) -> bool {
+        self.config.is_on("sync_replication_slots")
+    }
+
+    /// Returns the permanent slots that standbys have here.
+    pub(super) fn standby_slots(&self) -> Vec<String> {
+        let all = files::entries(&self.data.join("pg_replslot")).unwrap_or_default();
+        let is_permanent = |rest: &str| !rest.starts_with('_') && !rest.contains('.');
+        let is_meant = |it: &&str| it.strip_prefix(STANDBY_PREFIX).is_some_and(is_permanent);
+        all.iter().map(|path| files::name(path)).filter(is_meant).map(str::to_owned).collect()
     }
 
     /// Runs one of them, and returns its output.

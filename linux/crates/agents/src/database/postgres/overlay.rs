@@ -1,22 +1,25 @@
 //! The settings that the server gets from us: a file that includes the user's, and its arguments.
 
+use std::fs;
 use std::path::PathBuf;
 
 use sha2::{Digest, Sha256};
 
 use super::config::{Config, quoted, setting};
 use super::data::Control;
-use super::error::{Result, parse};
+use super::error::{At, Result, parse};
 use super::files;
-use super::instance::Instance;
+use super::instance::{Instance, STANDBY_PREFIX};
 
 /// The user's files can change these. A service address cannot be bound before it has come.
 const DEFAULTS: &str = "listen_addresses = '*'\nwal_keep_size = 1GB\n\
     wal_receiver_create_temp_slot = on\nwal_receiver_status_interval = 1s\n\
     wal_receiver_timeout = 10s\n";
 
-/// How the `application_name` of each standby begins.
-pub(super) const STANDBY_PREFIX: &str = "lifesign_";
+/// A directory of ours for settings that keep WAL for the archive.
+pub(super) const RETENTION: &str = "retention";
+/// A file of ours: this run of the server has been told to become the primary.
+pub(super) const PROMOTED: &str = "promoted";
 
 pub(super) const COMMIT: &str = "synchronous_commit";
 /// The only other value that it may have.
@@ -25,7 +28,7 @@ pub(super) const STRICTER_COMMIT: &str = "remote_apply";
 const TRIGGER: &str = "promote_trigger_file";
 
 /// Arguments of the server, which count more than any file.
-const FORCED: [(&str, &str); 18] = [
+const FORCED: [(&str, &str); 17] = [
     ("fsync", "on"),
     ("full_page_writes", "on"),
     ("wal_log_hints", "on"),
@@ -42,13 +45,16 @@ const FORCED: [(&str, &str); 18] = [
     ("recovery_target_timeline", "latest"),
     ("recovery_min_apply_delay", "0"),
     ("restore_command", ""),
-    ("primary_slot_name", ""),
     (TRIGGER, ""),
 ];
 
 /// These change with the role.
-pub(super) const MANAGED: [&str; 3] =
-    ["synchronous_standby_names", "primary_conninfo", "wal_retrieve_retry_interval"];
+pub(super) const MANAGED: [&str; 4] = [
+    "synchronous_standby_names",
+    "primary_conninfo",
+    "primary_slot_name",
+    "wal_retrieve_retry_interval",
+];
 
 /// A standby does not start with less of these than its primary had: the setting, its name in the
 /// control file, and its default.
@@ -65,8 +71,11 @@ const CAPACITIES: [(&str, &str, u32); 5] = [
 pub(super) enum Mode<'m> {
     /// It follows nobody and acknowledges no commit.
     Closed,
-    /// It follows this connection string and acknowledges no commit.
-    Follow(&'m str),
+    /// It follows a connection string, by a slot unless that is empty, and acknowledges no commit.
+    Follow {
+        source: &'m str,
+        slot: &'m str,
+    },
     WaitFor(&'m [String]),
 }
 
@@ -74,7 +83,7 @@ impl Mode<'_> {
     /// Returns the value of `synchronous_standby_names`.
     pub(super) fn standby_names(self) -> String {
         match self {
-            Self::Closed | Self::Follow(_) => "\"lifesign waits\"".to_owned(),
+            Self::Closed | Self::Follow { .. } => "\"lifesign waits\"".to_owned(),
             Self::WaitFor([]) => String::new(),
             Self::WaitFor(nodes) => {
                 let names: Vec<String> = nodes.iter().map(|node| standby_name(node)).collect();
@@ -108,21 +117,40 @@ pub(super) fn write(instance: &Instance, mode: Mode<'_>) -> Result<bool> {
     };
     let was_altered =
         altered.exists() && files::write(&altered, files::without_lines(&altered, is_managed)?)?;
-    let (source, retry) = match mode {
-        Mode::Follow(source) => (source, "1s"),
-        Mode::Closed => ("", "5s"),
+    let (source, slot, retry) = match mode {
+        Mode::Follow { source, slot } => (source, slot, "1s"),
+        Mode::Closed => ("", "", "5s"),
         // A promotion can sleep for this long.
-        Mode::WaitFor(_) => ("", "100ms"),
+        Mode::WaitFor(_) => ("", "", "100ms"),
     };
     let text = format!(
         "# lifesign overwrites this file. Edit the one that it includes.\n{DEFAULTS}include {}\n\
          synchronous_standby_names = {}\nprimary_conninfo = {}\n\
-         wal_retrieve_retry_interval = {retry}\n",
+         wal_retrieve_retry_interval = {retry}\nprimary_slot_name = '{slot}'\n{}",
         quoted(&instance.config_file.to_string_lossy()),
         quoted(&mode.standby_names()),
         quoted(source),
+        for_consumers(instance, mode),
     );
+    fs::create_dir_all(instance.own.join(RETENTION)).at(&instance.own)?;
     Ok(files::write(&path(instance), text)? || was_altered)
+}
+
+/// Returns the settings for the archive and for logical slots.
+fn for_consumers(instance: &Instance, mode: Mode<'_>) -> String {
+    let (mut slots, retained) = (instance.standby_slots(), format!("include_dir '{RETENTION}'\n"));
+    match (mode, instance.own.join(PROMOTED).exists()) {
+        // Until the floor is raised, another node may yet be promoted to the same timeline.
+        (Mode::WaitFor(_), false) => return format!("archive_command = ''\n{retained}"),
+        (_, false) => return retained,
+        _ if !instance.syncs_slots() => return String::new(),
+        (Mode::WaitFor(nodes), true) => {
+            slots.retain(|slot| nodes.iter().any(|node| standby_name(node) == *slot));
+        }
+        (_, true) => {}
+    }
+    // No subscriber gets what a current standby lacks.
+    format!("synchronized_standby_slots = '{}'\n", slots.join(", "))
 }
 
 /// Returns the forced settings that this server knows, with their values.
@@ -141,10 +169,22 @@ fn forced_with(
 }
 
 /// Returns the arguments of the server.
-pub(super) fn arguments(instance: &Instance) -> Result<Vec<String>> {
+pub(super) fn arguments(instance: &Instance) -> Vec<String> {
     let mut all = vec![format!("--config_file={}", path(instance).display())];
     all.extend(forced(instance).map(|(name, value)| format!("--{name}={value}")));
-    let control = Control::read(instance)?;
+    all
+}
+
+/// Returns whether a server with this command line has a capacity raised that is not `needed`.
+pub(super) fn has_surplus(title: &str, needed: &[String]) -> bool {
+    let is_capacity =
+        |it: &&str| CAPACITIES.iter().any(|name| it.starts_with(&format!("--{}=", name.0)));
+    title.split('\0').filter(is_capacity).any(|it| !needed.iter().any(|needed| needed == it))
+}
+
+/// Returns the arguments that give a standby the capacities of its last primary.
+pub(super) fn raised_capacities(instance: &Instance) -> Result<Vec<String>> {
+    let (control, mut all) = (Control::read(instance)?, Vec::new());
     for (name, recorded, default) in CAPACITIES {
         let least: u32 = parse(control.get(&format!("{recorded} setting")))?;
         if least > instance.config.number(name).unwrap_or(default) {

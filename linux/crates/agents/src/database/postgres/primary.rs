@@ -5,12 +5,15 @@ use std::time::Instant;
 use super::data::{self, Control};
 use super::error::{Error, Result};
 use super::instance::Instance;
-use super::overlay::{self, Mode, standby_name};
+use super::overlay::{self, Mode, PROMOTED, standby_name};
 use super::processes::{self, Postmaster};
-use super::replay::{self, END_READERS, RECEIVED};
-use super::server::{self, PROMOTED, WAITING};
+use super::replay::{self, END_READERS, RECEIVED, REPLAYED};
+use super::server::{self, WAITING};
 use super::session::Session;
-use super::{Reply, Request, access, files, in_seconds, ocf, poll, readback};
+use super::{
+    Reply, Request, access, archive, files, in_seconds, ocf, poll, poll_while_advancing, readback,
+    slots,
+};
 
 /// A transaction that writes WAL, and leaves nothing.
 const WRITE: &str = "SELECT lo_unlink(lo_create(0))";
@@ -23,29 +26,50 @@ fn check_managed(instance: &Instance) -> Result<Postmaster> {
     if postmaster.is_managed(instance) { Ok(postmaster) } else { Err(Error::Foreign) }
 }
 
+/// The timeout counts from the last progress of the replay.
 pub(super) fn promote(instance: &Instance, request: &Request) -> Result<()> {
-    readback::check_arguments(instance, &check_managed(instance)?)?;
-    let deadline = request.deadline(95);
+    let postmaster = check_managed(instance)?;
+    readback::check_arguments(instance, &postmaster)?;
+    let patience = request.deadline(95).saturating_duration_since(Instant::now());
     // A server that takes no queries has completed no `follow` since its start. It has no recovery
     // target, so the promotion replays all that is on its disk.
     if server::await_ready(instance, request.deadline(10))? || instance.own.join(RECEIVED).exists()
     {
-        replay::await_end(instance, deadline)?;
+        replay::await_end(instance, patience)?;
     }
     files::write(&instance.own.join(PROMOTED), "")?;
     if !Control::read(instance)?.is_primary() {
         instance.run("pg_ctl", &["promote", "--no-wait"])?;
     }
-    server::await_ready(instance, deadline)?;
-    let mut session = Session::local(instance)?;
-    let patience = in_seconds(1);
-    let is_promoted = poll(deadline, || {
-        if Instant::now() > patience {
+    replay::await_queries(instance, patience)?;
+    let (mut session, for_readers) = (Session::local(instance)?, in_seconds(1));
+    let is_promoted = poll_while_advancing(patience, || {
+        if Instant::now() > for_readers {
             session.ask(END_READERS)?;
         }
-        session.is("NOT pg_is_in_recovery()")
+        let replayed = session.ask(&format!("{REPLAYED} WHERE pg_is_in_recovery()"))?;
+        Ok(Some(replayed).filter(|it| !it.is_empty()))
     })?;
-    if is_promoted { server::keep_standby(instance) } else { Err(Error::Recovering) }
+    if !is_promoted {
+        return Err(Error::Recovering);
+    }
+    server::keep_standby(instance)?;
+    files::remove(&instance.own.join(data::DISABLED))?;
+    archive::take_over(instance, &mut session)?;
+    drop(session);
+    if overlay::has_surplus(&processes::title(postmaster.pid), &[]) {
+        server::restart_as_primary(instance, patience)?;
+    }
+    Ok(())
+}
+
+/// Has the primary write its dirty buffers, here or on another node, so that it shuts down quickly.
+pub(super) fn checkpoint(instance: &Instance, request: &Request) -> Result<()> {
+    let (mut own, deadline) = (Session::local(instance)?, request.deadline(95));
+    own.deadline = Some(deadline);
+    let mut primary = Session::to_primary(instance, &mut own, deadline)?.unwrap_or(own);
+    // The second one writes what has become dirty during the first.
+    primary.ask("CHECKPOINT; CHECKPOINT").map(drop)
 }
 
 pub(super) fn wait_for(
@@ -83,6 +107,7 @@ pub(super) fn wait_for(
     }
     // A primary can serve without this, and `follow` fails on those that it keeps out.
     let admitted = passwords.and_then(|it| access::admit(instance, request, &mut session, &it));
+    let admitted = admitted.and_then(|()| slots::release(instance, &mut session, &nodes));
     Ok(admitted.map_or_else(|error| Reply::text(error.to_string()), |()| Reply::DONE))
 }
 

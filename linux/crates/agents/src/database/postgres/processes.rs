@@ -48,6 +48,12 @@ impl Postmaster {
         Self::noted(instance).filter(|it| is_postgres(it.pid) && works_in(it.pid, instance))
     }
 
+    /// Returns whether its program has been replaced, as by an update.
+    pub(super) fn is_replaced(&self) -> bool {
+        fs::read_link(proc(self.pid, "exe"))
+            .is_ok_and(|it| files::name(&it).ends_with(" (deleted)"))
+    }
+
     /// Returns whether it was started with our settings.
     pub(super) fn is_managed(&self, instance: &Instance) -> bool {
         title(self.pid).contains(&*overlay::path(instance).to_string_lossy())
@@ -96,6 +102,12 @@ fn of_any_server() -> Result<impl Iterator<Item = Pid>> {
 
 pub(super) fn all(instance: &Instance) -> Result<Vec<Pid>> {
     Ok(of_any_server()?.filter(|pid| works_in(*pid, instance)).collect())
+}
+
+/// Returns the title of the process that replays. It has the name of the segment.
+pub(super) fn replay_title(instance: &Instance) -> Result<Option<String>> {
+    let mut titles = all(instance)?.into_iter().map(title);
+    Ok(titles.find(|it| it.contains("startup recovering") || it.contains("startup waiting for")))
 }
 
 /// Returns whether any server runs that this agent has started.

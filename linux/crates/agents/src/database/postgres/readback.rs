@@ -4,8 +4,8 @@
 
 use super::access::ROLE;
 use super::error::{Error, Result, parse};
-use super::instance::Instance;
-use super::overlay::{self, COMMIT, STANDBY_PREFIX, STRICTER_COMMIT};
+use super::instance::{Instance, STANDBY_PREFIX};
+use super::overlay::{self, COMMIT, STRICTER_COMMIT};
 use super::processes::{self, Postmaster};
 use super::session::Session;
 

@@ -11,14 +11,13 @@ use std::process::{Command, Stdio};
 use std::time::Duration;
 
 use nix::sys::statvfs::statvfs;
-use nix::unistd::syncfs;
 
 use super::data::{self, Control, INCOMPLETE, MOVING};
 use super::error::{At, Error, Result, complaint, parse};
 use super::history::History;
 use super::instance::{Instance, output};
 use super::source::{Source, Tablespace};
-use super::{Request, files, server};
+use super::{Request, files, in_seconds, own_config, processes, server};
 
 const NEW: &str = "new";
 const ASIDE: &str = "aside";
@@ -50,16 +49,28 @@ pub(super) fn rewind(instance: &Instance, request: &Request, source: &mut Source
     {
         return Ok(false);
     }
-    sync(own)?;
+    files::sync(own)?;
     rotate(instance)?;
     files::rename(&new, &own.join(ASIDE))?;
     data::renew_identity(instance)?;
+    own_config::keep(instance)?;
     files::write(&own.join(INCOMPLETE), "")?;
     let mut command = source.tool(instance, "pg_rewind");
     command.args(["--no-ensure-shutdown", "--source-server", &source.connection, "-D"]).arg(data);
     let ended = with_progress("pg_rewind", command, request, "rewinding");
     // Without a label it has seen no need, and the WAL that differs is still there.
     Ok(ended.is_ok() && data.join("backup_label").exists())
+}
+
+/// Ends the server and gives its data up, so that the next `follow` makes a new copy.
+pub(super) fn discard(instance: &Instance) -> Result<()> {
+    processes::end(instance, [10, 12, 20].map(in_seconds))?;
+    if !data::is_vacant(instance) {
+        make_room(instance)?;
+        rotate(instance)?;
+        files::write(&instance.own.join(MOVING), "")?;
+    }
+    Ok(())
 }
 
 /// Fetches a whole copy. The old data stays in place until that has arrived.
@@ -81,6 +92,7 @@ pub(super) fn copy(instance: &Instance, request: &Request, source: &mut Source) 
     server::shut_down(instance)?;
     data::renew_identity(instance)?;
     request.progress("setting its data aside");
+    own_config::keep(instance)?;
     move_aside(instance)?;
     clear(instance)?;
     for Tablespace { oid, location, .. } in &tablespaces {
@@ -178,7 +190,7 @@ fn move_into(paths: &[PathBuf], directory: &Path) -> Result<()> {
     if copied.is_empty() {
         return File::open(directory).and_then(|it| it.sync_all()).at(directory);
     }
-    sync(directory)?;
+    files::sync(directory)?;
     copied.into_iter().try_for_each(|path| files::remove(path))
 }
 
@@ -200,10 +212,6 @@ fn rotate(Instance { own, .. }: &Instance) -> Result<()> {
 
 fn make_directory(path: &Path) -> Result<()> {
     DirBuilder::new().recursive(true).mode(0o700).create(path).at(path)
-}
-
-fn sync(place: &Path) -> Result<()> {
-    syncfs(File::open(place).at(place)?).at(place)
 }
 
 pub(super) fn check_space(place: &Path, needed: u64) -> Result<()> {

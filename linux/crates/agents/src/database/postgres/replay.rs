@@ -4,14 +4,14 @@
 
 use std::fs::File;
 use std::os::unix::fs::FileExt;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use super::data::Control;
 use super::error::{Error, Result, parse};
 use super::history::History;
 use super::instance::Instance;
 use super::session::Session;
-use super::{files, in_seconds, poll, readback, server};
+use super::{files, in_seconds, poll_while_advancing, processes, readback, server};
 
 /// A file of ours with the position that a promotion waits for. A restart makes the server forget
 /// how much it has received.
@@ -30,10 +30,8 @@ const REMAINDER_AT: u64 = 16;
 
 /// Returns once nothing that was received is left to replay. The old primary acknowledges nothing
 /// any more, so what arrives from now on does not count.
-pub(super) fn await_end(instance: &Instance, deadline: Instant) -> Result<()> {
-    if !server::await_ready(instance, deadline)? {
-        return Err(Error::Recovering);
-    }
+pub(super) fn await_end(instance: &Instance, patience: Duration) -> Result<()> {
+    await_queries(instance, patience)?;
     let (mut session, note) = (Session::reading(instance)?, instance.own.join(RECEIVED));
     readback::check_settings(instance, &mut session)?;
     if !session.is("pg_is_in_recovery()")? {
@@ -41,27 +39,36 @@ pub(super) fn await_end(instance: &Instance, deadline: Instant) -> Result<()> {
     }
     let noted = if note.exists() { parse(&files::text(&note)?)? } else { 0 };
     let received: u64 = session.value("SELECT coalesce(pg_last_wal_receive_lsn() - '0/0', 0)")?;
-    let (received, patience) = (received.max(noted), in_seconds(1));
+    let (received, for_readers) = (received.max(noted), in_seconds(1));
     let mut replayed: u64 = session.value(REPLAYED)?;
     if replayed < received {
         files::write(&note, received.to_string())?;
         let (layout, history) = (Layout::read(instance)?, History::local(instance)?);
         let read = |at| read_number(instance, &history, layout, at);
-        let has_ended = poll(deadline, || {
+        let has_ended = poll_while_advancing(patience, || {
             if readback::is_paused(&mut session)? {
                 session.ask("SELECT pg_wal_replay_resume()")?;
             }
-            if Instant::now() > patience {
+            if Instant::now() > for_readers {
                 session.ask(END_READERS)?;
             }
             replayed = session.value(REPLAYED)?;
-            Ok(layout.is_all_replayed(replayed, received, read))
+            Ok((!layout.is_all_replayed(replayed, received, read)).then_some(replayed))
         })?;
         if !has_ended {
             return Err(Error::Unreplayed { bytes: received.saturating_sub(replayed), note });
         }
     }
     files::remove(&note)
+}
+
+/// Waits until the server takes queries, for as long as it comes to further segments.
+pub(super) fn await_queries(instance: &Instance, patience: Duration) -> Result<()> {
+    let is_ready = poll_while_advancing(patience, || {
+        let waits = !server::await_ready(instance, Instant::now())?;
+        waits.then(|| processes::replay_title(instance)).transpose()
+    })?;
+    if is_ready { Ok(()) } else { Err(Error::Recovering) }
 }
 
 /// Returns the 32 bits at a position of the WAL.

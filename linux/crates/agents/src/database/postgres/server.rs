@@ -3,23 +3,21 @@
 use std::fs::{self, File};
 use std::io::{Read, Seek, SeekFrom};
 use std::os::unix::fs::OpenOptionsExt;
-use std::time::Instant;
+use std::time::{Duration, Instant, SystemTime};
 
 use lifesign_os::sys;
 
-use super::config::Config;
-use super::data::{self, Control};
+use super::data::{self, Control, DISABLED};
 use super::error::{At, Error, Result, complaint};
 use super::instance::Instance;
-use super::overlay::{self, Mode};
+use super::overlay::{self, Mode, PROMOTED};
 use super::processes::{self, Postmaster};
 use super::session::Session;
-use super::{Reply, Request, files, in_seconds, ocf, poll, readback, validation};
+use super::warning::Warning;
+use super::{Reply, Request, files, health, in_seconds, ocf, poll, readback, slots, validation};
 
 /// A file of ours: a replica without data counts as running.
 const STARTED: &str = "started";
-/// A file of ours: this run of the server has been told to become the primary.
-pub(super) const PROMOTED: &str = "promoted";
 /// A file of ours with the nodes for which this run of the server is known to wait.
 pub(super) const WAITING: &str = "waiting";
 
@@ -36,12 +34,20 @@ pub(super) fn start(instance: &Instance, request: &Request) -> Result<()> {
 
 pub(super) fn stop(instance: &Instance, request: &Request) -> Result<()> {
     processes::end(instance, [50, 60, 95].map(|percent| request.deadline(percent)))?;
+    if request.is_disabled() && instance.own.exists() {
+        files::write(&instance.own.join(DISABLED), "")?;
+    }
     files::remove(&instance.own.join(STARTED))
 }
 
 pub(super) fn demote(instance: &Instance, request: &Request) -> Result<()> {
     processes::end(instance, [45, 55, 95].map(|percent| request.deadline(percent)))?;
     data::check_usable(instance)?;
+    if request.is_disabled() && instance.own.join(PROMOTED).exists() {
+        // Tools such as pg_upgrade refuse data that a standby has shut down.
+        files::remove(&instance.data.join("standby.signal"))?;
+        return files::remove(&instance.own.join(STARTED));
+    }
     files::write(&instance.own.join(STARTED), "")?;
     if data::is_vacant(instance) {
         return Ok(());
@@ -61,17 +67,31 @@ pub(super) fn shut_down(instance: &Instance) -> Result<()> {
 pub(super) fn launch(instance: &Instance, mode: Mode<'_>) -> Result<()> {
     processes::remove_stale_locks(instance)?;
     keep_standby(instance)?;
-    overlay::write(instance, mode)?;
-    for name in [PROMOTED, WAITING] {
-        files::remove(&instance.own.join(name))?;
+    if instance.own.join(PROMOTED).exists() {
+        files::rename(&instance.own.join(PROMOTED), &instance.own.join(slots::OF_PRIMARY))?;
     }
+    files::remove(&instance.own.join(WAITING))?;
+    overlay::write(instance, mode)?;
+    spawn(instance, &overlay::raised_capacities(instance)?)
+}
+
+/// Restarts a primary that has no clients yet, without the capacities that it needed as a standby.
+pub(super) fn restart_as_primary(instance: &Instance, patience: Duration) -> Result<()> {
+    shut_down(instance)?;
+    files::remove(&instance.data.join("standby.signal"))?;
+    let started =
+        spawn(instance, &[]).and_then(|()| await_ready(instance, Instant::now() + patience));
+    keep_standby(instance)?;
+    if started? { Ok(()) } else { Err(Error::Recovering) }
+}
+
+fn spawn(instance: &Instance, capacities: &[String]) -> Result<()> {
     let log = open_log(instance)?;
-    let variables = Config::read(&instance.config_file.with_file_name("environment"));
     let mut command = instance.tool("postgres");
     // The WAL receiver would prefer a password for `psql` to its own.
-    command.env_remove("PGPASSWORD").env_remove("LC_ALL").envs(variables.unwrap_or_default().0);
+    command.env_remove("PGPASSWORD").env_remove("LC_ALL").envs(instance.variables());
     command.arg("-D").arg(instance.config_file.with_file_name(""));
-    command.args(overlay::arguments(instance)?);
+    command.args(overlay::arguments(instance)).args(capacities);
     sys::start_in_session(&mut command);
     command.stdout(log.try_clone().at(&instance.log)?).stderr(log);
     let mut child = command.spawn().at(command.get_program())?;
@@ -110,7 +130,8 @@ pub(super) fn last_complaint(instance: &Instance) -> String {
 
 /// Whether other sessions have all connections that ordinary users may have.
 const IS_FULL: &str = "(SELECT count(*) FROM pg_stat_activity \
-    WHERE backend_type = 'client backend') > current_setting('max_connections')::int \
+    WHERE backend_type = 'client backend' AND pid <> pg_backend_pid()) \
+    >= current_setting('max_connections')::int \
     - (SELECT sum(setting::int) FROM pg_settings WHERE name LIKE '%reserved_connections')";
 
 pub(super) fn monitor(instance: &Instance, request: &Request) -> Result<Reply> {
@@ -119,14 +140,20 @@ pub(super) fn monitor(instance: &Instance, request: &Request) -> Result<Reply> {
         true => Ok(Reply { code: ocf::FAILED_PROMOTED, text: error.to_string() }),
         false => Err(error),
     };
-    let Some(postmaster) = Postmaster::find(instance) else {
+    let postmaster = Postmaster::find(instance);
+    let is_ours = postmaster.as_ref().is_some_and(|it| it.is_managed(instance));
+    // What runs on the data of a disabled group is the operator's.
+    if request.is_disabled() && !is_ours && !instance.own.join(STARTED).exists() {
+        return Ok(Reply::code(ocf::NOT_RUNNING));
+    }
+    let Some(postmaster) = postmaster else {
         if !processes::all(instance)?.is_empty() {
             return failed(Error::Silent, true);
         }
         let waits = data::is_vacant(instance) && instance.own.join(STARTED).exists();
         return Ok(Reply::code(if waits { ocf::SUCCESS } else { ocf::NOT_RUNNING }));
     };
-    if !postmaster.is_managed(instance) {
+    if !is_ours {
         return failed(Error::Foreign, !Control::read(instance).is_ok_and(|it| it.is_standby()));
     }
     if postmaster.is_stopping || was_promoted && !postmaster.is_ready {
@@ -138,21 +165,8 @@ pub(super) fn monitor(instance: &Instance, request: &Request) -> Result<Reply> {
     if !postmaster.is_ready {
         return Ok(Reply::DONE);
     }
-    let mut session = Session::reading(instance)?;
-    session.patience = request.deadline(80).saturating_duration_since(Instant::now());
-    let is_alive = || instance.run("pg_isready", &["-h", &postmaster.host, "-p", &postmaster.port]);
-    let answer = session.is("NOT pg_is_in_recovery()").and_then(|is_primary| {
-        readback::check_settings(instance, &mut session)?;
-        let warning = readback::warning(&mut session)?;
-        let warning = warning.or(session.is(IS_FULL)?.then_some(Error::NoConnections));
-        Ok((is_primary, warning.or_else(|| validation::slip(instance, &mut session))))
-    });
-    let (is_primary, warning) = match answer {
+    let (is_primary, warning) = match examine(instance, request, &postmaster) {
         Ok(answer) => answer,
-        // Too many clients are no reason for a failover.
-        Err(error @ Error::Tool { .. }) if is_alive().is_ok() => {
-            (Control::read(instance)?.is_primary(), Some(error))
-        }
         Err(error) => return failed(error, was_promoted),
     };
     let reply = |well, degraded| match warning {
@@ -165,4 +179,42 @@ pub(super) fn monitor(instance: &Instance, request: &Request) -> Result<Reply> {
         (false, true) => failed(Error::Recovering, true),
         (false, false) => reply(ocf::SUCCESS, ocf::DEGRADED),
     }
+}
+
+/// Returns whether a server that takes queries is the primary, and what is wrong with it.
+fn examine(
+    instance: &Instance,
+    request: &Request,
+    postmaster: &Postmaster,
+) -> Result<(bool, Option<Error>)> {
+    let (mut session, began) = (Session::reading(instance)?, SystemTime::now());
+    session.deadline = Some(request.deadline(80));
+    let is_alive = || instance.run("pg_isready", &["-h", &postmaster.host, "-p", &postmaster.port]);
+    let role = session.is("NOT pg_is_in_recovery()");
+    let is_primary =
+        match role.and_then(|it| readback::check_settings(instance, &mut session).map(|()| it)) {
+            Ok(is_primary) => is_primary,
+            // Neither refused clients nor a slow disk are a reason for a failover.
+            Err(error @ Error::Tool { .. }) if is_alive().is_ok() => {
+                return Ok((Control::read(instance)?.is_primary(), Some(error)));
+            }
+            Err(Error::Silent)
+                if health::has_written(instance, began + Duration::from_secs(1))
+                    && is_alive().is_ok() =>
+            {
+                return Ok((
+                    Control::read(instance)?.is_primary(),
+                    Some(Error::Warning(Warning::Slow)),
+                ));
+            }
+            Err(error) => return Err(error),
+        };
+    let mut warning = || {
+        let grave = readback::warning(&mut session)?;
+        let grave = grave.or(session.is(IS_FULL)?.then_some(Error::NoConnections));
+        let other = health::warning(instance, request, (postmaster, &mut session), is_primary);
+        let other = other.map_or_else(Some, |it| it.map(Error::Warning));
+        Ok(grave.or_else(|| validation::slip(instance, &mut session)).or(other))
+    };
+    Ok((is_primary, warning().unwrap_or_else(Some)))
 }

@@ -5,8 +5,9 @@ use std::io::{BufRead, BufReader, Read, Write};
 use std::process::{Child, Command, Stdio};
 use std::sync::mpsc::{self, Receiver, RecvTimeoutError};
 use std::thread;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
+use super::config::quoted;
 use super::error::{At, Error, Result, complaint, parse};
 use super::instance::Instance;
 use super::processes::Postmaster;
@@ -26,6 +27,10 @@ pub(super) struct Session {
     lines: Receiver<String>,
     /// How long an answer may take.
     pub(super) patience: Duration,
+    /// When no answer is waited for any more.
+    pub(super) deadline: Option<Instant>,
+    /// Connects as a WAL sender, for which `max_connections` does not count, if need be.
+    spare: Option<Command>,
 }
 
 impl Session {
@@ -41,15 +46,58 @@ impl Session {
 
     fn local_with(instance: &Instance, options: &str) -> Result<Self> {
         let Postmaster { host, port, .. } = Postmaster::find(instance).ok_or(Error::Down)?;
-        let mut psql = instance.tool("psql");
-        psql.args(["-h", &host, "-p", &port, "-d", "postgres"]);
-        Self::open(psql, &format!("-c log_statement=none {options}"))
+        let connection = format!("host={} port={port} dbname=postgres", quoted(&host));
+        Self::open(
+            || instance.tool("psql"),
+            &connection,
+            &format!("-c log_statement=none {options}"),
+        )
+    }
+
+    /// Connects to the primary from which the server of the session `own` streams, if it does.
+    pub(super) fn to_primary(
+        instance: &Instance,
+        own: &mut Self,
+        deadline: Instant,
+    ) -> Result<Option<Self>> {
+        let source = own.ask(
+            "SELECT current_setting('primary_conninfo') FROM pg_stat_wal_receiver \
+             WHERE status = 'streaming'",
+        )?;
+        if source.is_empty() {
+            return Ok(None);
+        }
+        let psql = || {
+            let mut psql = instance.tool("psql");
+            psql.env_remove("PGPASSWORD");
+            psql
+        };
+        let mut session = Self::open(psql, &source, ALONE)?;
+        session.deadline = Some(deadline);
+        Ok(Some(session))
     }
 
     /// Starts `psql`. A failure to connect is that of the first statement.
-    pub(super) fn open(mut psql: Command, options: &str) -> Result<Self> {
-        psql.args(["-XAtqw", "-v", "ON_ERROR_STOP=1", "-v", "VERBOSITY=terse"]);
-        psql.env("PGOPTIONS", format!("{OPTIONS} {options}")).env("PGAPPNAME", "lifesign");
+    pub(super) fn open(
+        psql: impl Fn() -> Command,
+        connection: &str,
+        options: &str,
+    ) -> Result<Self> {
+        let options = quoted(&format!("{OPTIONS} {options}"));
+        let [first, spare] = ["off", "database"].map(|replication| {
+            let mut psql = psql();
+            psql.args(["-XAtqw", "-v", "ON_ERROR_STOP=1", "-v", "VERBOSITY=terse", "-d"]);
+            psql.arg(format!(
+                "{connection} application_name=lifesign options={options} replication={replication}"
+            ));
+            psql
+        });
+        let mut session = Self::start(first)?;
+        session.spare = Some(spare);
+        Ok(session)
+    }
+
+    fn start(mut psql: Command) -> Result<Self> {
         psql.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
         let mut psql = psql.spawn().at(psql.get_program())?;
         let output = BufReader::new(psql.stdout.take().ok_or(Error::Silent)?);
@@ -58,7 +106,7 @@ impl Session {
             let mut lines = output.split(b'\n').map_while(|line| line.ok());
             lines.try_for_each(|line| sender.send(String::from_utf8_lossy(&line).into_owned()))
         });
-        Ok(Self { psql, lines, patience: Duration::from_secs(30) })
+        Ok(Self { psql, lines, patience: Duration::from_secs(30), deadline: None, spare: None })
     }
 
     /// Sends statements, and does not wait for them.
@@ -70,10 +118,25 @@ impl Session {
 
     /// Returns the rows that statements yield, one in a line.
     pub(super) fn ask(&mut self, sql: &str) -> Result<String> {
+        const NO_CONNECTION: i32 = 2;
+        let (answer, spare) = (self.exchange(sql), self.spare.take());
+        if let (Err(Error::Tool { .. }), Some(spare)) = (&answer, spare)
+            && self.psql.wait().is_ok_and(|status| status.code() == Some(NO_CONNECTION))
+        {
+            let limits = (self.patience, self.deadline);
+            *self = Self::start(spare)?;
+            (self.patience, self.deadline) = limits;
+            return self.exchange(sql).or(answer);
+        }
+        answer
+    }
+
+    fn exchange(&mut self, sql: &str) -> Result<String> {
         self.send(sql);
         let mut rows = Vec::new();
         loop {
-            match self.lines.recv_timeout(self.patience) {
+            let left = self.deadline.map(|it| it.saturating_duration_since(Instant::now()));
+            match self.lines.recv_timeout(left.unwrap_or(self.patience)) {
                 Ok(line) if line == END => return Ok(rows.join("\n")),
                 Ok(line) => rows.push(line),
                 Err(RecvTimeoutError::Timeout) => return Err(Error::Silent),

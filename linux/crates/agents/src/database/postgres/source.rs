@@ -11,14 +11,14 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use sha2::{Digest, Sha256};
 
-use super::access::ROLE;
+use super::Request;
+use super::access::{self, ROLE};
 use super::config::quoted;
 use super::error::{Error, Result, parse};
 use super::history::History;
 use super::instance::Instance;
 use super::overlay::standby_name;
 use super::session::{ALONE, Session};
-use super::{Request, files};
 
 /// A connection whose other end has gone ends by itself.
 const TIMEOUTS: &str = "connect_timeout=10 keepalives_idle=5 keepalives_interval=2 \
@@ -56,9 +56,8 @@ impl Source {
         let connection = format!("host={ip} port={port} user={ROLE} dbname=postgres {TIMEOUTS}");
         let mut said = String::new();
         for password in passwords.iter().cloned() {
-            let mut psql = instance.tool("psql");
-            psql.env("PGPASSWORD", &password).args(["-d", &connection]);
-            let mut session = Session::open(psql, ALONE)?;
+            let psql = || with_password(instance, "psql", &password);
+            let mut session = Session::open(psql, &connection, ALONE)?;
             match session.is("pg_is_in_recovery()") {
                 Ok(false) => return Ok(Self { node, connection, password, session }),
                 Ok(true) => return Err(Error::NotPrimary(node)),
@@ -71,15 +70,12 @@ impl Source {
 
     /// Returns a program of PostgreSQL that has the password.
     pub(super) fn tool(&self, instance: &Instance, name: &str) -> Command {
-        let mut command = instance.tool(name);
-        command.env("PGPASSWORD", &self.password);
-        command
+        with_password(instance, name, &self.password)
     }
 
     /// Saves the password for the WAL receiver, and returns its `primary_conninfo`.
     pub(super) fn for_receiver(&self, instance: &Instance, request: &Request) -> Result<String> {
-        let file = instance.own.join("password");
-        files::write(&file, format!("*:*:*:{ROLE}:{}\n", self.password))?;
+        let file = access::save_password(instance, &self.password)?;
         Ok(format!(
             "{} application_name={} passfile={} options=--wal_sender_timeout=10s",
             self.connection,
@@ -146,4 +142,10 @@ impl Source {
         };
         rows.lines().map(read).collect()
     }
+}
+
+fn with_password(instance: &Instance, tool: &str, password: &str) -> Command {
+    let mut command = instance.tool(tool);
+    command.env("PGPASSWORD", password);
+    command
 }

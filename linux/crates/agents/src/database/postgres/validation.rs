@@ -2,20 +2,19 @@
 
 use std::fs::File;
 use std::io::ErrorKind;
-use std::path::Path;
-use std::time::Instant;
+use std::path::{Path, PathBuf};
 
 use lifesign_os::error_text;
 use nix::errno::Errno;
 use nix::unistd::{AccessFlags, access};
 
 use super::access::rules_file;
-use super::config::Config;
 use super::error::{At, Error, Result, Unfit, complaint};
 use super::instance::Instance;
 use super::processes::Postmaster;
 use super::session::Session;
-use super::{Reply, Request, data, ocf, overlay};
+use super::warning::Warning;
+use super::{Reply, Request, data, health, ocf, overlay};
 use crate::validation::{self, Unbound};
 
 const PROGRAMS: [&str; 7] =
@@ -28,9 +27,8 @@ const NO_ROOM: u128 = 256 << 10;
 
 pub(super) fn validate(instance: &Instance, request: &Request) -> Result<Reply> {
     let is_ready = || Postmaster::find(instance).filter(|it| it.is_ready);
-    if validation::has_less(&instance.data, NO_ROOM) && is_ready().is_some() {
-        let text = Unfit::Full(instance.data.clone()).to_string();
-        return Ok(Reply { code: ocf::FAILED_PROMOTED, text });
+    if let Some(error) = is_ready().and_then(|_| write_error(instance)) {
+        return Ok(Reply { code: ocf::FAILED_PROMOTED, text: error.to_string() });
     }
     for tool in PROGRAMS.map(|name| instance.tool(name)) {
         let path = Path::new(tool.get_program());
@@ -48,6 +46,16 @@ pub(super) fn validate(instance: &Instance, request: &Request) -> Result<Reply> 
         Err(error) if is_ready().is_some() => Ok(Reply::unverified(error)),
         _ => Ok(Reply::DONE),
     }
+}
+
+/// Returns why a server takes no writes, or would not after its promotion.
+fn write_error(instance: &Instance) -> Option<Error> {
+    let of_disk = |place: PathBuf| match access(&place, AccessFlags::W_OK) {
+        Err(errno @ Errno::EROFS) => Some(Unfit::Unwritable(place, errno.into()).into()),
+        _ => validation::has_less(&place, NO_ROOM).then(|| Unfit::Full(place).into()),
+    };
+    let disks = [instance.data.clone(), instance.data.join("pg_wal")].into_iter().find_map(of_disk);
+    disks.or_else(|| health::is_read_only(instance).then_some(Error::Warning(Warning::ReadOnly)))
 }
 
 /// Returns the answer to `validate-all` for an error. `is_root` is what the command began as.
@@ -83,8 +91,12 @@ pub(super) fn slip(instance: &Instance, session: &mut Session) -> Option<Error> 
 /// Lets the server read its files as at a start. With `-C` it ends before it touches the data.
 fn check_settings(instance: &Instance) -> Result<()> {
     let file = &instance.config_file;
+    // There it comes and goes with a copy.
+    if file.starts_with(&instance.data) && data::is_vacant(instance) {
+        return Ok(());
+    }
     let mut command = instance.tool("postgres");
-    command.envs(Config::read(&file.with_file_name("environment")).unwrap_or_default().0);
+    command.envs(instance.variables());
     command.args(["-C", "port", "--lc_messages=C", "--log_min_messages=error", "-D"]);
     command.arg(file.with_file_name("")).arg(format!("--config_file={}", file.display()));
     command.args(overlay::forced(instance).map(|(name, value)| format!("--{name}={value}")));
@@ -120,13 +132,18 @@ fn check_rules(instance: &Instance, session: &mut Session) -> Result<()> {
 
 fn check_running(instance: &Instance, postmaster: &Postmaster, request: &Request) -> Result<()> {
     let mut session = Session::reading(instance)?;
-    session.patience = request.deadline(40).saturating_duration_since(Instant::now());
+    session.deadline = Some(request.deadline(60));
     check_rules(instance, &mut session)?;
     // It is promoted as it runs. Somebody else's is restarted first.
     if postmaster.is_managed(instance) {
         check_bound(&session.ask("SHOW listen_addresses")?, request)?;
     }
-    Ok(())
+    // Nodes may differ on purpose, so that is only shown.
+    let Some(mut primary) = Session::to_primary(instance, &mut session, request.deadline(60))?
+    else {
+        return Ok(());
+    };
+    health::other_settings(&mut session, &mut primary)?.map_or(Ok(()), |it| Err(Error::Warning(it)))
 }
 
 fn check_bound(listed: &str, request: &Request) -> Result<()> {

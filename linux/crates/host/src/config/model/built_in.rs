@@ -177,6 +177,16 @@ impl BuiltIn {
         }
     }
 
+    /// Returns whether it has `checkpoint` and `discard`.
+    pub const fn has_upkeep(self) -> bool {
+        matches!(self, Self::Postgres)
+    }
+
+    /// Returns whether its `promote` counts the timeout from its last progress.
+    pub const fn times_own_promotion(self) -> bool {
+        matches!(self, Self::Postgres)
+    }
+
     /// Returns the command for one operation.
     pub fn command(self, operation: Operation, parameters: &[Parameter]) -> Command {
         let head = [OURSELVES, "agent", self.description().word, operation.word()];
@@ -212,6 +222,10 @@ pub enum Operation {
     Copy,
     WaitFor,
     CaughtUp,
+    /// Has the primary write its buffers, before a planned move.
+    Checkpoint,
+    /// Stops a replica, whose next `follow` then makes a new copy.
+    Discard,
     /// Tells what would go wrong on this machine, and changes nothing.
     Check,
     /// Proves what a start or a promotion on this machine needs, and changes nothing. Ends with 0
@@ -220,7 +234,7 @@ pub enum Operation {
 }
 
 impl Operation {
-    const WORDS: [(Self, &str); 12] = [
+    const WORDS: [(Self, &str); 14] = [
         (Self::Start, "start"),
         (Self::Stop, "stop"),
         (Self::Monitor, "monitor"),
@@ -231,6 +245,8 @@ impl Operation {
         (Self::Copy, "copy"),
         (Self::WaitFor, "wait_for"),
         (Self::CaughtUp, "caught_up"),
+        (Self::Checkpoint, "checkpoint"),
+        (Self::Discard, "discard"),
         (Self::Check, "check"),
         (Self::Validate, "validate-all"),
     ];

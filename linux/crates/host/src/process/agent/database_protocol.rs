@@ -13,6 +13,10 @@ pub const SERVERS: &str = "LIFESIGN_SERVERS";
 pub const ADDRESSES: &str = "LIFESIGN_ADDRESSES";
 pub const KEY_FILE: &str = "LIFESIGN_KEY_FILE";
 pub const STATE_DIR: &str = "LIFESIGN_STATE_DIR";
+/// Names the living node that holds the group, if there is one.
+pub const HOLDER: &str = "LIFESIGN_HOLDER";
+/// Is set while the group is disabled.
+pub const DISABLED: &str = "LIFESIGN_DISABLED";
 /// Names the file whose first line says how far `follow` has come.
 pub const PROGRESS: &str = "LIFESIGN_PROGRESS";
 
