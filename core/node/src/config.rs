@@ -193,9 +193,17 @@ pub struct ReplicaConfig {
     pub probe: Duration,
     /// After how much lag a replica is left behind.
     pub lag_limit: Duration,
+    /// Whether its agent has the operations `checkpoint` and `discard`.
+    pub(crate) has_upkeep: bool,
 }
 
 impl ReplicaConfig {
+    /// Sets whether its agent has the operations `checkpoint` and `discard`.
+    #[cfg(feature = "__internal")]
+    pub const fn set_upkeep(&mut self, has_upkeep: bool) {
+        self.has_upkeep = has_upkeep;
+    }
+
     /// Returns whether scores choose among current replicas. Synchronous ones are equally good.
     pub(crate) const fn compares_scores(&self) -> bool {
         self.has_score && !self.is_synchronous

@@ -240,6 +240,9 @@ pub enum Job {
     Fence(GroupId, NodeId, Option<BootId>, Order),
     /// Switch a server on again by this one of its devices.
     PowerOn(NodeId, u8),
+    /// Have the primary of a group, on whichever node, write its buffers to its disk.
+    #[cfg(feature = "__internal")]
+    Checkpoint(GroupId),
 }
 
 /// What must outlive the process.
@@ -338,6 +341,10 @@ impl Effects {
         self.jobs.push((id, job));
         self.push(Effect::Run(id, job));
         id
+    }
+
+    pub(crate) fn is_running(&self, job: Job) -> bool {
+        self.jobs.iter().any(|it| it.1 == job)
     }
 
     /// Returns the job that has ended, unless it was abandoned.

@@ -90,4 +90,6 @@ pub mod witness_keys;
 
 #[cfg(feature = "__internal")]
 pub use self::node::RestartRefusal;
+#[cfg(feature = "__internal")]
+pub use self::node::checkpoint::LONGEST_CHECKPOINT;
 pub use self::node::{Group, Node, Refusal, Start, Wake};

@@ -6,6 +6,8 @@ mod advising;
 mod agreement;
 mod alerts;
 mod applying;
+#[cfg(feature = "__internal")]
+pub(crate) mod checkpoint;
 mod conditions;
 mod connections;
 mod failed_stop;
@@ -137,6 +139,8 @@ pub struct Node<E> {
     is_ailing: bool,
     /// The released groups whose connections have not been ended.
     kept_connections: GroupSet,
+    /// When it leaves at the latest, while that waits for a checkpoint.
+    leave_by: Option<Instant>,
 }
 
 impl<E: Driven> Node<E> {
@@ -177,6 +181,7 @@ impl<E: Driven> Node<E> {
             killed: NodeSet::EMPTY,
             is_ailing: false,
             kept_connections: GroupSet::EMPTY,
+            leave_by: None,
         };
         node.configure(config);
         node.saving.standby = node.standby();
@@ -282,6 +287,9 @@ impl<E: Driven> Node<E> {
                 self.interfaces.observe(at, is_answered, &self.engine, self.now);
             }
             Input::Watchdog(device) => self.handle_watchdog(device),
+            #[cfg(feature = "__internal")]
+            Input::Leave => self.leave_after_checkpoints(),
+            #[cfg(not(feature = "__internal"))]
             Input::Leave => self.leave(),
             Input::Reload => {
                 self.rehearse_anew();
@@ -424,6 +432,8 @@ impl<E: Driven> Node<E> {
         let Some(job) = self.out.end(id) else { return };
         match job {
             Job::Service(command, _) => self.handle_service_ended(command, outcome, said),
+            #[cfg(feature = "__internal")]
+            Job::Checkpoint(_) => {}
             Job::Sweep(command) => self.handle_swept(command.group, outcome),
             Job::Check(group, ..) => {
                 if let Some(group) = self.groups.get_mut(group.index()) {

@@ -99,6 +99,8 @@ pub struct Replica {
     /// Until when this server wants idle replicas to follow anew, and whether this one has done so.
     pub(crate) proof_wanted: Option<Instant>,
     has_proved: bool,
+    /// The promotion of which a person wants a new copy here.
+    pub(crate) reinit: Option<Token>,
     /// What the others were told last, and when.
     pub(crate) reported: Option<(Report, Instant)>,
     /// When it is looked at next.
@@ -186,6 +188,10 @@ impl Replica {
         }
         if self.due.is_none() {
             return Some((Task::Monitor, None));
+        }
+        #[cfg(feature = "__internal")]
+        if self.reinit.take().is_some_and(|it| Some(it) == situation.promoted.map(|it| it.0)) {
+            return Some((Task::Discard, None));
         }
         // The successor may still be attached, and would copy a database that starts empty.
         let is_replaced = self.has_begun
@@ -307,7 +313,11 @@ impl Replica {
             Task::WaitFor if outcome != Outcome::Cancelled => {}
             _ if self.is_with_group => return,
             Task::WaitFor | Task::CaughtUp => return,
-            Task::Follow => self.handle_followed(token, !has_failed, rest_end),
+            Task::Follow => {
+                self.handle_followed(token, !has_failed, rest_end);
+                // The monitor may warn of this primary, and has to before the replica is current.
+                self.due = None;
+            }
             Task::Score => {
                 // It may have died.
                 self.due.take_if(|_| has_failed && self.copy.score.is_some());
@@ -320,13 +330,14 @@ impl Replica {
                 self.copy.set_identity(identity, config);
                 (self.identified, self.checked) = (Some(now), token);
             }
-            Task::Start | Task::Stop | Task::Demote | Task::Kill => {
+            Task::Monitor => has_failed = !self.handle_monitored(outcome, rest_end),
+            // All others change the replica.
+            _ => {
                 self.tried.push(task);
                 self.has_begun |= task == Task::Start && outcome == Outcome::Bad;
                 (self.due, self.told) = (None, None);
                 self.copy.forget();
             }
-            Task::Monitor => has_failed = !self.handle_monitored(outcome, rest_end),
         }
         // A copy that has failed half-way has no score either, and the cause says more.
         let has_cause = matches!(task, Task::Score | Task::Copy)
@@ -342,7 +353,6 @@ impl Replica {
         (self.copy.followed, self.copy.is_unfollowed) = (token.filter(|_| is_good), !is_good);
         self.told = token.map(|token| (token, rest_end));
         (self.identified, self.measured) = (None, None);
-        self.due.take_if(|_| !is_good);
     }
 
     /// Returns whether the replica has not failed.

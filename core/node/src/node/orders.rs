@@ -119,6 +119,24 @@ impl<E: Driven> Node<E> {
         }
     }
 
+    /// Has the replica of a group replaced by a new copy.
+    ///
+    /// # Errors
+    /// Why nothing is done: [`Refusal::NotCaughtUp`] if no other node is known to serve all writes.
+    #[cfg(feature = "__internal")]
+    pub fn order_reinit(&mut self, id: GroupId, now: Instant) -> Result<(), Refusal> {
+        self.begin_input(now);
+        self.replica(id).filter(|it| it.1.has_upkeep).ok_or(Refusal::NoReplica)?;
+        self.refuse_in_maintenance(Some(id))?;
+        if outlook::holder(&self.engine, id) == Some(self.me()) {
+            return Err(Refusal::Held(self.me()));
+        }
+        let holder = self.holder_report(id).filter(|it| !it.is_ending && !self.is_overruled(id));
+        let token = holder.ok_or(Refusal::NotCaughtUp)?.token;
+        self.replica_mut(id).into_iter().for_each(|replica| replica.reinit = Some(token));
+        Ok(())
+    }
+
     /// Has this server take a group that nobody holds, whatever its replica lacks.
     ///
     /// # Errors

@@ -273,6 +273,8 @@ impl<E: Driven> Node<E> {
     fn handle_timeouts(&mut self) {
         self.call(Call::Timeout);
         self.retry_saving();
+        #[cfg(feature = "__internal")]
+        self.resume_leave();
         for id in self.ids() {
             self.force_stop(id);
             self.resume_restart(id);
@@ -341,6 +343,7 @@ impl<E: Driven> Node<E> {
         }
         let parts = [
             self.turn.host_due,
+            self.leave_by,
             self.standings.poll_timeout(),
             self.rehearsing.due,
             self.next_forced_stop(),

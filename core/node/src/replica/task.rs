@@ -27,6 +27,9 @@ pub enum Task {
     WaitFor,
     /// The promoted one is asked whether another replica has all that was written until now.
     CaughtUp,
+    /// It is stopped, and gives its data up for a new copy.
+    #[cfg(feature = "__internal")]
+    Discard,
 }
 
 impl Task {
@@ -44,6 +47,8 @@ impl Task {
             Self::Copy => "copy",
             Self::WaitFor => "wait_for",
             Self::CaughtUp => "caught_up",
+            #[cfg(feature = "__internal")]
+            Self::Discard => "discard",
         }
     }
 
@@ -53,6 +58,8 @@ impl Task {
         match self {
             Self::Monitor | Self::Score | Self::Copy | Self::CaughtUp => Action::Monitor,
             Self::Start | Self::Follow | Self::WaitFor => Action::Start,
+            #[cfg(feature = "__internal")]
+            Self::Discard => Action::Start,
             Self::Stop | Self::Demote | Self::Kill => Action::Stop,
         }
     }

@@ -19,6 +19,7 @@ const PLAIN: ReplicaConfig = ReplicaConfig {
     monitor_interval: INTERVAL,
     probe: INTERVAL,
     lag_limit: INTERVAL,
+    has_upkeep: false,
 };
 const SCORED: ReplicaConfig = ReplicaConfig { has_score: true, ..PLAIN };
 const IDLE: Situation<'_> = Situation {
@@ -119,7 +120,7 @@ fn a_disabled_group_has_no_replicas() {
 fn each_promotion_is_followed_once_and_no_longer_than_it_lasts() {
     let mut replica = running();
     let [first, second] = [3, 4].map(held);
-    play(&mut replica, &first, &[(Task::Follow, 0)]);
+    play(&mut replica, &first, &[(Task::Follow, 0), (Task::Monitor, 0)]);
     assert_eq!(replica.poll_task(&second), Some(Task::Follow));
     assert!(!replica.is_in_vain(&second) && replica.is_in_vain(&CANDIDATE));
     assert_eq!(replica.judge(&CANDIDATE, false), Verdict::Wait, "it could undo the promotion");
@@ -184,7 +185,7 @@ fn no_stamp_is_on_the_disk_while_data_is_replaced() {
     play(&mut replica, &held(3), &[]);
     assert!(replica.copy.stamp.is_none() && core::mem::take(&mut replica.copy.is_dirty));
     play(&mut replica, &Situation { is_saved: false, ..held(3) }, &[]);
-    play(&mut replica, &held(3), &[(Task::Follow, 0)]);
+    play(&mut replica, &held(3), &[(Task::Follow, 0), (Task::Monitor, 0)]);
 }
 
 #[test]

@@ -219,6 +219,17 @@ pub(super) enum Command {
         #[arg(value_name = "GROUP[/SERVICE]")]
         what: String,
     },
+    /// Replace the PostgreSQL standby on this node by a new copy of the primary
+    ///
+    /// The old data is set aside when the new copy has arrived. Refused unless another node serves
+    /// the group. Does not wait for the copy: `lifesign status` shows its progress.
+    #[command(after_help = "Examples:\n  lifesign reinit db")]
+    Reinit {
+        #[command(flatten)]
+        at: ControlArgs,
+        /// The group
+        group: String,
+    },
     #[command(flatten)]
     Cluster(ClusterCommand),
     /// Move a group to another node and back, and measure what its clients notice

@@ -92,6 +92,7 @@ pub fn main(build: Option<Build>) -> ExitCode {
         Command::Replay(args) => replay(args),
         Command::Standby(args) => move_groups(&args, Move::Away),
         Command::Takeover(args) => move_groups(&args, Move::Here),
+        Command::Reinit { at, group } => print_outcome(operate::reinit(&at.control, &group)),
         Command::Restart { at, what } => {
             print_outcome(progress::shown(&at.control, || operate::restart(&at.control, &what)))
         }

@@ -154,6 +154,10 @@ pub enum Order {
     DiscardData { group: String },
     /// Have the replicas of a group show that they are connected, if their lag is unknown.
     ProveReplicas { group: String },
+    /// Have the primary of a group write its buffers, before it is moved or disabled.
+    Checkpoint { group: String },
+    /// Replace the replica of a group by a new copy.
+    Reinit { group: String },
     /// Restart a service of a group in place with those after it, or all its services.
     Restart { group: String, service: Option<String> },
     /// Read the configuration and the keys again.

@@ -7,6 +7,7 @@ use lifesign_core::time::Duration;
 use lifesign_host::config::action::Action as GroupAction;
 use lifesign_host::config::health_check::{Check, Probe};
 use lifesign_host::config::model::agent::SYSTEMCTL;
+use lifesign_host::config::model::built_in::Operation;
 use lifesign_host::config::{self, Service, reservation};
 use lifesign_host::process::agent::convention::Convention;
 use lifesign_host::process::agent::fence::{self, fences_of};
@@ -21,6 +22,7 @@ use lifesign_node::input::{Outcome, Said};
 use lifesign_node::replica::{Found, Task};
 use lifesign_node::stamp::Identity;
 use lifesign_node::sweep::Finding;
+use lifesign_node::{LONGEST_CHECKPOINT, outlook};
 
 use super::jobs::Work;
 use super::node::Node;
@@ -30,6 +32,9 @@ use crate::order::Order;
 
 /// How much of the output of a check is kept, in bytes.
 const CHECK_OUTPUT_LEN: u32 = 1024;
+
+/// After how long a promotion is ended although it advances.
+const LONGEST_PROMOTION: Duration = Duration::from_millis(6 * 3_600_000);
 
 /// How a program has ended, and its output.
 pub(super) type End<'e> = (&'e message::Outcome, &'e str);
@@ -64,6 +69,11 @@ pub(super) fn work(job: Job, service: Option<&Service>, node: &Node) -> Option<W
             }
             Some(run)
         }
+        Job::Checkpoint(id) => {
+            let ((group, name), token) = (names(id), node.engine().group(id)?.largest_token());
+            let call = Call { group: &group, node: &name, token, limit: LONGEST_CHECKPOINT };
+            promotable::built_in(service?, Operation::Checkpoint, &call).map(Run::from)
+        }
         Job::Fence(_, server, _, order) => {
             let name = node.settings.name_of(server);
             agent(server, order.means)?.command(order.deed, &name, order.limit).map(Run::from)
@@ -76,14 +86,24 @@ pub(super) fn work(job: Job, service: Option<&Service>, node: &Node) -> Option<W
         }
         _ => None,
     }?;
-    if let Job::Service(ServiceCommand { group, .. }, _) | Job::Replica(group, ..) = job {
-        let group = node.settings.groups.get(group.index());
-        let group = group.filter(|_| service.is_some_and(|it| it.replica.is_some()));
-        run.command
-            .environment
-            .extend(group.iter().flat_map(|it| database_protocol::environment(&node.settings, it)));
+    if let Job::Service(ServiceCommand { group, .. }, _) | Job::Replica(group, ..) = job
+        && service.is_some_and(|it| it.database().is_some())
+    {
+        run.command.environment.extend(for_database(group, node)?);
     }
     Some(Work::Run(run))
+}
+
+/// Returns the variables that describe the cluster to the built-in agent of a group.
+fn for_database(id: GroupId, node: &Node) -> Option<Vec<(String, String)>> {
+    let (settings, engine) = (&node.settings, node.engine());
+    let mut all = database_protocol::environment(settings, settings.groups.get(id.index())?);
+    let holder = outlook::holder(engine, id).map(|it| settings.name_of(it));
+    all.extend(holder.map(|name| (database_protocol::HOLDER.to_owned(), name)));
+    all.extend(
+        engine.is_disabled(id).then(|| (database_protocol::DISABLED.to_owned(), "1".to_owned())),
+    );
+    Some(all)
 }
 
 /// Returns the command of a service, with the names of its group and of this node.
@@ -95,7 +115,12 @@ pub(super) fn of_service(
 ) -> Option<Run> {
     let limit = agent::limit(service, command.action, command.elapsed);
     let call = Call { group, node, token, limit };
-    agent::run(service, command.action, command.force, &call)
+    let mut run = agent::run(service, command.action, command.force, &call)?;
+    let times_itself = service.database().is_some_and(|(agent, _)| agent.times_own_promotion());
+    if times_itself && command.action == Action::Start {
+        run.command.limit_us = limit.max(LONGEST_PROMOTION).as_micros();
+    }
+    Some(run)
 }
 
 /// Returns how a job ends for which the settings have no command.

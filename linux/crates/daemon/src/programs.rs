@@ -145,7 +145,9 @@ impl Daemon {
             effect::Job::Service(it, _) | effect::Job::Sweep(it) => {
                 self.groups.service(it.group, it.service, settings)
             }
-            effect::Job::Replica(group, ..) => settings.groups.get(group.index())?.promotable(),
+            effect::Job::Replica(group, ..) | effect::Job::Checkpoint(group) => {
+                settings.groups.get(group.index())?.promotable()
+            }
             _ => None,
         }
     }

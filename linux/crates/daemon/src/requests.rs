@@ -36,6 +36,8 @@ impl Daemon {
                 Order::PromoteStale { group } => self.with_group(&group, Self::promote_stale),
                 Order::DiscardData { group } => self.with_group(&group, Self::discard_data),
                 Order::ProveReplicas { group } => self.with_group(&group, Self::prove_replicas),
+                Order::Checkpoint { group } => self.with_group(&group, Self::checkpoint),
+                Order::Reinit { group } => self.with_group(&group, Self::reinit),
                 Order::Restart { group, service } => {
                     self.restart_services(&group, service.as_deref())
                 }
@@ -186,6 +188,27 @@ impl Daemon {
     fn prove_replicas(&mut self, id: GroupId) -> Response {
         self.node.core.order_proof(id, self.node.now);
         Response::Accepted { wait_ms: 0 }
+    }
+
+    fn checkpoint(&mut self, id: GroupId) -> Response {
+        self.node.core.order_checkpoint(id, self.node.now);
+        Response::Accepted { wait_ms: lifesign_node::LONGEST_CHECKPOINT.as_millis() }
+    }
+
+    fn reinit(&mut self, id: GroupId) -> Response {
+        let name = self.node.group_name(id.index());
+        Response::refused(match self.node.core.order_reinit(id, self.node.now) {
+            Ok(()) => {
+                self.node.decided(format!("operator command: copy the replica of {name} again"));
+                return Response::Accepted { wait_ms: 0 };
+            }
+            Err(Refusal::NoReplica) => format!("{name} has no replica of lifesign:postgres here"),
+            Err(Refusal::Held(_)) => format!("this is the primary of {name}; move the group first"),
+            Err(Refusal::NotCaughtUp) => {
+                format!("no primary is known to have all that is here; see `lifesign why {name}`")
+            }
+            Err(refusal) => return self.refuse(refusal, Some(id)),
+        })
     }
 
     fn discard_data(&mut self, id: GroupId) -> Response {

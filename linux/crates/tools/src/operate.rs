@@ -119,10 +119,43 @@ pub fn lose_data(control: &Path, group: &str, to: Move) -> Result<Outcome, Strin
     await_move(control, &before, (Some(group), to), (start, until))
 }
 
+/// Has the replica of `group` on this node copied again.
+pub fn reinit(control: &Path, group: &str) -> Result<Outcome, String> {
+    order(control, Order::Reinit { group: group.to_owned() })?;
+    let text = format!("a new copy of {group} is ordered; `lifesign status` shows its progress");
+    Ok(Outcome { has_moved: true, text })
+}
+
+/// Returns a report once the primaries of `group`, or of all groups, have written their buffers.
+fn report_after_checkpoints(
+    control: &Path,
+    group: Option<&str>,
+    before: Status,
+) -> Result<Status, String> {
+    // A daemon without evidence is of a release that does not know the order.
+    let primaries =
+        before.overview.replicas.iter().filter(|it| it.promoted && before.evidence.is_some());
+    let mut until = None;
+    for primary in primaries.filter(|it| group.is_none_or(|name| it.group == name)) {
+        let wait = order(control, Order::Checkpoint { group: primary.group.clone() })?;
+        until = Some(clock::now() + wait);
+    }
+    let Some(until) = until else { return Ok(before) };
+    loop {
+        let report = report(control)?;
+        let runs = report.evidence.iter().flat_map(|it| &it.groups).any(|it| it.checkpointing);
+        if !runs || clock::now().has_reached(until) {
+            return Ok(report);
+        }
+        std::thread::sleep(std::time::Duration::from_micros(EACH.as_micros()));
+    }
+}
+
 /// Returns a report once no replica of `group` is just being taken in, as after each move. Those
 /// whose lag is unknown are first asked to show that they are connected.
 fn report_after_joins(control: &Path, group: Option<&str>) -> Result<Status, String> {
-    let mut first = Some(rehearsal::report_after_repair(control, group)?);
+    let first = rehearsal::report_after_repair(control, group)?;
+    let mut first = Some(report_after_checkpoints(control, group, first)?);
     let (until, mut has_asked) = (clock::now() + LIMIT.times(2), false);
     loop {
         let mut report = first.take().map_or_else(|| report(control), Ok)?;

@@ -57,6 +57,8 @@ pub struct GroupEvidence {
     pub changing: bool,
     /// Whether its holder cannot stop it.
     pub stuck: bool,
+    /// Whether a checkpoint runs that this node has ordered.
+    pub checkpointing: bool,
     /// The members besides its holder whose failure would stop it.
     pub needs: Vec<String>,
     /// The nodes that are on standby for this group alone.

@@ -41,6 +41,7 @@ pub(crate) fn report(node: &Node, is_whole: bool) -> EvidenceReport {
             .conditions
             .iter()
             .any(|it| it.0.group == Some(id) && it.0.cause == Cause::Stuck),
+        checkpointing: node.core.is_checkpointing(id),
         changing: table.changing.contains(id),
         needs: names(node.core.needed_by_holder(id)),
         standby: standby(Some(id)),

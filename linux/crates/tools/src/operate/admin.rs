@@ -13,7 +13,7 @@ use lifesign_os::text::{list, span};
 
 use super::{
     MISMATCH, Outcome, answer, await_outcome, demand_known, failure, followers, has_started,
-    is_move_over, place, report, report_after_joins,
+    is_move_over, place, report, report_after_checkpoints, report_after_joins,
 };
 
 /// A command for the whole cluster.
@@ -56,7 +56,11 @@ pub fn run_admin_command(
     command: &AdminCommand,
 ) -> Result<Outcome, String> {
     let is_move = matches!(command, AdminCommand::Move(_));
-    let before = if is_move { report_after_joins(control, group)? } else { report(control)? };
+    let before = match command {
+        AdminCommand::Move(_) => report_after_joins(control, group)?,
+        AdminCommand::Disable => report_after_checkpoints(control, group, report(control)?)?,
+        _ => report(control)?,
+    };
     demand_known(&before, group)?;
     let start = clock::now();
     let (name, wait) = answer(control, &command.request(group), |response| match response {

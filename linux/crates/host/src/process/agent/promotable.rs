@@ -12,6 +12,7 @@ pub use lifesign_node::replica::Task;
 use super::convention::Judgement;
 use super::{Action, Call, Kind, ocf, pacemaker};
 use crate::config::Service;
+use crate::config::model::built_in::Operation;
 use crate::process::executor::message::{Command, Outcome, invocation};
 use crate::process::process_tracking::Turn;
 
@@ -72,6 +73,7 @@ pub(super) fn command(service: &Service, task: Task, call: &Call<'_>) -> Option<
         Task::Demote => &service.stop,
         Task::Follow => replica.follow.as_ref()?,
         Task::Score => replica.score.as_ref()?,
+        Task::Discard => return built_in(service, Operation::Discard, call),
         _ => return None,
     };
     let Command { arguments, secrets, .. } = invocation(own);
@@ -82,6 +84,15 @@ pub(super) fn command(service: &Service, task: Task, call: &Call<'_>) -> Option<
     }
     let told = if task == Task::Kill { Task::Stop } else { task };
     name_action(&mut command.environment, told.word());
+    Some(command)
+}
+
+/// Returns what to run for an operation that only built-in agents have.
+pub fn built_in(service: &Service, operation: Operation, call: &Call<'_>) -> Option<Command> {
+    let (built_in, agent) = service.database()?;
+    let Command { arguments, .. } = invocation(&built_in.command(operation, &agent.parameters));
+    let mut command = Command { arguments, ..super::command(service, Action::Start, call)? };
+    name_action(&mut command.environment, operation.word());
     Some(command)
 }
 
