@@ -83,6 +83,11 @@ impl Request {
         variable(HOLDER).is_ok()
     }
 
+    /// Returns whether that is this node.
+    pub(crate) fn is_holder(&self) -> bool {
+        variable(HOLDER).is_ok_and(|holder| holder == self.node)
+    }
+
     /// Returns the server to `follow`.
     pub(crate) fn promoted(&self) -> Result<String, RequestError> {
         variable("LIFESIGN_PROMOTED")

@@ -1,6 +1,8 @@
 //! `lifesign:redis` as its page prints it, on the configuration of Debian's package.
 
 use std::fs;
+use std::io::Write;
+use std::net::TcpStream;
 use std::path::PathBuf;
 
 use lifesign_control::report::AlertKind;
@@ -202,5 +204,41 @@ fn a_full_disk_ends_a_copy_with_an_alert() {
         });
         assert!(!trial.is_good("alpha"));
         assert_eq!(count(trial), "1");
+    });
+}
+
+#[test]
+fn a_primary_at_maxclients_is_shown_and_keeps_its_clients() {
+    installed(["redis-cli set n 1\n", ""], |trial| {
+        trial.start_all();
+        await_good(trial);
+        let client = trial.cluster_mut().lab_mut().machine("client");
+        let mut only = client.within(|| TcpStream::connect((SERVICE, 6379))).unwrap();
+        only.write_all(b"AUTH 'a long password of your own'\r\nCONFIG SET maxclients 1\r\n")
+            .unwrap();
+        trial.await_that("it is shown", |trial| {
+            trial.alert_says("alpha", AlertKind::ReplicaDegraded, "maxclients")
+        });
+        only.write_all(b"CONFIG SET maxclients 99\r\nINCR n\r\n").unwrap();
+        await_good(trial);
+        assert_eq!((trial.holder(0).as_deref(), &*count(trial)), (Some("alpha"), "3"));
+    });
+}
+
+#[test]
+fn valkey_is_found_by_the_name_of_its_program() {
+    installed([""; 2], |trial| {
+        let folder = trial.cluster().directory().to_owned();
+        std::os::unix::fs::symlink(needs::program("redis-server"), folder.join("valkey-server"))
+            .unwrap();
+        trial.write("valkey.conf", &format!("requirepass a\ndir {folder:?}\npidfile pid\n"));
+        for (operation, status) in [("start", 0), ("monitor", 0), ("stop", 0), ("monitor", 7)] {
+            let mut command = std::process::Command::new(PROGRAM);
+            command.args(["agent", "redis", operation, "user=root"]);
+            command.arg(format!("config={}/valkey.conf", folder.display()));
+            command.env("PATH", &folder).env("LIFESIGN_NODE", "alpha");
+            let ended = trial.cluster_mut().lab_mut().machine("alpha").within(|| command.status());
+            assert_eq!(ended.unwrap().code(), Some(status), "{operation}");
+        }
     });
 }

@@ -36,7 +36,7 @@ pub(crate) fn run(operation: Operation, request: &Request) -> Result<Reply, Erro
     match operation {
         Operation::Check => return Ok(Reply::text(config.advice().join("\n"))),
         Operation::Validate => return validation::judge(validation::validate(&config, request)),
-        Operation::Monitor => return Ok(monitor(&config, local())),
+        Operation::Monitor => return Ok(monitor(&config, local(), request)),
         Operation::Score => return Ok(Reply::text(State::ask(&mut local()?)?.score().to_string())),
         Operation::Copy => return Ok(Reply::text(State::ask(&mut local()?)?.copy())),
         Operation::CaughtUp => return caught_up(&mut local()?, request),
@@ -52,7 +52,7 @@ pub(crate) fn run(operation: Operation, request: &Request) -> Result<Reply, Erro
     Ok(Reply::DONE)
 }
 
-fn monitor(config: &Config, client: Result<Client, Error>) -> Reply {
+fn monitor(config: &Config, client: Result<Client, Error>, request: &Request) -> Reply {
     match client.and_then(|mut client| Ok((client.info()?, client.disk_error()))) {
         Ok((info, disk_error)) => {
             let is_replica = info.text("role") == "slave";
@@ -72,6 +72,11 @@ fn monitor(config: &Config, client: Result<Client, Error>) -> Reply {
         Err(error) if error.is_nobody_there() && server::processes(config).is_empty() => {
             Reply::code(ocf::NOT_RUNNING)
         }
+        // It serves the clients that it has. Its role cannot be asked, and is taken as unchanged.
+        Err(error) if error.is_maxclients() && request.is_held() => Reply {
+            code: if request.is_holder() { ocf::DEGRADED_PROMOTED } else { ocf::DEGRADED },
+            text: "new clients are refused; end some, or raise `maxclients`".to_owned(),
+        },
         Err(error) => Reply { code: ocf::FAILED_PROMOTED, text: error.to_string() },
     }
 }

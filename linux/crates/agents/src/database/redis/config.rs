@@ -6,13 +6,36 @@ use std::{env, fs, io};
 
 use super::{Error, Request};
 
-const DEFAULT: &str = "/etc/redis/redis.conf";
-const ENABLED: &str = "/etc/systemd/system/multi-user.target.wants/redis-server.service";
+/// What a package calls its parts.
+pub(super) struct Names {
+    pub(super) program: &'static str,
+    pub(super) user: &'static str,
+    config: &'static str,
+}
+
+pub(super) const REDIS: Names =
+    Names { program: "redis-server", user: "redis", config: "/etc/redis/redis.conf" };
+pub(super) const VALKEY: Names =
+    Names { program: "valkey-server", user: "valkey", config: "/etc/valkey/valkey.conf" };
+const ENABLED: &str = "/etc/systemd/system/multi-user.target.wants";
 /// The variable of `secrets`. `redis-cli` reads it too.
 const SECRET: &str = "REDISCLI_AUTH";
 const MOST_NESTED: usize = 8;
 
+impl Names {
+    /// Returns those of Valkey if that alone is installed.
+    pub(super) fn find(request: &Request) -> &'static Self {
+        let folders = env::var_os("PATH").unwrap_or_default();
+        let is_there = |it: &Self| {
+            env::split_paths(&folders).any(|folder| folder.join(it.program).exists())
+                && (request.parameter("config").is_some() || Path::new(it.config).exists())
+        };
+        if is_there(&VALKEY) && !is_there(&REDIS) { &VALKEY } else { &REDIS }
+    }
+}
+
 pub(super) struct Config {
+    pub(super) names: &'static Names,
     pub(super) path: PathBuf,
     pub(super) port: u16,
     secret: Option<String>,
@@ -22,7 +45,8 @@ pub(super) struct Config {
 
 impl Config {
     pub(super) fn read(request: &Request) -> Result<Self, Error> {
-        let path = PathBuf::from(request.parameter("config").unwrap_or(DEFAULT));
+        let names = Names::find(request);
+        let path = PathBuf::from(request.parameter("config").unwrap_or(names.config));
         if path.try_exists().is_ok_and(|exists| !exists) {
             return Err(Error::NotInstalled(path));
         }
@@ -31,7 +55,7 @@ impl Config {
         let port = values.get("port").map_or(Some(6379), |port| port.parse().ok());
         let port = port.filter(|port| *port != 0).ok_or_else(|| Error::NoPort(path.clone()))?;
         let secret = env::var(SECRET).ok().map(|it| it.trim_start_matches('\u{feff}').to_owned());
-        Ok(Self { path, port, secret, values })
+        Ok(Self { names, path, port, secret, values })
     }
 
     pub(super) fn value(&self, name: &str) -> Option<&str> {
@@ -78,6 +102,10 @@ impl Config {
     }
 
     pub(super) fn advice(&self) -> Vec<String> {
+        // Debian names the unit after the program, and Red Hat after the user.
+        let is_enabled = |unit: &&str| Path::new(&format!("{ENABLED}/{unit}.service")).exists();
+        let unit = [self.names.program, self.names.user].into_iter().find(is_enabled);
+        let disable = format!("run `systemctl disable --now {}`", unit.unwrap_or_default());
         let unwise = [
             (
                 !self.says("appendonly", "yes"),
@@ -93,8 +121,8 @@ impl Config {
                 "Redis may not answer at the virtual IP; write `bind * -::*`",
             ),
             (
-                self.path == Path::new(DEFAULT) && Path::new(ENABLED).exists(),
-                "systemd starts Redis as a primary; run `systemctl disable --now redis-server`",
+                self.path == Path::new(self.names.config) && unit.is_some(),
+                &format!("systemd starts Redis as a primary; {disable}"),
             ),
         ];
         let unwise = unwise.iter().filter(|(is_so, _)| *is_so);

@@ -52,6 +52,10 @@ impl Error {
         Self::Refused(address, answer.split([',', '>']).next().unwrap_or_default().to_owned())
     }
 
+    pub(super) fn is_maxclients(&self) -> bool {
+        matches!(self, Self::Refused(_, said) if said.starts_with("ERR max number of clients"))
+    }
+
     pub(super) fn is_nobody_there(&self) -> bool {
         matches!(self, Self::Unreachable(_, it) if it.kind() == io::ErrorKind::ConnectionRefused)
     }

@@ -14,10 +14,9 @@ use nix::sys::signal::Signal;
 use nix::sys::stat::{Mode, umask};
 
 use super::client::{Client, NOBODY};
-use super::config::quoted;
+use super::config::{Names, REDIS, VALKEY, quoted};
 use super::{Config, Error, POLL, Request};
 
-pub(super) const PROGRAM: &str = "redis-server";
 /// The first with functions, and with replicas that stay through a demotion.
 pub(super) const OLDEST: u32 = 7;
 /// How long it may take to open its port, which it does before it loads data.
@@ -49,8 +48,8 @@ fn launch(config: &Config, request: &Request) -> Result<(), Error> {
     if let Some(password) = config.password() {
         more += &format!("requirepass {}\n", quoted(password));
     }
-    let failed = Error::file(Path::new(PROGRAM));
-    let mut command = Command::new(PROGRAM);
+    let failed = Error::file(Path::new(config.names.program));
+    let mut command = Command::new(config.names.program);
     command.arg(&config.path).arg("-").stdin(stdin(more.as_bytes()).map_err(&failed)?);
     let user = user(request)?;
     if let Some(user) = &user {
@@ -74,7 +73,8 @@ fn launch(config: &Config, request: &Request) -> Result<(), Error> {
 }
 
 pub(super) fn user(request: &Request) -> Result<Option<Identity>, Error> {
-    Identity::find(request.parameter("user").unwrap_or("redis")).map_err(Error::User)
+    Identity::find(request.parameter("user").unwrap_or_else(|| Names::find(request).user))
+        .map_err(Error::User)
 }
 
 /// Returns the error for what Redis has `said` of its configuration.
@@ -135,5 +135,6 @@ pub(super) fn processes(config: &Config) -> Vec<Process> {
         let mut open = process.entries("fd").filter_map(|link| fs::read_link(link).ok());
         open.any(|file| sockets.contains(&file))
     };
-    table::families(|process| process.name == PROGRAM && listens(process), |_, _| true)
+    let is_server = |process: &Process| [REDIS, VALKEY].iter().any(|it| process.name == it.program);
+    table::families(|process| is_server(process) && listens(process), |_, _| true)
 }

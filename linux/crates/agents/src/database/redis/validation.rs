@@ -12,7 +12,7 @@ use lifesign_os::sys;
 use nix::sys::stat::{Mode, umask};
 use nix::unistd::{User, geteuid};
 
-use super::server::{self, OLDEST, PROGRAM};
+use super::server::{self, OLDEST};
 use super::{CONFIRMATION, Client, Config, Error, Reply, Request, ocf};
 use crate::validation::{self, Unbound};
 
@@ -50,11 +50,12 @@ pub(super) fn validate(config: &Config, request: &Request) -> Result<Reply, Erro
 
 fn check(config: &Config, request: &Request) -> Result<Reply, Error> {
     config.check_access()?;
-    let owner = User::from_name(request.parameter("user").unwrap_or("redis")).ok().flatten();
+    let owner =
+        User::from_name(request.parameter("user").unwrap_or(config.names.user)).ok().flatten();
     if !geteuid().is_root() && owner.is_some_and(|owner| owner.uid != geteuid()) {
         return Ok(Reply::unverified(validation::NEEDS_ROOT));
     }
-    let version = run(Command::new(PROGRAM).arg("--version"), request)?.stdout;
+    let version = run(Command::new(config.names.program).arg("--version"), request)?.stdout;
     let major =
         || str::from_utf8(&version).ok()?.split_once("v=")?.1.split('.').next()?.parse().ok();
     if let Some(major) = major().filter(|major| *major < OLDEST) {
@@ -83,7 +84,8 @@ fn check_file(config: &Config, request: &Request) -> Result<(), Error> {
     let more = stdin(format!("\n{LAST_LINE}\n").as_bytes()).map_err(Error::file(&config.path))?;
     // After an `include` it creates its log if that is missing.
     umask(Mode::S_IRWXO);
-    let output = run(Command::new(PROGRAM).arg(&config.path).arg("-").stdin(more), request)?;
+    let output =
+        run(Command::new(config.names.program).arg(&config.path).arg("-").stdin(more), request)?;
     match &*String::from_utf8_lossy(&output.stderr) {
         said if said.contains(LAST_LINE) => Ok(()),
         // It tells of that only in its log.
