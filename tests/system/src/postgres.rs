@@ -6,6 +6,7 @@
 #![expect(clippy::missing_panics_doc, reason = "a panic is how a test fails")]
 
 pub mod accidents;
+pub mod archive;
 pub mod client;
 
 use std::collections::BTreeSet;
@@ -24,7 +25,10 @@ use self::client::{Connection, Writer};
 use crate::sandbox;
 use crate::trial::{Setup, Trial, pause};
 
-const PAGE: &str = include_str!("../../../linux/docs/postgres.md");
+const PAGES: &str = concat!(
+    include_str!("../../../linux/docs/postgres.md"),
+    include_str!("../../../linux/docs/postgres-operations.md")
+);
 /// How long anything may take that must come.
 const PATIENCE: Duration = Duration::from_secs(120);
 /// Spans that a machine keeps which is busy with databases.
@@ -34,10 +38,10 @@ pub const CLIENT_RULE: &str = "host postgres postgres 10.77.0.50/32 trust";
 /// Makes the table that a [`Writer`] fills.
 pub const TABLE: &str = "CREATE TABLE IF NOT EXISTS rows (number bigint)";
 
-/// Returns the first block in `language` after a heading of the manual's page.
+/// Returns the first block in `language` after a heading of the manual's pages.
 #[must_use]
 pub fn printed(heading: &str, language: &str) -> &'static str {
-    let (_, section) = PAGE.split_once(&format!("# {heading}\n")).expect("the heading");
+    let (_, section) = PAGES.split_once(&format!("# {heading}\n")).expect("the heading");
     let (_, rest) = section.split_once(&format!("```{language}\n")).expect("a block");
     rest.split_once("```").expect("its end").0
 }
@@ -69,6 +73,7 @@ impl Site {
         let (cluster, _) = text.split_once("[[group]]").expect("a group");
         trial.write("lifesign.toml", &format!("{cluster}{}", printed("Setting it up", "toml")));
         trial.write_script("machine", include_str!("postgres/machine.sh"));
+        fs::create_dir(trial.cluster().directory().join("srv")).expect("a folder");
         let wrapper = trial.cluster().directory().join("machine");
         trial.cluster_mut().set_wrapper(&wrapper);
         let nodes = ["alpha", "beta", "gamma"][..servers].to_vec();
@@ -81,7 +86,10 @@ impl Site {
             for name in ["run/postgresql", "etc", "log", "lib"] {
                 fs::create_dir_all(disk.join(name)).expect("a folder");
             }
-            site.shell(node, "chown postgres: /run/postgresql /etc/postgresql /var/lib/postgresql");
+            site.shell(
+                node,
+                "chown postgres: /run/postgresql /etc/postgresql /var/lib/postgresql /srv",
+            );
         }
         site
     }
@@ -142,6 +150,24 @@ impl Site {
     pub fn sql(&mut self, node: &str, sql: &str) -> String {
         let psql = "runuser -u postgres -- psql -XAtq -v ON_ERROR_STOP=1";
         self.shell(node, &format!("{psql} <<'END'\n{sql}\nEND"))
+    }
+
+    /// Adds lines to the settings of a server.
+    pub fn set(&mut self, node: &str, lines: &str) {
+        let file = "/etc/postgresql/15/main/conf.d/test.conf";
+        self.shell(node, &format!("cat >>{file} <<'END'\n{lines}\nEND"));
+    }
+
+    /// Connects the client to a server, if that lets it.
+    pub fn connect(&mut self, node: &str) -> Option<Connection> {
+        let address = self.address(node);
+        let client = self.trial.cluster_mut().lab_mut().machine("client");
+        client.within(|| Connection::open_at(&address)).ok()
+    }
+
+    /// Takes all connections that a server has left.
+    pub fn use_up_connections(&mut self, node: &str) -> Vec<Connection> {
+        std::iter::from_fn(|| self.connect(node)).collect()
     }
 
     /// Returns the address of a server.

@@ -2,6 +2,12 @@
 
 #[path = "postgres/agent.rs"]
 mod agent;
+#[path = "postgres/backups.rs"]
+mod backups;
+#[path = "postgres/overload.rs"]
+mod overload;
+#[path = "postgres/routine.rs"]
+mod routine;
 
 use lifesign_control::report::AlertKind;
 use lifesign_system_tests::postgres::{PATIENT, Site, TABLE, accidents, client, printed};
@@ -24,6 +30,49 @@ fn installed(servers: usize, body: impl FnOnce(&mut Site)) {
 
 fn await_holder(site: &mut Site, node: &str) {
     site.await_that("the group has moved", |it| it.trial.holder(0).as_deref() == Some(node));
+}
+
+/// Begins with data on alpha alone, which makes it the primary.
+fn begin_on_alpha(site: &mut Site) {
+    site.shell("beta", "rm -r /var/lib/postgresql/15/main/*");
+    assert_eq!(site.begin(), "alpha");
+}
+
+fn move_to(site: &mut Site, node: &str) {
+    site.trial.order(node, &["takeover", "db"]);
+    assert_eq!(site.await_good(), node);
+}
+
+fn await_warning(site: &mut Site, node: &str, part: &str) {
+    site.await_that(part, |site| site.trial.alert_says(node, AlertKind::ReplicaDegraded, part));
+}
+
+/// Returns whether alpha says that a failover would lose nothing.
+fn is_lossless(site: &Site) -> bool {
+    let status = site.trial.status("alpha");
+    status["overview"]["replicas"].as_array().unwrap().iter().any(|it| it["failover"] == "lossless")
+}
+
+/// Runs the lines of a recipe where their comments say.
+fn play(site: &mut Site, recipe: &str) {
+    let recipe = recipe.replace("/etc/lifesign.toml", site.trial.settings().to_str().unwrap());
+    for line in recipe.replace("\\\n", "").lines() {
+        let (command, place) = line.split_once("# on ").unwrap();
+        for node in site.nodes.clone().into_iter().filter(|it| [it, "both"].contains(&place)) {
+            match &command.split_whitespace().collect::<Vec<_>>()[..] {
+                ["lifesign", words @ ..] => site.trial.order(node, words),
+                ["systemctl", "reload", "lifesign"] => site.trial.reload(node),
+                _ => _ = site.shell(node, command),
+            }
+        }
+    }
+}
+
+/// Ends a recipe that has given the service a new name.
+fn replace_database(site: &mut Site, name: &str) {
+    site.await_that("it is active", |site| site.trial.ask("alpha", &["settings"]).contains(name));
+    site.trial.order("alpha", &["enable", "db"]);
+    assert_eq!(site.await_good(), "alpha");
 }
 
 #[test]

@@ -5,7 +5,8 @@ use std::process::{Command, Stdio};
 use lifesign_tests::random::Random;
 use nix::sys::signal::Signal;
 
-use super::Site;
+use super::client::Connection;
+use super::{Site, archive};
 use crate::trial::{WITNESS, pause};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -24,6 +25,8 @@ enum Accident {
     KillDaemon(&'static str),
     Database(&'static str, Signal),
     MoveTo(&'static str),
+    /// Readers take all its connections, and keep their snapshots.
+    Overload(&'static str),
 }
 
 struct Play<'s> {
@@ -32,22 +35,33 @@ struct Play<'s> {
     members: Vec<&'static str>,
     /// What has not been mended yet.
     open: Vec<Accident>,
+    readers: Vec<Connection>,
     tell: &'s dyn Fn(&str),
 }
 
 /// Starts the daemons and plays `count` accidents. After every few, all is mended, and the
-/// cluster has to become GOOD by itself with every acknowledged row.
+/// cluster has to become GOOD by itself with every acknowledged row. In the end, a backup
+/// from the beginning is restored.
 pub fn play(site: &mut Site, seed: u64, count: u64, tell: &dyn Fn(&str)) {
     // By default a failure is an alert for ten minutes, and a group gives up after a few.
     let group = "[[group]]\nmoves = 1000\nfailure_window = \"10s\"";
     let _path = site.trial.write_changed("lifesign.toml", "[[group]]", group);
-    site.begin();
+    site.archive_by(archive::CAREFUL);
+    let first = site.begin();
+    site.back_up(first);
     let mut members = site.nodes.clone();
     for node in &members {
         site.write_to(&site.address(node));
     }
     members.extend((members.len() == 2).then_some(WITNESS));
-    let mut play = Play { site, random: Random::new(seed), members, open: Vec::new(), tell };
+    let mut play = Play {
+        site,
+        random: Random::new(seed),
+        members,
+        open: Vec::new(),
+        readers: Vec::new(),
+        tell,
+    };
     for number in 1..=count {
         let accident = play.draw();
         tell(&format!("{number}: {accident:?}"));
@@ -63,6 +77,9 @@ pub fn play(site: &mut Site, seed: u64, count: u64, tell: &dyn Fn(&str)) {
             play.audit();
         }
     }
+    let last = site.trial.holder(0).expect("a primary");
+    site.audit_archive(&last);
+    tell(&format!("{} rows, 0 lost in the database and in the archive", site.acknowledged().len()));
 }
 
 impl Play<'_> {
@@ -83,6 +100,7 @@ impl Play<'_> {
             Accident::Database(node, Signal::SIGKILL),
             Accident::Database(node, Signal::SIGSTOP),
             Accident::MoveTo(node),
+            Accident::Overload(node),
         ])
     }
 
@@ -110,6 +128,12 @@ impl Play<'_> {
             Accident::Crash(member) => trial.crash(member),
             Accident::Freeze(member) => self.site.signal(member, "", Signal::SIGSTOP),
             Accident::Lag(node) => self.site.block(node, true),
+            Accident::Overload(node) => {
+                let mut readers = self.site.use_up_connections(node);
+                let read = "BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT count(*) FROM rows";
+                readers.iter_mut().take(3).for_each(|reader| _ = reader.ask(read));
+                self.readers.extend(readers);
+            }
             Accident::Split(_) | Accident::Cut(..) => {}
         }
         self.open.push(accident);
@@ -125,6 +149,7 @@ impl Play<'_> {
                 self.site.signal(member, "", Signal::SIGCONT);
             }
             Accident::Lag(node) => self.site.block(node, false),
+            Accident::Overload(_) => self.readers.clear(),
             _ => self.lay_cables(),
         }
     }

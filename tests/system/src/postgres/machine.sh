@@ -13,5 +13,6 @@ mount --bind "$disk/run" /run
 mount --bind "$disk/etc" /etc/postgresql
 mount --bind "$disk/log" /var/log/postgresql
 mount --rbind "$disk/lib" /var/lib/postgresql
+mount --bind DIRECTORY/srv /srv
 cd /
 exec "$@"

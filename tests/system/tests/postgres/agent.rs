@@ -528,3 +528,32 @@ fn nothing_is_created_below_a_mount_point_that_lacks_its_volume() {
         }
     });
 }
+
+#[test]
+fn a_configuration_in_the_data_directory_outlasts_a_copy_and_a_rewind() {
+    installed(2, |site| {
+        let with = |action: &str| format!("{action} config={DATA}/postgresql.conf");
+        let promote = |site: &mut Site, node: &str| {
+            for action in ["wait_for", "promote", "wait_for"] {
+                assert_eq!(attempt(site, node, &with(action), ""), (0, String::new()));
+            }
+        };
+        for node in ["alpha", "beta"] {
+            let own = format!("echo cluster_name={node} >postgresql.conf; chown postgres *.conf");
+            site.shell(node, &format!("cd {DATA}; cp {CONFIG}/pg_[hi]*.conf .; {own}"));
+            run(site, node, &with("start"));
+        }
+        promote(site, "alpha");
+        site.sql("alpha", &format!("{TABLE}; CHECKPOINT"));
+        run(site, "beta", &with("follow"));
+        promote(site, "beta");
+        site.sql("alpha", "INSERT INTO rows VALUES (9)");
+        site.sql("beta", "INSERT INTO rows VALUES (1)");
+        run(site, "alpha", &with("demote"));
+        run(site, "alpha", &with("follow"));
+        site.shell("alpha", &format!("grep pg_rewind {DATA}/backup_label.old"));
+        for node in ["alpha", "beta"] {
+            assert_eq!([rows(site, node), site.sql(node, "SHOW cluster_name")], ["1", node]);
+        }
+    });
+}

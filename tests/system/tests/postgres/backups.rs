@@ -1,0 +1,100 @@
+//! The WAL archive through moves and crashes, and the manual's restore.
+
+use lifesign_system_tests::postgres::archive::CAREFUL;
+use lifesign_system_tests::postgres::{Site, printed};
+use lifesign_tests::needs;
+
+use super::{await_warning, begin_on_alpha, installed, move_to, play, replace_database};
+
+fn write_segments(site: &mut Site, primary: &str) {
+    for _ in 0..2 {
+        site.await_rows();
+        site.sql(primary, "SELECT pg_switch_wal(); CHECKPOINT");
+    }
+}
+
+#[test]
+fn a_full_archive_is_shown_and_completed_by_a_new_copy_after_a_crash() {
+    installed(2, |site| {
+        site.archive_by(&format!("{CAREFUL}\nwal_keep_size = 0"));
+        begin_on_alpha(site);
+        site.back_up("alpha");
+        site.shell("alpha", "touch /srv/full");
+        write_segments(site, "alpha");
+        await_warning(site, "alpha", "archive");
+        site.trial.order("beta", &["reinit", "db"]);
+        for is_current in [false, true] {
+            site.await_that("it is copied", |site| super::is_lossless(site) == is_current);
+        }
+        write_segments(site, "alpha");
+        site.sql("beta", "CHECKPOINT");
+        site.trial.crash("alpha");
+        site.shell("beta", "rm /srv/full");
+        site.audit();
+        site.audit_archive("beta");
+    });
+}
+
+#[test]
+fn an_archive_that_overwrites_nothing_goes_on_after_moves() {
+    installed(2, |site| {
+        site.archive_by(
+            "archive_command = 'test ! -f /srv/%f && cp %p /srv/new && mv /srv/new /srv/%f'",
+        );
+        begin_on_alpha(site);
+        site.back_up("alpha");
+        move_to(site, "beta");
+        site.await_archive("beta");
+        site.set("alpha", "restore_command = 'cp /srv/%f %p'");
+        move_to(site, "alpha");
+        site.audit_archive("alpha");
+    });
+}
+
+#[test]
+fn pgbackrest_has_every_row_after_a_move_and_a_crash() {
+    needs::program("pgbackrest");
+    installed(2, |site| {
+        let program = "env PGBACKREST_LOCK_PATH=/run/postgresql pgbackrest --no-config --stanza=db \
+                       --repo1-path=/srv/repo --pg1-path=$PWD --log-level-file=off";
+        site.archive_by(&format!(
+            "archive_command = 'sleep 1; {program} archive-push %p'\n\
+             restore_command = '{program} archive-get %f %p'"
+        ));
+        let run = format!("cd /var/lib/postgresql/15/main; runuser -u postgres -- {program}");
+        site.shell("alpha", &format!("{run} --no-online stanza-create"));
+        begin_on_alpha(site);
+        site.back_up("alpha");
+        move_to(site, "beta");
+        write_segments(site, "beta");
+        site.trial.crash("beta");
+        site.audit();
+        site.shell("alpha", &format!("{run} check"));
+        site.audit_archive("alpha");
+    });
+}
+
+#[test]
+fn the_manual_restores_to_a_time_that_the_archive_has() {
+    installed(2, |site| {
+        site.archive_by(CAREFUL);
+        begin_on_alpha(site);
+        site.back_up("alpha");
+        site.sql("alpha", "CREATE TABLE orders AS SELECT 7");
+        move_to(site, "beta");
+        let time = site.sql("beta", "SELECT now()");
+        site.sql("beta", "DROP TABLE orders");
+        site.await_archive("beta");
+        let recover = |time: &str| {
+            printed("Restoring to a point in time", "sh").replace("2030-01-31 11:55:00+00", time)
+        };
+        let late = format!("! sh -e <<'END'\n{}END", recover("2999-01-01"));
+        assert!(site.shell("alpha", &late).contains("recovery target"));
+        site.audit();
+        site.shell("alpha", &recover(&time));
+        play(site, printed("Putting it into service", "sh"));
+        replace_database(site, "restored");
+        assert_eq!(site.sql("beta", "SELECT * FROM orders"), "7");
+        site.await_archive("alpha");
+    });
+}
