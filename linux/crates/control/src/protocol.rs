@@ -21,7 +21,8 @@
 //! `{"version":1,"order":"cancel_apply"}` and
 //! `{"version":1,"order":{"recover":{"gone":["beta"],"dry_run":false}}}` are accepted or refused.
 //! So are the orders `{"promote_stale":{"group":"db"}}` and `{"discard_data":{"group":"db"}}`.
-//! So are `{"restart":{"group":"db","service":null}}` and `"reload"`.
+//! So are `{"restart":{"group":"db","service":null}}` and `"reload"`, and `checkpoint` and
+//! `reinit` with a `group`.
 //! `{"rehearse":{"begin":true}}` is answered with a report.
 //!
 //! The [`server`](super::server) is made for an event loop that never waits. The
