@@ -80,9 +80,8 @@ impl<E: Driven> Node<E> {
         let unreached = if is_up { State::Down } else { State::Returning };
         let holder = || crate::outlook::holder(&self.engine, id).and_then(|it| self.summary_of(it));
         let (follower, _) = self.groups().find(|(other, group)| {
-            let keeps_failing = || {
-                group.failures.are_repeated(self.now) && group.lifecycle.progress() != Progress::Up
-            };
+            let keeps_failing =
+                || group.failures.are_repeated(self.now) && !group.lifecycle.is_up();
             // A follower that starts nowhere takes its leader to each node once.
             let is_no_better = || {
                 let is_down = holder().is_some_and(|it| !it.started.contains(*other));

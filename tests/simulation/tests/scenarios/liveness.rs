@@ -1,6 +1,6 @@
 //! What calms a cluster does not keep it down.
 
-use lifesign_core::group::Guard;
+use lifesign_core::group::{GroupId, Guard};
 use lifesign_node::alert::Alert;
 use lifesign_node::input::Input;
 use lifesign_tests::fault::{Fault, Manner, Order};
@@ -228,4 +228,18 @@ fn a_node_on_standby_serves_what_the_holder_does_not() {
         expect_holder(&mut world, 8000, Some(0));
         expect_service(&mut world);
     }
+}
+
+#[test]
+fn a_restart_of_a_follower_that_has_recovered_moves_nothing() {
+    let mut world = with_broken_follower(&[0]);
+    world.crash(1);
+    expect_holder(&mut world, 20_000, Some(0));
+    world.set_mishap(0, Mishap::Program(1), false);
+    expect_holder(&mut world, 220_000, Some(0));
+    world.start(1);
+    expect_holder(&mut world, 10_000, Some(0));
+    world.apply(&Fault::Agent { host: 0, group: 1, manner: Manner::Slow(1000 * MS) });
+    world.command(0, |node, now| node.order_restart((GroupId::new(1).unwrap(), 0), now).unwrap());
+    expect_holder(&mut world, 5000, Some(0));
 }
