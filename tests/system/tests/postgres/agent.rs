@@ -557,3 +557,16 @@ fn a_configuration_in_the_data_directory_outlasts_a_copy_and_a_rewind() {
         }
     });
 }
+
+#[test]
+fn a_prepared_transaction_outlasts_a_failover_to_a_node_that_allows_none() {
+    installed(2, |site| {
+        site.set("alpha", "max_prepared_transactions = 5");
+        begin(site);
+        site.sql("alpha", "BEGIN; INSERT INTO rows VALUES (1); PREPARE TRANSACTION 'one'");
+        run(site, "beta", "follow");
+        promote(site, "beta");
+        site.sql("beta", "COMMIT PREPARED 'one'");
+        assert_eq!(rows(site, "beta"), "1");
+    });
+}

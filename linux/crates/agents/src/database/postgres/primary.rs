@@ -56,8 +56,11 @@ pub(super) fn promote(instance: &Instance, request: &Request) -> Result<()> {
     server::keep_standby(instance)?;
     files::remove(&instance.own.join(data::DISABLED))?;
     archive::take_over(instance, &mut session)?;
-    drop(session);
-    if overlay::has_surplus(&processes::title(postmaster.pid), &[]) {
+    // With less room than its prepared transactions need, it would not start.
+    if overlay::has_surplus(&processes::title(postmaster.pid), &[])
+        && !session.has("pg_prepared_xacts")?
+    {
+        drop(session);
         server::restart_as_primary(instance, patience)?;
     }
     Ok(())
