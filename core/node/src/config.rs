@@ -72,6 +72,15 @@ pub struct GroupConfig {
     /// Its first service, if that is promotable.
     pub replica: Option<ReplicaConfig>,
     pub(crate) fences_if_stuck: bool,
+    /// Whether its services have data, whatever its guard says.
+    pub(crate) has_data: bool,
+}
+
+impl GroupConfig {
+    /// Returns whether it has services that must not run on two nodes at once.
+    pub(crate) fn has_exclusive_services(&self) -> bool {
+        !self.services.is_empty() && (self.guard != Guard::Address || self.has_data)
+    }
 }
 
 #[cfg(feature = "__internal")]
@@ -79,6 +88,11 @@ impl GroupConfig {
     /// Says whether this node has itself fenced when a service of the group does not stop.
     pub const fn set_fence_if_stuck(&mut self, is_on: bool) {
         self.fences_if_stuck = is_on;
+    }
+
+    /// Says whether the services of the group have data, whatever its guard says.
+    pub const fn set_data(&mut self, has_data: bool) {
+        self.has_data = has_data;
     }
 }
 
@@ -100,6 +114,7 @@ impl Default for GroupConfig {
             actions: Vec::new(),
             replica: None,
             fences_if_stuck: false,
+            has_data: false,
         }
     }
 }

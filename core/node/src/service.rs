@@ -110,6 +110,11 @@ impl Service {
         &self.state
     }
 
+    /// Returns whether the last answer of its monitor was that it does not run.
+    pub(crate) const fn is_dead(&self) -> bool {
+        matches!(self.state, State::Failed(Action::Monitor, _))
+    }
+
     pub(crate) fn is_unmonitored(&self) -> bool {
         self.state == State::Unmonitored
     }

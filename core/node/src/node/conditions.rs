@@ -279,6 +279,7 @@ impl<E: Driven> Node<E> {
         let is_needed = |it: &Condition| it.impact != Impact::Verdict;
         let open = having(&|it| it.state.is_finding() && (is_needed(it) || it.kind == Kind::Group));
         let lost = groups(&|_, it| engine.is_leaving() || !it.is_able).union(unserved);
+        let proved = groups(&|_, it| it.is_ours).difference(open);
         Summary {
             digest: engine.config().digest.to_le_bytes(),
             keys: own.keys,
@@ -293,7 +294,9 @@ impl<E: Driven> Node<E> {
                 it.state == State::Fails && is_needed(it) && it.kind != Kind::Group
             }),
             unfenced: self.unfenced(conditions),
-            proved: groups(&|_, it| it.is_ours).difference(open),
+            proved,
+            withheld: groups(&|id, _| self.is_withheld(id, proved, conditions)),
+            unready: groups(&|_, it| it.checks.has_failed()),
             reached: seen(Reach::Reached),
             suspected: seen(Reach::Suspect),
             filtered: seen(Reach::Filtered),

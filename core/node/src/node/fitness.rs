@@ -130,14 +130,16 @@ impl<E: Driven> Node<E> {
     }
 
     fn note_shared_failure(&mut self, id: GroupId) {
-        let Some(group) = self.groups.get_mut(id.index()).filter(|it| it.checks.has_failed())
-        else {
-            return;
+        let Some(group) = self.group(id).filter(|it| it.checks.has_failed()) else { return };
+        let (others, peers) = (self.standings_of_others(id), &self.engine.member().peers);
+        // Serial links carry the summary alone, and earlier releases send only standings.
+        let is_unready = |node: &NodeId| match others.iter().find(|it| it.0 == *node) {
+            Some((_, standing)) => !standing.is_ready,
+            None => self.summary_of(*node).is_some_and(|it| it.unready.contains(id)),
         };
-        let (others, peers) =
-            (self.standings.of_others(id, &self.engine), &self.engine.member().peers);
-        let mut alive = group.config.nodes.iter().filter(|node| peers.session(**node).is_some());
-        if alive.all(|node| others.iter().any(|it| it.0 == *node && !it.1.is_ready)) {
+        if group.config.nodes.iter().filter(|it| peers.session(**it).is_some()).all(is_unready)
+            && let Some(group) = self.groups.get_mut(id.index())
+        {
             group.checks.damper.handle_others_failed(self.now);
         }
     }

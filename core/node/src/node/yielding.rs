@@ -14,6 +14,7 @@ use crate::outlook;
 use crate::rehearsal::clients::Filtered;
 use crate::rehearsal::condition::{Cause, Condition, Impact, Kind, State};
 use crate::rehearsal::evidence::{Known, Summary};
+use crate::service::Service;
 
 /// How long the standbys have to find that they share the holder's failure, and the holder that it
 /// shares their recovery.
@@ -130,21 +131,28 @@ impl<E: Driven> Node<E> {
         }
     }
 
-    /// In maintenance, services and the health checks that may ask them are left to the operator: a
-    /// service that was stopped by hand may be started by hand at any moment.
+    /// Returns whether a group or one of its followers is in maintenance.
+    fn is_in_maintenance(&self, id: GroupId) -> bool {
+        self.family(id).iter().any(|it| self.engine.maintenance_end(it).is_some())
+    }
+
+    /// In maintenance, a service that has ended may be started by hand at any moment. So one that
+    /// must not run twice is left to the operator, with the health checks that may ask it.
     fn is_unserved(&self, id: GroupId, conditions: &[Condition]) -> bool {
         let family = self.family(id);
         let members = || family.iter().filter_map(|id| Some((id, self.group(id)?)));
-        let is_bare = members().all(|it| it.1.services.is_empty());
-        let is_managed = is_bare || self.engine.maintenance_end(id).is_none();
+        let is_exclusive = members().any(|it| it.1.config.has_exclusive_services());
+        let is_managed = !(is_exclusive && self.is_in_maintenance(id));
         let is_cut_off = |(id, group): (GroupId, &Group)| {
             let fails = |it: &Condition| {
                 (it.group, it.state, it.impact) == (Some(id), State::Fails, Impact::Service)
                     && it.kind != Kind::Group
                     && (is_managed || !matches!(it.kind, Kind::Replica | Kind::Agent))
             };
+            let is_broken =
+                group.checks.has_failed() || group.services.iter().any(Service::is_dead);
             !group.is_equipped
-                || (is_managed && group.checks.has_failed())
+                || (is_managed && is_broken)
                 || !self.interfaces.reaches(id, &group.fallback, &self.engine)
                 || conditions.iter().any(fails)
         };
@@ -152,26 +160,30 @@ impl<E: Driven> Node<E> {
             || (is_managed && self.stranded_follower(id).is_some())
     }
 
-    /// Returns whether `node` could serve a group, and does not take it from its holder by order.
-    fn is_kept_from(&self, id: GroupId, node: NodeId) -> bool {
-        let Some((Some(summary), all)) = self.conditions_of(node) else { return false };
+    /// Returns whether this node could serve a group, and by order does not take it from a holder.
+    pub(super) fn is_withheld(&self, id: GroupId, proved: GroupSet, own: &[Condition]) -> bool {
+        let engine = &self.engine;
+        let is_standby = engine.is_standby() || engine.group(id).is_some_and(|it| it.is_standby());
+        let has_maintenance = engine.admin_state().is_some_and(|it| it.maintenance.is_some());
+        if !(is_standby || has_maintenance) {
+            return false;
+        }
         let family = self.family(id);
         let stands_in_way = |it: &Condition| {
-            let is_meant = |id| {
-                family.contains(id) && (it.impact != Impact::Verdict || it.kind == Kind::Group)
-            };
             (it.state == State::Fails || (it.cause == Cause::FailedStart && it.group != Some(id)))
-                && it.group.map_or(it.kind == Kind::Evidence, is_meant)
+                && it.group.is_some_and(|group| family.contains(group))
+                && (it.impact != Impact::Verdict || it.kind == Kind::Group)
         };
-        let is_set_aside =
-            |it: &Condition| it.cause == Cause::Standby && it.group.is_none_or(|it| it == id);
         // Programs are not tested in maintenance, so their last results count.
-        let is_ordered = self.engine.maintenance_end(id).is_some()
-            || (all.iter().any(is_set_aside) && summary.proved.covers(family));
+        let is_ordered = self.is_in_maintenance(id) || (is_standby && proved.covers(family));
+        is_ordered && !own.iter().any(stands_in_way)
+    }
+
+    /// Returns whether `node` would serve a group if this holder gave it up, and not before.
+    fn is_kept_from(&self, id: GroupId, node: NodeId) -> bool {
         let config = self.engine.config().groups.get(id.index());
         let mut rivals = config.into_iter().flat_map(|it| it.apart.iter());
-        is_ordered
-            && !all.iter().any(stands_in_way)
+        self.summary_of(node).is_some_and(|it| it.withheld.contains(id))
             && self.may_move(id, node)
             && !rivals.any(|rival| outlook::holder(&self.engine, rival) == Some(node))
     }

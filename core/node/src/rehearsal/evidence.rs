@@ -58,6 +58,10 @@ pub struct Summary {
     pub unfenced: GroupSet,
     /// The groups whose rehearsal has passed there, fence devices apart.
     pub proved: GroupSet,
+    /// The groups that it could serve, and by an operator's order does not take from a holder.
+    pub withheld: GroupSet,
+    /// The groups whose health checks fail there.
+    pub unready: GroupSet,
     /// The groups whose virtual IPs answer it well.
     pub reached: GroupSet,
     /// The groups whose holder answers it badly, while other hosts answer well.

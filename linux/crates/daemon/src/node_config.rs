@@ -6,6 +6,7 @@ use lifesign_core::group::Failback;
 use lifesign_core::node::NodeId;
 use lifesign_core::time::Duration;
 use lifesign_host::config::action::Action;
+use lifesign_host::config::hazard::unguarded_service;
 use lifesign_host::config::health_check::{Check, Probe};
 use lifesign_host::config::model::fence::KindExt;
 use lifesign_host::config::model::service::floor_name;
@@ -112,6 +113,7 @@ fn group(group: &Group, me: &str, replica: Option<ReplicaConfig>) -> GroupConfig
     config.actions = group.actions_on(me).map(|it| action(it, &group.name)).collect();
     config.replica = replica;
     config.set_fence_if_stuck(group.fence_if_stuck);
+    config.set_data(unguarded_service(group).is_some());
     config
 }
 

@@ -7,6 +7,8 @@ use lifesign_control::report::{
 };
 use lifesign_os::text::{Page, Paint, list, span, unknown, wrap};
 
+use crate::operate::admin::MAINTENANCE_EFFECT;
+
 /// Returns why `group`, or each group, is where it is.
 pub fn render(report: &Status, group: Option<&str>, page: Page) -> Result<String, String> {
     let chosen: Vec<&GroupReport> = report
@@ -60,10 +62,7 @@ fn one(report: &Status, group: &GroupReport, page: Page) -> String {
     text.extend(report.overview.replication(group).map(|it| wrap("  replica: ", &it)));
     if let Some(left) = group.maintenance_left_ms {
         let left = span(left);
-        let said = format!(
-            "the group is in maintenance for another {left}: it is neither moved nor restarted, \
-             unless it loses its holder"
-        );
+        let said = format!("the group is in maintenance for another {left}: {MAINTENANCE_EFFECT}");
         text.push_str(&wrap("  ", &said));
     }
     if group.role != GroupRole::Idle {

@@ -1,7 +1,8 @@
 //! Whether every group is served that some node could safely serve.
 
 use lifesign_core::engine::Obstacle;
-use lifesign_core::group::GroupId;
+use lifesign_core::group::{GroupId, Guard};
+use lifesign_core::node::NodeId;
 use lifesign_node::outlook;
 
 use super::{Micros, Mishap, World};
@@ -70,12 +71,18 @@ impl World {
                         | Obstacle::Unreserved(_)
                 )
             );
-        // Without evidence, a holder does not know that a node on standby would do better.
-        let is_standby = engine.obstacle(id) == Some(Obstacle::Standby) && self.setup.links == 0;
-        let is_worked_on = outlook::holder(engine, id).is_some_and(|holder| {
-            let may_be_stopped = !self.setup.is_bare && self.is_connected(holder.number(), id);
-            is_standby || (engine.maintenance_end(id).is_some() && may_be_stopped)
+        let is_worked_on = outlook::holder(engine, id).map(NodeId::number).is_some_and(|holder| {
+            let is_exclusive = self.setup.guard != Guard::Address && self.is_connected(holder, id);
+            engine.maintenance_end(id).is_some()
+                && !self.setup.is_bare
+                && (is_exclusive || holder == number)
         });
-        works && has_quorum && is_agreed && !is_barred && !is_worked_on
+        // Frames of version 1 have no room for evidence.
+        let is_untold = self.setup.links == 0
+            && !self.setup.has_names
+            && (engine.obstacle(id) == Some(Obstacle::Standby)
+                || engine.maintenance_end(id).is_some())
+            && outlook::holder(engine, id).is_some();
+        works && has_quorum && is_agreed && !is_barred && !is_worked_on && !is_untold
     }
 }

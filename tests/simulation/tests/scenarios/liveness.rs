@@ -1,11 +1,14 @@
 //! What calms a cluster does not keep it down.
 
+use std::iter::repeat;
+
 use lifesign_core::group::{GroupId, Guard};
 use lifesign_node::alert::Alert;
 use lifesign_node::input::Input;
+use lifesign_node::lifecycle::Lifecycle;
 use lifesign_tests::fault::{Fault, Manner, Order};
 use lifesign_tests::story::{MS, expect_holder, group, safe};
-use lifesign_tests::world::{Mishap, Setup, World};
+use lifesign_tests::world::{Mishap, Setup, Wiring, World};
 
 use super::say;
 
@@ -14,6 +17,18 @@ fn running(setup: Setup, seed: u64) -> World {
     let mut world = World::running(Setup { failure_window_ms: Some(3_600_000), ..setup }, seed);
     expect_holder(&mut world, 3000, Some(0));
     world
+}
+
+fn in_maintenance(setup: Setup) -> World {
+    let mut world = running(setup, 6);
+    expect_holder(&mut world, 5000, Some(0));
+    say(&mut world, 1, Order::Maintain(7_200_000 * MS));
+    world.run_for(1000 * MS);
+    world
+}
+
+fn on_serial_links() -> Setup {
+    Setup { has_names: true, links: 0, ..Setup::wired(3, 0, Wiring::Ring) }
 }
 
 fn pause(world: &mut World, millis: u64) {
@@ -43,11 +58,10 @@ fn a_holder_that_stays_broken_yields_although_its_moves_are_used_up() {
 
 #[test]
 fn a_failure_of_all_nodes_uses_up_no_move() {
-    let mut world = running(Setup::standard(2, 1), 2);
-    for _ in 0..5 {
-        for (host, order) in
-            [(0, Order::Unready), (1, Order::Unready), (0, Order::Ready), (1, Order::Ready)]
-        {
+    for setup in [Setup::standard(2, 1), on_serial_links()] {
+        let mut world = running(setup.clone(), 2);
+        let restart = [Order::Unready, Order::Ready].map(|it| (0..setup.nodes).zip(repeat(it)));
+        for (host, order) in restart.into_iter().flatten().collect::<Vec<_>>().repeat(5) {
             say(&mut world, host, order);
             world.run_for(3000 * MS);
             let alerts = world.daemon(host).unwrap().alerts();
@@ -100,17 +114,29 @@ fn maintenance_keeps_no_group_without_a_holder() {
 }
 
 #[test]
-fn maintenance_leaves_only_services_to_the_operator() {
-    for (is_bare, order, holder) in
-        [(false, Order::Unready, 0), (false, Order::Unable, 1), (true, Order::Unready, 1)]
-    {
-        let mut world = running(Setup { is_bare, ..Setup::standard(2, 1) }, 6);
-        say(&mut world, 1, Order::Maintain(7_200_000 * MS));
-        world.run_for(1000 * MS);
+fn maintenance_keeps_down_only_services_that_must_not_run_twice() {
+    let pairs = [Setup::standard(2, 1), on_serial_links()];
+    for (pair, (guard, is_bare, order, holder)) in pairs.iter().flat_map(|pair| {
+        [
+            (Guard::Stop, false, Order::Unready, 0),
+            (Guard::Stop, false, Order::Failed, 0),
+            (Guard::Stop, false, Order::Unable, 1),
+            (Guard::Stop, true, Order::Unready, 1),
+            (Guard::Address, false, Order::Unready, 1),
+            (Guard::Address, false, Order::Failed, 1),
+            (Guard::Address, false, Order::Unable, 1),
+            (Guard::Address, true, Order::Unready, 1),
+        ]
+        .map(|case| (pair, case))
+    }) {
+        let mut world = in_maintenance(Setup { guard, is_bare, ..pair.clone() });
         say(&mut world, 0, order);
         expect_service(&mut world);
-        expect_holder(&mut world, 8000, Some(0));
-        expect_holder(&mut world, 6000, Some(holder));
+        world.run_for(8000 * MS);
+        assert_ne!(world.holder(0), Some(1), "{}", world.told());
+        world.run_for(8000 * MS);
+        safe(&world);
+        assert_eq!(world.daemon(holder).unwrap().groups_that(Lifecycle::is_up).len(), 1);
     }
 }
 
@@ -227,6 +253,18 @@ fn a_node_on_standby_serves_what_the_holder_does_not() {
         world.apply(&Fault::Order { host: 0, group: Some(is_follower.into()), order });
         expect_holder(&mut world, 8000, Some(0));
         expect_service(&mut world);
+    }
+}
+
+#[test]
+fn a_node_on_standby_does_so_with_serial_links_alone() {
+    for group in [None, Some(0)] {
+        let mut world = running(on_serial_links(), 11);
+        (1..3).for_each(|host| world.apply(&Fault::Order { host, group, order: Order::Standby }));
+        say(&mut world, 0, Order::Unready);
+        expect_holder(&mut world, 8000, Some(0));
+        expect_service(&mut world);
+        expect_holder(&mut world, 20_000, Some(1));
     }
 }
 

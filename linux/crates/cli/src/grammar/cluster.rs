@@ -21,15 +21,18 @@ pub(crate) enum ClusterCommand {
     Move(MoveToArgs),
     /// Suspend automatic actions on all nodes for a while, for all groups or one
     ///
-    /// During maintenance a held group is neither moved nor restarted. Failures are shown, but
-    /// nothing is done about them. Maintenance ends by itself when its time is over, even if the
-    /// node where it was started is dead. It can be ended earlier on any node.
+    /// During maintenance no service is restarted, and a group stays on a holder that serves it.
+    /// Maintenance ends by itself when its time is over, even if the node where it was started is
+    /// dead. It can be ended earlier on any node.
     ///
     /// Maintenance never makes the cluster less safe. A node that loses its authority over a group
     /// (the promises of a quorum) still stops the group. A daemon that exits still stops its
     /// groups. A group without a holder starts again, on whichever node can serve it. So does one
-    /// whose holder clients cannot reach for 10 s, and one without services whose health checks
-    /// fail for that long while another node is ready.
+    /// that its holder has not served for 10 s.
+    ///
+    /// Services with `guard = "stop"` or `"fence"` are left to you: while they are stopped on a
+    /// holder that clients can reach, their group does not move. To keep any group stopped
+    /// everywhere, use `lifesign disable`.
     #[command(subcommand, after_help = MAINTENANCE_EXAMPLES)]
     Maintenance(MaintenanceCommand),
     /// Stop a group on all nodes, and keep it stopped until `lifesign enable`
@@ -51,7 +54,7 @@ pub(crate) enum ClusterCommand {
 /// Starts or ends maintenance.
 #[derive(Debug, Subcommand)]
 pub(crate) enum MaintenanceCommand {
-    /// Start maintenance: suspend automatic actions, and only show failures
+    /// Start maintenance: restart no service, and move no group that is served
     ///
     /// Maintenance ends by itself, on every node. To change the remaining time, give the command
     /// again for everything that is in maintenance.

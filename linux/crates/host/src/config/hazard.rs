@@ -103,8 +103,7 @@ impl fmt::Display for Hazard {
 pub fn hazards(settings: &Config) -> Vec<Hazard> {
     let mut all = Vec::new();
     for group in &settings.groups {
-        // The built-in agents have a stronger default.
-        let mut lacks_guard = group.guard == Guard::Address && !group.is_guard_written;
+        let unguarded = unguarded_service(group);
         for service in &group.services {
             let mut add = |kind, write| {
                 all.push(Hazard {
@@ -114,15 +113,13 @@ pub fn hazards(settings: &Config) -> Vec<Hazard> {
                     write,
                 });
             };
-            let names = names(service);
-            if lacks_guard && names.iter().any(|name| has_data(name)) {
+            if unguarded.is_some_and(|it| it.name == service.name) {
                 add(HazardKind::NoGuard, "guard = \"fence\"".to_owned());
-                lacks_guard = false;
             }
             if let Some(seconds) = needed_stop(group, service) {
                 add(HazardKind::ShortStop, format!("stop_timeout = \"{seconds}s\""));
             }
-            if names.contains(&"IPsrcaddr") {
+            if names(service).contains(&"IPsrcaddr") {
                 let ip = service.agent.as_ref().and_then(source_address);
                 let ip = ip.map_or_else(|| "ADDRESS".to_owned(), |ip| ip.to_string());
                 let route = format!("routes = [\"default via GATEWAY src {ip} prepend\"]");
@@ -131,6 +128,13 @@ pub fn hazards(settings: &Config) -> Vec<Hazard> {
         }
     }
     all
+}
+
+/// Returns the first service of a group that has data, if nobody has chosen a guard for it.
+pub fn unguarded_service(group: &Group) -> Option<&Service> {
+    // The built-in agents have a stronger default.
+    let lacks_guard = group.guard == Guard::Address && !group.is_guard_written;
+    group.services.iter().find(|it| lacks_guard && names(it).into_iter().any(has_data))
 }
 
 /// Returns the names of what a service starts, without their directories.

@@ -16,6 +16,10 @@ use super::{
     is_move_over, place, report, report_after_checkpoints, report_after_joins,
 };
 
+/// What maintenance means for a group.
+pub(crate) const MAINTENANCE_EFFECT: &str = "no service is restarted; a group fails over if it \
+    loses its holder, or is not served for 10 s and its guard lets its services run twice";
+
 /// A command for the whole cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum AdminCommand {
@@ -149,8 +153,8 @@ fn outcome(
 fn maintenance_text(word: &AdminStateReport) -> String {
     match word.maintenance_left_ms {
         Some(left) => format!(
-            "maintenance of {} for {}: a held group is neither moved nor restarted; one that loses \
-             its holder still fails over; `lifesign maintenance off` ends maintenance",
+            "maintenance of {} for {}: {MAINTENANCE_EFFECT}; `lifesign maintenance off` ends \
+             maintenance",
             joined(&word.maintenance),
             span(left)
         ),

@@ -53,7 +53,7 @@ impl Action {
             Deed::Takeover => format!("move {what} to {node}"),
             Deed::Maintain => {
                 let lasting = span(MAINTENANCE.as_millis());
-                format!("maintenance of {what} for {lasting}: nothing is moved or restarted")
+                format!("maintenance of {what} for {lasting}: what is served is not moved")
             }
             Deed::Resume => format!("end maintenance of {what}"),
         }

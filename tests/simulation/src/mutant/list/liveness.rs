@@ -221,9 +221,36 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "maintenance-keeps-a-dead-balancer",
         "Maintenance does not keep a group without services on a node that is not ready.",
         &[Change {
+            file: "core/node/src/config.rs",
+            find: "!self.services.is_empty() && (",
+            replace: "(",
+        }],
+    ),
+    caught(
+        "maintenance-keeps-a-dead-service",
+        "Maintenance does not keep a service down that may run twice.",
+        &[Change {
             file: "core/node/src/node/yielding.rs",
-            find: "= is_bare ||",
-            replace: "= (is_bare && false) ||",
+            find: "iter().any(Service::is_dead)",
+            replace: "iter().take(0).any(Service::is_dead)",
+        }],
+    ),
+    caught(
+        "maintenance-moves-a-guarded-service",
+        "A service that must not run twice, and may have been stopped by hand, stays on its holder.",
+        &[Change {
+            file: "core/node/src/node/yielding.rs",
+            find: "!(is_exclusive &&",
+            replace: "!(is_exclusive && false &&",
+        }],
+    ),
+    caught(
+        "shared-failure-counts-on-serial-links",
+        "A failure that all nodes share uses up no move with serial links alone.",
+        &[Change {
+            file: "core/node/src/node/fitness.rs",
+            find: "it.unready.contains(id)",
+            replace: "it.unready.contains(id) && false",
         }],
     ),
     caught(
@@ -240,8 +267,8 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "A node on standby gets a group that its holder does not serve.",
         &[Change {
             file: "core/node/src/node/yielding.rs",
-            find: "all.iter().any(is_set_aside)",
-            replace: "all.iter().take(0).any(is_set_aside)",
+            find: "(is_standby && proved",
+            replace: "(false && proved",
         }],
     ),
 ];

@@ -215,8 +215,8 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "`IPsrcaddr` is not safe.",
         &[Change {
             file: "linux/crates/host/src/config/hazard.rs",
-            find: "names.contains(&\"IPsrcaddr\")",
-            replace: "names.contains(&\"\")",
+            find: "names(service).contains(&\"IPsrcaddr\")",
+            replace: "names(service).contains(&\"\")",
         }],
     ),
 ];
