@@ -297,6 +297,7 @@ impl<E: Driven> Node<E> {
             proved,
             withheld: groups(&|id, _| self.is_withheld(id, proved, conditions)),
             unready: groups(&|_, it| it.checks.has_failed()),
+            unswept: groups(&|_, it| it.strays.is_unswept()),
             reached: seen(Reach::Reached),
             suspected: seen(Reach::Suspect),
             filtered: seen(Reach::Filtered),

@@ -226,8 +226,7 @@ impl Group {
 
     pub(super) fn poll_timeout(&self) -> Option<Instant> {
         let own = [
-            self.retry,
-            self.lifecycle.paused_at().map(|_| self.change_since),
+            self.retry.or_else(|| self.lifecycle.paused_at().map(|_| self.change_since)),
             self.failures.poll_timeout(),
             self.checks.poll_timeout(),
             self.strays.due,

@@ -15,15 +15,19 @@ use crate::watchdog::{Device, End, Limit};
 const AGAIN: Duration = Duration::from_millis(1);
 
 impl<E: Driven> Node<E> {
-    /// Takes the addresses of a group once nothing of it is being swept, and the watchdog guards
-    /// the machine. A promotable service is promoted first, and early services are started.
+    /// Takes the addresses of a group once no node has anything of it to sweep, and the watchdog
+    /// guards the machine. A promotable service is promoted first, and early services are started.
     pub(super) fn acquire(&mut self, id: GroupId) -> Option<Step> {
         if self.interrupt_sweep(id) {
             return None;
         }
         self.feed_watchdog();
+        let sweep_wait = self.sweep_wait(id);
         let group = self.groups.get_mut(id.index())?;
-        if group.config.watchdog.is_some() && self.watchdog != Device::Armed {
+        if sweep_wait.is_some() {
+            group.retry = sweep_wait;
+            return None;
+        } else if group.config.watchdog.is_some() && self.watchdog != Device::Armed {
             if group.watchdog.waits(self.watchdog, self.now) {
                 group.retry = Some(self.now + self.config.retry);
                 return None;

@@ -58,7 +58,11 @@ impl<E: Driven> Node<E> {
 impl<E: Driven> Node<E> {
     pub(super) fn resume_restart(&mut self, id: GroupId) {
         if self.group(id).is_some_and(|group| group.lifecycle.paused_at().is_some()) {
-            self.advance(id, |group| group.lifecycle.resume());
+            let retry = self.sweep_wait(id);
+            self.advance(id, |group| {
+                group.retry = retry;
+                retry.is_none().then(|| group.lifecycle.resume())?
+            });
         }
     }
 }

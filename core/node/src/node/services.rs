@@ -79,7 +79,8 @@ impl<E: Driven> Node<E> {
         let ServiceCommand { group: id, service: at, action, .. } = command;
         self.force_stop(id);
         // In maintenance a dead service is shown and monitored on, and nothing is done about it.
-        let is_left_alone = self.engine.maintenance_end(id).is_some();
+        let is_left_alone =
+            self.engine.maintenance_end(id).is_some() || self.sweep_wait(id).is_some();
         let Some(group) = self.groups.get_mut(id.index()) else { return };
         let is_up = group.lifecycle.progress() == Progress::Up;
         let service = group.services.get_mut(at).filter(|_| is_up || action != Action::Monitor);

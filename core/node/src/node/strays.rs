@@ -1,15 +1,21 @@
 //! Services that run here while their group does not: a standby sweeps them now and then.
+//!
+//! In maintenance it does not, and the operator may start one. So lifesign starts a service that
+//! must not run twice only after each living standby has swept again. In maintenance they do that
+//! when a holder is about to start.
 
 use alloc::vec::Vec;
 
 use lifesign_core::group::{GroupId, Guard};
-use lifesign_core::time::Instant;
+use lifesign_core::time::{Duration, Instant};
 
 use super::Node;
 use crate::effect::{Job, News};
 use crate::engine::Driven;
 use crate::first_sweep::Swept;
 use crate::input::Outcome;
+use crate::lifecycle::Progress;
+use crate::outlook;
 use crate::rehearsal::condition::{Cause, Condition, Impact, Kind, State};
 use crate::service::action::Action;
 use crate::sweep::finding::{Fate, Finding};
@@ -25,6 +31,18 @@ pub(super) struct Strays {
     pub(super) stuck: Vec<usize>,
     /// Those whose monitor succeeds whether or not they run.
     always_well: Vec<usize>,
+    debt: Debt,
+}
+
+/// Whether other nodes wait for a sweep here.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+enum Debt {
+    #[default]
+    None,
+    /// The services were left to the operator, and no pass has begun since.
+    Due,
+    /// A pass has begun since. None has ended with all services stopped.
+    Begun,
 }
 
 impl Strays {
@@ -33,6 +51,18 @@ impl Strays {
         self.pass.iter_mut().for_each(Pass::clear);
         self.stuck.clear();
         self.always_well.clear();
+        self.discard_pass();
+    }
+
+    /// Returns whether a service that must not run twice may have been started here by hand.
+    pub(super) fn is_unswept(&self) -> bool {
+        self.debt != Debt::None
+    }
+
+    fn discard_pass(&mut self) {
+        if self.is_unswept() {
+            self.debt = Debt::Due;
+        }
     }
 
     pub(super) fn condition(&self, id: GroupId) -> Option<Condition> {
@@ -64,9 +94,13 @@ impl<E: Driven> Node<E> {
 
     /// Begins a sweep of a group that is not up here, if its time has come.
     pub(super) fn sweep(&mut self, id: GroupId) {
+        let (is_worked_on, is_leaving) = (self.is_left_to_operator(id), self.engine.is_leaving());
         let Some(group) = self.groups.get_mut(id.index()) else { return };
         let (config, strays) = (&group.config, &mut group.strays);
         if !group.is_ours || group.lifecycle.is_up() {
+            if !group.is_ours || group.lifecycle.progress() == Progress::Up {
+                strays.debt = Debt::None;
+            }
             strays.due = None;
             return strays.stuck.retain(|_| group.is_ours);
         }
@@ -75,18 +109,42 @@ impl<E: Driven> Node<E> {
         let is_swept = |at: usize| at >= first && !strays.always_well.contains(&at);
         let services = config.services.iter().enumerate();
         let services = services.filter(|(at, service)| is_swept(*at) && is_local(service));
-        let is_left_alone = self.engine.maintenance_end(id).is_some() || self.engine.is_leaving();
         let interval = services.map(|(_, service)| service.monitor_interval).min();
-        let next = interval.filter(|_| strays.pass.is_none() && !is_left_alone);
+        if interval.is_none() || !config.has_exclusive_services() {
+            strays.debt = Debt::None;
+        } else if is_worked_on && !is_leaving && strays.debt != Debt::Due {
+            (strays.debt, self.rehearsing.is_touched) = (Debt::Due, true);
+        }
+        let next = if strays.debt == Debt::Due { Some(Duration::ZERO) } else { interval };
+        let next = next.filter(|_| strays.pass.is_none() && !is_worked_on && !is_leaving);
         let due = next.map(|it| strays.due.map_or(self.now + it, |due| due.min(self.now + it)));
         if due.is_none_or(|due| !self.now.has_reached(due)) {
             strays.due = due;
             return;
         }
-        let occasion =
-            if strays.stuck.is_empty() { Occasion::Routine } else { Occasion::Suspicion };
+        let is_routine = strays.stuck.is_empty() && strays.debt == Debt::None;
+        let occasion = if is_routine { Occasion::Routine } else { Occasion::Suspicion };
         (strays.pass, strays.due) = (Some(Pass::new(id, config, occasion, is_swept)), None);
+        if strays.debt == Debt::Due {
+            strays.debt = Debt::Begun;
+        }
         self.continue_sweep(id);
+    }
+
+    /// Returns whether a group is in maintenance, and no holder waits to start its services.
+    fn is_left_to_operator(&self, id: GroupId) -> bool {
+        let is_starting = || {
+            let holder = outlook::holder(&self.engine, id).and_then(|it| self.summary_of(it));
+            holder.is_some_and(|it| !it.started.contains(id)) && !self.engine.is_disabled(id)
+        };
+        self.engine.maintenance_end(id).is_some() && !is_starting()
+    }
+
+    /// Returns when to look again, if a service of a group may run on another node. None of them
+    /// starts here until then.
+    pub(super) fn sweep_wait(&self, id: GroupId) -> Option<Instant> {
+        let again = self.now + self.engine.config().timing.heartbeat;
+        self.elsewhere(|it| it.unswept).contains(id).then_some(again)
     }
 
     pub(super) fn handle_swept(&mut self, id: GroupId, outcome: Outcome) {
@@ -115,6 +173,7 @@ impl<E: Driven> Node<E> {
         let Some(group) = self.groups.get_mut(id.index()) else { return false };
         let Some(pass) = &mut group.strays.pass else { return false };
         pass.interrupt();
+        group.strays.discard_pass();
         let is_question = |job: &Job| match job {
             Job::Sweep(it) => it.group == id && it.action == Action::Look,
             _ => false,
@@ -139,7 +198,12 @@ impl<E: Driven> Node<E> {
         let Some(strays) = self.groups.get_mut(id.index()).map(|it| &mut it.strays) else { return };
         match strays.pass.as_mut().and_then(|pass| pass.poll_command(self.now)) {
             Some(command) => _ = self.out.run(Job::Sweep(command)),
-            None => strays.pass = None,
+            None => {
+                strays.pass = None;
+                if strays.debt == Debt::Begun && strays.stuck.is_empty() {
+                    (strays.debt, self.rehearsing.is_touched) = (Debt::None, true);
+                }
+            }
         }
     }
 }

@@ -62,6 +62,8 @@ pub struct Summary {
     pub withheld: GroupSet,
     /// The groups whose health checks fail there.
     pub unready: GroupSet,
+    /// The groups of which a service may have been started there in maintenance.
+    pub unswept: GroupSet,
     /// The groups whose virtual IPs answer it well.
     pub reached: GroupSet,
     /// The groups whose holder answers it badly, while other hosts answer well.

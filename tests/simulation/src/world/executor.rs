@@ -116,6 +116,16 @@ impl World {
         }
     }
 
+    /// Starts the service of a group on a server as an operator does, whoever holds the group.
+    pub fn start_by_hand(&mut self, number: u8, group: u8) {
+        self.note(format!("the service of group {group} is started by hand on {number}"));
+        self.by_hand();
+        let Some(host) = self.hosts.get_mut(number) else { return };
+        let site = &mut host.sites[usize::from(group)];
+        (site.runs, site.is_said_to_run) = (true, true);
+        self.see(Seen::Service { host: number, group, runs: true });
+    }
+
     /// Lets the replica of a group on a server be so advanced.
     pub fn set_score(&mut self, number: u8, group: u8, score: u64) {
         if let Some(host) = self.hosts.get_mut(number) {

@@ -3,6 +3,8 @@
 use std::iter::repeat;
 
 use lifesign_core::group::{GroupId, Guard};
+use lifesign_core::node::{LinkId, NodeId};
+use lifesign_node::advice::Remedy;
 use lifesign_node::alert::Alert;
 use lifesign_node::input::Input;
 use lifesign_node::lifecycle::Lifecycle;
@@ -138,6 +140,56 @@ fn maintenance_keeps_down_only_services_that_must_not_run_twice() {
         safe(&world);
         assert_eq!(world.daemon(holder).unwrap().groups_that(Lifecycle::is_up).len(), 1);
     }
+}
+
+#[test]
+fn a_guarded_service_that_is_stopped_and_started_by_hand_runs_once() {
+    let mut world = in_maintenance(Setup { guard: Guard::Stop, ..Setup::standard(2, 1) });
+    say(&mut world, 0, Order::Failed);
+    world.run_for(300_000 * MS);
+    world.start_by_hand(0, 0);
+    expect_holder(&mut world, 1000, Some(0));
+}
+
+/// Returns three nodes in maintenance, whose guarded service was moved by hand to the last one.
+fn with_moved_service(phase: u64) -> World {
+    let mut world = in_maintenance(Setup { guard: Guard::Stop, ..Setup::standard(3, 0) });
+    say(&mut world, 0, Order::Failed);
+    world.run_for(2000 * MS);
+    world.start_by_hand(2, 0);
+    world.run_for(2000 * MS + phase * 70 * MS);
+    world
+}
+
+#[test]
+fn a_service_that_was_moved_by_hand_is_stopped_before_lifesign_starts_it() {
+    let ends: [fn(&mut World); 3] = [
+        |world| say(world, 0, Order::Resume),
+        |world| world.crash(0),
+        |world| world.command(0, |node, now| node.order_restart((group(), 0), now).unwrap()),
+    ];
+    for (end, phase) in ends.iter().flat_map(|it| (0..12).map(move |phase| (it, phase))) {
+        let mut world = with_moved_service(phase);
+        world.apply(&Fault::Agent { host: 2, group: 0, manner: Manner::Slow(1500 * MS) });
+        end(&mut world);
+        world.run_for(6000 * MS);
+        safe(&world);
+        assert!(world.is_served(0), "{}", world.told());
+    }
+}
+
+#[test]
+fn a_moved_service_that_does_not_stop_is_named_and_not_started_again() {
+    let mut world = with_moved_service(0);
+    world.apply(&Fault::Agent { host: 2, group: 0, manner: Manner::FailStop });
+    say(&mut world, 0, Order::Resume);
+    world.run_for(30_000 * MS);
+    safe(&world);
+    let links = Input::Links(LinkId::new(0).into_iter().collect());
+    world.command(0, |node, now| node.handle(links, now));
+    let advice = world.daemon(0).unwrap().advice(true)[0];
+    assert_eq!((advice.remedy, advice.members.iter().next()), (Remedy::MendStop, NodeId::new(2)));
+    expect_service(&mut world);
 }
 
 #[test]

@@ -245,6 +245,42 @@ pub(super) const MUTANTS: &[Mutant] = &[
         }],
     ),
     caught(
+        "restart-beside-a-moved-service",
+        "After maintenance, a guarded service is restarted only once the standbys have swept.",
+        &[Change {
+            file: "core/node/src/node/services.rs",
+            find: "self.sweep_wait(id).is_some()",
+            replace: "false",
+        }],
+    ),
+    caught(
+        "failover-beside-a-moved-service",
+        "A failover in maintenance waits for that too.",
+        &[Change {
+            file: "core/node/src/node/leases.rs",
+            find: "if sweep_wait.is_some() {",
+            replace: "if false {",
+        }],
+    ),
+    caught(
+        "ordered-restart-beside-a-moved-service",
+        "So does a restart that the operator orders.",
+        &[Change {
+            file: "core/node/src/node/restart.rs",
+            find: "self.sweep_wait(id);",
+            replace: "self.sweep_wait(id).filter(|_| false);",
+        }],
+    ),
+    caught(
+        "failed-sweep-counts",
+        "A standby that could not stop a service has not swept.",
+        &[Change {
+            file: "core/node/src/node/strays.rs",
+            find: "Debt::Begun && strays.stuck.is_empty()",
+            replace: "Debt::Begun",
+        }],
+    ),
+    caught(
         "shared-failure-counts-on-serial-links",
         "A failure that all nodes share uses up no move with serial links alone.",
         &[Change {
