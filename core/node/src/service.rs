@@ -8,7 +8,7 @@ use alloc::vec::Vec;
 
 use lifesign_core::time::{Duration, Instant};
 
-use crate::config::ServiceConfig;
+use crate::config::{ServiceConfig, Site};
 use crate::input::{Outcome, Said};
 
 pub use self::action::{Action, Probes};
@@ -83,8 +83,12 @@ pub struct Service {
     stop_words: String,
     /// When it is next asked whether it is well.
     pub(crate) monitor_due: Option<Instant>,
-    /// When that would have been, while a rehearsal has it asked earlier.
+    /// When that would have been, while it is asked earlier.
     pub(crate) regular_due: Option<Instant>,
+    /// What its monitor has said last, from its start until the monitor first succeeds.
+    unconfirmed: Option<String>,
+    /// Whether it was started since the monitors of its group were last armed.
+    is_new: bool,
 }
 
 impl Service {
@@ -101,6 +105,8 @@ impl Service {
             stop_words: String::new(),
             monitor_due: None,
             regular_due: None,
+            unconfirmed: None,
+            is_new: false,
         }
     }
 
@@ -141,8 +147,43 @@ impl Service {
     /// Has it asked now too. That answer is only shown: the service may still be getting ready.
     pub(crate) fn monitor_early(&mut self, now: Instant) {
         if self.monitor_due.is_some_and(|due| now < due) {
-            self.regular_due = self.monitor_due.replace(now);
+            let due = self.monitor_due.replace(now);
+            self.regular_due = self.regular_due.or(due);
         }
+    }
+
+    /// Returns whether it was asked early, and has not answered.
+    pub(crate) fn awaits_early_answer(&self) -> bool {
+        self.regular_due.is_some() && self.unconfirmed().is_none_or(str::is_empty)
+    }
+
+    /// Has its monitor asked from now on until it agrees that the service has started.
+    pub(crate) fn confirm_start(&mut self, now: Instant) {
+        if core::mem::take(&mut self.is_new) && self.present.site == Site::Local {
+            self.unconfirmed = Some(String::new());
+            self.monitor_early(now);
+        }
+    }
+
+    /// Returns what its monitor has said last, if that has not succeeded since the start.
+    pub(crate) fn unconfirmed(&self) -> Option<&str> {
+        self.unconfirmed.as_deref().filter(|_| self.present.has_monitor)
+    }
+
+    /// Takes in an answer of a monitor that has yet to succeed, and returns whether it is to be
+    /// ignored: the service has until its regular monitor to get ready.
+    pub(crate) fn handle_unready(&mut self, outcome: Outcome, said: &Said, again: Instant) -> bool {
+        if outcome == Outcome::Good {
+            return false;
+        }
+        // A script that knows no `status` never confirms anything.
+        self.unconfirmed = (outcome != Outcome::Mute).then(|| said.clone().whole());
+        let Some(regular) = self.regular_due.take() else { return false };
+        self.monitor_due = Some(regular);
+        if self.unconfirmed.is_some() {
+            self.monitor_early(again);
+        }
+        true
     }
 
     /// Notes that a command begins, and returns whether a change begins with it.
@@ -152,6 +193,7 @@ impl Service {
         }
         if action.is_change() {
             self.state = State::Busy(action);
+            (self.is_new, self.unconfirmed) = (action == Action::Start, None);
             self.stops = if action == Action::Stop { self.stops.wrapping_add(1) } else { 0 };
         }
         match action {
@@ -190,6 +232,7 @@ impl Service {
             _ => is_changing || outcome == Outcome::Good,
         };
         match action {
+            Action::Monitor if outcome == Outcome::Good => self.unconfirmed = None,
             Action::Start => self.is_missing = outcome == Outcome::Missing,
             Action::Stop => self.stop_words.clone_from(&said.rest),
             Action::Verify if said.rest.is_empty() => said.rest.clone_from(&self.stop_words),

@@ -38,6 +38,7 @@ impl<E: Driven> Node<E> {
             {
                 let is_held = |id: &GroupId| outlook::holder(&self.engine, *id) == Some(node);
                 summary.unserved.iter().filter(is_held).for_each(|id| table.unserved.insert(id));
+                summary.unconfirmed.iter().filter(is_held).for_each(|id| table.changing.insert(id));
                 if summary.round < self.rehearsing.round || !summary.is_done {
                     table.rehearsing.insert(node);
                 }
@@ -47,7 +48,7 @@ impl<E: Driven> Node<E> {
         let is_changing = |id: &GroupId| {
             outlook::holder(&self.engine, *id).is_some_and(|it| !self.has_started(*id, it))
         };
-        table.changing = self.ids().filter(is_changing).collect();
+        self.ids().filter(is_changing).for_each(|id| table.changing.insert(id));
         table.conditions.sort_unstable();
         table
     }
@@ -168,8 +169,14 @@ impl<E: Driven> Node<E> {
             (Role::Stopping(_), _) => Cause::Stopping,
             (_, Progress::Up) if !group.is_equipped || group.retry.is_some() => Cause::Incomplete,
             (_, Progress::Up) if is_unready => Cause::Unready,
-            (_, Progress::Up) if group.checks.is_ready() => return Some(blank),
-            (_, Progress::Up) => return Some(blank.with(State::Unknown, Cause::Untested)),
+            (_, Progress::Up) => {
+                let unconfirmed = group.unconfirmed().map(|said| Cause::NotYetRunning(said.into()));
+                let untested = (!group.checks.is_ready()).then_some(Cause::Untested);
+                return Some(match unconfirmed.or(untested) {
+                    Some(cause) => blank.with(State::Unknown, cause),
+                    None => blank,
+                });
+            }
             _ => Cause::Starting,
         };
         let is_brief = matches!(cause, Cause::Starting | Cause::Stopping)
@@ -288,6 +295,7 @@ impl<E: Driven> Node<E> {
             voters: outlook::voting(engine),
             informed: own.evidence.informed(engine),
             started: groups(&|_, it| it.lifecycle.progress() == Progress::Up),
+            unconfirmed: groups(&|_, it| it.unconfirmed().is_some()),
             unserved: unserved.intersection(held),
             abandoned: lost.intersection(held),
             unfit: having(&|it| {
@@ -310,7 +318,7 @@ impl<E: Driven> Node<E> {
                     .groups
                     .iter()
                     .flat_map(|it| &it.services)
-                    .all(|it| it.regular_due.is_none()),
+                    .all(|it| !it.awaits_early_answer()),
             wants_table: own.wants_table_until.is_some_and(|until| self.now < until),
         }
     }

@@ -146,6 +146,11 @@ impl Group {
         }
     }
 
+    /// Returns what the first monitor has said that has not succeeded since its service started.
+    pub(super) fn unconfirmed(&self) -> Option<&str> {
+        self.services.iter().find_map(Service::unconfirmed)
+    }
+
     pub(super) fn is_stuck(&self) -> bool {
         self.lifecycle.progress() == Progress::Stuck
     }

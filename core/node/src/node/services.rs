@@ -46,9 +46,11 @@ impl<E: Driven> Node<E> {
     /// Has every service of a group that is up monitored from now on.
     pub(super) fn arm_monitors(&mut self, id: GroupId) {
         self.end_monitors(id);
-        for service in self.groups.get_mut(id.index()).into_iter().flat_map(|it| &mut it.services) {
-            service.arm_monitor(self.now);
-        }
+        let Some(group) = self.groups.get_mut(id.index()) else { return };
+        group.services.iter_mut().for_each(|service| service.arm_monitor(self.now));
+        // A replica's role is read back anyway.
+        let plain = group.services.iter_mut().skip(group.config.replica.iter().len());
+        plain.for_each(|service| service.confirm_start(self.now));
     }
 
     /// Ends the monitors of a group: what they would find is no news of what is up after this.
@@ -85,6 +87,13 @@ impl<E: Driven> Node<E> {
         let is_up = group.lifecycle.progress() == Progress::Up;
         let service = group.services.get_mut(at).filter(|_| is_up || action != Action::Monitor);
         let Some(service) = service else { return };
+        if action == Action::Monitor && service.unconfirmed().is_some() {
+            self.rehearsing.is_touched = true;
+            let pause = self.now.since(group.change_since).scaled(1, 4).max(self.config.retry);
+            if service.handle_unready(outcome, &said, self.now + pause) {
+                return;
+            }
+        }
         let judged = service.handle_ended(action, outcome, said, self.now);
         if let Judged::Failed(Some(said)) = &judged {
             group.failures.note(Some((at, action)), said);

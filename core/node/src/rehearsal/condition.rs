@@ -196,6 +196,8 @@ pub enum Cause {
     MissingServices,
     /// A service of it could not be stopped on this node, and has not been stopped since.
     FailedStop,
+    /// A service was started, and its monitor has not succeeded since. This is what it said last.
+    NotYetRunning(String),
 }
 
 impl Condition {
@@ -233,7 +235,7 @@ pub struct Table {
     pub conditions: Vec<(Condition, NodeId)>,
     /// The groups that have a holder and are not served.
     pub unserved: GroupSet,
-    /// The groups whose holder has not said that they have started.
+    /// The groups whose holder has not said that they have started, and that the monitors agree.
     pub changing: GroupSet,
     /// The nodes that have tests of the last requested rehearsal left.
     pub rehearsing: NodeSet,

@@ -48,6 +48,8 @@ pub struct Summary {
     pub informed: NodeSet,
     /// The groups that have started there.
     pub started: GroupSet,
+    /// Those of them in which a monitor has not succeeded since.
+    pub unconfirmed: GroupSet,
     /// The groups that it holds and does not serve.
     pub unserved: GroupSet,
     /// The groups that it holds, and that any other node had better try.
@@ -110,7 +112,9 @@ fn shortened(condition: &Condition) -> Condition {
     let cut = |text: &mut String| text.truncate(text.floor_char_boundary(TEXT_LEN));
     let mut condition = condition.clone();
     cut(&mut condition.subject);
-    if let Cause::Said(text) | Cause::Regressed(text) = &mut condition.cause {
+    if let Cause::Said(text) | Cause::Regressed(text) | Cause::NotYetRunning(text) =
+        &mut condition.cause
+    {
         cut(text);
     }
     condition

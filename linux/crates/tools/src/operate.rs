@@ -16,6 +16,7 @@ use lifesign_control::report::evidence::{ConditionReport, State};
 use lifesign_control::report::replication::Failover;
 use lifesign_control::report::{GroupReport, GroupRole, PeerState, Status};
 use lifesign_core::time::{Duration, Instant};
+use lifesign_node::rehearsal::condition::Kind;
 use lifesign_os::clock;
 use lifesign_os::text::{span, unknown};
 
@@ -203,12 +204,14 @@ fn is_about_service(condition: &ConditionReport, group: &GroupReport) -> bool {
     condition.subject.split_once('/').is_some_and(|(name, _)| name == group.name)
 }
 
-/// Returns what another node than the holder of a group says has failed of it, or a stuck holder.
+/// Returns why the holder of a group has not started or stopped it, or else what another node says
+/// has failed of it.
 fn failure<'r>(report: &'r Status, group: &GroupReport) -> Option<&'r String> {
     let mut findings = report.evidence.as_ref()?.findings();
+    let is_held_up = group.holder.is_some() && !has_started(report, group);
     let failed = findings.find(|it| {
-        it.state == State::Fails
-            && (Some(&it.node) == group.holder.as_ref()) == is_stuck(report, group)
+        (it.state == State::Fails || (is_held_up && it.kind == Kind::Group))
+            && (Some(&it.node) == group.holder.as_ref()) == (is_held_up || is_stuck(report, group))
             && (it.group.as_ref() == Some(&group.name) || is_about_service(it, group))
     });
     failed.map(|it| &it.reason)
@@ -322,7 +325,8 @@ fn has_moved(before: &Status, report: &Status, group: &GroupReport, to: Move) ->
         before.groups.iter().any(|known| known.name == group.name && !known.role.is_up());
     match to {
         Move::Here => {
-            is_here && group.role == GroupRole::Holding || !group.nodes.contains(&report.node)
+            (is_here && group.role == GroupRole::Holding && has_started(report, group))
+                || !group.nodes.contains(&report.node)
         }
         Move::Away => {
             !is_here && !group.role.is_up() && (has_started(report, group) || was_elsewhere)

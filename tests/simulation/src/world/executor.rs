@@ -230,6 +230,8 @@ impl World {
 
     /// Returns what an agent says of its service as it ends.
     fn end_agent(&mut self, place: usize, command: ServiceCommand, is_good: bool) -> Finding {
+        let (number, abort) = (self.hosts.at(place).number, Mishap::Abort(command.group.number()));
+        let aborts = command.action == Action::Start && self.has(number, abort);
         let site = &mut self.hosts.at(place).sites[command.group.index()];
         if !is_good {
             return Finding::Unknown;
@@ -238,7 +240,8 @@ impl World {
         site.is_said_to_run &= !is_stop;
         site.has_replica &= command.force.is_none();
         let finding = if site.is_said_to_run { Finding::Runs } else { Finding::Down };
-        if is_stop && site.manner != Manner::LieStopped {
+        site.is_said_to_run &= !aborts;
+        if aborts || (is_stop && site.manner != Manner::LieStopped) {
             self.set_running(place, command.group, false);
         }
         finding

@@ -20,6 +20,8 @@ const REQUESTS: u16 = 40;
 pub enum Mishap {
     /// The service would not start.
     Program(u8),
+    /// The start command succeeds, and the service ends at once.
+    Abort(u8),
     /// The service starts, and refuses its clients.
     Refusal(u8),
     /// A route of the host takes the clients' packets.

@@ -9,7 +9,7 @@ use lifesign_node::verdict::Verdict;
 use lifesign_tests::fault::{Fault, Order};
 use lifesign_tests::seen::Seen;
 use lifesign_tests::story::{MS, expect_holder, safe};
-use lifesign_tests::world::{Setup, World};
+use lifesign_tests::world::{Mishap, Setup, World};
 
 fn order(world: &mut World, host: u8, order: Order) {
     world.apply(&Fault::Order { host, group: Some(0), order });
@@ -62,6 +62,26 @@ fn nobody_says_good_while_a_peer_fails_a_check_with_a_weight() {
         world.try_status();
         safe(&world);
     }
+}
+
+#[test]
+fn a_start_is_not_good_before_its_monitor_has_succeeded() {
+    let mut world = World::running(Setup::standard(2, 1), 1);
+    expect_holder(&mut world, 8000, Some(0));
+    world.set_mishap(1, Mishap::Abort(0), true);
+    order(&mut world, 1, Order::Takeover);
+    expect_holder(&mut world, 25, Some(1));
+    for _ in 0..40 {
+        world.run_for(10 * MS);
+        for node in [0, 1].map(|host| world.daemon(host).unwrap()) {
+            assert!(node.verdict() != Verdict::Good && !node.conditions().changing.is_empty());
+        }
+    }
+    // A service that gets ready before its regular monitor has not failed.
+    world.start_by_hand(1, 0);
+    expect_holder(&mut world, 3000, Some(1));
+    assert_eq!(world.daemon(1).unwrap().alerts(), []);
+    assert_eq!(world.daemon(0).unwrap().verdict(), Verdict::Good);
 }
 
 #[test]

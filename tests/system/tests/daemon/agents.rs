@@ -93,11 +93,17 @@ fn calls(trial: &Trial) -> Vec<String> {
     text.lines().map(str::to_owned).collect()
 }
 
-/// What is called to start all on `node`.
-fn start_of(node: &str) -> Vec<String> {
-    ["one start", "two status", "two start", "three 10.0.0.1 x status", "three 10.0.0.1 x start"]
-        .map(|call| format!("{node}.{call}"))
-        .into()
+/// Demands that the calls are those `before`, the starts on `node`, and one monitor of each service
+/// there in any order.
+fn expect_start(trial: &Trial, before: &[String], node: &str) {
+    let three = "three 10.0.0.1 x status";
+    let starts = ["one start", "two status", "two start", three, "three 10.0.0.1 x start"];
+    let own = starts.into_iter().chain(["one monitor", three, "two status"]);
+    let expected = [before, &own.map(|call| format!("{node}.{call}")).collect::<Vec<_>>()].concat();
+    trial.await_that("all are called", |trial| calls(trial).len() >= expected.len());
+    let mut calls = calls(trial);
+    calls[before.len() + starts.len()..].sort();
+    assert_eq!(calls, expected);
 }
 
 /// What is called to stop all on `node`.
@@ -119,7 +125,7 @@ fn agents_are_called_in_order_and_asked_after_each_stop() {
     // Any lapse of authority would add calls.
     prepared_on(Setup::patient_pair().with_services(SERVICES), |trial| {
         trial.begin();
-        assert_eq!(calls(trial), start_of("alpha"));
+        expect_start(trial, &[], "alpha");
         let services = trial.status("alpha")["groups"][0]["services"].clone();
         for at in 0..3 {
             assert_eq!(services[at]["state"], "started", "{services}");
@@ -127,7 +133,7 @@ fn agents_are_called_in_order_and_asked_after_each_stop() {
         remove(trial, "calls");
         trial.order("beta", &["takeover", "www"]);
         trial.await_holder("beta");
-        assert_eq!(calls(trial), [stop_of("alpha"), start_of("beta")].concat());
+        expect_start(trial, &stop_of("alpha"), "beta");
         assert!(!has(trial, "alpha.one.up") && has(trial, "beta.one.up"));
     });
 }
@@ -214,7 +220,7 @@ fn a_script_that_knows_no_status_is_told_once_and_not_monitored() {
             trial.has_alert("alpha", AlertKind::ServiceUnmonitored, "www/plain")
         });
         trial.expect_to_stay("alpha", 1_000);
-        let expected = ["plain status", "plain start", "plain status"];
+        let expected = ["plain status", "plain start", "plain status", "plain status"];
         assert_eq!(calls(trial), expected.map(|call| format!("alpha.{call}")));
         trial.order("beta", &["takeover", "www"]);
         trial.await_holder("beta");
@@ -272,10 +278,11 @@ fn an_agent_that_hangs_and_floods_is_ended_at_its_limit() {
 #[test]
 fn a_killed_daemon_is_cleaned_up_behind_by_the_same_calls() {
     served(|trial| {
+        expect_start(trial, &[], "alpha");
         remove(trial, "calls");
         trial.kill("alpha");
         trial.await_holder("beta");
-        assert_eq!(calls(trial), [stop_of("alpha"), start_of("beta")].concat());
+        expect_start(trial, &stop_of("alpha"), "beta");
         trial.start_again("alpha");
         trial.await_ready();
         trial.write("beta.one.lies", "");

@@ -99,6 +99,41 @@ fn a_move_shows_progress_and_ends_with_the_start() {
     });
 }
 
+fn monitored() -> String {
+    let keys = "monitor_interval = '3s'\nrestarts = 0\n";
+    format!("{}monitor = ['DIRECTORY/agent', 'monitor', 'web']\n{keys}", service("web"))
+}
+
+/// Demands that a command fails with the words of the monitor, which denies each start on `dead`.
+fn expect_denial(on: &str, words: &[&str], dead: &str) {
+    served(Setup::patient_pair(), &monitored(), |trial| {
+        trial.write(&format!("{dead}.monitor.web"), "");
+        let ended = run(trial, on, words);
+        assert_eq!(ended.status.code(), Some(1), "{ended:?}");
+        assert!(String::from_utf8_lossy(&ended.stdout).contains("no licence"), "{ended:?}");
+    });
+}
+
+#[test]
+fn a_restart_believes_no_start_that_the_monitor_denies() {
+    expect_denial("alpha", &["restart", "www"], "alpha");
+}
+
+#[test]
+fn a_move_believes_no_start_that_the_monitor_denies() {
+    expect_denial("alpha", &["move", "www", "beta"], "beta");
+}
+
+#[test]
+fn a_standby_believes_no_start_that_the_monitor_denies() {
+    expect_denial("alpha", &["standby"], "beta");
+}
+
+#[test]
+fn a_takeover_believes_no_start_that_the_monitor_denies() {
+    expect_denial("beta", &["takeover"], "beta");
+}
+
 #[test]
 fn enable_ends_with_the_start() {
     served(Setup::patient_pair(), "", |trial| {

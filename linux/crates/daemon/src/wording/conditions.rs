@@ -118,6 +118,8 @@ fn cause(condition: &Condition, settings: &Config) -> String {
         Cause::MissingServices => {
             format!("the file lacks a service that {member} has run: copy that node's file")
         }
+        Cause::NotYetRunning(said) if said.is_empty() => NOT_YET_RUNNING.to_owned(),
+        Cause::NotYetRunning(said) => format!("{NOT_YET_RUNNING}: {said}"),
         Cause::FailedStop => FAILED_STOP.to_owned(),
         Cause::OtherServices(_) => format!("has other services than {member}: compare the files"),
         Cause::OtherSigner(theirs, ours) => format!(
@@ -160,6 +162,7 @@ fn cause(condition: &Condition, settings: &Config) -> String {
     }
 }
 
+const NOT_YET_RUNNING: &str = "a service was started, and its monitor has not succeeded since";
 const FAILED_STOP: &str = "a service could not be stopped here; correct its `stop`, and on the \
                            holder try it with `lifesign restart`";
 const FILTERED: &str = "this node answers for its own address and not for a virtual IP; look for \

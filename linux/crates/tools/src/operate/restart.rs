@@ -35,7 +35,8 @@ pub fn restart(control: &Path, what: &str) -> Result<Outcome, String> {
                 format!("{what} has restarted on {node}, after {took}{rest}"),
             )
         } else if now.has_reached(until) {
-            (false, format!("{what} has not restarted after {took}: see `lifesign status`"))
+            let why = super::failure(report, group).map_or("see `lifesign status`", String::as_str);
+            (false, format!("{what} has not restarted after {took}: {why}"))
         } else {
             return Ok(None);
         };

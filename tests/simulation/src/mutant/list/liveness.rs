@@ -281,6 +281,15 @@ pub(super) const MUTANTS: &[Mutant] = &[
         }],
     ),
     caught(
+        "start-is-believed",
+        "A service has started only when its monitor says so.",
+        &[Change {
+            file: "core/node/src/node/services.rs",
+            find: "plain.for_each(",
+            replace: "plain.take(0).for_each(",
+        }],
+    ),
+    caught(
         "shared-failure-counts-on-serial-links",
         "A failure that all nodes share uses up no move with serial links alone.",
         &[Change {
