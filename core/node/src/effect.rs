@@ -137,6 +137,9 @@ pub enum Exit {
     AddressKept,
     /// A promoted replica cannot even be killed. Only a silent server is fenced.
     Unkillable,
+    /// No job is run any more, and another node or a new daemon would serve better.
+    #[cfg(feature = "__internal")]
+    ExecutorGone,
 }
 
 /// What servers tell each other beside the heartbeats.

@@ -40,6 +40,9 @@ pub enum Input {
     QuorumDisk(Option<Vec<Block>>),
     /// No job will be run any more.
     ExecutorGone,
+    /// Nothing would stop the services if the daemon ended now.
+    #[cfg(feature = "__internal")]
+    SupervisorGone,
 
     /// What the kernel has made of a lease.
     Leased(Lease, Leased),

@@ -10,6 +10,7 @@ mod applying;
 pub(crate) mod checkpoint;
 mod conditions;
 mod connections;
+mod executor_loss;
 mod failed_stop;
 mod fitness;
 mod group;
@@ -47,6 +48,7 @@ use lifesign_core::quorum_disk::QuorumDisk;
 use lifesign_core::time::Instant;
 
 use self::applying::Applying;
+use self::executor_loss::Losses;
 pub use self::group::Group;
 pub use self::orders::Refusal;
 use self::rehearsing::Rehearsing;
@@ -137,6 +139,7 @@ pub struct Node<E> {
     killed: NodeSet,
     /// Whether the host says that something is wrong with it.
     is_ailing: bool,
+    losses: Losses,
     /// The released groups whose connections have not been ended.
     kept_connections: GroupSet,
     /// When it leaves at the latest, while that waits for a checkpoint.
@@ -180,6 +183,7 @@ impl<E: Driven> Node<E> {
             fed: (None, false),
             killed: NodeSet::EMPTY,
             is_ailing: false,
+            losses: Losses::default(),
             kept_connections: GroupSet::EMPTY,
             leave_by: None,
         };
@@ -265,7 +269,9 @@ impl<E: Driven> Node<E> {
             Input::Ended(id, outcome, said) => self.handle_ended(id, outcome, said),
             Input::Saved(save, result) => self.handle_saved(save, result),
             Input::QuorumDisk(answer) => self.handle_disk_answer(answer.as_deref()),
-            Input::ExecutorGone => self.turn.is_executor_gone = true,
+            Input::ExecutorGone => _ = self.losses.executor.get_or_insert(self.now),
+            #[cfg(feature = "__internal")]
+            Input::SupervisorGone => self.losses.supervisor = true,
             Input::Leased(lease, result) => self.handle_leased(lease, result),
             Input::Released(id, is_gone) => self.handle_released(id, is_gone),
             Input::Free(id) => self.advance(id, |group| group.handle_probed(None)),

@@ -280,7 +280,7 @@ impl<E: Driven> Node<E> {
         };
         self.is_ailing
             || !self.rehearsing.summary.unfit.is_empty()
-            || self.turn.is_executor_gone
+            || self.losses.executor.is_some()
             || matches!(self.disk_fault(), Some(Fault::Unwritable))
             || self.saving.tokens_error().is_some()
             || self.groups().any(is_failing)

@@ -69,7 +69,6 @@ pub(super) struct Turn {
     pub(super) has_events: bool,
     pub(super) is_set_back: bool,
     pub(super) has_kept_address: bool,
-    pub(super) is_executor_gone: bool,
     /// When a heartbeat takes a full turn again.
     rests_until: Instant,
     /// The groups that have their addresses, which only a full turn changes.
@@ -89,7 +88,6 @@ impl Turn {
             has_events: true,
             is_set_back: false,
             has_kept_address: false,
-            is_executor_gone: false,
             rests_until: now,
             leased: GroupSet::EMPTY,
             next_review: now,
@@ -333,13 +331,17 @@ impl<E: Driven> Node<E> {
 
     #[inline(never)]
     fn end_full_turn(&mut self) -> Option<Effect> {
-        let is_stuck = self.turn.is_executor_gone && self.groups.iter().any(|it| it.is_stuck());
+        let is_stuck = self.losses.executor.is_some() && self.groups.iter().any(|it| it.is_stuck());
         if self.engine.has_said_farewell() {
             return Some(Effect::Exit(Exit::Left(self.reload.restart)));
         } else if self.engine.is_leaving() && is_stuck {
             return Some(Effect::Exit(Exit::Stuck));
         } else if self.ids().any(|id| self.needs_fencing(id)) {
             return Some(Effect::Exit(Exit::Unkillable));
+        }
+        #[cfg(feature = "__internal")]
+        if self.needs_new_executor() {
+            return Some(Effect::Exit(Exit::ExecutorGone));
         }
         let parts = [
             self.turn.host_due,

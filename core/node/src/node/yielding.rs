@@ -60,7 +60,7 @@ impl<E: Driven> Node<E> {
     }
 
     /// Returns the living nodes that may take a group from its holder, and are not on standby.
-    fn standbys(&self, id: GroupId) -> NodeSet {
+    pub(super) fn standbys(&self, id: GroupId) -> NodeSet {
         let (holder, peers) = (outlook::holder(&self.engine, id), &self.engine.member().peers);
         let is_online = |node: &NodeId| match peers.session(*node) {
             Some(session) => !session.body.flags.has(Flags::STANDBY),
@@ -109,10 +109,14 @@ impl<E: Driven> Node<E> {
         }
         let family = self.family(id);
         let mut failing = family.iter().filter_map(|it| self.group(it)?.rehearsal.failing_since);
-        let is_proved = |node| self.summary_of(node).is_some_and(|it| it.proved.covers(family));
         let patience = if self.is_damped(id) { LONGEST_DAMPING } else { YIELD_AFTER };
         failing.any(|since| self.now.since(since) >= patience)
-            && self.standbys(id).iter().any(is_proved)
+            && self.standbys(id).iter().any(|node| self.is_proved(id, node))
+    }
+
+    /// Returns whether the rehearsal of a group and its followers has passed on `node`.
+    pub(super) fn is_proved(&self, id: GroupId, node: NodeId) -> bool {
+        self.summary_of(node).is_some_and(|it| it.proved.covers(self.family(id)))
     }
 
     /// Gives up a group that has not been served here for a while, if only maintenance or a
@@ -132,7 +136,7 @@ impl<E: Driven> Node<E> {
     }
 
     /// Returns whether a group or one of its followers is in maintenance.
-    fn is_in_maintenance(&self, id: GroupId) -> bool {
+    pub(super) fn is_in_maintenance(&self, id: GroupId) -> bool {
         self.family(id).iter().any(|it| self.engine.maintenance_end(it).is_some())
     }
 

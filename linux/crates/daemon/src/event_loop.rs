@@ -126,6 +126,7 @@ impl Daemon {
             Exit::Unkillable => {
                 "a service cannot be stopped: the daemon exits so that this node is fenced"
             }
+            Exit::ExecutorGone => "the executor is dead: the daemon exits to be started again",
             _ => "the daemon exits, and its supervisor stops the remaining services",
         };
         self.leave_to_supervisor(why);
@@ -234,11 +235,14 @@ impl Daemon {
                 pid if pid == Some(self.executor) => (
                     Alert::ExecutorDead,
                     "the executor is dead: no service can be started or stopped, no token saved; \
-                     restart this daemon, and its supervisor stops the running services",
+                     the daemon exits once other nodes can serve its groups, or else restart it",
                 ),
                 // The sockets of the others tell it as well.
                 _ => continue,
             };
+            if alert == Alert::SupervisorDead {
+                self.node.handle(Input::SupervisorGone);
+            }
             self.node.set_alert(alert, Some(text.to_owned()));
         }
     }

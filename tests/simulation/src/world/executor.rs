@@ -126,6 +126,12 @@ impl World {
         self.see(Seen::Service { host: number, group, runs: true });
     }
 
+    pub(super) fn stop_by_supervisor(&mut self, place: usize, group: GroupId) {
+        self.hosts.at(place).sites[group.index()].is_said_to_run = false;
+        self.release(place, group);
+        self.set_running(place, group, false);
+    }
+
     /// Lets the replica of a group on a server be so advanced.
     pub fn set_score(&mut self, number: u8, group: u8, score: u64) {
         if let Some(host) = self.hosts.get_mut(number) {

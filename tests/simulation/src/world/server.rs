@@ -125,6 +125,12 @@ impl World {
                 self.step(place, Step::Decision)?;
             }
             Effect::Exit(Exit::SetBack) => return Err(Ended::ByItself),
+            // Its supervisor stops the services.
+            Effect::Exit(Exit::ExecutorGone) => {
+                let groups = GroupId::all().take(self.setup.groups.into());
+                groups.for_each(|id| self.stop_by_supervisor(place, id));
+                return Err(Ended::ByItself);
+            }
             Effect::Exit(_) => process.has_exited = true,
             Effect::Send { link, len, is_for_witnesses } => {
                 let to = if is_for_witnesses { Audience::Everybody } else { Audience::Servers };

@@ -193,6 +193,37 @@ fn a_moved_service_that_does_not_stop_is_named_and_not_started_again() {
 }
 
 #[test]
+fn a_daemon_without_its_executor_exits_if_that_costs_only_a_failover() {
+    let obstacles: [fn(&mut World); 5] = [
+        |_| {},
+        |world| world.crash(16),
+        |world| say(world, 1, Order::Unready),
+        |world| say(world, 1, Order::Maintain(7_200_000 * MS)),
+        |world| world.command(0, |node, now| node.handle(Input::SupervisorGone, now)),
+    ];
+    for (at, obstacle) in obstacles.iter().enumerate() {
+        let mut world = running(Setup { guard: Guard::Stop, ..Setup::standard(2, 1) }, 12);
+        obstacle(&mut world);
+        world.command(0, |node, now| node.handle(Input::ExecutorGone, now));
+        expect_holder(&mut world, 4000, Some(0));
+        // Outages are excused only while faults go on.
+        world.set_mishap(0, Mishap::Lag(0), true);
+        expect_holder(&mut world, 8000, Some((at == 0).into()));
+    }
+}
+
+#[test]
+fn a_daemon_without_its_executor_exits_if_a_group_is_stuck() {
+    let mut world = running(Setup::standard(2, 0), 12);
+    world.command(0, |node, now| node.handle(Input::ExecutorGone, now));
+    expect_holder(&mut world, 8000, Some(0));
+    world.apply(&Fault::Agent { host: 0, group: 0, manner: Manner::FailStop });
+    say(&mut world, 1, Order::Takeover);
+    world.run_for(1000 * MS);
+    assert!(!world.is_running(0), "{}", world.told());
+}
+
+#[test]
 fn after_a_pause_for_all_the_last_holder_resumes() {
     let fenced = Setup { guard: Guard::Fence, has_fence_agents: true, ..Setup::standard(2, 1) };
     for setup in [Setup::standard(2, 1), Setup::standard(3, 0), Setup::standard(4, 1), fenced] {

@@ -237,6 +237,24 @@ fn who_can_run_no_commands_any_more_leaves_them_to_the_supervisor() {
 }
 
 #[test]
+fn a_daemon_without_its_executor_makes_way() {
+    tried("", |trial| {
+        trial.signal_executor("alpha", Signal::SIGKILL);
+        await_beta_after_a_stop(trial);
+        trial.await_that("it ends", |trial| !trial.cluster().is_running("alpha"));
+    });
+}
+
+#[test]
+fn a_move_that_finds_no_executor_is_no_dead_end() {
+    tried("", |trial| {
+        kill_executor(trial);
+        drop(trial.ask("beta", &["takeover", "www"]));
+        await_beta_after_a_stop(trial);
+    });
+}
+
+#[test]
 fn a_quorum_server_without_its_executor_ends_to_be_started_again() {
     tried("", |trial| {
         trial.signal_executor(trial::WITNESS, Signal::SIGKILL);

@@ -290,6 +290,42 @@ pub(super) const MUTANTS: &[Mutant] = &[
         }],
     ),
     caught(
+        "dead-executor-keeps-a-group",
+        "A daemon that can run no monitor makes way for a ready standby.",
+        &[Change {
+            file: "core/node/src/node/executor_loss.rs",
+            find: ">= NOTICE",
+            replace: ">= NOTICE.times(999)",
+        }],
+    ),
+    caught(
+        "exit-without-a-supervisor",
+        "It stays if nothing would stop its services.",
+        &[Change {
+            file: "core/node/src/node/executor_loss.rs",
+            find: "&& !self.losses.supervisor",
+            replace: "",
+        }],
+    ),
+    caught(
+        "exit-without-a-quorum",
+        "It stays if the others need its vote.",
+        &[Change {
+            file: "core/node/src/node/executor_loss.rs",
+            find: "it.voters.without(self.me())",
+            replace: "it.voters",
+        }],
+    ),
+    caught(
+        "dead-executor-keeps-a-stuck-group",
+        "A daemon without its executor leaves a stop to its supervisor.",
+        &[Change {
+            file: "core/node/src/node/executor_loss.rs",
+            find: "iter().any(Group::is_stuck)",
+            replace: "iter().take(0).any(Group::is_stuck)",
+        }],
+    ),
+    caught(
         "shared-failure-counts-on-serial-links",
         "A failure that all nodes share uses up no move with serial links alone.",
         &[Change {

@@ -152,8 +152,8 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "A holder yields only to a standby whose rehearsal has passed.",
         &[Change {
             file: "core/node/src/node/yielding.rs",
-            find: "it.proved.covers(family)",
-            replace: "it.proved.covers(family) || it.findings > 0",
+            find: "it.proved.covers(self.family(id))",
+            replace: "it.proved.covers(self.family(id)) || it.findings > 0",
         }],
     ),
     caught(

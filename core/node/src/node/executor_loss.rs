@@ -1,0 +1,44 @@
+//! What follows when the executor has ended.
+//!
+//! Without it no monitor or health check runs, so a group could stay down here unnoticed. Only a
+//! new daemon has a new executor. This one exits once that costs no more than a failover, or a
+//! group is down because it cannot be stopped.
+
+use lifesign_core::group::GroupId;
+use lifesign_core::time::{Duration, Instant};
+
+use super::{Group, Node};
+use crate::engine::Driven;
+
+/// For how long the alert is shown first. The death of the supervisor is known by then.
+const NOTICE: Duration = Duration::from_millis(5000);
+
+/// Which of the daemon's other processes have ended.
+#[derive(Clone, Copy, Debug, Default, Hash)]
+pub(super) struct Losses {
+    pub(super) executor: Option<Instant>,
+    pub(super) supervisor: bool,
+}
+
+impl<E: Driven> Node<E> {
+    /// Returns whether the daemon should exit, so that its supervisor stops the services, other
+    /// nodes serve them, and the service manager starts a new daemon.
+    pub(super) fn needs_new_executor(&self) -> bool {
+        let Some(since) = self.losses.executor else { return false };
+        let has_successor = |id: GroupId| {
+            let leader = self.group(id).is_some_and(|it| it.config.with.is_none());
+            let is_ready = |node| self.is_proved(id, node) && self.may_move(id, node);
+            !leader || (self.standbys(id).iter().any(is_ready) && !self.is_in_maintenance(id))
+        };
+        let mut held = self.groups().filter(|(_, group)| group.lifecycle.is_up());
+        let is_cheap = self.has_quorum_without_me() && held.all(|(id, _)| has_successor(id));
+        self.now.since(since) >= NOTICE
+            && !self.losses.supervisor
+            && (is_cheap || self.groups.iter().any(Group::is_stuck))
+    }
+
+    fn has_quorum_without_me(&self) -> bool {
+        let mut summaries = self.rehearsing.evidence.summaries(&self.engine);
+        summaries.any(|(_, it)| self.engine.config().quorum.is_met_by(it.voters.without(self.me())))
+    }
+}
