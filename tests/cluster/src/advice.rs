@@ -40,7 +40,8 @@ pub struct Site {
 pub fn play(story: &Story, seed: u64) -> Result<Vec<Remedy>, String> {
     let mut random = Random::new(seed);
     let (wanted, guard) = (random.pick(story.files), [Guard::Address, Guard::Stop, Guard::Fence]);
-    let mut world = World::new(random.bits(), wanted, random.pick(&guard));
+    let (seed, guard) = (random.bits(), random.pick(&guard));
+    let mut world = World::new(seed, wanted, story.guard.unwrap_or(guard));
     for host in 0..SERVERS {
         (world.hosts[host].address, world.hosts[host].stop) = (Some(host), random.below(4));
         if !FILES[wanted].servers.contains(&host) {
@@ -129,6 +130,7 @@ impl Site {
                 return self.world.hosts[server].apply(active);
             }
             Remedy::MendStop => hosts.iter().for_each(|host| self.world.hosts[*host].stuck = 0),
+            Remedy::MendFence => return self.mend_fence(server, hosts),
             Remedy::Recover if hosts.iter().all(|host| self.stays_off(*host)) => {
                 let gone = hosts.iter().fold(0, |gone, host| gone | 1 << host);
                 return self.world.hosts[server].recover(gone).is_ok();
@@ -143,6 +145,15 @@ impl Site {
         let host = &mut self.world.hosts[server];
         host.reload(host.active_file().unwrap_or(host.disk.file));
         host.disk.file
+    }
+
+    /// Confirms that a destroyed host is off, whose fence device is lost too, or else repairs one.
+    fn mend_fence(&mut self, server: usize, hosts: &[usize]) -> bool {
+        let waiting = &mut self.world.hosts[server];
+        match hosts.iter().find(|host| self.destroyed.contains(host)) {
+            Some(host) => waiting.confirm_fenced(*host),
+            None => std::mem::take(&mut waiting.cannot_fence),
+        }
     }
 
     fn reach(&mut self, server: usize, host: usize) -> bool {

@@ -1,5 +1,7 @@
 //! What has happened before the operator asks for advice.
 
+use lifesign_core::group::Guard;
+
 use super::{FOR_EVER, Site};
 use crate::files::{CROWDED, FILES, NO_WITNESS, RENAMED, RENUMBERED, Settings};
 use crate::{HOSTS, Member, SERVERS, WITNESS};
@@ -14,6 +16,7 @@ const WITH_DONGLE: usize = 17;
 const OTHER_SERVICES: usize = 18;
 
 type Played = Result<(), String>;
+type Play = fn(&mut Site) -> Played;
 
 /// One story.
 #[derive(Debug)]
@@ -22,25 +25,32 @@ pub struct Story {
     pub name: &'static str,
     /// With one of these the cluster is installed.
     pub(super) files: &'static [usize],
-    pub(super) play: fn(&mut Site) -> Played,
+    /// Its guard, unless any will do.
+    pub(super) guard: Option<Guard>,
+    pub(super) play: Play,
 }
 
 /// All stories.
-pub const STORIES: [Story; 13] = [
-    Story { name: "the limit of groups", files: &[CROWDED, CROWDED + 1], play: limit },
-    Story { name: "a renamed node", files: &[PAIR, NO_WITNESS], play: renamed },
-    Story { name: "a renumbered node", files: &[PAIR], play: renumbered },
-    Story { name: "a node removed by restarts", files: &[THREE, THREE_AND_WITNESS], play: removed },
-    Story { name: "a removed node boots", files: &[THREE_AND_WITNESS], play: removed_boots },
-    Story { name: "a copy boots", files: &[PAIR, THREE], play: copied },
-    Story { name: "restored backups", files: &[PAIR], play: restored },
-    Story { name: "the first node", files: &[PAIR, THREE, NO_WITNESS], play: first_node },
-    Story { name: "a failed stop", files: &[PAIR], play: failed_stop },
-    Story { name: "a firewall", files: &[PAIR, THREE], play: firewall },
-    Story { name: "a lost site", files: &[PAIR, THREE, WITH_DONGLE], play: lost_site },
-    Story { name: "a replacement with another file", files: &[PAIR], play: wrong_file },
-    Story { name: "a disk lost while the witness moves", files: &[PAIR], play: lost_in_move },
+pub const STORIES: [Story; 14] = [
+    story("the limit of groups", &[CROWDED, CROWDED + 1], limit),
+    story("a renamed node", &[PAIR, NO_WITNESS], renamed),
+    story("a renumbered node", &[PAIR], renumbered),
+    story("a node removed by restarts", &[THREE, THREE_AND_WITNESS], removed),
+    story("a removed node boots", &[THREE_AND_WITNESS], removed_boots),
+    story("a copy boots", &[PAIR, THREE], copied),
+    story("restored backups", &[PAIR], restored),
+    story("the first node", &[PAIR, THREE, NO_WITNESS], first_node),
+    story("a failed stop", &[PAIR], failed_stop),
+    story("a firewall", &[PAIR, THREE], firewall),
+    story("a lost site", &[PAIR, THREE, WITH_DONGLE], lost_site),
+    story("a replacement with another file", &[PAIR], wrong_file),
+    story("a disk lost while the witness moves", &[PAIR], lost_in_move),
+    Story { guard: Some(Guard::Fence), ..story("a failed fence", &[PAIR, THREE], failed_fence) },
 ];
+
+const fn story(name: &'static str, files: &'static [usize], play: Play) -> Story {
+    Story { name, files, guard: None, play }
+}
 
 impl Site {
     /// Writes the wanted file on its servers, and restarts one after the other.
@@ -174,6 +184,15 @@ fn failed_stop(site: &mut Site) -> Played {
     site.wait()?;
     site.world.hosts[0].stuck = 1;
     site.world.hosts[1].order(|node, group, now| node.order_takeover(Some(group), now));
+    Ok(())
+}
+
+/// The holder has hung or is destroyed, and no fence device answers.
+fn failed_fence(site: &mut Site) -> Played {
+    site.wait()?;
+    site.world.hosts.iter_mut().for_each(|host| host.cannot_fence = true);
+    site.world.restart(0, FOR_EVER);
+    site.destroyed.extend(site.random.chance(50).then_some(0));
     Ok(())
 }
 

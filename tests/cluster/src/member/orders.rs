@@ -47,6 +47,16 @@ impl Member {
         Some(order(&mut self.server()?.node, GroupId::new(0)?, now))
     }
 
+    /// Runs `lifesign fence confirm`, and returns whether a group has waited for that.
+    pub(crate) fn confirm_fenced(&mut self, host: usize) -> bool {
+        let now = self.now();
+        let Some(server) = self.server() else { return false };
+        let named = server.config.node(NAMES[host]);
+        let node = &mut server.node;
+        let awaited = named.filter(|it| node.fencing().awaited(*it, node.engine()).is_some());
+        awaited.map(|it| node.confirm_fenced(it, now)).is_some()
+    }
+
     /// Has the process leave in good order, and start again.
     pub fn leave(&mut self) {
         self.server().into_iter().for_each(|server| server.later(0, Input::Leave));

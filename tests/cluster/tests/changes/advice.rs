@@ -13,8 +13,9 @@ fn follow(seeds: std::ops::Range<u64>) {
     }
     assert!(wrong.is_empty(), "{}", wrong.join("\n"));
     let on_members = [RepairLinks, SwitchOffCopy, Restart, OpenFirewall, Reach, Readmit, Recover];
-    for remedy in
-        on_members.into_iter().chain([MendStop, StopOrAdd, FetchFile, Reinstall, ApplyFile])
+    for remedy in on_members
+        .into_iter()
+        .chain([MendStop, MendFence, StopOrAdd, FetchFile, Reinstall, ApplyFile])
     {
         assert!(followed.contains(&remedy), "{remedy:?} is never needed");
     }
