@@ -48,6 +48,8 @@ pub(super) enum Alert {
     LeaseUncovered(String),
     /// The kernel lease does not cover the host's NAT.
     NatUncovered,
+    /// The tables against proxy ARP and old IPv6 sockets are needed, and missing.
+    AbsentUncovered,
 
     /// Clients cannot reach this server on an interface.
     Unreachable(usize, String),

@@ -331,6 +331,7 @@ impl Daemon {
         self.companions.recording.look(&mut self.node);
         self.companions.watchdog.repeat_order();
         self.groups.look_at_supervisor(&mut self.node);
+        self.groups.look_at_absent_tables(&mut self.node);
         self.groups.look_at_silent_holders(&self.node, now);
         self.save_history_if_due();
         keepalived::look(&self.node, &mut self.jobs);

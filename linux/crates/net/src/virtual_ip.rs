@@ -54,7 +54,7 @@ mod macvlan;
 mod many;
 pub(crate) mod message;
 pub mod monitor;
-mod nat_thread;
+pub mod nat_thread;
 pub mod ndp;
 mod neighbour;
 pub mod neighbour_questions;

@@ -72,6 +72,7 @@ pub enum AlertKind {
     InterfaceUnchanged,
     Unreachable,
     LeaseIncomplete,
+    AddressUnsilenced,
     ConnectionsUnlisted,
     ConnectionsLeft,
     LinkUnopened,

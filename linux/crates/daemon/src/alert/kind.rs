@@ -48,6 +48,7 @@ pub(crate) fn of(alert: &Alert, settings: &Config) -> (Kind, String) {
         Alert::Unreachable(_, name) => (Kind::Unreachable, name.clone()),
         Alert::LeaseUncovered(name) => (Kind::LeaseIncomplete, name.clone()),
         Alert::NatUncovered => (Kind::LeaseIncomplete, String::new()),
+        Alert::AbsentUncovered => (Kind::AddressUnsilenced, String::new()),
         Alert::ConnectionsUnlisted => (Kind::ConnectionsUnlisted, String::new()),
         Alert::ConnectionsLeft => (Kind::ConnectionsLeft, String::new()),
         Alert::LinkUnopened(id) => (Kind::LinkUnopened, link(*id)),

@@ -1,6 +1,7 @@
 //! The adapters under the addresses of groups: what is lost with one of them, and taken again when
 //! it is back.
 
+use std::fmt::Display;
 use std::net::IpAddr;
 
 use lifesign_core::group::{GroupId, GroupSet};
@@ -9,6 +10,7 @@ use lifesign_host::config::Config;
 use lifesign_net::virtual_ip::counters::ServiceAdapter;
 use lifesign_net::virtual_ip::event::AddressEvent;
 use lifesign_net::virtual_ip::mac::written;
+use lifesign_net::virtual_ip::nat_thread::AbsentTables;
 use lifesign_net::virtual_ip::{Learned, ServiceAddress};
 use lifesign_node::input::Input;
 
@@ -58,6 +60,16 @@ impl Groups {
         };
         self.update_alerts(node);
         changed
+    }
+
+    /// Raises or ends the alert that the host may speak from virtual IPs that it does not hold.
+    pub(crate) fn look_at_absent_tables(&self, node: &mut Node) {
+        while let Some(outcome) = self.addresses.poll_absent() {
+            let ways = "the host's proxy ARP or old IPv6 sockets";
+            let needs = "it needs the modules nf_tables and nft_fib_ipv6, and policy routing";
+            let text = outcome.err().map(|reason| format!("{}; {needs}", uncovered(ways, reason)));
+            node.set_alert(Alert::AbsentUncovered, text);
+        }
     }
 
     /// Notes which addresses have no adapter yet, or one that carries nothing. What becomes of such
@@ -180,7 +192,6 @@ impl Groups {
 
 /// Tells the node and people what has happened to addresses.
 fn tell(event: AddressEvent, node: &mut Node) {
-    let uncovered = |way: &str, reason| format!("the kernel lease does not cover {way}: {reason}");
     let mut conflict = |group, said| {
         GroupId::at(group)
             .into_iter()
@@ -213,7 +224,7 @@ fn tell(event: AddressEvent, node: &mut Node) {
         AddressEvent::NatUnguarded { reason, .. } => {
             let modules =
                 "nf_tables, nft_chain_nat, nft_nat, nft_ct, nft_fib_ipv4 and nft_fib_ipv6";
-            let ways = "the host's NAT, proxy ARP or old IPv6 sockets";
+            let ways = "the host's NAT";
             let text = format!("{}; it needs the modules {modules}", uncovered(ways, reason));
             node.set_alert(Alert::NatUncovered, Some(text));
         }
@@ -227,6 +238,10 @@ fn tell(event: AddressEvent, node: &mut Node) {
         }
         _ => {}
     }
+}
+
+fn uncovered(way: &str, reason: impl Display) -> String {
+    format!("the kernel lease does not cover {way}: {reason}")
 }
 
 /// Has the addresses of a group taken again after `what` has happened; says so once a minute.

@@ -52,8 +52,8 @@ pub enum AddressEvent {
         /// Its name.
         interface: String,
     },
-    /// The host has NAT, proxy ARP or an old IPv6 socket, and the table that keeps it from speaking
-    /// for the addresses of another holder cannot be installed.
+    /// The host has NAT, and the table that keeps it from speaking for the addresses of another
+    /// holder cannot be installed.
     #[non_exhaustive]
     NatUnguarded {
         /// Why.

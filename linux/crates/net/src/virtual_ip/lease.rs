@@ -149,6 +149,10 @@ impl Lease {
         }
     }
 
+    pub(super) const fn nat(&self) -> &NatGuard {
+        &self.nat
+    }
+
     /// Returns news of a way in on which the lease is not in force, or is so again.
     pub(crate) fn poll_event(&self) -> Option<AddressEvent> {
         self.nat.poll_event().or_else(|| match &self.mechanism {

@@ -16,7 +16,6 @@ use lifesign_os::clock;
 use lifesign_os::worker::{Alarm, Worker, lock};
 use nix::sys::socket::SockProtocol;
 
-use super::conntrack;
 use super::error::Error;
 use super::event::AddressEvent;
 use super::interface;
@@ -24,6 +23,7 @@ use super::lease::Enforcer;
 use super::netlink::{Installed, Netlink, connect, receive};
 use super::nftables::absent::{Absent, Home};
 use super::nftables::nat::{Covered, NatTable, has_any_legacy_nat};
+use super::{Addresses, conntrack};
 
 /// The thread, and the way to it.
 #[derive(Debug)]
@@ -34,6 +34,19 @@ pub(super) struct NatGuard {
     news: Sender<News>,
     /// In a lock only so that `Addresses` is `Sync`.
     events: Mutex<Receiver<AddressEvent>>,
+    absent_outcomes: Mutex<Receiver<Result<(), Error>>>,
+}
+
+/// What [`Addresses`] says of the tables against old IPv6 sockets and proxy ARP.
+pub trait AbsentTables {
+    /// Returns the news that the host may speak for lack of them, or that this is over.
+    fn poll_absent(&self) -> Option<Result<(), Error>>;
+}
+
+impl AbsentTables for Addresses {
+    fn poll_absent(&self) -> Option<Result<(), Error>> {
+        lock(&self.lease.nat().absent_outcomes).try_recv().ok()
+    }
 }
 
 #[derive(Debug)]
@@ -59,9 +72,11 @@ impl NatGuard {
     /// Covers `addresses`. A failure is an event, and is tried again.
     pub(super) fn open(addresses: Vec<Covered>) -> Self {
         let ((news, heard), (told, events)) = (channel(), channel());
-        let mut watcher = Watcher::new(addresses, heard, told);
+        let (judged, outcomes) = channel();
+        let mut watcher = Watcher::new(addresses, heard, (told, judged));
         watcher.look();
-        Self { watcher: Some(watcher), worker: None, news, events: Mutex::new(events) }
+        let (events, absent_outcomes) = (Mutex::new(events), Mutex::new(outcomes));
+        Self { watcher: Some(watcher), worker: None, news, events, absent_outcomes }
     }
 
     /// Lets the thread look less often until the host changes its ruleset or tracks a connection.
@@ -147,8 +162,9 @@ pub(super) fn remove_tables() -> Result<(), Error> {
 struct Watcher {
     tables: Option<[NatTable; 2]>,
     absent: Option<Absent>,
-    /// When those tables are looked at next, and what was wrong the last time.
-    absent_look: (Instant, Option<Error>),
+    /// When those tables are looked at next, and how that ended the last time.
+    absent_look: (Instant, Result<(), Error>),
+    absent_outcomes: Sender<Result<(), Error>>,
     tracked: conntrack::Count,
     /// Hears of the first change of the ruleset, while the thread rests.
     rules: Option<OwnedFd>,
@@ -177,11 +193,16 @@ struct Taken {
 }
 
 impl Watcher {
-    fn new(addresses: Vec<Covered>, news: Receiver<News>, events: Sender<AddressEvent>) -> Self {
+    fn new(
+        addresses: Vec<Covered>,
+        news: Receiver<News>,
+        (events, absent_outcomes): (Sender<AddressEvent>, Sender<Result<(), Error>>),
+    ) -> Self {
         Self {
             tables: None,
             absent: None,
-            absent_look: (Instant::ZERO, None),
+            absent_look: (Instant::ZERO, Ok(())),
+            absent_outcomes,
             rules: None,
             tracked: conntrack::Count::default(),
             addresses,
@@ -214,9 +235,12 @@ impl Watcher {
         // A kernel without nftables has nothing to cover, unless iptables translates.
         let failure = outcome.err().filter(|_| self.tables.is_some() || has_any_legacy_nat());
         if let Some(absent) = self.absent.as_mut().filter(|_| now.has_reached(self.absent_look.0)) {
-            self.absent_look = (now.next_tick(REST), absent.maintain(self.is_in_vrf).err());
+            let outcome = absent.maintain(self.is_in_vrf);
+            if outcome != self.absent_look.1 {
+                let _ = self.absent_outcomes.send(outcome.clone());
+            }
+            self.absent_look = (now.next_tick(REST), outcome);
         }
-        let failure = failure.or_else(|| self.absent_look.1.clone());
         if std::mem::replace(&mut self.has_failed, failure.is_some()) != failure.is_some() {
             let unguarded = |reason| AddressEvent::NatUnguarded { reason };
             let _ = self.events.send(failure.map_or(AddressEvent::NatGuarded, unguarded));

@@ -32,7 +32,10 @@ impl Host {
         let targets = own.map(|ip| UdpSocket::bind((ip, 9)).unwrap());
         let ((news, heard), (told, _)) = (channel(), channel());
         let covered = services().map(|ip| Covered { ip, priority: None }).to_vec();
-        let watcher = Watcher { is_in_vrf: |_| Ok(true), ..Watcher::new(covered, heard, told) };
+        let watcher = Watcher {
+            is_in_vrf: |_| Ok(true),
+            ..Watcher::new(covered, heard, (told, channel().0))
+        };
         let mut host = Self { watcher, news, targets };
         assert_eq!(host.translates(), [true; 2], "without the table");
         host.look(Duration::ZERO);

@@ -5,7 +5,7 @@ use std::process::Stdio;
 
 use super::*;
 use crate::namespace::cable;
-use crate::virtual_ip::event::AddressEvent;
+use crate::virtual_ip::nat_thread::AbsentTables;
 use crate::virtual_ip::nftables::absent::Absent;
 use crate::virtual_ip::take_down::remove_remains;
 
@@ -188,13 +188,13 @@ fn a_missing_table_is_reported_while_the_host_may_speak() {
             await_that("the name is taken", || run("nft list tables").contains(&table));
         }
         let mut addresses = open(enforcer);
-        assert_eq!(addresses.lease.poll_event(), None);
+        assert_eq!(addresses.poll_absent(), None);
         hold(&mut addresses, 0);
         let expect_report = |addresses: &Addresses, end: &mut dyn FnMut()| {
-            let next = || addresses.lease.poll_event();
-            await_that("a report", || matches!(next(), Some(AddressEvent::NatUnguarded { .. })));
+            await_that("a report", || matches!(addresses.poll_absent(), Some(Err(_))));
             end();
-            await_that("its end", || next() == Some(AddressEvent::NatGuarded));
+            await_that("its end", || addresses.poll_absent() == Some(Ok(())));
+            assert_eq!(addresses.lease.poll_event(), None, "NAT is covered");
         };
         if enforcer != Enforcer::Bpf {
             run("sysctl -qw net.ipv4.conf.lan0.proxy_arp=1");
