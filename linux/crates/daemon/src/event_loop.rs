@@ -317,6 +317,7 @@ impl Daemon {
         self.tell_watchers(now);
         self.companions.manager.handle_timeout(now);
         if self.jobs.is_gone() {
+            self.wake_ups.forget(&self.jobs);
             self.node.handle(Input::ExecutorGone);
         }
         let due = self.poll_timeout();

@@ -151,7 +151,7 @@ impl Journal {
         self.end_raised(|raised| raised.until.is_some_and(|until| now.has_reached(until)));
         let lost = self.logger.lost();
         if std::mem::replace(&mut self.lost_lines, lost) < lost {
-            let text = "log records were lost: the log cannot keep up";
+            let text = "log records were lost: the log cannot keep up, or the executor is dead";
             self.raise_event(Alert::LogLost, text.to_owned(), now);
         }
     }

@@ -105,6 +105,11 @@ impl WakeUps {
         self.epoll.add(descriptor, source.event())
     }
 
+    /// Waits for `descriptor` no more. One whose other end has closed would always be ready.
+    pub(super) fn forget(&self, descriptor: impl AsFd) {
+        let _already = self.epoll.delete(descriptor);
+    }
+
     /// Waits for the link with the index `at` from now on, if it is open.
     pub(super) fn watch_link(&self, at: usize, link: &Link) {
         let Some(descriptor) = link.descriptor() else { return };

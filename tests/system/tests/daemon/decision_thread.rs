@@ -2,6 +2,7 @@
 
 use std::fs;
 
+use lifesign_control::report::AlertKind;
 use lifesign_system_tests::trial::{self, Setup, Trial, WITNESS};
 use lifesign_tests::needs;
 use nix::sys::signal::{Signal, kill};
@@ -19,6 +20,20 @@ fn daemon(trial: &mut Trial, name: &str) -> String {
     let states = ids.iter().filter_map(|id| fs::read_to_string(format!("/proc/{id}/status")).ok());
     let executor = states.into_iter().find(|it| it.starts_with("Name:\tlifesign-exec\n")).unwrap();
     executor.lines().find_map(|line| line.strip_prefix("PPid:\t")).unwrap().to_owned()
+}
+
+#[test]
+fn it_sleeps_when_the_executor_is_dead() {
+    trial::run(PROGRAM, Setup::patient_pair(), |trial| {
+        trial.begin();
+        // That keeps the daemon from exiting.
+        trial.order("alpha", &["maintenance", "on", "--for", "1h"]);
+        let path = format!("/proc/{}/status", daemon(trial, "alpha"));
+        trial.signal_executor("alpha", Signal::SIGKILL);
+        trial.await_that("it is told", |it| it.has_alert("alpha", AlertKind::ExecutorDead, ""));
+        let sleeps = || fs::read_to_string(&path).unwrap().contains("State:\tS");
+        trial.await_that("it sleeps", |_| (0..10).all(|_| sleeps()));
+    });
 }
 
 #[test]
