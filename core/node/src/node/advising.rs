@@ -3,13 +3,14 @@
 use alloc::vec::Vec;
 
 use lifesign_core::engine::ChangeObstacle;
+use lifesign_core::group::Role;
 use lifesign_core::node::{NodeId, NodeSet};
 
 use super::Node;
 use crate::advice::{Advice, Remedy};
 use crate::alert::Alert;
 use crate::engine::Driven;
-use crate::rehearsal::condition::{Cause, Condition};
+use crate::rehearsal::condition::Cause;
 
 impl<E: Driven> Node<E> {
     /// Returns what an operator should do, in that order. This node `is_listed` if the
@@ -62,12 +63,12 @@ impl<E: Driven> Node<E> {
     }
 
     fn has_stuck_group(&self, node: NodeId) -> bool {
-        let unswept = self.summary_of(node).map(|it| it.unswept).unwrap_or_default();
-        let is_in_way = |it: &Condition| match it.cause {
-            Cause::FailedStop => it.group.is_some_and(|id| unswept.contains(id)),
-            _ => it.cause == Cause::Stuck,
+        let mut own = self.ids().filter_map(|id| self.engine.group(id));
+        let is_stuck = match self.conditions_of(node) {
+            _ if node == self.me() => own.any(|state| matches!(state.role(), Role::Stuck(_))),
+            told => told.is_some_and(|it| it.1.iter().any(|it| it.cause == Cause::Stuck)),
         };
-        self.conditions_of(node).is_some_and(|it| it.1.iter().any(is_in_way))
+        is_stuck || self.ids().any(|id| self.has_stuck_stray(id, node))
     }
 
     /// Returns the members to declare gone, if that would help and nothing shows that they run. A

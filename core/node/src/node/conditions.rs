@@ -95,6 +95,7 @@ impl<E: Driven> Node<E> {
             all.extend(self.of_group(id, group));
             all.extend(self.of_missing_services(id));
             all.extend(group.strays.condition(id));
+            all.extend(self.of_stray_elsewhere(id));
             all.extend(self.of_clients(id, group));
             all.extend(self.of_router(id, group));
         }

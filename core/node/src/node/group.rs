@@ -130,6 +130,13 @@ impl Group {
         self.replica.as_ref()
     }
 
+    /// Returns whether a service may run here without the group, and could not be stopped.
+    #[cfg(feature = "__internal")]
+    #[must_use]
+    pub fn is_stray(&self, service: usize) -> bool {
+        self.strays.stuck.contains(&service)
+    }
+
     /// Returns whether a failed health check forbids this server to hold it.
     pub(super) fn is_forbidden_by_check(&self) -> bool {
         self.config.requires_ready && self.checks.has_failed()

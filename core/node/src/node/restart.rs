@@ -15,6 +15,8 @@ pub enum RestartRefusal {
     NotHeld(Option<NodeId>),
     /// The group is starting, stopping, restarting or about to move.
     Changing,
+    /// This node has failed to stop a service of the group.
+    Stuck(NodeId),
     /// A replica is promoted only by an election.
     Promotable,
 }
@@ -38,7 +40,10 @@ impl<E: Driven> Node<E> {
         // An unready holder offers its group for as long as nobody takes it.
         let stays = matches!(role, Role::Holding { offered_until, .. }
             if offered_until.is_none() || self.engine.is_unready(id));
-        if !stays || !self.has_started(id, self.me()) || group.deferred.is_some() {
+        if let Some(node) = group.is_stuck().then(|| self.me()).or_else(|| self.stuck_elsewhere(id))
+        {
+            return Err(RestartRefusal::Stuck(node));
+        } else if !stays || !self.has_started(id, self.me()) || group.deferred.is_some() {
             return Err(RestartRefusal::Changing);
         } else if kept == 0 && group.replica.is_some() {
             return Err(RestartRefusal::Promotable);

@@ -7,6 +7,7 @@
 use alloc::vec::Vec;
 
 use lifesign_core::group::{GroupId, Guard};
+use lifesign_core::node::NodeId;
 use lifesign_core::time::{Duration, Instant};
 
 use super::Node;
@@ -145,6 +146,25 @@ impl<E: Driven> Node<E> {
     pub(super) fn sweep_wait(&self, id: GroupId) -> Option<Instant> {
         let again = self.now + self.engine.config().timing.heartbeat;
         self.elsewhere(|it| it.unswept).contains(id).then_some(again)
+    }
+
+    /// Returns whether `node` has failed to stop a service of a group for which others wait.
+    pub(super) fn has_stuck_stray(&self, id: GroupId, node: NodeId) -> bool {
+        let has_failed = |it: &Condition| it.group == Some(id) && it.cause == Cause::FailedStop;
+        self.summary_of(node).is_some_and(|it| it.unswept.contains(id))
+            && self.conditions_of(node).is_some_and(|it| it.1.iter().any(has_failed))
+    }
+
+    /// Returns another such node.
+    pub(super) fn stuck_elsewhere(&self, id: GroupId) -> Option<NodeId> {
+        let mut others = self.rehearsing.evidence.summaries(&self.engine).map(|it| it.0);
+        others.find(|node| self.has_stuck_stray(id, *node))
+    }
+
+    /// Returns the condition that this keeps a group from starting here.
+    pub(super) fn of_stray_elsewhere(&self, id: GroupId) -> Option<Condition> {
+        let blank = Condition::new(Kind::Program, Some(id)).about(self.stuck_elsewhere(id)?);
+        Some(Condition { impact: Impact::Start, ..blank.with(State::Fails, Cause::RunsElsewhere) })
     }
 
     pub(super) fn handle_swept(&mut self, id: GroupId, outcome: Outcome) {

@@ -198,6 +198,8 @@ pub enum Cause {
     FailedStop,
     /// A service was started, and its monitor has not succeeded since. This is what it said last.
     NotYetRunning(String),
+    /// The member cannot stop a service that was started there in maintenance.
+    RunsElsewhere,
 }
 
 impl Condition {

@@ -54,6 +54,10 @@ impl Daemon {
             Err(RestartRefusal::Changing) => {
                 format!("{name} is starting, stopping or moving: try again when that is over")
             }
+            Err(RestartRefusal::Stuck(node)) => format!(
+                "a service of {name} does not stop on {}: end it by hand, or correct its `stop`",
+                settings.name_of(node)
+            ),
             Err(RestartRefusal::Promotable) => tied(&running[0].name),
         })
     }

@@ -193,7 +193,8 @@ pub(super) fn service_states(id: GroupId, node: &Node) -> Vec<String> {
     let (Some(group), Some(state)) = (node.core.group(id), node.engine().group(id)) else {
         return Vec::new();
     };
-    let words = group.services().iter().map(|service| match service.state() {
+    let words = group.services().iter().enumerate().map(|(at, service)| match service.state() {
+        State::Stopped if group.is_stray(at) => "stop failed: it may still run".to_owned(),
         State::Busy(action) => format!("{action} is running"),
         State::Started(said) if said.is_empty() => "started".to_owned(),
         State::Started(said) => format!("started, {said}"),

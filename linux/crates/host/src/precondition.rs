@@ -117,7 +117,9 @@ pub fn label(condition: &Condition, settings: &Config) -> String {
         (Kind::Restart, ..) if condition.state == State::Fails => {
             "a restart would fail: ".to_owned()
         }
-        (Kind::Program | Kind::Agent | Kind::Replica | Kind::Disk, Some(group), _) => {
+        (Kind::Program | Kind::Agent | Kind::Replica | Kind::Disk, Some(group), _)
+            if !subject.is_empty() =>
+        {
             format!("{group}/{subject}: ")
         }
         (Kind::Program, None, _) => format!("{subject}: "),

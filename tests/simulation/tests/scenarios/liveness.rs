@@ -4,6 +4,7 @@ use std::iter::repeat;
 
 use lifesign_core::group::{GroupId, Guard};
 use lifesign_core::node::{LinkId, NodeId};
+use lifesign_node::RestartRefusal;
 use lifesign_node::advice::Remedy;
 use lifesign_node::alert::Alert;
 use lifesign_node::input::Input;
@@ -189,6 +190,8 @@ fn a_moved_service_that_does_not_stop_is_named_and_not_started_again() {
     world.command(0, |node, now| node.handle(links, now));
     let advice = world.daemon(0).unwrap().advice(true)[0];
     assert_eq!((advice.remedy, advice.members.iter().next()), (Remedy::MendStop, NodeId::new(2)));
+    let refusal = RestartRefusal::Stuck(NodeId::new(2).unwrap());
+    world.command(0, |node, now| assert_eq!(node.order_restart((group(), 0), now), Err(refusal)));
     expect_service(&mut world);
 }
 

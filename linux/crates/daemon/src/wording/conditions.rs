@@ -120,6 +120,7 @@ fn cause(condition: &Condition, settings: &Config) -> String {
         }
         Cause::NotYetRunning(said) if said.is_empty() => NOT_YET_RUNNING.to_owned(),
         Cause::NotYetRunning(said) => format!("{NOT_YET_RUNNING}: {said}"),
+        Cause::RunsElsewhere => format!("it cannot start until {member} has stopped its instance"),
         Cause::FailedStop => FAILED_STOP.to_owned(),
         Cause::OtherServices(_) => format!("has other services than {member}: compare the files"),
         Cause::OtherSigner(theirs, ours) => format!(
@@ -163,7 +164,7 @@ fn cause(condition: &Condition, settings: &Config) -> String {
 }
 
 const NOT_YET_RUNNING: &str = "a service was started, and its monitor has not succeeded since";
-const FAILED_STOP: &str = "a service could not be stopped here; correct its `stop`, and on the \
-                           holder try it with `lifesign restart`";
+const FAILED_STOP: &str = "a service could not be stopped here; correct its `stop`, and if this \
+                           node holds the group, try that with `lifesign restart`";
 const FILTERED: &str = "this node answers for its own address and not for a virtual IP; look for \
                         an ARP filter here or in the switch";
