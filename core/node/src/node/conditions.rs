@@ -14,6 +14,7 @@ use crate::rehearsal::clients::{Answers, Reach, Sight};
 use crate::rehearsal::condition::{Cause, Condition, Impact, Kind, State, Table};
 use crate::rehearsal::evidence::{Known, Summary};
 use crate::rehearsal::schedule::{Lane, Outcome};
+use crate::service::Service;
 
 /// After how long a group that starts or stops counts as down.
 const LONGEST_CHANGE: Duration = Duration::from_millis(2000);
@@ -170,6 +171,7 @@ impl<E: Driven> Node<E> {
             (Role::Stopping(_), _) => Cause::Stopping,
             (_, Progress::Up) if !group.is_equipped || group.retry.is_some() => Cause::Incomplete,
             (_, Progress::Up) if is_unready => Cause::Unready,
+            (_, Progress::Up) if group.services.iter().any(Service::is_dead) => Cause::Dead,
             (_, Progress::Up) => {
                 let unconfirmed = group.unconfirmed().map(|said| Cause::NotYetRunning(said.into()));
                 let untested = (!group.checks.is_ready()).then_some(Cause::Untested);

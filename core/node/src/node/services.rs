@@ -94,6 +94,7 @@ impl<E: Driven> Node<E> {
                 return;
             }
         }
+        let was_dead = service.is_dead();
         let judged = service.handle_ended(action, outcome, said, self.now);
         if let Judged::Failed(Some(said)) = &judged {
             group.failures.note(Some((at, action)), said);
@@ -102,7 +103,7 @@ impl<E: Driven> Node<E> {
             group.strays.take_in(at, Some(Fate::Stopped));
         }
         let regular_due = service.regular_due.take();
-        self.rehearsing.is_touched |= regular_due.is_some();
+        self.rehearsing.is_touched |= regular_due.is_some() || was_dead != service.is_dead();
         match judged {
             Judged::Unmonitored => {}
             _ if action != Action::Monitor => {

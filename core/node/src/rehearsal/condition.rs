@@ -200,6 +200,8 @@ pub enum Cause {
     NotYetRunning(String),
     /// The member cannot stop a service that was started there in maintenance.
     RunsElsewhere,
+    /// The monitor of a service has failed, and the service is not being restarted.
+    Dead,
 }
 
 impl Condition {

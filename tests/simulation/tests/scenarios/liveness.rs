@@ -9,6 +9,7 @@ use lifesign_node::advice::Remedy;
 use lifesign_node::alert::Alert;
 use lifesign_node::input::Input;
 use lifesign_node::lifecycle::Lifecycle;
+use lifesign_node::verdict::Verdict;
 use lifesign_tests::fault::{Fault, Manner, Order};
 use lifesign_tests::story::{MS, expect_holder, group, safe};
 use lifesign_tests::world::{Mishap, Setup, Wiring, World};
@@ -148,8 +149,11 @@ fn a_guarded_service_that_is_stopped_and_started_by_hand_runs_once() {
     let mut world = in_maintenance(Setup { guard: Guard::Stop, ..Setup::standard(2, 1) });
     say(&mut world, 0, Order::Failed);
     world.run_for(300_000 * MS);
+    let is_down = |it: &World| matches!(it.daemon(1).unwrap().verdict(), Verdict::Down(_));
+    assert!(is_down(&world));
     world.start_by_hand(0, 0);
     expect_holder(&mut world, 1000, Some(0));
+    assert!(!is_down(&world));
 }
 
 /// Returns three nodes in maintenance, whose guarded service was moved by hand to the last one.

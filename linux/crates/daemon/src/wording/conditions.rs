@@ -153,6 +153,7 @@ fn cause(condition: &Condition, settings: &Config) -> String {
         Cause::Stopping => "is stopping".to_owned(),
         Cause::Stuck => "could not be stopped".to_owned(),
         Cause::Incomplete => "an interface, a route or a virtual IP is missing or down".to_owned(),
+        Cause::Dead => "the monitor of a service fails".to_owned(),
         Cause::Unready => "its health checks fail".to_owned(),
         Cause::Unable => "this node would not take it; `lifesign why` there says why".to_owned(),
         Cause::Filtered => FILTERED.to_owned(),
