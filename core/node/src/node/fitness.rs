@@ -152,14 +152,16 @@ impl<E: Driven> Node<E> {
         self.tell_ready(id);
     }
 
-    /// Takes the group that the operator moves here, if only `hold_off` has been in the way.
+    /// Takes the group that the operator moves here, if only `hold_off` or earlier failures have
+    /// been in the way.
     pub(super) fn take_moved_group(&mut self) {
         let state = self.engine.admin_state();
         if let Some(id) = state.and_then(|state| state.group_to_take(self.me(), self.now)) {
-            let has_waited = self.awaits_hold_off(id);
+            let has_failed = |it| self.group(it).is_some_and(|it| !it.failures.is_clear(self.now));
+            let was_held_back = self.awaits_hold_off(id) || self.family(id).iter().any(has_failed);
             self.clear_damping(id);
-            if has_waited && !self.engine.is_unready(id) {
-                self.call(Call::Takeover(Some(id)));
+            if was_held_back && !self.engine.group(id).is_some_and(|it| it.role().is_up()) {
+                let _refused = self.order_takeover(Some(id), self.now);
             }
         }
     }

@@ -28,6 +28,12 @@ impl<E: Driven> Node<E> {
         self.is_passed_over(id, node).then(|| self.worst_condition(id, node))?
     }
 
+    /// Returns the group that `node` holds, and that keeps another one away by `apart`.
+    #[must_use]
+    pub fn rival_on(&self, id: GroupId, node: NodeId) -> Option<GroupId> {
+        self.rival_of(id, node)
+    }
+
     /// Returns the worst finding of `node` that may concern a group or its followers.
     #[must_use]
     pub fn worst_condition(&self, id: GroupId, node: NodeId) -> Option<Condition> {
@@ -185,11 +191,14 @@ impl<E: Driven> Node<E> {
 
     /// Returns whether `node` would serve a group if this holder gave it up, and not before.
     fn is_kept_from(&self, id: GroupId, node: NodeId) -> bool {
-        let config = self.engine.config().groups.get(id.index());
-        let mut rivals = config.into_iter().flat_map(|it| it.apart.iter());
         self.summary_of(node).is_some_and(|it| it.withheld.contains(id))
             && self.may_move(id, node)
-            && !rivals.any(|rival| outlook::holder(&self.engine, rival) == Some(node))
+            && self.rival_of(id, node).is_none()
+    }
+
+    fn rival_of(&self, id: GroupId, node: NodeId) -> Option<GroupId> {
+        let mut rivals = self.engine.config().groups.get(id.index())?.apart.iter();
+        rivals.find(|rival| outlook::holder(&self.engine, *rival) == Some(node))
     }
 
     /// Notes since when a group has not been served here.

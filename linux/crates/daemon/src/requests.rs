@@ -335,6 +335,15 @@ impl Daemon {
         {
             return Response::refused(why);
         }
+        if let AdminCommand::Move(id, to) = command
+            && let Some(rival) = self.node.core.rival_on(id, to)
+        {
+            let [name, rival] = [id, rival].map(|it| self.node.group_name(it.index()));
+            let to = self.node.settings.name_of(to);
+            return Response::refused(format!(
+                "{name} runs apart from {rival}, which is on {to} and has precedence: move that first"
+            ));
+        }
         match self.node.core.order_cluster(&command, now) {
             Ok(stamp) => {
                 self.node.decided(self.view().saying_text(&command));

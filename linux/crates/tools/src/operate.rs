@@ -25,6 +25,10 @@ pub const LIMIT: Duration = Duration::from_millis(5000);
 /// The interval at which the daemon is asked whether groups have moved.
 const EACH: Duration = Duration::from_millis(10);
 
+/// What is said if the daemon has taken a command, and then does not answer.
+const ENDED: &str = "the command was taken, and its result is unknown; the daemon may have exited, \
+    as after a failed stop with `fence_if_stuck`: see its log, and `lifesign status` on another node";
+
 /// The target of groups.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Move {
@@ -267,7 +271,7 @@ fn await_outcome(
     mut judged: impl FnMut(&Status, Instant) -> Result<Option<Outcome>, String>,
 ) -> Result<Outcome, String> {
     loop {
-        let report = report(control)?;
+        let report = report(control).map_err(|error| format!("{ENDED}: {error}"))?;
         let now = clock::now();
         if let Some(outcome) = judged(&report, now)? {
             rehearsal::await_results(control);
@@ -338,6 +342,16 @@ fn place(group: &GroupReport) -> String {
     format!("held by {}", group.holder.as_deref().unwrap_or("nobody"))
 }
 
+/// Returns the place of a group that a move has not brought where it should be.
+fn unmoved(before: &Status, group: &GroupReport) -> String {
+    let earlier = chosen(before, Some(&group.name)).find(|it| it.holder == group.holder);
+    match earlier.zip(group.holder.as_ref()) {
+        Some((it, holder)) if it.token < group.token => format!("back on {holder}"),
+        Some(_) => format!("still {}", place(group)),
+        None => place(group),
+    }
+}
+
 fn outcome(
     before: &Status,
     report: &Status,
@@ -351,14 +365,14 @@ fn outcome(
         let has_moved = has_moved(before, report, group, to);
         all &= has_moved;
         let (name, place) = (&group.name, place(group));
+        let unmoved = unmoved(before, group);
         let took = span(took.as_millis());
         lines.push(match (has_moved, &group.obstacle) {
             (true, _) => format!("{name} is {place}, after {took}"),
             (false, obstacle) => {
-                let still = if group.holder.is_some() { "still " } else { "" };
                 let why = failure(report, group).or(obstacle.as_ref()).unwrap_or(&group.reason);
                 let why = lack_of_successor(report, group).unwrap_or(why);
-                format!("{name} is {still}{place} after {took}: {why}")
+                format!("{name} is {unmoved} after {took}: {why}")
             }
         });
     }
@@ -453,6 +467,14 @@ mod tests {
         assert!(!outcome.has_moved);
         assert!(outcome.text.starts_with("www is still held by beta after "), "{}", outcome.text);
         assert!(outcome.text.ends_with(": it has no quorum"), "{}", outcome.text);
+    }
+
+    #[test]
+    fn a_group_that_has_left_and_returned_is_not_said_to_have_stayed() {
+        let (before, mut back) = (good(), good());
+        back.groups[0].token += 2;
+        let [stayed, returned] = [&before, &back].map(|it| unmoved(&before, &it.groups[0]));
+        assert_ne!(stayed, returned);
     }
 
     #[test]

@@ -2,6 +2,7 @@
 
 use std::iter::repeat;
 
+use lifesign_core::engine::Obstacle;
 use lifesign_core::group::{GroupId, Guard};
 use lifesign_core::node::{LinkId, NodeId};
 use lifesign_node::RestartRefusal;
@@ -321,6 +322,23 @@ fn a_follower_that_starts_nowhere_moves_its_leader_once() {
     world.apply(&Fault::Order { host: 0, group: Some(0), order: Order::Takeover });
     expect_holder(&mut world, 3000, Some(0));
     assert!(world.is_served(1));
+}
+
+#[test]
+fn a_move_tries_a_node_that_has_used_up_its_moves() {
+    let mut world = running(Setup::standard(2, 1), 13);
+    say(&mut world, 0, Order::Standby);
+    for _ in 0..900 {
+        // Outages are excused only while faults go on.
+        world.set_mishap(1, Mishap::Abort(0), true);
+        world.run_for(1000 * MS);
+    }
+    say(&mut world, 0, Order::Takeover);
+    expect_holder(&mut world, 5000, Some(0));
+    assert_eq!(world.engine(1).unwrap().obstacle(group()), Some(Obstacle::Unable));
+    world.set_mishap(1, Mishap::Abort(0), false);
+    say(&mut world, 0, Order::Move(1));
+    expect_holder(&mut world, 3000, Some(1));
 }
 
 #[test]

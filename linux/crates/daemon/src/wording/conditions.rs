@@ -158,7 +158,9 @@ fn cause(condition: &Condition, settings: &Config) -> String {
         Cause::Unable => "this node would not take it; `lifesign why` there says why".to_owned(),
         Cause::Filtered => FILTERED.to_owned(),
         Cause::WasFiltered => format!("as the holder, {FILTERED}; `lifesign takeover` tries again"),
-        Cause::FailedStart => "its last start here failed; `lifesign drill` tries one".to_owned(),
+        Cause::FailedStart => {
+            "its last start here failed; `lifesign takeover` here tries one".to_owned()
+        }
         Cause::Silent => "has not reported its conditions lately".to_owned(),
         Cause::EarlierRelease => "runs an earlier release, which does not rehearse".to_owned(),
     }

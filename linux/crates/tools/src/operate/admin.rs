@@ -13,7 +13,7 @@ use lifesign_os::text::{list, span};
 
 use super::{
     MISMATCH, Outcome, answer, await_outcome, demand_known, failure, followers, has_started,
-    is_move_over, place, report, report_after_checkpoints, report_after_joins,
+    is_move_over, place, report, report_after_checkpoints, report_after_joins, unmoved,
 };
 
 /// What maintenance means for a group.
@@ -86,7 +86,8 @@ pub fn run_admin_command(
         let is_decided = is_done(command, group, report)
             || moved.is_some_and(|it| is_move_over(&before, report, it));
         let is_over = is_known && is_decided || now.has_reached(until);
-        let outcome = is_over.then(|| outcome(command, group, report, word, now.since(start)));
+        let outcome =
+            is_over.then(|| outcome(command, group, (&before, report), word, now.since(start)));
         let (leader, is_late) = (group.filter(|_| is_move), now.has_reached(until));
         Ok(outcome.and_then(|it| followers::added(it, (&before, report), leader, is_late)))
     })
@@ -132,14 +133,14 @@ fn is_done(command: &AdminCommand, group: Option<&str>, report: &Status) -> bool
 fn outcome(
     command: &AdminCommand,
     group: Option<&str>,
-    report: &Status,
+    (before, report): (&Status, &Status),
     word: &AdminStateReport,
     took: Duration,
 ) -> Outcome {
     let is_done = is_done(command, group, report);
     let mut text = match (command, named_group(report, group)) {
         (AdminCommand::Maintain(_) | AdminCommand::Resume, _) | (_, None) => maintenance_text(word),
-        (_, Some(group)) => group_text(command, group, report, &span(took.as_millis())),
+        (_, Some(group)) => group_text(command, group, (before, report), &span(took.as_millis())),
     };
     for sentence in unconfirmed(report, word) {
         text.push('\n');
@@ -162,8 +163,13 @@ fn maintenance_text(word: &AdminStateReport) -> String {
     }
 }
 
-fn group_text(command: &AdminCommand, group: &GroupReport, report: &Status, took: &str) -> String {
-    let (name, place) = (&group.name, place(group));
+fn group_text(
+    command: &AdminCommand,
+    group: &GroupReport,
+    (before, report): (&Status, &Status),
+    took: &str,
+) -> String {
+    let (name, place, unmoved) = (&group.name, place(group), unmoved(before, group));
     let failure = failure(report, group);
     let why = failure.or(group.obstacle.as_ref()).unwrap_or(&group.reason);
     match (command, is_done(command, Some(name), report)) {
@@ -179,9 +185,9 @@ fn group_text(command: &AdminCommand, group: &GroupReport, report: &Status, took
         }
         (_, true) => format!("{name} is {place}, after {took}"),
         (AdminCommand::Move(node), false) if *node != report.node && failure.is_none() => format!(
-            "{name} is still {place} after {took}; to see why, run `lifesign why {name}` on {node}"
+            "{name} is {unmoved} after {took}; to see why, run `lifesign why {name}` on {node}"
         ),
-        (_, false) => format!("{name} is still {place} after {took}: {why}"),
+        (_, false) => format!("{name} is {unmoved} after {took}: {why}"),
     }
 }
 

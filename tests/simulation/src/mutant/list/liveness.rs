@@ -326,6 +326,15 @@ pub(super) const MUTANTS: &[Mutant] = &[
         }],
     ),
     caught(
+        "move-waits-for-a-penalty",
+        "A move tries its target, whatever has failed there.",
+        &[Change {
+            file: "core/node/src/node/fitness.rs",
+            find: ".iter().any(has_failed)",
+            replace: ".iter().take(0).any(has_failed)",
+        }],
+    ),
+    caught(
         "shared-failure-counts-on-serial-links",
         "A failure that all nodes share uses up no move with serial links alone.",
         &[Change {
