@@ -109,4 +109,7 @@ pub enum Alert {
     QuorumDisk(Fault),
     /// A living member does not vote, because it has lost its disk or was declared gone.
     NoVote(NodeId),
+    /// Frames of two machines arrive in the name of a member.
+    #[cfg(feature = "__internal")]
+    Doubled(NodeId),
 }

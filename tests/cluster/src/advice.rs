@@ -69,6 +69,12 @@ impl Site {
             !self.may_advise_recovery.contains(server)
                 && self.world.hosts[*server].advice().iter().any(|it| it.0 == Remedy::Recover)
         };
+        let is_careless = |host: &crate::Member| {
+            host.says_good() && host.advice().iter().any(|it| it.0 == Remedy::SwitchOffCopy)
+        };
+        if self.world.hosts.iter().any(is_careless) {
+            return Err(format!("GOOD is said beside a copy {}", self.world.told()));
+        }
         let rash = (0..SERVERS).find(is_rash);
         rash.map_or(Ok(()), |it| Err(format!("{it} advises a recovery {}", self.world.told())))
     }

@@ -40,6 +40,8 @@ impl<E: Driven> Node<E> {
         all.extend(self.unfencing_alert());
         all.extend(self.disk_fault().map(|fault| (Alert::QuorumDisk(fault), "")));
         all.extend(self.killed.intersection(members).iter().map(|it| (Alert::Killed(it), "")));
+        #[cfg(feature = "__internal")]
+        all.extend(self.strangers.doubled(&self.engine).iter().map(|it| (Alert::Doubled(it), "")));
         let unfed = self.fed.0.filter(|limit| self.now.has_reached(limit.until));
         let unfed = unfed.filter(|_| self.watchdog == crate::watchdog::Device::Armed);
         all.extend(unfed.map(|limit| (Alert::Unfed(limit.group), "")));

@@ -37,6 +37,8 @@ fn conflict(group: GroupId, said: &str, node: &Node) -> String {
     format!("{}: {said}{advice}", node.group_name(group.index()))
 }
 
+const UNMONITORED: &str = ": its script does not report running: it is not monitored";
+
 /// Returns the text of an alert, of which a program has `said` this.
 #[deny(clippy::wildcard_enum_match_arm, reason = "no alert may be dropped")]
 fn alert(alert: Kind, said: &str, node: &Node) -> Option<String> {
@@ -46,9 +48,7 @@ fn alert(alert: Kind, said: &str, node: &Node) -> Option<String> {
         Kind::ServiceUnanswered(group, at) => {
             format!("{}: systemd does not answer: {said}", service(group, at))
         }
-        Kind::ServiceUnmonitored(group, at) => {
-            service(group, at) + ": its script does not report running: it is not monitored"
-        }
+        Kind::ServiceUnmonitored(group, at) => service(group, at) + UNMONITORED,
         Kind::Stray(group, at) => {
             format!("may run here without its group, and cannot be stopped: {}", service(group, at))
         }
@@ -93,6 +93,7 @@ fn alert(alert: Kind, said: &str, node: &Node) -> Option<String> {
         | Kind::StampsUnsaved => format!("{}: {said}", unsaved(alert)),
         Kind::FileWrong => format!("the old configuration stays active: {said}"),
         Kind::SettingsUnknown
+        | Kind::Doubled(_)
         | Kind::OtherBindings(_)
         | Kind::OtherWitness(_)
         | Kind::NoVote(_) => change::alert(alert, node)?,

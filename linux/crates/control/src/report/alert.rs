@@ -86,6 +86,7 @@ pub enum AlertKind {
     RedundancyLost,
     Flapping,
     DaemonKilled,
+    MemberDoubled,
     NoVote,
     ShortPromises,
     QuorumDisk,

@@ -119,6 +119,7 @@ fn of_node(alert: N, settings: &Config) -> (Kind, String) {
         N::Unfed(id) => (Kind::WatchdogUnfed, group(id)),
         N::Conflict(id) => (Kind::AddressConflict, group(id)),
         N::Killed(id) => (Kind::DaemonKilled, member(id)),
+        N::Doubled(id) => (Kind::MemberDoubled, member(id)),
         N::NoVote(id) => (Kind::NoVote, member(id)),
         N::QuorumDisk(_) => (Kind::QuorumDisk, String::new()),
         N::FileWrong => (Kind::FileWrong, String::new()),

@@ -32,8 +32,8 @@ pub(crate) fn report(advice: Advice, settings: &Config, file: &Path) -> AdviceRe
         ),
         Remedy::SwitchOffCopy => format!("a second machine runs as {names}: switch the copy off"),
         Remedy::Restart => format!(
-            "another machine has run as {names}: make sure that it is off, then restart lifesign \
-             on {names}"
+            "a copy of {names} runs or has run: switch it off; if {names} is still lost after \
+             that, restart lifesign there"
         ),
         Remedy::OpenFirewall => format!(
             "heartbeats of {names} arrive, but answer none of this node: {path}; if a copy of this \

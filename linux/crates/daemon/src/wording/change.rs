@@ -124,6 +124,7 @@ pub(super) fn alert(alert: Alert, node: &Node) -> Option<String> {
              one of these witnesses",
             name(server)
         ),
+        Alert::Doubled(member) => format!("two machines run or have run as {}", name(member)),
         Alert::NoVote(member) if engine.gone().contains(member) && !member.is_witness() => format!(
             "{} was declared gone and has no vote: `lifesign apply` admits it again",
             name(member)
