@@ -7,7 +7,7 @@ use alloc::vec::Vec;
 
 use lifesign_core::engine::{Engine, Obstacle};
 use lifesign_core::frame::Flags;
-use lifesign_core::group::{GroupId, Guard};
+use lifesign_core::group::{GroupId, Guard, Role};
 use lifesign_core::node::{NodeId, NodeSet};
 
 /// What would follow if the holder of a group failed.
@@ -226,7 +226,9 @@ fn is_standby(engine: &Engine, group: GroupId, server: NodeId) -> Result<bool, H
         }
         return Ok(session.body.flags.has(Flags::STANDBY));
     }
-    match engine.obstacle(group) {
+    // A claim waits for the holder's promises.
+    let is_claiming = engine.group(group).is_some_and(|it| matches!(it.role(), Role::Claiming(_)));
+    match engine.obstacle(group).filter(|_| !is_claiming) {
         // What stands in the way only as long as the holder lives.
         None
         | Some(

@@ -73,7 +73,7 @@ pub fn reason(reason: Reason, names: Names<'_>) -> String {
             format!("{} also claims the group, and has precedence", name(node))
         }
         Reason::HeldBy(node) => format!("{} holds the group", name(node)),
-        Reason::Unanswered => "no quorum answered the claim in time".to_owned(),
+        Reason::Unanswered => "no quorum supported the claim in time".to_owned(),
         Reason::Standby => "the operator has put this node on standby for the group".to_owned(),
         Reason::Failback(node) => {
             format!("the group is offered to its preferred node {}", name(node))

@@ -6,7 +6,7 @@ use lifesign_node::alert::Alert;
 use lifesign_node::input::Input;
 use lifesign_node::outlook::Outlook;
 use lifesign_node::verdict::Verdict;
-use lifesign_tests::fault::{Fault, Order};
+use lifesign_tests::fault::{Fault, Manner, Order};
 use lifesign_tests::seen::Seen;
 use lifesign_tests::story::{MS, expect_holder, safe};
 use lifesign_tests::world::{Mishap, Setup, World};
@@ -82,6 +82,18 @@ fn a_start_is_not_good_before_its_monitor_has_succeeded() {
     expect_holder(&mut world, 3000, Some(1));
     assert_eq!(world.daemon(1).unwrap().alerts(), []);
     assert_eq!(world.daemon(0).unwrap().verdict(), Verdict::Good);
+}
+
+#[test]
+fn a_node_that_claims_a_stuck_group_knows_that_it_would_take_it() {
+    let mut world = World::running(Setup::standard(2, 1), 1);
+    world.apply(&Fault::Agent { host: 0, group: 0, manner: Manner::FailStop });
+    order(&mut world, 1, Order::Takeover);
+    for _ in 0..30 {
+        world.run_for(100 * MS);
+        let outlook = world.daemon(1).unwrap().outlook(GroupId::new(0).unwrap());
+        assert!(matches!(outlook, Some(Outlook::Successor(..))), "{outlook:?}");
+    }
 }
 
 #[test]

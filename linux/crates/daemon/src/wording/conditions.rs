@@ -128,7 +128,7 @@ fn cause(condition: &Condition, settings: &Config) -> String {
              all members the same keys, and reload them"
         ),
         Cause::UntoldKeys => format!("{member} is a witness, and does not say which keys it has"),
-        Cause::Unconfirmed => format!("{member} has not reported that the group has started"),
+        Cause::Unconfirmed => format!("{member} holds it, and does not report that it runs"),
         Cause::Loss(answered, asked) => {
             format!("{subject} on {member} answers {answered} of {asked} requests")
         }
