@@ -178,6 +178,19 @@ mod tests {
     use super::*;
 
     #[test]
+    fn the_node_learns_of_data_without_a_guard() {
+        let head = EXAMPLE[..EXAMPLE.find("start = ").unwrap()].replace("guard = ", "# ");
+        for (program, has_data) in [("/bin/mount", true), ("/bin/web", false)] {
+            let text = format!("{head}start = ['{program}']\nstop = ['/bin/true']");
+            let settings = Config::parse("test.toml", &text).unwrap();
+            let config = config(&settings, settings.node("alpha").unwrap(), true, None);
+            let mut expected = config.groups[0].clone();
+            expected.set_data(has_data);
+            assert_eq!(config.groups[0], expected);
+        }
+    }
+
+    #[test]
     fn the_node_gets_the_min_score_of_the_file() {
         let head = &EXAMPLE[..EXAMPLE.find("start = ").unwrap()];
         let keys = "promotable = true\nagent = 'ocf:own:db'\nscore = ['/a']\nmin_score = 3";

@@ -100,6 +100,35 @@ fn in_maintenance_what_fails_is_shown_and_nothing_is_done_about_it() {
 }
 
 #[test]
+fn in_maintenance_a_dead_service_moves_unless_it_has_data() {
+    let service = |name: &str| {
+        format!(
+            "[[group.service]]\nname = 'it'\nstart = ['DIRECTORY/{name}']\nstop = ['/bin/true']\n\
+             monitor = ['DIRECTORY/monitor']\nmonitor_interval = '100ms'\n"
+        )
+    };
+    // Unlike the first group, it has no written guard.
+    let second = "[[group]]\nname = 'more'\naddresses = ['10.77.0.150/24']\n";
+    let services = format!("{}{second}{}", service("web"), service("mount"));
+    trial::run(PROGRAM, Setup::patient_pair().with_services(&services), |trial| {
+        for name in ["mount", "web"] {
+            trial.write_script(name, "#!/bin/sh\ntouch DIRECTORY/$LIFESIGN_NODE.$LIFESIGN_GROUP\n");
+        }
+        trial.write_script(
+            "monitor",
+            "#!/bin/sh\n[ -e DIRECTORY/$LIFESIGN_NODE.$LIFESIGN_GROUP ]\n",
+        );
+        trial.begin();
+        trial.order("alpha", &["takeover"]);
+        trial.order("alpha", &["maintenance", "on", "--for", "1h"]);
+        let place = trial.cluster().directory().to_owned();
+        ["alpha.www", "alpha.more"].iter().for_each(|it| fs::remove_file(place.join(it)).unwrap());
+        trial.await_that("the web server moves", |_| place.join("beta.www").exists());
+        trial.expect_throughout(2_000, "the mount stays", |_| !place.join("beta.more").exists());
+    });
+}
+
+#[test]
 fn maintenance_outlives_its_node_and_a_restart_and_ends_by_itself() {
     tried(pair(), |trial| {
         trial.order("alpha", &["maintenance", "on", "--for", "20s"]);

@@ -335,6 +335,15 @@ pub(super) const MUTANTS: &[Mutant] = &[
         }],
     ),
     caught(
+        "maintenance-moves-unguarded-data",
+        "Storage without a written guard stays on its holder in maintenance too.",
+        &[Change {
+            file: "linux/crates/daemon/src/node_config.rs",
+            find: "unguarded_service(group).is_some()",
+            replace: "unguarded_service(group).is_some() && false",
+        }],
+    ),
+    caught(
         "shared-failure-counts-on-serial-links",
         "A failure that all nodes share uses up no move with serial links alone.",
         &[Change {
