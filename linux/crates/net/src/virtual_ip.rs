@@ -54,7 +54,7 @@ mod macvlan;
 mod many;
 pub(crate) mod message;
 pub mod monitor;
-pub mod nat_thread;
+mod nat_thread;
 pub mod ndp;
 mod neighbour;
 pub mod neighbour_questions;
@@ -91,6 +91,7 @@ pub use self::group_interfaces::GroupInterfaces;
 pub use self::interface_choice::AdapterStatus;
 pub use self::interface_set::NetworkAdapters;
 pub use self::mac::MacPlan;
+pub use self::nat_thread::AbsentTables;
 pub use self::neighbour_questions::Learned;
 pub use self::place::ServiceAddress;
 #[doc(hidden)]

@@ -10,8 +10,7 @@ use lifesign_host::config::Config;
 use lifesign_net::virtual_ip::counters::ServiceAdapter;
 use lifesign_net::virtual_ip::event::AddressEvent;
 use lifesign_net::virtual_ip::mac::written;
-use lifesign_net::virtual_ip::nat_thread::AbsentTables;
-use lifesign_net::virtual_ip::{Learned, ServiceAddress};
+use lifesign_net::virtual_ip::{AbsentTables, Learned, ServiceAddress};
 use lifesign_node::input::Input;
 
 use super::{Group, Groups};
