@@ -38,6 +38,8 @@ pub(crate) struct Surroundings<'s> {
     pub(crate) floor: GroupFloor,
     /// The own stamp, if it is on the disk.
     pub(crate) saved: Option<Mark>,
+    /// Whether this server has authority now. After a stall it may hold the group without.
+    pub(crate) has_authority: bool,
     /// Whether this server has kept its authority through a recovery, which has voided that stamp.
     pub(crate) needs_stamp: bool,
     /// Whether this server's network may have failed, so that another one should serve.
@@ -158,6 +160,10 @@ impl Primary {
     pub(crate) fn review(&mut self, around: &Surroundings<'_>) -> Option<Mark> {
         if !around.floor.is_leading() {
             self.enter(Phase::Over, around.now);
+        }
+        // A mark above the floor of a successor would make that one stale.
+        if !around.has_authority && self.phase < Phase::Demoting {
+            return None;
         }
         let is_overtaken = around.floor.highest() > self.mark.0 && self.phase < Phase::Demoting;
         let has_followers = matches!(self.phase, Phase::Serving | Phase::Closing);

@@ -499,6 +499,22 @@ fn a_holder_that_has_lost_its_authority_makes_no_more_marks() {
     expect(world, None);
 }
 
+/// It wakes to the floor of its successor, and does not know yet that it has one.
+#[test]
+fn a_holder_that_wakes_from_a_stall_makes_no_mark_before_it_has_authority_again() {
+    for (mode, stall) in
+        MODES.into_iter().flat_map(|it| (40..90).step_by(7).map(move |at| (it, at)))
+    {
+        let world = &mut running(THREE, Guard::Address, mode);
+        world.hosts[0].stop = 300;
+        world.cut_between(0, 1);
+        world.hosts[0].pause(world.now + stall);
+        live(world, 300);
+        (1..3).for_each(|server| world.restart(server, 50));
+        live(world, LONG);
+    }
+}
+
 /// The witness is still answering the claim, with the old floor, when the new one is raised.
 #[test]
 fn an_answer_with_an_earlier_floor_confirms_nothing() {

@@ -191,9 +191,8 @@ impl<E: Driven> Node<E> {
             peers,
             floor: *self.engine.floor(id)?,
             saved: replica.copy.stamp.filter(|_| is_saved).map(|stamp| stamp.mark),
-            needs_stamp: self.has_void_stamp(id)
-                && self.engine.may_have(id)
-                && self.engine.authority_end(id).is_some_and(|end| self.now < end),
+            has_authority: self.engine.authority_end(id).is_some_and(|end| self.now < end),
+            needs_stamp: self.has_void_stamp(id) && self.engine.may_have(id),
             is_cut_off: config.is_synchronous && is_silent && !is_kept,
             now: self.now,
         })

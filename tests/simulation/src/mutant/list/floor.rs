@@ -13,6 +13,15 @@ pub(super) const MUTANTS: &[Mutant] = &[
         }],
     ),
     caught(
+        "marks-after-a-stall",
+        "F1: A holder that wakes from a stall makes no mark before it has authority again.",
+        &[Change {
+            file: "core/node/src/primary.rs",
+            find: "!around.has_authority && self.phase < Phase::Demoting",
+            replace: "!around.has_authority && self.phase < Phase::Preparing",
+        }],
+    ),
+    caught(
         "mark-made-twice",
         "F1: Each mark of a holder is above its last.",
         &[Change {
