@@ -24,6 +24,8 @@ use crate::service::action::Action;
 
 /// For how long at most a penalty keeps a node from a group that nobody serves.
 const LONGEST_BACK_OFF: Duration = Duration::from_millis(30_000);
+/// The same after the end of a primary, which is never restarted in place.
+const PRIMARY_BACK_OFF: Duration = Duration::from_millis(2000);
 
 /// The service and the command that have failed, unless it was a route, and what they have said.
 type Cause = (Option<(usize, Action)>, String);
@@ -185,9 +187,11 @@ impl Failures {
     }
 
     /// Takes in whether the group is down while this node is penalised. Returns whether that has
-    /// lasted for so long that this node tries it.
-    pub(crate) fn handle_down(&mut self, is_down: bool, now: Instant) -> bool {
-        self.retry = is_down.then(|| self.retry.unwrap_or(now + LONGEST_BACK_OFF));
+    /// lasted for so long that this node tries it. The group `has_replica` as its first service.
+    pub(crate) fn handle_down(&mut self, is_down: bool, has_replica: bool, now: Instant) -> bool {
+        let has_ended = matches!(self.last, Some((Some((0, Action::Monitor)), _)));
+        let back_off = if has_replica && has_ended { PRIMARY_BACK_OFF } else { LONGEST_BACK_OFF };
+        self.retry = is_down.then(|| self.retry.unwrap_or(now + back_off));
         let is_due = self.retry.take_if(|due| now.has_reached(*due)).is_some();
         if is_due {
             (self.is_reprieved, self.was_penalised) = (true, false);

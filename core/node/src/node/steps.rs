@@ -185,7 +185,7 @@ impl<E: Driven> Node<E> {
         let could_take = |peer: &NodeId| {
             *peer != me && peers.session(*peer).is_some_and(|it| !it.body.flags.has(Flags::STANDBY))
         };
-        if group.failures.handle_down(is_down, self.now) {
+        if group.failures.handle_down(is_down, group.replica.is_some(), self.now) {
             self.out.tell(News::LastResort(id));
         } else if group.failures.handle_timeout(self.now) {
             self.out.tell(News::PenaltyOver(id));

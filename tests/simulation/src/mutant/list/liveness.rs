@@ -26,8 +26,8 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "A penalised node tries a group that nobody serves.",
         &[Change {
             file: "core/node/src/failures.rs",
-            find: "now + LONGEST_BACK_OFF",
-            replace: "now + LONGEST_BACK_OFF.times(999)",
+            find: "now + back_off",
+            replace: "now + back_off.times(999)",
         }],
     ),
     caught(
