@@ -72,8 +72,9 @@ impl Check {
         }
     }
 
-    fn next(&self) -> Instant {
-        self.running.map_or(self.due, |(_, overdue)| overdue.max(self.due))
+    fn next(&self) -> Option<Instant> {
+        let next = self.running.map_or(self.due, |(_, overdue)| overdue.max(self.due));
+        self.config.replica.is_none().then_some(next)
     }
 }
 
@@ -92,7 +93,7 @@ impl Checks {
     /// Runs the checks of `group` whose time has come.
     pub(crate) fn handle_timeout(&mut self, group: GroupId, out: &mut Effects, now: Instant) {
         for (at, check) in self.all.iter_mut().enumerate() {
-            if !now.has_reached(check.next()) {
+            if !check.next().is_some_and(|next| now.has_reached(next)) {
                 continue;
             }
             if check.running.is_some() {
@@ -128,8 +129,14 @@ impl Checks {
         self.sum_up(now);
     }
 
+    /// Takes in the result of a check that runs no job.
+    pub(crate) fn handle_result(&mut self, at: usize, is_good: bool, now: Instant) {
+        self.all.get_mut(at).into_iter().for_each(|check| check.judge(is_good, now));
+        self.sum_up(now);
+    }
+
     pub(crate) fn poll_timeout(&self) -> Option<Instant> {
-        self.all.iter().map(Check::next).min()
+        self.all.iter().filter_map(Check::next).min()
     }
 
     /// Returns the checks, in the order of the configuration.

@@ -5,7 +5,7 @@ use alloc::vec::Vec;
 
 use lifesign_core::fence::FenceDevice;
 use lifesign_core::floor::GroupName;
-use lifesign_core::group::{GroupId, Guard};
+use lifesign_core::group::{GroupId, GroupSet, Guard};
 use lifesign_core::node::{LinkId, NodeId, NodeSet};
 use lifesign_core::time::Duration;
 
@@ -74,9 +74,18 @@ pub struct GroupConfig {
     pub(crate) fences_if_stuck: bool,
     /// Whether its services have data, whatever its guard says.
     pub(crate) has_data: bool,
+    /// The groups whose holders it leaves to them while another node is as healthy.
+    pub(crate) avoid: GroupSet,
+    /// The nodes of its second site.
+    pub(crate) remote: NodeSet,
 }
 
 impl GroupConfig {
+    /// Returns whether two nodes are at different sites.
+    pub(crate) const fn are_remote(&self, one: NodeId, other: NodeId) -> bool {
+        self.remote.contains(one) != self.remote.contains(other)
+    }
+
     /// Returns whether it has services that must not run on two nodes at once.
     pub(crate) fn has_exclusive_services(&self) -> bool {
         !self.services.is_empty() && (self.guard != Guard::Address || self.has_data)
@@ -93,6 +102,16 @@ impl GroupConfig {
     /// Says whether the services of the group have data, whatever its guard says.
     pub const fn set_data(&mut self, has_data: bool) {
         self.has_data = has_data;
+    }
+
+    /// Sets the groups that it avoids.
+    pub const fn set_avoid(&mut self, groups: GroupSet) {
+        self.avoid = groups;
+    }
+
+    /// Sets the nodes of its second site.
+    pub const fn set_remote(&mut self, nodes: NodeSet) {
+        self.remote = nodes;
     }
 }
 
@@ -115,6 +134,8 @@ impl Default for GroupConfig {
             replica: None,
             fences_if_stuck: false,
             has_data: false,
+            avoid: GroupSet::EMPTY,
+            remote: NodeSet::EMPTY,
         }
     }
 }
@@ -172,6 +193,16 @@ pub struct CheckConfig {
     pub weight: Option<u16>,
     /// Whether it can watch for a whole interval, and answer at once when something fails.
     pub can_watch: bool,
+    /// The group whose replica it is about, and the lag at which it fails. Then it runs no job.
+    pub(crate) replica: Option<(Option<GroupId>, Duration)>,
+}
+
+#[cfg(feature = "__internal")]
+impl CheckConfig {
+    /// Makes it a check of this node's replica of a group. Without the group it fails.
+    pub const fn set_replica(&mut self, group: Option<GroupId>, max_lag: Duration) {
+        self.replica = Some((group, max_lag));
+    }
 }
 
 /// One action.

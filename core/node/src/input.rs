@@ -124,6 +124,16 @@ pub enum Outcome {
     Copy(Identity),
     /// What a fence agent has answered.
     Fence(AgentAnswer),
+    /// What `caught_up` has found, if it tells positions.
+    #[cfg(feature = "__internal")]
+    Positions {
+        /// Whether it has succeeded.
+        has_all: bool,
+        /// The primary's position when it began.
+        written: u64,
+        /// How far the replica has replayed.
+        replayed: u64,
+    },
 }
 
 /// What people are told of the end of a job.

@@ -31,6 +31,7 @@
 //! | [`replica`], [`election`] | what is done with a replica, and which one is promoted |
 //! | [`stamp`], [`succession`] | whether a replica has all data, and for whom its group waits |
 //! | `primary`, [`replication`] | which replicas the holder waits for and stamps |
+//! | `lag` | how far a replica is behind for its readers |
 //! | `serial_notes` | which note a frame carries where no network does |
 //! | [`fencing`], [`reset_line`] | by what a server is fenced, and whether that has worked |
 //! | [`watchdog`] | until when the machine is fed |
@@ -66,6 +67,7 @@ mod fingerprint;
 pub mod first_sweep;
 pub mod input;
 pub mod interface;
+mod lag;
 pub mod lifecycle;
 mod node;
 pub mod outlook;
@@ -92,4 +94,6 @@ pub mod witness_keys;
 pub use self::node::RestartRefusal;
 #[cfg(feature = "__internal")]
 pub use self::node::checkpoint::LONGEST_CHECKPOINT;
+#[cfg(feature = "__internal")]
+pub use self::node::readers::Readable;
 pub use self::node::{Group, Node, Refusal, Start, Wake};

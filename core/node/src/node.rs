@@ -20,6 +20,7 @@ mod other_services;
 mod promotion;
 mod proof;
 mod quorum_disk;
+pub(crate) mod readers;
 mod rehearsing;
 mod replica_status;
 mod replicas;
@@ -439,7 +440,7 @@ impl<E: Driven> Node<E> {
         match job {
             Job::Service(command, _) => self.handle_service_ended(command, outcome, said),
             #[cfg(feature = "__internal")]
-            Job::Checkpoint(_) => {}
+            Job::Checkpoint(group) => self.handle_checkpointed(group),
             Job::Sweep(command) => self.handle_swept(command.group, outcome),
             Job::Check(group, ..) => {
                 if let Some(group) = self.groups.get_mut(group.index()) {

@@ -111,6 +111,8 @@ pub(crate) struct Rehearsed {
     pub(crate) has_failed: bool,
     /// Whether it has not passed, which may be for lack of a result.
     pub(crate) is_open: bool,
+    /// How many groups it holds that this one avoids.
+    pub(crate) avoided: u32,
 }
 
 type Rehearsals<'r> = &'r dyn Fn(GroupId, NodeId) -> Rehearsed;
@@ -181,7 +183,8 @@ fn choose(
         let doubt = (!is_ready)
             .then_some(Doubt::Unready)
             .or_else(|| is_impaired.then_some(Doubt::Impaired));
-        let rank = if doubt.is_some() || is_standby { (1, 0) } else { (0, lost_weight) };
+        let is_last = doubt.is_some() || is_standby;
+        let rank = if is_last { (1, 0, 0) } else { (0, lost_weight, rehearsed.avoided) };
         let open = rehearsed.is_open.then_some(Doubt::Impaired);
         able.push((rank, server, doubt.or(unfenced).or(open)));
     }

@@ -8,6 +8,8 @@
 //! A synchronous primary acknowledges nothing until the floor is saved. An asynchronous one cannot
 //! wait, so it is demoted if that takes too long: until then, the replica that it has left behind
 //! can still be promoted.
+//!
+//! A remote replica is never taken in. So it has no stamp, and only a person promotes it.
 
 mod follower;
 mod scores;
@@ -260,6 +262,7 @@ impl Primary {
             let since = if is_alive { it.since } else { now };
             *it = Follower { ticket, since, ..Follower::new(it.server, now) };
         }
+        it.is_remote = around.peers.iter().any(|peer| peer.server == it.server && peer.is_remote);
         let score =
             report.filter(|_| ticket.is_some() && ticket == it.ticket).and_then(Report::score);
         if score != it.score.0 {
@@ -269,8 +272,9 @@ impl Primary {
             self.compare_scores(it, around);
         }
         let limit = if is_closing { config.probe.times(CLOSING_PROBES) } else { config.lag_limit };
-        let is_lost = it.stage == Stage::In
-            && (it.ticket != ticket || it.is_detached && !is_closing || it.lag(now) >= limit);
+        let has_failed =
+            it.ticket != ticket || it.is_detached && !is_closing || it.lag(now) >= limit;
+        let is_lost = it.stage == Stage::In && (has_failed || it.is_remote);
         it.suspect = it.suspect.or(Some(now)).filter(|_| is_lost);
         let is_well = self.well.0 >= it.suspect && !around.is_cut_off;
         let is_dropped = is_lost && (is_well || is_closing || !is_alive);
@@ -290,7 +294,8 @@ impl Primary {
         let is_measured = self.is_blind.is_some() || !config.has_score;
         let has_data = score >= Some(config.least_score);
         if is_measured && has_data && !is_far && it.lag(now) < config.probe.times(2) {
-            it.stage = Stage::In;
+            it.has_joined = true;
+            it.stage = if it.is_remote { it.stage } else { Stage::In };
         }
     }
 
@@ -377,7 +382,15 @@ impl Primary {
     ) {
         let follower = self.followers.iter_mut().find(|it| it.ticket == Some(ticket));
         let Some(it) = follower else { return };
-        let has_all = outcome == Outcome::Good;
+        let has_all = match outcome {
+            #[cfg(feature = "__internal")]
+            Outcome::Positions { has_all, written, replayed } => {
+                it.replay = Some(it.backlog.measure(written, replayed, began));
+                has_all
+            }
+            _ => outcome == Outcome::Good,
+        };
+        it.has_joined |= has_all || it.backlog.has_advanced;
         // One command runs at a time, so this was in force when the question began.
         let is_awaited = self.waits.0.is_some_and(|servers| servers.contains(it.server));
         self.is_doubted |= !has_all && it.behind.is_none();
@@ -386,13 +399,15 @@ impl Primary {
         let was_out = it.stage == Stage::Out;
         it.stage = match it.stage {
             Stage::In => Stage::In,
-            _ if !has_all => Stage::Out,
+            _ if !has_all || it.is_remote => Stage::Out,
             _ if is_awaited || !config.is_synchronous => Stage::In,
             _ => Stage::Near,
         };
         it.due = match it.stage {
             Stage::Near if was_out => now,
-            Stage::Out if it.lag(now) < config.lag_limit => now + config.probe.scaled(1, 5),
+            Stage::Out if !it.is_remote && it.lag(now) < config.lag_limit => {
+                now + config.probe.scaled(1, 5)
+            }
             _ => now + config.probe,
         };
     }

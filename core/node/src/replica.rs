@@ -18,8 +18,9 @@ use crate::config::ReplicaConfig;
 use crate::election::objection::Objection;
 use crate::election::{self};
 use crate::input::Outcome;
+use crate::lag::Lag;
 use crate::primary::Primary;
-use crate::replication::{PrimaryReport, Report};
+use crate::replication::{PrimaryReport, Report, Ticket};
 use crate::standing::{ReplicaRole, Score, Standing};
 
 pub use self::task::{Found, Task, Verdict};
@@ -101,6 +102,10 @@ pub struct Replica {
     has_proved: bool,
     /// The promotion of which a person wants a new copy here.
     pub(crate) reinit: Option<Token>,
+    /// When the last checkpoint has ended that this server has ordered.
+    pub(crate) checkpointed: Option<Instant>,
+    /// What a holder has last said of its lag, and of which copy, unless it has not run since.
+    pub(crate) lag: Option<(Lag, Ticket)>,
     /// What the others were told last, and when.
     pub(crate) reported: Option<(Report, Instant)>,
     /// When it is looked at next.

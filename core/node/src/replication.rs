@@ -95,7 +95,7 @@ pub(crate) struct FollowerReport {
 pub struct Progress {
     /// In a word.
     pub state: State,
-    /// For how long it has lacked a write, if that is known.
+    /// For how long it has lacked a write, or not replayed it, if that is known.
     pub lag: Option<Duration>,
     /// Whether it would be promoted if the holder failed.
     pub is_current: bool,
@@ -157,6 +157,8 @@ pub(crate) struct Peer<'r> {
     pub(crate) rank: usize,
     pub(crate) is_alive: bool,
     pub(crate) is_earlier: bool,
+    /// Whether it is at the other site than this server.
+    pub(crate) is_remote: bool,
     pub(crate) report: Option<&'r Report>,
     /// Whether that report is recent.
     pub(crate) is_fresh: bool,

@@ -89,6 +89,9 @@ pub enum Unready {
     Outweighed(NodeId, u16),
     /// Its checks have recovered less than `hold_off` ago.
     HoldOff,
+    /// It holds this group, which the other one avoids.
+    #[cfg(feature = "__internal")]
+    Avoids(GroupId),
 }
 
 /// The standings of all servers.

@@ -243,8 +243,8 @@ impl Probe {
         }
     }
 
-    fn from_inner(probe: health_check::Probe, cluster: &str) -> Self {
-        match probe {
+    fn from_inner(probe: health_check::Probe, cluster: &str) -> Option<Self> {
+        Some(match probe {
             health_check::Probe::Command(command) => Self::Command(words(command)),
             health_check::Probe::Disk(disk) => {
                 Self::Command(words(reservation::check(cluster, &disk)))
@@ -255,7 +255,8 @@ impl Probe {
             health_check::Probe::Http(address) => Self::Http(Address(address)),
             health_check::Probe::File(path) => Self::File(path),
             health_check::Probe::Adapter(names) => Self::Adapter(names),
-        }
+            health_check::Probe::Replica { .. } => return None,
+        })
     }
 }
 
@@ -300,14 +301,14 @@ impl Group {
         let check = |own: health_check::Check| {
             let is_required =
                 it.require_ready && !matches!(own.probe, health_check::Probe::Disk(_));
-            Check {
-                probe: Probe::from_inner(own.probe, cluster),
+            Some(Check {
+                probe: Probe::from_inner(own.probe, cluster)?,
                 interval: own.interval,
                 limit: own.limit,
                 rise: own.rise,
                 fall: own.fall,
                 weight: own.weight.or_else(|| REQUIRED.filter(|_| is_required)),
-            }
+            })
         };
         let service = |(at, service)| Service::from_inner(service, at < early);
         Self {
@@ -324,7 +325,7 @@ impl Group {
             failure_window: it.failure_window,
             moves: it.moves,
             services: it.services.into_iter().enumerate().map(service).collect(),
-            ready: it.ready.into_iter().map(check).collect(),
+            ready: it.ready.into_iter().filter_map(check).collect(),
             callers: it.callers,
             with: it.with,
             apart: it.apart,

@@ -5,8 +5,8 @@
 use lifesign::settings::Settings;
 use lifesign::settings::model::own::dns::Plan;
 use lifesign::settings::model::own::route::RoutePlan;
-use lifesign::settings::routing::Routing;
 use lifesign::settings::witness::WitnessSettings;
+use lifesign_host::config::Config;
 
 use crate::demand_none;
 use crate::markdown::{Page, quoted, read, top};
@@ -133,7 +133,7 @@ fn a_default_changes_nothing() {
 }
 
 fn digest(file: &str) -> Option<u32> {
-    Some(Routing::parse("", file).ok()?.digest(Settings::parse("", file).ok()?.digest()))
+    Some(Config::parse("", file).ok()?.digest())
 }
 
 /// Returns the digests of files with another value of `key`.

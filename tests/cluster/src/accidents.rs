@@ -26,7 +26,40 @@ pub fn play_with(seed: u64, files: &[usize]) -> Result<u64, String> {
     let mode =
         random.pick(&[Mode::Synchronous, Mode::Synchronous, Mode::Asynchronous, Mode::Scored]);
     let (file, guard) = (random.pick(files), random.pick(&[Guard::Stop, Guard::Fence]));
-    let mut world = World::replicated(random.bits(), file, guard, mode);
+    let world = World::replicated(random.bits(), file, guard, mode);
+    play_in(world, (seed, random), files)
+}
+
+/// Does the same with synchronous replicas whose old primary is not waited for.
+///
+/// # Errors
+/// What an oracle has found.
+pub fn play_without_stop_guard(seed: u64) -> Result<u64, String> {
+    let mut random = Random::new(seed);
+    let mut world =
+        World::replicated(random.bits(), random.pick(&FILES), Guard::Address, Mode::Synchronous);
+    // Its demotion ends long after the next promotion.
+    world.hosts.iter_mut().for_each(|host| host.stop = random.pick(&[0, 60, 200]));
+    play_in(world, (seed, random), &FILES)
+}
+
+/// Does the same on three nodes, of which the third is remote, with readers.
+///
+/// # Errors
+/// What an oracle has found.
+pub fn play_with_remote(seed: u64) -> Result<u64, String> {
+    let mut random = Random::new(seed);
+    let mode = random.pick(&[Mode::Synchronous, Mode::Asynchronous, Mode::Scored]);
+    let mut world = World::replicated(random.bits(), random.pick(&[1, 3]), Guard::Stop, mode);
+    world.hosts.iter_mut().for_each(|host| (host.remote, host.has_readers) = (0b100, true));
+    play_in(world, (seed, random), &[1, 3, 6])
+}
+
+fn play_in(
+    mut world: World,
+    (seed, mut random): (u64, Random),
+    files: &[usize],
+) -> Result<u64, String> {
     let has_network = world.in_force().text().witness != Some(DONGLE) || seed.is_multiple_of(2);
     world.hosts.iter_mut().for_each(|host| host.has_network = has_network);
     world.pass(300)?;
@@ -61,7 +94,7 @@ pub fn play_with(seed: u64, files: &[usize]) -> Result<u64, String> {
 fn befall(world: &mut World, server: usize, random: &mut Random) {
     let (any, span) = (random.pick(&[server, server, WITNESS, DONGLE]), random.below(400));
     let host = &mut world.hosts[server];
-    match random.below(18) {
+    match random.below(19) {
         0 | 1 => world.restart(any, span),
         2 => (0..HOSTS).for_each(|host| world.restart(host, random.below(300))),
         3 | 4 => world.part(random.below(1 << HOSTS)),
@@ -73,6 +106,7 @@ fn befall(world: &mut World, server: usize, random: &mut Random) {
         10 => (host.latency, host.database.delay) = (random.below(12), random.below(7)),
         11 => host.database.refuses = true,
         12 => host.cannot_stamp = true,
+        13 => _ = host.order(|node, id, now| node.order_reinit(id, now)),
         _ => heal(world),
     }
 }

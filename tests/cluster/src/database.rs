@@ -3,6 +3,7 @@
 //!
 //! A copy is a log of writes. A replica takes those of its source as long as their histories agree.
 
+use lifesign_core::group::Guard;
 use lifesign_core::time::Duration;
 use lifesign_node::config::ReplicaConfig;
 use lifesign_node::effect::JobId;
@@ -14,6 +15,8 @@ use super::{SERVERS, World};
 
 /// After so many milliseconds of lag a replica is left behind.
 pub const LAG_LIMIT: u64 = 50;
+/// From so many milliseconds of lag on, a standby serves no readers.
+pub const MAX_LAG: u64 = 200;
 /// The writes of so many milliseconds may be lost with asynchronous replicas: the limit, and the
 /// time to raise the floor over a bad network.
 const LOSS_LIMIT: u64 = LAG_LIMIT + 100;
@@ -37,6 +40,7 @@ impl Mode {
         config.is_synchronous = self == Self::Synchronous;
         (config.probe, config.lag_limit) = (millis(LAG_LIMIT / 5), millis(LAG_LIMIT));
         config.monitor_interval = millis(100);
+        config.set_upkeep(self == Self::Synchronous);
         config
     }
 }
@@ -50,6 +54,7 @@ pub(super) enum Command {
     Promote,
     /// The group's monitor.
     Watch,
+    Checkpoint,
     /// With the hosts that it is about, one bit each.
     Task(Task, u8),
 }
@@ -60,7 +65,8 @@ pub struct Database {
     log: Vec<Write>,
     copy: u64,
     runs: bool,
-    pub(super) is_promoted: bool,
+    /// Whether it takes writes.
+    pub is_promoted: bool,
     source: Option<usize>,
     /// For whom it waits. A start forgets that.
     waits: u8,
@@ -68,6 +74,10 @@ pub struct Database {
     pub is_stalled: bool,
     /// How many milliseconds writes need to come here.
     pub delay: u64,
+    /// At how many writes its replay stands still, if it does.
+    pub replay_stop: Option<usize>,
+    /// When it has last ended a checkpoint.
+    pub checkpointed: Option<u64>,
     /// Whether its score is zero while it is promoted.
     pub has_frozen_score: bool,
     /// Whether its `follow` fails.
@@ -119,7 +129,11 @@ impl Database {
     }
 
     pub(super) fn begin(&mut self, id: JobId, command: Command, now: u64) {
-        let takes = if matches!(command, Command::Task(Task::CaughtUp, _)) { 5 } else { 2 };
+        let takes = match command {
+            Command::Checkpoint => 30,
+            Command::Task(Task::CaughtUp, _) => 5,
+            _ => 2,
+        };
         self.commands.push((id, command, now + takes, self.log.len()));
     }
 
@@ -141,6 +155,7 @@ impl Database {
             Task::Start => self.runs = true,
             Task::Stop | Task::Kill => self.crash(),
             Task::Demote => self.is_promoted = false,
+            Task::Discard => self.wipe(),
             _ if !self.runs => return Outcome::Bad,
             Task::Score if self.is_promoted && self.has_frozen_score => return Outcome::Score(0),
             Task::Score => return Outcome::Score(self.log.len() as u64),
@@ -167,6 +182,8 @@ pub struct Ledger {
     pub is_idle: bool,
     /// How many promotions there were.
     pub promotions: u64,
+    /// The host that has last taken a write.
+    primary: Option<usize>,
 }
 
 impl Ledger {
@@ -185,7 +202,7 @@ impl World {
             for (id, command, _, rows) in
                 commands.extract_if(.., |it| it.2 <= self.now).collect::<Vec<_>>()
             {
-                let outcome = self.end_command(host, command, rows);
+                let outcome = self.end_command((host, mode), command, rows);
                 self.hosts[host].end_job(id, outcome);
             }
             self.replicate(host);
@@ -196,12 +213,21 @@ impl World {
         Ok(())
     }
 
-    fn end_command(&mut self, host: usize, command: Command, rows: usize) -> Outcome {
+    fn end_command(
+        &mut self,
+        (host, mode): (usize, Mode),
+        command: Command,
+        rows: usize,
+    ) -> Outcome {
         let good_if = |is_good| if is_good { Outcome::Good } else { Outcome::Bad };
         let own = &mut self.hosts[host].database;
         match command {
             _ if own.is_hung => Outcome::Bad,
             Command::Watch => good_if(own.is_promoted),
+            Command::Checkpoint => {
+                own.checkpointed = Some(self.now);
+                Outcome::Good
+            }
             Command::Promote => {
                 (own.is_promoted, own.source) = (own.runs && !own.refuses, None);
                 self.ledger.promotions += u64::from(own.is_promoted);
@@ -213,8 +239,16 @@ impl World {
             }
             Command::Task(Task::CaughtUp, hosts) => {
                 let replica = hosts.trailing_zeros() as usize;
-                let there = self.received(host, replica);
-                there.map_or(Outcome::Found(Found::Down), |there| good_if(there >= rows))
+                let stop = self.hosts[replica].database.replay_stop.unwrap_or(usize::MAX);
+                match self.received(host, replica) {
+                    None => Outcome::Found(Found::Down),
+                    Some(there) if mode == Mode::Synchronous => Outcome::Positions {
+                        has_all: there >= rows,
+                        written: rows as u64,
+                        replayed: there.min(stop) as u64,
+                    },
+                    Some(there) => good_if(there >= rows),
+                }
             }
             Command::Task(task, hosts) => own.run(task, hosts),
         }
@@ -264,9 +298,19 @@ impl World {
         let awaited = (0..SERVERS).filter(|replica| own.waits >> replica & 1 == 1);
         let rows =
             awaited.map(|it| self.received(host, it).unwrap_or(0)).fold(own.rows(), usize::min);
+        let site = |it: usize| self.hosts[host].remote >> it & 1;
+        let has_crossed = site(host) != self.ledger.primary.map_or(0, site);
         let known = &mut self.ledger.acknowledged;
+        if has_crossed && !self.ledger.is_waived {
+            return Err(format!("the remote replica on {host} is promoted {}", self.told()));
+        }
+        self.ledger.primary = Some(host);
         if !own.has_all_of(known) {
             let kept = known.iter().zip(&own.log).take_while(|(one, other)| one == other).count();
+            // With that guard an old primary may run on, if it acknowledges nothing.
+            if self.guard == Guard::Address && !self.hosts[host].answers(0) && rows <= kept {
+                return Ok(());
+            }
             let lost = known.split_off(kept).len();
             self.ledger.lost += lost;
             let is_waived = std::mem::take(&mut self.ledger.is_waived);

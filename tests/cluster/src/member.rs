@@ -106,6 +106,12 @@ pub struct Member {
     pub(super) mode: Option<Mode>,
     /// Its replica, if the first service is promotable.
     pub database: Database,
+    /// The hosts of the database's second site, one bit each, from its next start on.
+    pub remote: u8,
+    /// Whether the second group avoids the first and checks its replica, likewise.
+    pub has_readers: bool,
+    /// For how long a failure of the database counts, likewise.
+    pub failure_window: Duration,
     /// Whether it keeps floors, unless it is a dongle.
     pub keeps_floors: bool,
     /// How much longer than other writes those of floors and stamps take on a server.
@@ -162,6 +168,9 @@ impl Member {
             running: [0; MAX_GROUPS],
             mode: None,
             database: Database::default(),
+            remote: 0,
+            has_readers: false,
+            failure_window: Duration::ZERO,
             keeps_floors: true,
             floor_latency: 0,
             cannot_stamp: false,

@@ -1,5 +1,9 @@
 //! No acknowledged write is lost: a replicated database with real nodes, witnesses and firmware.
 
+mod readers;
+mod remote;
+mod upkeep;
+
 use lifesign_cluster_tests::database::{LAG_LIMIT, Mode};
 use lifesign_cluster_tests::{DONGLE, SECOND_WITNESS, WITNESS, World, accidents};
 use lifesign_core::group::{Failback, GroupId, Guard};
@@ -64,23 +68,38 @@ fn leave_stale(world: &mut World) {
     world.hosts[1].repair(0);
 }
 
-fn play_seeds(seeds: std::ops::Range<u64>) {
+fn play_seeds(seeds: std::ops::Range<u64>, play: fn(u64) -> Result<u64, String>) {
     let only = std::env::var("LIFESIGN_SEED").ok().and_then(|text| text.parse().ok());
     let (seeds, mut promotions) = (only.map_or(seeds, |seed| seed..seed + 1), 0);
     for seed in seeds.clone() {
-        promotions += accidents::play(seed).unwrap_or_else(|wrong| panic!("seed {seed}: {wrong}"));
+        promotions += play(seed).unwrap_or_else(|wrong| panic!("seed {seed}: {wrong}"));
     }
     assert!(promotions > 3 * (seeds.end - seeds.start - 1), "only {promotions} promotions");
 }
 
 #[test]
 fn no_acknowledged_write_is_lost_in_accidents_that_overlap() {
-    play_seeds(0..60);
+    play_seeds(0..60, accidents::play);
+}
+
+#[test]
+fn a_synchronous_primary_need_not_have_stopped_before_the_next_is_promoted() {
+    play_seeds(0..20, accidents::play_without_stop_guard);
+    for (file, moment) in [TWO_AND_WITNESS, THREE].into_iter().flat_map(|it| [(it, 0), (it, 7)]) {
+        let world = &mut running(file, Guard::Address, Mode::Synchronous);
+        world.hosts[0].stop = 2 * LONG;
+        live(world, moment);
+        world.mute(0);
+        expect(world, Some(1));
+        assert!(world.hosts[0].database.is_promoted, "{}", world.told());
+    }
 }
 
 #[test]
 fn many_more_accidents() {
-    play_seeds(1000..1600);
+    play_seeds(1000..1600, accidents::play);
+    play_seeds(1000..1600, accidents::play_without_stop_guard);
+    play_seeds(1000..1200, accidents::play_with_remote);
 }
 
 #[test]

@@ -13,8 +13,31 @@ use crate::outlook;
 
 /// How long a move waits for it.
 pub const LONGEST_CHECKPOINT: Duration = Duration::from_millis(30_000);
+/// For how long after it a group is offered without another one.
+const CHECKPOINT_LIFE: Duration = Duration::from_millis(10_000);
 
 impl<E: Driven> Node<E> {
+    /// Returns whether this server would need a checkpoint before it offers a group.
+    pub(super) fn lacks_checkpoint(&self, id: GroupId) -> bool {
+        self.replica(id).is_some_and(|(it, config)| {
+            config.has_upkeep
+                && it.checkpointed.is_none_or(|at| self.now.since(at) >= CHECKPOINT_LIFE)
+        })
+    }
+
+    /// Prepares a move that the holder begins by itself, such as a failback.
+    pub(super) fn checkpoint_before_offer(&mut self, id: GroupId) {
+        let is_awaited = |node| self.engine.awaits_proof(id, node);
+        if self.lacks_checkpoint(id) && self.successors(id).iter().any(is_awaited) {
+            self.order_checkpoint(id, self.now);
+        }
+    }
+
+    pub(super) fn handle_checkpointed(&mut self, id: GroupId) {
+        let now = self.now;
+        self.replica_mut(id).into_iter().for_each(|replica| replica.checkpointed = Some(now));
+    }
+
     /// Prepares a move or a stop of a group that is about to be ordered.
     pub fn order_checkpoint(&mut self, id: GroupId, now: Instant) {
         self.begin_input(now);

@@ -4,7 +4,7 @@
 use alloc::vec::Vec;
 
 use lifesign_core::engine::Obstacle;
-use lifesign_core::group::{GroupId, Reason, Role};
+use lifesign_core::group::{GroupId, GroupSet, Reason, Role};
 use lifesign_core::node::NodeId;
 use lifesign_core::quorum_disk::Fault;
 
@@ -23,6 +23,15 @@ impl<E: Driven> Node<E> {
     #[must_use]
     pub fn follower_in_the_way(&self, id: GroupId) -> Option<GroupId> {
         self.stranded_follower(id)
+    }
+
+    /// Returns a group on `node` for whose sake the holder of another one would take that back.
+    #[must_use]
+    pub fn avoided_on(&self, id: GroupId, node: NodeId) -> Option<GroupId> {
+        let own = self.standing(id).map(|standing| (self.me(), standing));
+        let all: Vec<_> = self.standings_of_others(id).into_iter().chain(own).collect();
+        let lost = all.iter().find(|it| it.0 == node)?.1.lost_weight;
+        self.better_node(id, (node, lost), &all).and_then(|_| self.avoided(id, node).iter().next())
     }
 }
 
@@ -61,16 +70,40 @@ impl<E: Driven> Node<E> {
     /// Returns why this server leaves a group to another one that would take it, if it does.
     #[must_use]
     pub fn why_unready(&self, id: GroupId) -> Option<Unready> {
-        let group = self.group(id).filter(|it| it.has_standing() && !self.is_damped(id))?;
-        if !group.checks.is_ready() {
-            return Some(Unready::Checks);
-        }
-        let (others, lost) = (self.standings_of_others(id), group.checks.lost_weight());
-        let better = others.iter().filter(|(_, it)| it.is_willing && it.lost_weight < lost);
-        match better.min_by_key(|(_, it)| it.lost_weight) {
-            Some((server, standing)) => Some(Unready::Outweighed(*server, standing.lost_weight)),
+        let checks = &self.group(id).filter(|it| it.has_standing())?.checks;
+        let (lost, is_damped) = (checks.lost_weight(), self.is_damped(id));
+        match self.better_node(id, (self.me(), lost), &self.standings_of_others(id)) {
+            _ if !checks.is_ready() && !is_damped => Some(Unready::Checks),
+            #[cfg(feature = "__internal")]
+            Some((_, theirs)) if theirs == lost => {
+                self.avoided(id, self.me()).iter().next().map(Unready::Avoids)
+            }
+            _ if is_damped => None,
+            Some((server, theirs)) => Some(Unready::Outweighed(server, theirs)),
             None => self.awaits_hold_off(id).then_some(Unready::HoldOff),
         }
+    }
+
+    /// Returns the best willing node with its lost weight, if it is better than `than`. Lost weight
+    /// counts first, and then the number of avoided groups.
+    fn better_node(
+        &self,
+        id: GroupId,
+        than: (NodeId, u16),
+        standings: &[(NodeId, Standing)],
+    ) -> Option<(NodeId, u16)> {
+        let rank = |(node, lost): &(NodeId, u16)| (*lost, self.avoided(id, *node).len());
+        let willing = standings.iter().filter(|it| it.1.is_willing);
+        willing
+            .map(|it| (it.0, it.1.lost_weight))
+            .min_by_key(rank)
+            .filter(|it| rank(it) < rank(&than))
+    }
+
+    /// Returns the groups on `node` that another one avoids.
+    pub(super) fn avoided(&self, id: GroupId, node: NodeId) -> GroupSet {
+        let avoid = self.group(id).map(|group| group.config.avoid).unwrap_or_default();
+        avoid.iter().filter(|it| crate::outlook::holder(&self.engine, *it) == Some(node)).collect()
     }
 
     /// Returns a follower of a group that clients cannot reach here, or that fails here again and
@@ -121,6 +154,10 @@ impl<E: Driven> Node<E> {
 
     /// Counts it if this server hands a group over because of its checks.
     pub(super) fn count_move(&mut self, id: GroupId, role: Role, reason: Reason) {
+        #[cfg(feature = "__internal")]
+        if matches!(self.why_unready(id), Some(Unready::Avoids(_))) {
+            return;
+        }
         if matches!((role, reason), (Role::Stopping(_), Reason::HandedTo(_)))
             && self.engine.is_unready(id)
             && let Some(group) = self.groups.get_mut(id.index())
@@ -195,6 +232,7 @@ impl<E: Driven> Node<E> {
     /// Acts on what checks, the replica and other servers have said of a group.
     pub(super) fn weigh(&mut self, id: GroupId) {
         if self.group(id).is_some_and(Group::has_standing) {
+            self.check_replicas(id);
             self.note_shared_failure(id);
             self.tell_ready(id);
             self.tend_replica(id);
@@ -297,6 +335,7 @@ impl<E: Driven> Node<E> {
 
 impl Group {
     pub(super) fn has_standing(&self) -> bool {
-        !self.checks.all().is_empty() || self.replica.is_some()
+        let avoids = self.is_ours && !self.config.avoid.is_empty();
+        !self.checks.all().is_empty() || self.replica.is_some() || avoids
     }
 }

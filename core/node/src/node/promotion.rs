@@ -225,7 +225,7 @@ impl<E: Driven> Node<E> {
                 !self.is_late(id, primary.since)
                     && !self.has_primary_failed(id)
                     && self.successors(id).is_empty()
-                    && self.peers(id).iter().any(|peer| peer.is_alive)
+                    && self.peers(id).iter().any(|peer| peer.is_alive && !peer.is_remote)
             }
             _ => false,
         };

@@ -31,7 +31,7 @@ impl<E: Driven> Node<E> {
     /// Makes the requests for moves that nobody orders, and answers and ends all.
     pub(super) fn tend_proof(&mut self, id: GroupId) {
         let mut willing = self.standings_of_others(id).into_iter().filter(|it| it.1.is_willing);
-        if willing.any(|(server, _)| self.engine.awaits_proof(id, server)) {
+        if willing.any(|(it, _)| self.is_unproved(id, it) && self.engine.awaits_proof(id, it)) {
             self.request_proof(id);
         }
         let (peers, now) = (self.peers(id), self.now);
@@ -55,6 +55,7 @@ impl<E: Driven> Node<E> {
             it.progress.state != State::Absent && (it.is_idle || !it.progress.is_current)
         };
         self.replica(id).is_some_and(|(it, _)| it.proof_wanted.is_some())
+            && !self.is_remote_from_holder(id, server)
             && self.follower(id, server).is_some_and(is_open)
     }
 }

@@ -165,7 +165,9 @@ impl<E: Driven> Node<E> {
     /// Returns how the virtual IPs of a group are asked for: if they should answer now, or if
     /// whoever answers keeps the group from starting.
     pub(super) fn question(&self, group: GroupId) -> Option<Question> {
-        let own = self.group(group).filter(|it| it.is_ours && it.config.has_addresses)?;
+        let own = self.group(group).filter(|it| it.is_ours && it.config.has_addresses);
+        // Requests for a virtual IP do not reach another site.
+        let own = own.filter(|_| !self.is_remote_from_holder(group, self.me()))?;
         let holder = outlook::holder(&self.engine, group).filter(|it| self.has_started(group, *it));
         let Some(holder) = holder else {
             let question = Question { group, holder: self.me(), token: None, is_suspected: false };

@@ -58,6 +58,12 @@ impl<E: Driven> Node<E> {
         !moves || !self.is_stamping(id) || self.progress(id, to).is_some_and(|it| it.may_succeed)
     }
 
+    /// Returns whether a node is at the other site than the holder of a group.
+    pub(super) fn is_remote_from_holder(&self, id: GroupId, node: NodeId) -> bool {
+        let both = self.group(id).zip(holder(&self.engine, id));
+        both.is_some_and(|(group, holder)| group.config.are_remote(holder, node))
+    }
+
     fn serving_report(&self, id: GroupId) -> Option<PrimaryReport> {
         let report = self.primary_report(id).or_else(|| self.holder_report(id).cloned());
         report.filter(|report| !report.is_ending)

@@ -45,6 +45,7 @@ pub(super) fn peers<'r>(
             rank,
             is_alive: engine.member().peers.session(server).is_some(),
             is_earlier: heard.is_none() && earlier.contains(server),
+            is_remote: group.are_remote(server, engine.config().me),
             report: heard.map(|(report, _)| report),
             is_fresh: heard.is_some_and(|(_, age)| age < probe.times(FRESH)),
         }
@@ -85,6 +86,8 @@ impl<E: Driven> Node<E> {
         }
         self.heed_holder(id);
         self.tend_proof(id);
+        #[cfg(feature = "__internal")]
+        self.checkpoint_before_offer(id);
         self.begin_task(id);
         self.lead(id);
         self.bound_loss(id);
@@ -114,6 +117,7 @@ impl<E: Driven> Node<E> {
             (replica.objection, replica.forced) = (None, None);
         }
         replica.forced.take_if(|until| now.has_reached(*until));
+        replica.lag = replica.lag.filter(|_| replica.obstacle().is_none());
         if replica.is_in_vain(&situation) {
             self.cancel_task(id);
         } else if let Some(task) = replica.poll_task(&situation) {
@@ -210,11 +214,16 @@ impl<E: Driven> Node<E> {
         }
         replica.copy.data(&config).ok_or(Bar::Unmeasured)?;
         let Some(own) = self.own_report(id) else { return Ok(Right::None) };
+        let is_remote = self.group(id).is_some_and(|it| it.config.remote.contains(self.me()));
         match replica.copy.unstamped.filter(|floor| stamp.is_none() && *floor >= own.floor) {
             _ if replica.forced.is_some() => Ok(Right::Forced),
             Some(floor) if !config.is_synchronous => Ok(Right::Founding(floor)),
             _ if self.has_void_stamp(id) => Err(Bar::Stale(NodeSet::EMPTY)),
-            _ => succession::right(&own, &self.peers(id), config.is_synchronous),
+            _ => match succession::right(&own, &self.peers(id), config.is_synchronous)? {
+                // The first promotion needs no stamp.
+                Right::Founding(_) if is_remote => Err(Bar::Stale(NodeSet::EMPTY)),
+                right => Ok(right),
+            },
         }
     }
 
@@ -226,6 +235,10 @@ impl<E: Driven> Node<E> {
             (it.name, it.is_strict) = (config.floor?, config.is_synchronous);
             (it.right, it.successors) = (self.right(id).unwrap_or_default(), self.successors(id));
             it.unproved = it.successors.iter().filter(|it| self.is_unproved(id, *it)).collect();
+            #[cfg(feature = "__internal")]
+            if self.lacks_checkpoint(id) {
+                it.unproved = it.successors;
+            }
             Some(it)
         });
         if self.engine.floor(id).map(|floor| floor.replicated()) != replicated {
@@ -272,6 +285,7 @@ impl<E: Driven> Node<E> {
     }
 
     pub(super) fn handle_report(&mut self, from: NodeId, report: Report) {
+        self.note_own_lag(&report);
         if self.reports.handle_heard(from, report, &self.engine) {
             // It may not have known this server yet when it was told last.
             let reported =

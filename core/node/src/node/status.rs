@@ -88,6 +88,7 @@ impl<E: Driven> Node<E> {
             voters: summary.filter(|_| node != self.me()).map(|it| it.voters),
             has_failed: self.has(node, |it| it.unfit.union(it.unfenced), id),
             is_open: is_silent || summary.is_some_and(|it| !it.proved.covers(self.family(id))),
+            avoided: self.avoided(id, node).len(),
         }
     }
 }

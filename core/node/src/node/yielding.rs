@@ -73,7 +73,9 @@ impl<E: Driven> Node<E> {
             None => *node == self.me(),
         };
         let nodes = self.group(id).into_iter().flat_map(|it| it.config.nodes.iter().copied());
-        nodes.filter(|node| Some(*node) != holder).filter(is_online).collect()
+        let is_near =
+            |node: &NodeId| Some(*node) != holder && !self.is_remote_from_holder(id, *node);
+        nodes.filter(is_near).filter(is_online).collect()
     }
 
     /// Returns whether a set of `node` has a group or one of its followers.

@@ -5,6 +5,7 @@ use lifesign_core::node::NodeId;
 use lifesign_core::time::{Duration, Instant};
 
 use super::Surroundings;
+use crate::lag::{Backlog, Lag};
 use crate::replication::{FollowerReport, Peer, Progress, Report, State, Ticket};
 
 /// How far a replica is taken in.
@@ -17,7 +18,7 @@ pub(super) enum Stage {
     In,
 }
 
-#[derive(Clone, Copy, Debug, Hash)]
+#[derive(Clone, Debug, Hash)]
 pub(super) struct Follower {
     pub(super) server: NodeId,
     /// The copy that all this is about.
@@ -34,10 +35,17 @@ pub(super) struct Follower {
     pub(super) score: (Option<u64>, Instant),
     /// Since when its server is alive during this promotion.
     pub(super) since: Instant,
+    /// Whether it is at the other site. Then it is never waited for, and gets no stamp.
+    pub(super) is_remote: bool,
+    /// Whether this copy was ever close to the primary.
+    pub(super) has_joined: bool,
+    pub(super) backlog: Backlog,
+    /// Its lag with the replay, if `caught_up` tells positions.
+    pub(super) replay: Option<Lag>,
 }
 
 impl Follower {
-    pub(super) const fn new(server: NodeId, now: Instant) -> Self {
+    pub(super) fn new(server: NodeId, now: Instant) -> Self {
         Self {
             server,
             ticket: None,
@@ -48,6 +56,10 @@ impl Follower {
             suspect: None,
             score: (None, now),
             since: now,
+            is_remote: false,
+            has_joined: false,
+            backlog: Backlog::default(),
+            replay: None,
         }
     }
 
@@ -70,13 +82,16 @@ impl Follower {
     ) -> FollowerReport {
         let Surroundings { config, now, .. } = *around;
         let is_current = self.has_stamp(peer.report, around.floor.highest());
-        let (lag, long) = (self.lag(now), config.lag_limit.times(2));
+        let lag = self.replay.map_or_else(|| self.lag(now), |it| it.now(config.probe, now));
+        let is_late =
+            lag >= config.lag_limit || !self.is_remote && self.lag(now) >= config.probe.times(2);
+        let long = config.lag_limit.times(2);
         let is_silent = !config.has_score || now.since(self.score.1) >= long;
         let is_new = now.since(self.since) < long && peer.report.is_none_or(|it| !it.is_failing);
-        let state = match is_current {
+        let state = match is_current || self.is_remote && self.has_joined && !self.is_detached {
             _ if !peer.is_alive => State::Absent,
             _ if peer.is_earlier => State::Earlier,
-            true if self.is_detached || lag >= config.probe.times(2) => State::Behind,
+            true if self.is_detached || is_late => State::Behind,
             true if is_blind && is_silent => State::Unverified,
             true => State::Current,
             false if self.is_detached && self.stage == Stage::Out => State::Detached,

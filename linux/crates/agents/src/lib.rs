@@ -29,7 +29,7 @@ use core::error::Error;
 use core::fmt::Display;
 
 use lifesign_host::config::model::built_in::{BuiltIn, Operation};
-use lifesign_host::process::agent::ocf;
+use lifesign_host::process::agent::{database_protocol, ocf};
 
 pub use self::pointer::{dns, route};
 pub use self::request::{Request, RequestError};
@@ -57,6 +57,12 @@ impl Reply {
     /// The answer to `validate-all` where a start would fail.
     fn invalid(why: impl Display, remedy: &str) -> Self {
         Self { code: libc::EXIT_FAILURE, text: format!("{why}; {remedy}") }
+    }
+
+    /// The answer to `caught_up`.
+    fn positions(has_all: bool, written: u64, replayed: u64) -> Self {
+        let code = if has_all { ocf::SUCCESS } else { libc::EXIT_FAILURE };
+        Self { code, text: database_protocol::write_positions(written, replayed) }
     }
 
     const fn text(text: String) -> Self {

@@ -199,6 +199,12 @@ pub(super) fn finding(service: &Service, action: Action, end: End<'_>) -> Findin
 }
 
 fn judge_task(task: Task, (ended, output): End<'_>) -> (Outcome, String) {
+    if task == Task::CaughtUp
+        && let Some((written, replayed)) = database_protocol::read_positions(output)
+    {
+        let outcome = Outcome::Positions { has_all: ended.is_success(), written, replayed };
+        return (outcome, ended.to_string());
+    }
     let outcome = match (task, promotable::found(ended)) {
         (Task::Monitor, found) | (Task::CaughtUp, found @ Found::Down) => Outcome::Found(found),
         (Task::Start, _) if *ended == message::Outcome::TimedOut => Outcome::Unanswered,
@@ -274,7 +280,11 @@ fn of_check(check: &Check, watch: Duration, node: &Node, names: (String, String)
             config::model::command::Command::new([SYSTEMCTL, "is-active", "--", unit])
         }
         Probe::Http(_) => config::model::command::Command::default(),
-        Probe::Process(_) | Probe::Tcp(_) | Probe::File(_) | Probe::Adapter(_) => {
+        Probe::Process(_)
+        | Probe::Tcp(_)
+        | Probe::File(_)
+        | Probe::Adapter(_)
+        | Probe::Replica { .. } => {
             let attempt = Try { probe: probe.clone(), me: node.id, limit: *limit, watch };
             return Work::Order(Order::Try(attempt).to_bytes());
         }

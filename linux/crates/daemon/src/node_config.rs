@@ -67,7 +67,7 @@ pub(super) fn config(
     let mut config = NodeConfig::default();
     let note_interval = note_interval(settings);
     let groups = settings.groups_in_use().iter();
-    let group = |it| group(it, &own_name, replica(it, note_interval));
+    let group = |it| group(it, (settings, &own_name), replica(it, note_interval));
     config.groups = groups.map(group).collect();
     config.retry = RETRY;
     config.granularity = settings.timing.heartbeat;
@@ -96,7 +96,11 @@ fn note_interval(settings: &Config) -> Duration {
     settings.timing.heartbeat.times(FRAMES_PER_REPLICA * replicas as u64)
 }
 
-fn group(group: &Group, me: &str, replica: Option<ReplicaConfig>) -> GroupConfig {
+fn group(
+    group: &Group,
+    (settings, me): (&Config, &str),
+    replica: Option<ReplicaConfig>,
+) -> GroupConfig {
     let mut config = GroupConfig::default();
     config.nodes = group.prefer.to_vec();
     config.guard = group.effective_guard();
@@ -108,12 +112,15 @@ fn group(group: &Group, me: &str, replica: Option<ReplicaConfig>) -> GroupConfig
     config.watchdog = group.watchdog.then(|| group.stop_time());
     config.services = group.services.iter().map(|it| service(it, &group.name)).collect();
     config.early = group.early_services();
-    config.checks = group.checks_on(me).into_iter().map(check).collect();
+    config.checks = group.checks_on(me).into_iter().map(|it| check(it, settings)).collect();
     config.requires_ready = group.require_ready && !config.checks.is_empty();
     config.actions = group.actions_on(me).map(|it| action(it, &group.name)).collect();
     config.replica = replica;
     config.set_fence_if_stuck(group.fence_if_stuck);
-    config.set_data(unguarded_service(group).is_some());
+    let database = group.promotable().and_then(Service::database);
+    config.set_data(unguarded_service(group).is_some() || database.is_some());
+    config.set_avoid(group.avoid);
+    config.set_remote(group.remote);
     config
 }
 
@@ -161,13 +168,16 @@ fn action(action: &Action, group: &str) -> ActionConfig {
     config
 }
 
-fn check(check: &Check) -> CheckConfig {
+fn check(check: &Check, settings: &Config) -> CheckConfig {
     let mut config = CheckConfig::default();
     config.fingerprint = fingerprint(check);
     config.interval = check.interval;
     config.timeout = check.limit + CHECK_GRACE + CHECK_SLACK;
     (config.rise, config.fall, config.weight) = (check.rise, check.fall, check.weight);
     config.can_watch = matches!(check.probe, Probe::Process(_));
+    if let Probe::Replica { group, max_lag } = &check.probe {
+        config.set_replica(settings.group(group), *max_lag);
+    }
     config
 }
 

@@ -311,6 +311,25 @@ impl Daemon {
         Response::Accepted { wait_ms: 0 }
     }
 
+    fn objection_to_move(&self, id: GroupId, to: NodeId) -> Option<String> {
+        let (node, name) = (&self.node, |it: GroupId| self.node.group_name(it.index()));
+        if !node.core.may_move(id, to) {
+            return Some(wording::replication::refusal(id, Some(to), node));
+        }
+        let (own, target) = (name(id), node.settings.name_of(to));
+        let rival = node.core.rival_on(id, to).map(name).map(|rival| {
+            format!(
+                "{own} runs apart from {rival}, which is on {target} and has precedence: move that \
+                 first"
+            )
+        });
+        let avoided =
+            node.core.avoided_on(id, to).map(name).map(|other| {
+                format!("{own} avoids {other}, which is on {target}: move that first")
+            });
+        wording::conditions::refusal(id, [to].into_iter(), node).or(rival).or(avoided)
+    }
+
     /// Takes an order that is meant for the whole cluster.
     fn order_cluster(
         &mut self,
@@ -326,23 +345,9 @@ impl Daemon {
             Err(refusal) => return Response::refused(refusal),
         };
         if let AdminCommand::Move(id, to) = command
-            && !self.node.core.may_move(id, to)
-        {
-            return Response::refused(wording::replication::refusal(id, Some(to), &self.node));
-        }
-        if let AdminCommand::Move(id, to) = command
-            && let Some(why) = wording::conditions::refusal(id, [to].into_iter(), &self.node)
+            && let Some(why) = self.objection_to_move(id, to)
         {
             return Response::refused(why);
-        }
-        if let AdminCommand::Move(id, to) = command
-            && let Some(rival) = self.node.core.rival_on(id, to)
-        {
-            let [name, rival] = [id, rival].map(|it| self.node.group_name(it.index()));
-            let to = self.node.settings.name_of(to);
-            return Response::refused(format!(
-                "{name} runs apart from {rival}, which is on {to} and has precedence: move that first"
-            ));
         }
         match self.node.core.order_cluster(&command, now) {
             Ok(stamp) => {

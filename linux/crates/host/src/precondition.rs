@@ -156,6 +156,8 @@ impl Resource for Group {
             fence_if_stuck: _,
             with: _,
             apart: _,
+            avoid: _,
+            remote: _,
         } = self;
         let addresses = network::Addresses::new(addresses, *mac, !routes.is_empty());
         let mut all = addresses.preconditions(site);

@@ -157,7 +157,7 @@ impl Check {
         let (hazards, mut warnings) = (hazards(settings), advice::warnings(settings));
         warnings.extend(hazards.iter().map(ToString::to_string));
         let may_split = settings.quorum.modules().contains(&Module::TwoNodes);
-        let lack = |it: &Group| Some((it.name.clone(), settings.lack_of_failover(it)?));
+        let lack = |it: &Group| Some((it.name.clone(), settings.lack_of_failover(it, None)?));
         let routed = settings.groups.iter().filter(|group| !group.routes.is_empty());
         let routes =
             |it: &Group| (it.name.clone(), it.entries().map(ToString::to_string).collect());

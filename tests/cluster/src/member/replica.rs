@@ -2,9 +2,12 @@
 
 use lifesign_core::floor::{GroupName, Mark};
 use lifesign_core::group::GroupId;
+use lifesign_core::node::NodeId;
 use lifesign_core::time::Duration;
-use lifesign_node::config::GroupConfig;
+use lifesign_host::config::Config;
+use lifesign_node::config::{CheckConfig, Config as NodeConfig, GroupConfig};
 use lifesign_node::effect::{Effect, Job, JobId, Save};
+use lifesign_node::failures::Budget;
 use lifesign_node::input::{Input, Outcome, Said};
 use lifesign_node::replica::Task;
 use lifesign_node::service::Action;
@@ -12,7 +15,7 @@ use lifesign_node::stamp::Stamp;
 
 use super::Member;
 use super::server::Server;
-use crate::database::{Command, Mode};
+use crate::database::{Command, MAX_LAG, Mode};
 use crate::texts::host_of;
 
 /// Floors or stamps on their way to the disk.
@@ -33,6 +36,29 @@ pub(super) fn replicate(group: &mut GroupConfig, mode: Mode, has_floor: bool) {
 }
 
 impl Member {
+    /// Gives the running node another second site.
+    pub fn set_remote(&mut self, remote: u8) {
+        self.remote = remote;
+        let Some(config) = self.server().map(|it| it.config.clone()) else { return };
+        let input = Input::Config(self.node_config(&config));
+        self.server().into_iter().for_each(|server| server.later(0, input.clone()));
+    }
+
+    /// Tells a node of the second site, the readers, and how failures count.
+    pub(super) fn place(&self, node: &mut NodeConfig, config: &Config) {
+        let is_remote =
+            |it: &NodeId| host_of(config, *it).is_some_and(|it| self.remote >> it & 1 == 1);
+        node.groups[0].set_remote(NodeId::all().filter(is_remote).collect());
+        node.groups[0].budget = Budget::new(self.failure_window, 1, 1);
+        if let Some(readers) = node.groups.get_mut(1).filter(|_| self.has_readers) {
+            let (mut check, database) = (CheckConfig::default(), GroupId::new(0));
+            check.set_replica(database, Duration::from_millis(MAX_LAG));
+            readers.checks.push(check);
+            readers.set_avoid(database.into_iter().collect());
+            readers.budget = Budget::new(Duration::from_millis(600_000), 4, 2);
+        }
+    }
+
     /// Returns whether an effect was one for the replica.
     pub(super) fn carry_out_for_replica(
         &mut self,
@@ -59,6 +85,9 @@ impl Member {
                     command,
                     time + if it.action == Action::Stop { self.stop } else { 0 },
                 );
+            }
+            Effect::Run(id, Job::Checkpoint(_)) => {
+                self.database.begin(id, Command::Checkpoint, time);
             }
             Effect::Cancel(id) if self.database.cancel(id) => {
                 server.later(0, Input::Ended(id, Outcome::Cancelled, Said::default()));

@@ -329,6 +329,7 @@ impl Member {
         node.retry = Duration::from_millis(if self.stuck == 0 { 0 } else { 500 });
         if let Some(mode) = self.mode {
             replicate(&mut node.groups[0], mode, self.keeps_floors);
+            self.place(&mut node, config);
             node.retry = Duration::from_millis(10);
         }
         let is_later = |server: &NodeId| host_of(config, *server) > Some(self.host);

@@ -13,10 +13,17 @@ pub struct ReplicaReport {
     pub promoted: bool,
     /// Whether it has just been told to follow.
     pub joining: bool,
-    /// For how long it has lacked a write, in whole intervals of measurement.
+    /// For how long it has lacked a write or not replayed it, in whole intervals of measurement.
     pub lag_ms: Option<u64>,
     /// What would follow if it had to take over now. The holder's own has nothing here.
     pub failover: Option<Failover>,
+    /// Whether it is at the other site than the primary.
+    #[serde(default)]
+    pub remote: bool,
+    /// The lag of the reporting node's own standby, if that serves readers. It grows while no
+    /// holder measures it.
+    #[serde(default)]
+    pub read_lag_ms: Option<u64>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -39,6 +46,9 @@ impl ReplicaReport {
         });
         let failover = match self.failover {
             None => "",
+            Some(Failover::Refused | Failover::Unknown) if self.remote => {
+                ": remote, so only the operator promotes it"
+            }
             Some(Failover::Lossless) => ": a failover would lose nothing",
             Some(Failover::LosesRecent) => ": a failover could lose the last writes",
             Some(Failover::Refused) => ": stale, so there is no failover to it",

@@ -79,7 +79,12 @@ impl View<'_> {
 
     fn hindrance(&self, id: GroupId, server: NodeId, it: Hindrance, now: Instant) -> String {
         let name = self.settings.name_of(server);
+        let (group, holder) =
+            (self.settings.groups.get(id.index()), outlook::holder(self.engine, id));
         match it {
+            Hindrance::Stale if group.is_some_and(|it| it.is_remote(server, holder)) => {
+                format!("the replica on {name} is remote")
+            }
             Hindrance::Stale => format!("the replica on {name} is stale"),
             Hindrance::NoFloor => {
                 format!("{name} would need the vote of a member that does not track stale replicas")

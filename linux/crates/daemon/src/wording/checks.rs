@@ -3,9 +3,12 @@
 use lifesign_control::report::{CheckReport, ReadinessReport, StandingReport};
 use lifesign_core::group::GroupId;
 use lifesign_core::node::NodeId;
+use lifesign_host::config::health_check::Probe;
+use lifesign_node::Readable;
 use lifesign_node::alert::Alert;
 use lifesign_node::checks::Check;
 use lifesign_node::standing::{Standing, Unready};
+use lifesign_os::text::span;
 
 use crate::node::Node;
 
@@ -38,6 +41,9 @@ pub(crate) fn why_unready(id: GroupId, node: &Node) -> Option<String> {
             node.core.group(id)?.checks().lost_weight(),
             node.settings.name_of(server)
         ),
+        Unready::Avoids(other) => {
+            format!("it avoids {}, which runs here", node.group_name(other.index()))
+        }
         Unready::HoldOff => "its health checks have recovered less than `hold_off` ago".to_owned(),
         _ => complaints(id, false, node)
             .unwrap_or_else(|| "its health checks have not all answered yet".to_owned()),
@@ -50,7 +56,7 @@ pub(crate) fn report(id: GroupId, node: &Node) -> Option<ReadinessReport> {
     let report = |(at, check): (usize, &Check)| CheckReport {
         name: name(id, at, node),
         ready: check.verdict,
-        said: said(check).to_owned(),
+        said: said((id, at), check, node),
         since_ms: node.now.since(check.since).as_millis(),
     };
     let reports = checks.all().iter().enumerate().map(report).collect();
@@ -74,7 +80,8 @@ pub(crate) fn standings(id: GroupId, node: &Node) -> Vec<StandingReport> {
 /// Returns what the failed checks with or without a weight have said, if there are any.
 fn complaints(id: GroupId, has_weight: bool, node: &Node) -> Option<String> {
     let failed = node.core.group(id)?.checks().failed(has_weight);
-    let texts = failed.map(|(at, check)| format!("{}: {}", name(id, at, node), said(check)));
+    let texts = failed
+        .map(|(at, check)| format!("{}: {}", name(id, at, node), said((id, at), check, node)));
     texts.reduce(|all, next| format!("{all}; {next}"))
 }
 
@@ -86,6 +93,19 @@ fn name(id: GroupId, at: usize, node: &Node) -> String {
     if names.filter(|name| *name == own).count() > 1 { format!("{own} #{}", at + 1) } else { own }
 }
 
-fn said(check: &Check) -> &str {
-    check.said.as_deref().unwrap_or("does not end")
+fn said((id, at): (GroupId, usize), check: &Check, node: &Node) -> String {
+    let checks = node.settings.groups.get(id.index()).map(|group| group.checks_on(&node.name()));
+    let Some(Probe::Replica { group, max_lag }) =
+        checks.iter().flatten().nth(at).map(|it| &it.probe)
+    else {
+        return check.said.as_deref().unwrap_or("does not end").to_owned();
+    };
+    let max_lag = span(max_lag.as_millis());
+    match node.settings.group(group).map_or(Readable::Down, |it| node.core.readable(it)) {
+        Readable::Primary => "it is the primary".to_owned(),
+        Readable::Standby(_) if check.verdict == Some(true) => format!("it lags under {max_lag}"),
+        Readable::Standby(_) => format!("it lags by {max_lag} or more"),
+        Readable::Unmeasured => "it is not known to keep up with a primary".to_owned(),
+        Readable::Down => "it does not run".to_owned(),
+    }
 }

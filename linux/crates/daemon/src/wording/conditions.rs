@@ -45,7 +45,8 @@ pub(crate) fn report(node: &Node, is_whole: bool) -> EvidenceReport {
         changing: table.changing.contains(id),
         needs: names(node.core.needed_by_holder(id)),
         standby: standby(Some(id)),
-        no_failover: settings.lack_of_failover(group),
+        no_failover: settings
+            .lack_of_failover(group, lifesign_node::outlook::holder(node.engine(), id)),
     });
     EvidenceReport {
         advice: Vec::new(),

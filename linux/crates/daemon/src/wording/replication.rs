@@ -5,10 +5,10 @@ use lifesign_core::group::GroupId;
 use lifesign_core::node::{NodeId, NodeSet};
 use lifesign_node::alert::Alert;
 use lifesign_node::effect::News;
-use lifesign_node::outlook;
 use lifesign_node::replication::State;
 use lifesign_node::standing::ReplicaRole;
 use lifesign_node::succession::Bar;
+use lifesign_node::{Readable, outlook};
 use lifesign_os::text::list;
 
 use crate::node::Node;
@@ -29,6 +29,10 @@ pub(super) fn bar(id: GroupId, node: &Node) -> Option<String> {
     let what = match node.core.bar(id)? {
         Bar::Unmeasured => "has not reported its replication position".to_owned(),
         Bar::Unfollowed => format!("has not completed its `follow` action{}", waits(others)),
+        Bar::Stale(_) if is_remote(id, node.id, node) => {
+            "is remote: it may lack acknowledged writes, so only the operator promotes it"
+                .to_owned()
+        }
         Bar::Stale(servers) => {
             format!("is stale: it may lack acknowledged writes{}", waits(servers))
         }
@@ -52,6 +56,13 @@ pub(super) fn bar(id: GroupId, node: &Node) -> Option<String> {
 pub(super) fn alert(alert: Alert, node: &Node) -> Option<String> {
     let name = |server| node.settings.name_of(server);
     let (id, what) = match alert {
+        Alert::Replication(id, server, State::Behind) if only_replay_lags(id, server, node) => (
+            id,
+            format!(
+                "the replay on {} lags, which delays a failover; look for long queries there",
+                name(server)
+            ),
+        ),
         Alert::Replication(id, server, state) => (id, trouble(&name(server), state)),
         Alert::ReplicationUnknown(id) => {
             (id, "the holder has not reported the state of its replica".to_owned())
@@ -87,6 +98,21 @@ pub(super) fn alert(alert: Alert, node: &Node) -> Option<String> {
     Some(format!("replication of {}: {what}", node.settings.service_name(id, 0)))
 }
 
+/// Returns whether a replica has had all commits on its disk for longer than it could lack any.
+fn only_replay_lags(id: GroupId, server: NodeId, node: &Node) -> bool {
+    let service = node.settings.groups.get(id.index()).and_then(|group| group.promotable());
+    let limit = service.and_then(|it| it.replica.as_ref()).map(|it| it.lag_limit);
+    is_synchronous(id, node)
+        && node.core.progress(id, server).is_some_and(|it| it.is_current && it.lag >= limit)
+}
+
+/// Returns whether `server` is at the other site than the holder of a group, or at the second site
+/// of one that has no holder.
+fn is_remote(id: GroupId, server: NodeId, node: &Node) -> bool {
+    let group = node.settings.groups.get(id.index());
+    group.is_some_and(|group| group.is_remote(server, outlook::holder(node.engine(), id)))
+}
+
 fn trouble(server: &str, state: State) -> String {
     match state {
         State::Joining => format!("{server} is catching up"),
@@ -103,11 +129,20 @@ fn trouble(server: &str, state: State) -> String {
 
 /// Returns why a group is not moved to `server`, or to any other one.
 pub(crate) fn refusal(id: GroupId, server: Option<NodeId>, node: &Node) -> String {
+    let group = node.group_name(id.index());
+    let holder = outlook::holder(node.engine(), id);
+    let nodes = node.settings.groups.get(id.index()).into_iter().flat_map(|it| &it.prefer);
+    let mut targets = nodes.filter(|it| Some(**it) != holder && server.is_none_or(|to| to == **it));
+    if targets.clone().count() > 0 && targets.all(|it| is_remote(id, *it, node)) {
+        return format!(
+            "{group} stays where it is: a remote replica may lack acknowledged writes; to move \
+             there, first apply the configuration without `remote`"
+        );
+    }
     let whose = server.map_or_else(
         || "no other replica has".to_owned(),
         |server| format!("the replica on {} has not", node.settings.name_of(server)),
     );
-    let group = node.group_name(id.index());
     format!("{group} stays where it is: {whose} caught up; `lifesign status` says why")
 }
 
@@ -168,6 +203,11 @@ fn report(id: GroupId, server: NodeId, node: &Node) -> ReplicaReport {
         joining: node.core.is_joining(id, server),
         lag_ms: progress.and_then(|progress| progress.lag).map(|lag| lag.as_millis()),
         failover: holder.filter(|holder| *holder != server).map(|_| failover),
+        remote: is_remote(id, server, node),
+        read_lag_ms: match node.core.readable(id) {
+            Readable::Standby(lag) if server == node.id => Some(lag.as_millis()),
+            _ => None,
+        },
     }
 }
 

@@ -11,6 +11,8 @@ pub mod moves;
 pub mod needs;
 pub mod restart;
 
+use std::collections::BTreeSet;
+
 use lifesign_core::group::{GroupId, GroupSet, Guard};
 use lifesign_core::node::NodeId;
 use lifesign_core::time::Duration;
@@ -215,9 +217,12 @@ impl Merge<'_> {
             let leader = group.with.and_then(|with| settings.groups.get(with.index()));
             leader.map(|leader| leader.name.clone())
         };
-        let apart = |group: &Group, settings: &Config| -> Vec<String> {
-            let others = group.apart.iter().filter_map(|id| settings.groups.get(id.index()));
+        let groups = |groups: GroupSet, settings: &Config| -> BTreeSet<String> {
+            let others = groups.iter().filter_map(|id| settings.groups.get(id.index()));
             others.map(|other| other.name.clone()).collect()
+        };
+        let remote = |group: &Group, settings: &Config| -> BTreeSet<String> {
+            group.remote.iter().map(|node| settings.name_of(node)).collect()
         };
         let (settings, file) = (&self.settings, self.file);
         let is_taken = |new: &ServiceAddress| {
@@ -233,7 +238,9 @@ impl Merge<'_> {
             (own.failback != new.failback, "failback"),
             (own.promise != new.promise, "promise"),
             (leader(&own, settings) != leader(new, file), "with"),
-            (apart(&own, settings) != apart(new, file), "apart"),
+            (groups(own.apart, settings) != groups(new.apart, file), "apart"),
+            (groups(own.avoid, settings) != groups(new.avoid, file), "avoid"),
+            (remote(&own, settings) != remote(new, file), "remote"),
             (own.watchdog != new.watchdog, "watchdog"),
             (own.mac != new.mac, "mac"),
             (!has_same_addresses && !comes_from_another, "addresses"),

@@ -86,6 +86,10 @@ mod tests {
     use crate::config::Config;
     use crate::config::sample::EXAMPLE;
 
+    const MORE: &str = "[[group.service]]\nname = 'more'\nagent = 'lsb:more'";
+    const READERS: &str = "[[group]]\nname = 'read'\naddresses = ['10.77.0.223/24']\n\
+                           avoid = ['db']\n[[group.ready]]\nreplica = 'db'\n";
+
     fn read(cluster: &str, group: &str, keys: &str) -> Result<Config, String> {
         let text = format!(
             "{cluster}[[group]]\nname = 'db'\naddresses = ['10.77.0.222/24@eth0']\n{group}\n\
@@ -115,7 +119,16 @@ mod tests {
         let ether = format!("{pair}kind = 'ether'\nadapter = 'eth0'\n");
         let serial = format!("{pair}kind = 'serial'\ndevice = '/dev/ttyS0'\n");
         for (cluster, group, keys, part) in [
-            (EXAMPLE, "guard = 'address'", "", "could be promoted twice"),
+            (EXAMPLE, "guard = 'address'", MORE, "could be promoted twice"),
+            (EXAMPLE, "remote = ['alpha', 'beta']", "", "names all nodes"),
+            (EXAMPLE, "remote = ['delta']", "", "no node \"delta\""),
+            (EXAMPLE, "prefer = ['alpha']\nremote = ['beta']", "", "may not hold"),
+            (EXAMPLE, "avoid = ['db']", "", "this group itself"),
+            (EXAMPLE, "[[group.ready]]\nreplica = 'www'", "", "no replicated data"),
+            (EXAMPLE, "prefer = ['beta']", READERS, "no replica on some nodes"),
+            (EXAMPLE, "avoid = ['read']", READERS, "each other's placement"),
+            (EXAMPLE, "", &format!("{READERS}rise = 3"), "`rise` does not belong"),
+            (EXAMPLE, "", &format!("{READERS}max_lag = '10ms'"), "`max_lag` cannot be"),
             (EXAMPLE, "", "promotable = false", "is always promotable"),
             (EXAMPLE, "", "score = ['/a']", "`score` does not belong"),
             (EXAMPLE, "", "parameters.clustre = 'a'", "unknown parameter `clustre`"),

@@ -94,7 +94,7 @@ impl Reader {
         self.macs.push(RawMac::read(&mut table, &addresses, mistakes));
         network::seat(&mut table, &addresses, members, networks, mistakes);
         let routes = self.routing.read(&mut table, mistakes);
-        let place = Place::read(&mut table, mistakes);
+        let mut place = Place::read(&mut table, mistakes);
         let follows = place.follows();
         let (prefer, home, failback) = read_order(&mut table, &place, members, mistakes);
         let [promise, probe, window] = SPANS.map(|key| table.parsed(key, mistakes, span(key)));
@@ -102,17 +102,16 @@ impl Reader {
         let addresses_last = table.boolean("addresses_last", false, mistakes);
         let services =
             service::read(&mut table, (cluster, &name), members, &mut self.instances, mistakes);
-        replica::check_group(&table, &services, follows, (members, &prefer), mistakes);
+        let remote = replica::read_group(&mut table, &services, (members, &prefer), mistakes);
         let guard = guard.map_or_else(|| default_guard(&services), Spanned::into_inner);
         reservation::check_group(&table, (&services, guard, follows), &self.groups, mistakes);
-        let (ready, require_ready) = health_check::read(&mut table, follows, members, mistakes);
+        let (ready, require_ready) = health_check::read(&mut table, &mut place, members, mistakes);
         let actions = action::read(&mut table, members, mistakes);
         built_in::check(&services, &addresses, members, &prefer, mistakes);
         check_content(&mut table, guard, mistakes);
         let is_guarded = watchdog::read_guarded(&mut table, guard, watchdog, mistakes);
         let overshoot = watchdog.filter(|_| is_guarded).map(Watchdog::overshoot);
-        let default = safety::default_promise(guard, &services, overshoot, timing);
-        let promise = own_promise(&table, promise, default, timing, mistakes);
+        let promise = own_promise(&table, promise, (guard, &services, overshoot), timing, mistakes);
         let fence_if_stuck = read_fence_if_stuck(&mut table, guard, mistakes);
         let is_guard_written = table.has("guard");
         table.finish(mistakes);
@@ -136,6 +135,7 @@ impl Reader {
             actions,
             services,
             callers,
+            remote,
             ..Group::vacant(promise)
         });
         self.places.push(place);
@@ -146,10 +146,11 @@ impl Reader {
 fn own_promise(
     table: &Table<'_>,
     given: Option<Spanned<Duration>>,
-    default: Duration,
+    (guard, services, overshoot): (Guard, &[Service], Option<Duration>),
     timing: &RawTiming,
     mistakes: &mut Mistakes,
 ) -> Duration {
+    let default = safety::default_promise(guard, services, overshoot, timing);
     let promise = given.unwrap_or_else(|| Spanned::new(table.span(), default));
     if *promise.get_ref() != timing.promise {
         check_promise(&promise, mistakes);

@@ -12,6 +12,7 @@ use toml::Spanned;
 use super::command::{self};
 use super::members::Members;
 use super::mistake::Mistakes;
+use super::placement::Place;
 use super::table::{Misfit, Table, usual_name};
 use super::webhook::Address;
 use super::{Group, http, link, value};
@@ -64,6 +65,8 @@ pub enum Probe {
     File(PathBuf),
     /// The adapter of each node has a carrier, by the node's number.
     Adapter(Vec<String>),
+    /// This node's replica of the group with this name is the primary, or lags less than that.
+    Replica { group: String, max_lag: Duration },
 }
 
 impl Probe {
@@ -83,6 +86,7 @@ impl Probe {
             Self::Adapter(names) => {
                 format!("interface {}", names.get(me.index()).map_or("", String::as_str))
             }
+            Self::Replica { group, .. } => format!("replica {group}"),
         }
     }
 
@@ -91,13 +95,18 @@ impl Probe {
     const fn fall(&self) -> u32 {
         match self {
             Self::Command(_) | Self::Disk(_) | Self::Tcp(_) | Self::Http(_) => 2,
-            Self::Process(_) | Self::Unit(_) | Self::File(_) | Self::Adapter(_) => 1,
+            Self::Process(_)
+            | Self::Unit(_)
+            | Self::File(_)
+            | Self::Adapter(_)
+            | Self::Replica { .. } => 1,
         }
     }
 }
 
 /// The keys that say what is looked at, of which a check has one.
-const SUBJECTS: [&str; 7] = ["command", "process", "unit", "tcp", "http", "file", "adapter"];
+const SUBJECTS: [&str; 8] =
+    ["command", "process", "unit", "tcp", "http", "file", "adapter", "replica"];
 /// The most checks of one group.
 pub(super) const MOST: usize = 16;
 /// How the names of units end that are whole.
@@ -123,11 +132,16 @@ const LIMIT: Duration = Duration::from_millis(1000);
 const LIMITS: RangeInclusive<Duration> = Duration::from_millis(10)..=Duration::from_millis(60_000);
 /// After how many good tries a check is well again.
 const RISE: u32 = 2;
+/// From which lag on a standby serves no readers. A failover takes less.
+pub const MAX_LAG: Duration = Duration::from_millis(10_000);
+/// Lag is measured in whole seconds.
+const MAX_LAGS: RangeInclusive<Duration> =
+    Duration::from_millis(1000)..=Duration::from_millis(86_400_000);
 
-/// Reads the checks and `require_ready` of a group, which `follows` another one or does not.
+/// Reads the checks and `require_ready` of a group, and notes in `place` which groups they name.
 pub(super) fn read(
     group: &mut Table<'_>,
-    follows: bool,
+    place: &mut Place,
     members: &Members,
     mistakes: &mut Mistakes,
 ) -> (Vec<Check>, bool) {
@@ -135,7 +149,7 @@ pub(super) fn read(
     let is_required = group.boolean("require_ready", false, mistakes);
     let mut can_be_unready = false;
     for mut table in group.tables("ready", MOST, mistakes) {
-        if follows {
+        if place.follows() {
             mistakes
                 .add(
                     table.span(),
@@ -144,6 +158,7 @@ pub(super) fn read(
                 .hint("move this `[[group.ready]]` to the group that it follows");
         }
         let probe = read_probe(&mut table, members, mistakes);
+        let probe = read_replica(&mut table, place, mistakes).or(probe);
         let interval = read_span(&mut table, "interval", INTERVALS, mistakes);
         let limit = read_span(&mut table, "limit", LIMITS, mistakes);
         let [rise, fall] = ["rise", "fall"].map(|key| {
@@ -157,7 +172,7 @@ pub(super) fn read(
         checks.extend(probe.map(|probe| Check {
             interval: interval.unwrap_or(INTERVAL),
             limit: limit.unwrap_or(LIMIT),
-            rise: rise.unwrap_or(RISE),
+            rise: rise.unwrap_or(if matches!(probe, Probe::Replica { .. }) { 1 } else { RISE }),
             fall: fall.unwrap_or_else(|| probe.fall()),
             weight,
             probe,
@@ -168,6 +183,25 @@ pub(super) fn read(
         group.refuse("require_ready", "a group whose nodes are always ready", hint, mistakes);
     }
     (checks, is_required)
+}
+
+fn read_replica(
+    table: &mut Table<'_>,
+    place: &mut Place,
+    mistakes: &mut Mistakes,
+) -> Option<Probe> {
+    let Some(name) = table.text("replica", mistakes) else {
+        table.refuse("max_lag", "a health check without `replica`", "leave it out", mistakes);
+        return None;
+    };
+    let group = (*name.get_ref()).to_owned();
+    place.replicas.push(Spanned::new(name.span(), group.clone()));
+    for key in ["interval", "limit", "rise", "fall"] {
+        let hint = "leave it out: the result follows the replica at once";
+        table.refuse(key, "a health check of a replica", hint, mistakes);
+    }
+    let max_lag = read_span(table, "max_lag", MAX_LAGS, mistakes).unwrap_or(MAX_LAG);
+    Some(Probe::Replica { group, max_lag })
 }
 
 fn read_span(

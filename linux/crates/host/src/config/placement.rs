@@ -1,4 +1,4 @@
-//! `with` and `apart`: groups that follow another group, and groups that are kept apart.
+//! `with`, `apart` and `avoid`: groups whose place depends on other groups.
 
 use lifesign_core::group::{Failback, GroupId, GroupSet, decided_by, decision_order};
 use lifesign_core::node::NodeId;
@@ -14,22 +14,27 @@ use super::table::Table;
 pub(super) struct Place {
     with: Option<Spanned<String>>,
     apart: Vec<Spanned<String>>,
+    avoid: Vec<Spanned<String>>,
+    /// The groups that its health checks name by `replica`.
+    pub(super) replicas: Vec<Spanned<String>>,
 }
 
 impl Place {
-    /// Reads `with` and `apart`. A group that follows another has no order of its own.
+    /// Reads `with`, `apart` and `avoid`. A group that follows another has no order of its own.
     pub(super) fn read(table: &mut Table<'_>, mistakes: &mut Mistakes) -> Self {
         let owned = |text: &Spanned<&str>| Spanned::new(text.span(), (*text.get_ref()).to_owned());
         let with = table.text("with", mistakes).map(|text| owned(&text));
-        let apart = table.texts("apart", mistakes);
-        let apart = apart.map(|texts| texts.get_ref().iter().map(owned).collect());
+        let [apart, avoid] = ["apart", "avoid"].map(|key| {
+            let texts = table.texts(key, mistakes);
+            texts.iter().flat_map(Spanned::get_ref).map(owned).collect()
+        });
         if with.is_some() {
-            for key in ["prefer", "failback", "hold_off"] {
+            for key in ["prefer", "failback", "hold_off", "avoid"] {
                 let hint = "a group with `with` follows the other group: leave this key out";
                 table.refuse(key, "a group that follows another", hint, mistakes);
             }
         }
-        Self { with, apart: apart.unwrap_or_default() }
+        Self { with, apart, avoid, replicas: Vec::new() }
     }
 
     /// Returns whether the group follows another.
@@ -38,20 +43,16 @@ impl Place {
     }
 }
 
-/// Tells each group whom it follows and what it is kept apart from, as `places` says of each.
+/// Tells each group on which others its place depends, as `places` says of each.
 pub(super) fn resolve(groups: &mut [Group], places: &[Place], mistakes: &mut Mistakes) {
     for at in 0..groups.len().min(places.len()) {
         let with = places[at].with.as_ref().and_then(|name| find(groups, at, name, mistakes));
-        let mut apart = GroupSet::EMPTY;
-        for name in &places[at].apart {
-            let Some(first) = find(groups, at, name, mistakes) else { continue };
-            if apart.contains(first) {
-                let title = format!("`apart` names {:?} twice", name.get_ref());
-                mistakes.add(name.span(), title);
-            }
-            apart.insert(first);
+        let apart = find_all(groups, at, ("apart", &places[at].apart), mistakes);
+        let avoid = find_all(groups, at, ("avoid", &places[at].avoid), mistakes);
+        (groups[at].with, groups[at].apart, groups[at].avoid) = (with, apart, avoid);
+        for name in &places[at].replicas {
+            check_replica(groups, at, name, mistakes);
         }
-        (groups[at].with, groups[at].apart) = (with, apart);
     }
     let all = All { groups, places };
     let order: Vec<usize> =
@@ -64,13 +65,49 @@ pub(super) fn resolve(groups: &mut [Group], places: &[Place], mistakes: &mut Mis
     }
     for at in &order {
         if let Some(leader) = groups[*at].with {
-            let Group { prefer, home, .. } = groups[leader.index()].clone();
-            let followed = (prefer, home, Failback::Off);
+            let Group { prefer, home, remote, .. } = groups[leader.index()].clone();
+            let followed = (prefer, home, remote, Failback::Off);
             let own = &mut groups[*at];
-            (own.prefer, own.home, own.failback) = followed;
+            (own.prefer, own.home, own.remote, own.failback) = followed;
         }
     }
     All { groups, places }.blame_crowding(&order, mistakes);
+}
+
+/// Returns the other groups that a key names.
+fn find_all(
+    groups: &[Group],
+    own: usize,
+    (key, names): (&str, &[Spanned<String>]),
+    mistakes: &mut Mistakes,
+) -> GroupSet {
+    let mut all = GroupSet::EMPTY;
+    for name in names {
+        let Some(other) = find(groups, own, name, mistakes) else { continue };
+        if all.contains(other) {
+            mistakes.add(name.span(), format!("`{key}` names {:?} twice", name.get_ref()));
+        }
+        all.insert(other);
+    }
+    all
+}
+
+/// Notes unless the group called `name` has a replica on each node of the one at `own`.
+fn check_replica(groups: &[Group], own: usize, name: &Spanned<String>, mistakes: &mut Mistakes) {
+    let Some(other) = find(groups, own, name, mistakes) else { return };
+    let (own, other) = (&groups[own], &groups[other.index()]);
+    if !other.has_data() {
+        mistakes
+            .add(name.span(), format!("{} has no replicated data", other.name))
+            .hint("name a group with a promotable service");
+    } else if own.prefer.iter().any(|node| !other.prefer.contains(node)) {
+        mistakes
+            .add(
+                name.span(),
+                format!("{} has no replica on some nodes of {}", other.name, own.name),
+            )
+            .hint(format!("let `prefer` of {} name only nodes of {}", own.name, other.name));
+    }
 }
 
 /// Returns the other group called `name`, or notes that there is none.
@@ -111,7 +148,7 @@ struct All<'g> {
 impl All<'_> {
     fn decided_by(&self, at: usize) -> Option<GroupSet> {
         let group = self.groups.get(at)?;
-        Some(decided_by(group.with, group.apart))
+        Some(decided_by(group.with, group.apart.union(group.avoid)))
     }
 
     /// Notes that groups wait for each other: a ring among those that are not in `order`.
@@ -134,9 +171,11 @@ impl All<'_> {
         let (named, others) = self.word(first, second);
         let mistake =
             mistakes.add(named, format!("{} depend on each other's placement", list(&names)));
-        mistake.label("here").hint(
-            "one of the groups must be placed first: remove `with` or `apart` from that group",
-        );
+        let avoids = ring.iter().any(|at| !self.groups[*at].avoid.is_empty());
+        let keys = if avoids { "`with`, `apart` or `avoid`" } else { "`with` or `apart`" };
+        mistake
+            .label("here")
+            .hint(format!("one of the groups must be placed first: remove {keys} from that group"));
         if let Some(other) = others {
             mistake.other(other, "and here");
         }
@@ -149,7 +188,7 @@ impl All<'_> {
         other: &str,
     ) -> (core::ops::Range<usize>, Option<core::ops::Range<usize>>) {
         let spans = |place: &Place, name: Option<&str>| {
-            let mut words = place.with.iter().chain(&place.apart);
+            let mut words = place.with.iter().chain(&place.apart).chain(&place.avoid);
             let found = words.find(|word| name.is_none_or(|name| word.get_ref() == name));
             found.map(Spanned::span)
         };

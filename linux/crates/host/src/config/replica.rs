@@ -4,13 +4,14 @@ mod refused;
 
 use std::mem::replace;
 
-use lifesign_core::node::NodeId;
+use lifesign_core::node::{NodeId, NodeSet};
 use toml::Spanned;
 
 use super::command::read_command;
 use super::members::Members;
 use super::mistake::Mistakes;
 use super::model::agent::{Agent, Convention};
+use super::model::built_in::BuiltIn;
 use super::table::Table;
 use super::{Service, database, value};
 use crate::config::model::command::Command;
@@ -92,11 +93,41 @@ pub(super) fn read_limits(table: &mut Table<'_>, mistakes: &mut Mistakes) -> Rep
     Replica { follow_limit: follow, lag_limit: lag.unwrap_or(default.lag_limit), ..default }
 }
 
+/// Checks a group against its promotable service, and returns the nodes of its second site.
+pub(super) fn read_group(
+    group: &mut Table<'_>,
+    services: &[Service],
+    (members, prefer): (&Members, &[NodeId]),
+    mistakes: &mut Mistakes,
+) -> NodeSet {
+    check_group(group, services, (members, prefer), mistakes);
+    let Some(names) = group.texts("remote", mistakes) else { return NodeSet::EMPTY };
+    let remote: NodeSet =
+        names.get_ref().iter().filter_map(|name| members.node(name, mistakes)).collect();
+    let (first, prefer) = (services.first(), prefer.iter().copied().collect::<NodeSet>());
+    let is_measured = first.is_some_and(|it| {
+        it.database().is_some()
+            || it.replica.iter().any(|it| it.score.is_some() || it.caught_up.is_some())
+    });
+    let (what, hint) = if !is_measured {
+        ("needs a promotable service whose lag is measured", "add one, or leave this key out")
+    } else if first.and_then(Service::database).is_some_and(|it| it.0 == BuiltIn::Drbd) {
+        ("does not work with DRBD, which is always synchronous", "leave this key out")
+    } else if !prefer.covers(remote) {
+        ("names a node that may not hold the group", "add that node to `prefer`")
+    } else if remote == prefer {
+        ("names all nodes of the group", "name only those of the second site")
+    } else {
+        return remote;
+    };
+    mistakes.add(names.span(), format!("`remote` {what}")).hint(hint);
+    NodeSet::EMPTY
+}
+
 /// Notes if a group cannot have the promotable ones among its `services`.
-pub(super) fn check_group(
+fn check_group(
     group: &Table<'_>,
     services: &[Service],
-    follows: bool,
     (members, prefer): (&Members, &[NodeId]),
     mistakes: &mut Mistakes,
 ) {
@@ -104,11 +135,14 @@ pub(super) fn check_group(
     let Some((at, service)) = all.rfind(|(_, service)| service.replica.is_some()) else { return };
     let is_built_in = service.database().is_some();
     let keeps_data = is_built_in || service.replica.iter().any(|it| it.wait_for.is_some());
+    // An old primary acknowledges no commit that the new one lacks, and no other service runs.
+    let needs_no_stop = services.len() == 1
+        && service.database().is_some_and(|(agent, _)| agent == BuiltIn::Postgres);
     let (what, hint) = if at > 0 {
         ("is not the first of its group", "put it first, or into a group of its own")
-    } else if follows {
+    } else if group.has("with") {
         ("is in a group with `with`", "let the other group follow this group")
-    } else if keeps_data && group.peek("guard") == Some("address") {
+    } else if keeps_data && !needs_no_stop && group.peek("guard") == Some("address") {
         ("could be promoted twice with guard = \"address\"", "write guard = \"stop\" or \"fence\"")
     } else if keeps_data && prefer.len() > 1 && members.links.iter().all(|it| it.serial().is_some())
     {

@@ -195,7 +195,8 @@ fn named_addresses(probe: &Probe) -> Vec<IpAddr> {
         | Probe::Process(_)
         | Probe::Unit(_)
         | Probe::File(_)
-        | Probe::Adapter(_) => Vec::new(),
+        | Probe::Adapter(_)
+        | Probe::Replica { .. } => Vec::new(),
     }
 }
 

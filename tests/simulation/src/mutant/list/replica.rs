@@ -246,4 +246,67 @@ pub(super) const MUTANTS: &[Mutant] = &[
             replace: "**name > *first",
         }],
     ),
+    caught(
+        "remote-is-waited-for",
+        "No write waits for a remote replica.",
+        &[Change {
+            file: "core/node/src/primary.rs",
+            find: "_ if !has_all || it.is_remote =>",
+            replace: "_ if !has_all =>",
+        }],
+    ),
+    caught(
+        "remote-is-stamped-by-its-score",
+        "A remote replica gets no stamp.",
+        &[Change {
+            file: "core/node/src/primary.rs",
+            find: "if it.is_remote { it.stage } else { Stage::In }",
+            replace: "Stage::In",
+        }],
+    ),
+    caught(
+        "remote-stays-current",
+        "A current replica that becomes remote is left behind.",
+        &[Change {
+            file: "core/node/src/primary.rs",
+            find: "(has_failed || it.is_remote)",
+            replace: "has_failed",
+        }],
+    ),
+    caught(
+        "remote-is-first-primary",
+        "The first start promotes no remote replica.",
+        &[Change {
+            file: "core/node/src/node/replicas.rs",
+            find: "Right::Founding(_) if is_remote =>",
+            replace: "Right::Founding(_) if is_remote && false =>",
+        }],
+    ),
+    caught(
+        "readers-on-a-new-copy",
+        "A standby gets readers only once it has kept up.",
+        &[Change {
+            file: "core/node/src/node/readers.rs",
+            find: "replica.lag.is_some_and(|it| it.1 == ticket)",
+            replace: "true",
+        }],
+    ),
+    caught(
+        "lag-stands-still-in-silence",
+        "A lag that nobody measures grows.",
+        &[Change {
+            file: "core/node/src/lag.rs",
+            find: "self.at + probe.times(2)",
+            replace: "self.at + probe.times(9999)",
+        }],
+    ),
+    caught(
+        "failback-without-checkpoint",
+        "A holder offers its group only after a checkpoint.",
+        &[Change {
+            file: "core/node/src/node/replicas.rs",
+            find: "if self.lacks_checkpoint(id) {",
+            replace: "if self.lacks_checkpoint(id) && false {",
+        }],
+    ),
 ];

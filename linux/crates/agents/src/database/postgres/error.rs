@@ -45,7 +45,6 @@ pub(crate) enum Error {
     Paused,
     Unreplayed { bytes: u64, note: PathBuf },
     NotInForce,
-    Behind(String),
     Closed { node: String, address: SocketAddr, error: io::Error },
     Refused { node: String, said: String },
     NotPrimary(String),
@@ -103,7 +102,6 @@ impl fmt::Display for Error {
                 write!(f, "cannot reach {node} at {address}: {}", error_text(error))
             }
             Self::Refused { node, said } => write!(f, "{node} refuses the connection: {said}"),
-            Self::Behind(node) => write!(f, "{node} is behind"),
             Self::NotPrimary(node) => write!(f, "PostgreSQL on {node} is not the primary"),
             Self::OtherVersion { node, theirs, ours } => {
                 write!(f, "{node} has PostgreSQL {theirs}, and this node {ours}")

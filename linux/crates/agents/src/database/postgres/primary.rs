@@ -159,19 +159,17 @@ pub(super) fn caught_up(instance: &Instance, request: &Request) -> Result<Reply>
     let mut session = Session::local(instance)?;
     readback::check_receivers(&mut session)?;
     let goal: u64 = session.value("SELECT pg_current_wal_flush_lsn() - '0/0'")?;
-    for node in request.replicas()? {
-        let sender = format!(
-            "pg_stat_replication WHERE application_name = '{}' AND usename = '{}'",
-            standby_name(&node),
-            access::ROLE
-        );
-        if !session.has(&sender)? {
-            return Ok(Reply { code: ocf::NOT_RUNNING, text: format!("{node} is not connected") });
-        }
-        let has_all = format!("{sender} AND state = 'streaming' AND flush_lsn - '0/0' >= {goal}");
-        if !poll(in_seconds(1).min(request.deadline(80)), || session.has(&has_all))? {
-            return Err(Error::Behind(node));
-        }
+    let node = request.replicas()?.concat();
+    let sender = format!(
+        "pg_stat_replication WHERE application_name = '{}' AND usename = '{}'",
+        standby_name(&node),
+        access::ROLE
+    );
+    if !session.has(&sender)? {
+        return Ok(Reply { code: ocf::NOT_RUNNING, text: format!("{node} is not connected") });
     }
-    Ok(Reply::DONE)
+    let flushed = format!("{sender} AND state = 'streaming' AND flush_lsn - '0/0' >= {goal}");
+    let has_all = poll(in_seconds(1).min(request.deadline(80)), || session.has(&flushed))?;
+    let replayed = format!("SELECT coalesce(max(replay_lsn - '0/0'), 0) FROM {sender}");
+    Ok(Reply::positions(has_all, goal, session.value(&replayed)?))
 }

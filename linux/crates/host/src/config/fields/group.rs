@@ -21,6 +21,8 @@ impl Group {
             prefer,
             with,
             apart,
+            avoid,
+            remote,
             watchdog,
             services,
             mac,
@@ -49,6 +51,8 @@ impl Group {
         let _ = writeln!(text, "order {order:?}");
         text.extend(with.map(|leader| format!("with {}\n", leader.number())));
         text.extend(apart.iter().map(|first| format!("apart {}\n", first.number())));
+        text.extend(avoid.iter().map(|other| format!("avoid {}\n", other.number())));
+        text.extend(remote.iter().map(|node| format!("remote {}\n", node.number())));
         text.extend(watchdog.then_some("watched\n"));
         text.extend(services.iter().filter_map(Service::agreement));
         text.extend(mac.map(|mac| format!("mac {mac} {}\n", mac.on.name())));
@@ -88,6 +92,8 @@ impl Group {
             promise: _,
             with: _,
             apart: _,
+            avoid: _,
+            remote: _,
         } = new;
         self.is_guard_written = *is_guard_written;
         self.conflict_probe = *conflict_probe;
@@ -114,6 +120,8 @@ impl Group {
             home,
             with,
             apart,
+            avoid,
+            remote,
             ready,
             // These have no numbers.
             name: _,
@@ -137,7 +145,10 @@ impl Group {
         } = &mut group;
         prefer.iter_mut().chain(home).for_each(|node| *node = order.node(*node));
         *with = with.map(|leader| order.group(leader));
-        *apart = apart.iter().map(|first| order.group(first)).collect();
+        for groups in [apart, avoid] {
+            *groups = groups.iter().map(|other| order.group(other)).collect();
+        }
+        *remote = remote.iter().map(|node| order.node(node)).collect();
         for check in ready {
             if let Probe::Adapter(names) = &mut check.probe {
                 *names = order.by_node(names);
@@ -172,6 +183,8 @@ impl Group {
             callers: _,
             with: _,
             apart: _,
+            avoid: _,
+            remote: _,
         } = self;
         services.iter_mut().for_each(Service::redact);
         for Check { probe, interval: _, limit: _, rise: _, fall: _, weight: _ } in ready {
@@ -183,7 +196,8 @@ impl Group {
                 | Probe::Unit(_)
                 | Probe::Tcp(_)
                 | Probe::File(_)
-                | Probe::Adapter(_) => {}
+                | Probe::Adapter(_)
+                | Probe::Replica { .. } => {}
             }
         }
         for Action { command, states: _, priority: _, timeout: _ } in actions {
@@ -217,6 +231,8 @@ impl Group {
             callers: _,
             with: _,
             apart: _,
+            avoid: _,
+            remote: _,
         } = self;
         let services = services.iter().map(|it| Program::Service(self, it));
         let checks = ready.iter().map(|it| Program::Check(self, it));

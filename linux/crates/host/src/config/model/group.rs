@@ -1,7 +1,7 @@
 //! A group of the configuration.
 
 use lifesign_core::group::{Failback, GroupId, GroupSet, Guard};
-use lifesign_core::node::NodeId;
+use lifesign_core::node::{NodeId, NodeSet};
 use lifesign_core::time::Duration;
 use lifesign_net::virtual_ip::ServiceAddress;
 use lifesign_net::virtual_ip::mac::GroupMac;
@@ -63,6 +63,11 @@ pub struct Group {
     pub with: Option<GroupId>,
     /// The groups that come before it: it never runs on the node that runs one of them.
     pub apart: GroupSet,
+    /// The groups whose holders it leaves to them while another node is as healthy.
+    pub avoid: GroupSet,
+    /// The nodes of its second site. No commit waits for a replica at the other site than the
+    /// primary, and only the operator promotes one. A follower has those of its leader.
+    pub remote: NodeSet,
 }
 
 impl Group {
@@ -92,6 +97,8 @@ impl Group {
             callers: Callers::default(),
             with: None,
             apart: GroupSet::EMPTY,
+            avoid: GroupSet::EMPTY,
+            remote: NodeSet::EMPTY,
         }
     }
 
@@ -120,6 +127,11 @@ impl Group {
             || may_overwrite
             || replica.score.is_some()
             || replica.caught_up.is_some()
+    }
+
+    /// Returns whether `node` is at the other site than the `holder`, or without one at the second.
+    pub fn is_remote(&self, node: NodeId, holder: Option<NodeId>) -> bool {
+        self.remote.contains(node) != holder.is_some_and(|it| self.remote.contains(it))
     }
 
     /// Returns the disks that it reserves.

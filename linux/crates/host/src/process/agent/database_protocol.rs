@@ -23,6 +23,21 @@ pub const PROGRESS: &str = "LIFESIGN_PROGRESS";
 /// Ends the answer to `copy` if the replica may have missed writes without a trace.
 pub const NEEDS_COMPARISON: &str = " needs-comparison";
 
+/// Begins the end of the answer to `caught_up`, which is two positions.
+const POSITIONS: &str = "lifesign-positions ";
+
+/// Returns the answer to `caught_up` for the primary's position, and how far the replica has
+/// replayed.
+pub fn write_positions(written: u64, replayed: u64) -> String {
+    format!("{POSITIONS}{written} {replayed}")
+}
+
+/// Returns the positions in such an answer.
+pub fn read_positions(output: &str) -> Option<(u64, u64)> {
+    let (written, replayed) = output.rsplit_once(POSITIONS)?.1.trim().split_once(' ')?;
+    written.parse().ok().zip(replayed.parse().ok())
+}
+
 /// Returns the variables that describe the cluster to the built-in agent of `group`.
 pub fn environment(settings: &Config, group: &Group) -> Vec<(String, String)> {
     let Some((_, Agent { parameters, .. })) = group.promotable().and_then(Service::database) else {
