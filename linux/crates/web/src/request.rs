@@ -28,7 +28,7 @@ pub(super) struct Request {
     pub(super) method: Method,
     /// The path, without what follows a question mark.
     pub(super) path: String,
-    pub(super) has_query: bool,
+    pub(super) query: String,
     /// Whom the client wants to reach.
     pub(super) host: String,
     /// The page that has sent the request, if the browser says so.
@@ -78,7 +78,7 @@ pub(super) fn parse(input: &[u8]) -> Result<Option<Request>, Status> {
     Ok(Some(Request {
         method,
         path: path.to_owned(),
-        has_query: !query.is_empty(),
+        query: query.to_owned(),
         host: only(headers, "Host")?.or(no_host).ok_or(Status::BadRequest)?,
         origin: only(headers, "Origin")?,
         site: only(headers, "Sec-Fetch-Site")?,

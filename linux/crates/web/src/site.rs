@@ -75,7 +75,8 @@ impl Site {
     pub(super) fn answer(&self, request: &Request, now: Instant) -> Answer {
         let is_fresh = self.seen.is_some_and(|seen| !now.has_reached(seen + FRESH));
         // A load balancer sends the name of its service as the host.
-        if let Some(probe) = Probe::of(&request.path).filter(|_| request.method != Method::Post) {
+        let probe = Probe::of(&request.path, &request.query);
+        if let Some(probe) = probe.filter(|_| request.method != Method::Post) {
             return if is_fresh { Answer::Now(probe.answer(&self.sight)) } else { Answer::Later };
         }
         if let Some(refusal) = self.names.refusal(request) {
@@ -113,7 +114,7 @@ impl Site {
         if !bearer.or(form.token.as_deref()).is_some_and(|text| token.is(text)) {
             return refused(Status::Unauthorized, "the token is wrong: it is in the token file");
         }
-        if request.has_query {
+        if !request.query.is_empty() {
             return refused(Status::BadRequest, "the fields belong in the body, not the URL");
         }
         match form.request() {
