@@ -52,6 +52,20 @@ fn an_archive_that_overwrites_nothing_goes_on_after_moves() {
 }
 
 #[test]
+fn a_standby_with_an_archive_of_its_own_is_not_good() {
+    installed(2, |site| {
+        site.archive_by("archive_command = 'cp %p /var/log/postgresql/%f'");
+        site.shell("alpha", "chown postgres /var/log/postgresql");
+        begin_on_alpha(site);
+        site.await_archive("alpha");
+        await_warning(site, "beta", "archive");
+        site.shell("alpha", "cp /var/log/postgresql/0* /srv; chown postgres /srv/0*");
+        site.set("beta", "restore_command = 'cp /srv/%f %p'");
+        assert_eq!(site.await_good(), "alpha");
+    });
+}
+
+#[test]
 fn pgbackrest_has_every_row_after_a_move_and_a_crash() {
     needs::program("pgbackrest");
     installed(2, |site| {

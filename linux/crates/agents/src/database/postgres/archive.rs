@@ -30,6 +30,10 @@ use super::{files, poll, processes};
 const UNARCHIVED: &str = "unarchived";
 /// A file of ours with the name of such a file that was gone at the promotion.
 const GAP: &str = "archive-gap";
+/// A file of ours with the name of an archived file that a standby has not found, if there is one.
+const UNSHARED: &str = "archive-unshared";
+/// How often a standby fetches a file from the archive while that works.
+const PROBE_INTERVAL: Duration = Duration::from_secs(600);
 /// How long a file may wait for the archiver.
 const LONGEST_WAIT: Duration = Duration::from_secs(60);
 const SEGMENT_SIZE: &str = "SELECT bytes_per_wal_segment FROM pg_control_init()";
@@ -191,16 +195,53 @@ pub(super) fn tend(
     Ok(Some(Warning::ArchiveFails { name: failed, is_inherited }))
 }
 
+/// On a standby: looks whether it reaches the archive to which the `primary` writes.
+pub(super) fn probe(
+    instance: &Instance,
+    primary: &mut Session,
+    deadline: Instant,
+) -> Result<Option<Warning>> {
+    let note = instance.own.join(UNSHARED);
+    let mut missing = files::text(&note).unwrap_or_default();
+    let age = note.metadata().and_then(|it| it.modified()).ok().and_then(|it| it.elapsed().ok());
+    let rest = if missing.is_empty() { PROBE_INTERVAL } else { PROBE_INTERVAL / 60 };
+    if age.is_none_or(|age| age >= rest) {
+        let name = primary.ask(
+            "SELECT last_archived_wal FROM pg_stat_archiver \
+             WHERE current_setting('archive_mode') = 'on' AND last_archived_wal ~ '^[0-9A-F]{24}$'",
+        )?;
+        // A new primary has archived nothing yet.
+        if name.is_empty() {
+            return files::remove(&note).map(|()| None);
+        }
+        let copies = look_up(instance, &name, deadline, |path| path.exists())?;
+        // One of several places may be the file's temporary name.
+        missing = if copies.iter().max() == Some(&false) { name } else { String::new() };
+        fs::write(&note, &missing).at(&note)?;
+    }
+    Ok((!missing.is_empty()).then_some(Warning::ArchiveUnshared(missing)))
+}
+
 /// Returns whether the archive is seen to have a file, with the same bytes.
 fn is_archived(instance: &Instance, name: &str, deadline: Instant) -> Result<bool> {
     let own = fs::read(wal(instance, name)).at(wal(instance, name))?;
     let is_same = |path: &Path| fs::read(path).is_ok_and(|it| it == own);
+    Ok(look_up(instance, name, deadline, is_same)?.iter().min() == Some(&true))
+}
+
+/// Returns whether each archived copy of a file `fits`, if there is a way and the time to get them.
+fn look_up(
+    instance: &Instance,
+    name: &str,
+    deadline: Instant,
+    fits: impl Fn(&Path) -> bool,
+) -> Result<Vec<bool>> {
     let setting = |name| instance.config.get(name).filter(|it| !it.is_empty());
     let Some(restore) = setting("restore_command") else {
         let words = setting("archive_command").unwrap_or_default().split([' ', '"', '\'', ';']);
         let places: Vec<_> = words.filter(|word| word.contains("%f")).collect();
-        let has = |it: &&str| it.starts_with('/') && is_same(it.replace("%f", name).as_ref());
-        return Ok(!places.is_empty() && places.iter().all(has));
+        let local = places.iter().filter(|_| places.iter().all(|it| it.starts_with('/')));
+        return Ok(local.map(|it| fits(it.replace("%f", name).as_ref())).collect());
     };
     const TARGET: &str = "pg_wal/lifesign.restored";
     let fill = |part: &str| part.replace("%f", name).replace("%p", TARGET);
@@ -208,10 +249,13 @@ fn is_archived(instance: &Instance, name: &str, deadline: Instant) -> Result<boo
     let mut command = Command::new("/bin/sh");
     instance.prepare(&mut command).envs(instance.variables()).current_dir(&instance.data);
     command.args(["-c", &script]).stdout(Stdio::null()).stderr(Stdio::null()).process_group(0);
-    let mut child = command.spawn().at("/bin/sh")?;
-    if !poll(deadline, || Ok(child.try_wait().at("/bin/sh")?.is_some()))? {
+    let (mut child, mut status) = (command.spawn().at("/bin/sh")?, None);
+    if !poll(deadline, || {
+        status = child.try_wait().at("/bin/sh")?;
+        Ok(status.is_some())
+    })? {
         let _ended = killpg(Pid::from_raw(child.id().cast_signed()), Signal::SIGKILL);
     }
-    let is_there = is_same(&instance.data.join(TARGET));
-    files::remove(&instance.data.join(TARGET)).map(|()| is_there)
+    let found = status.map(|it| it.success() && fits(&instance.data.join(TARGET)));
+    files::remove(&instance.data.join(TARGET)).map(|()| Vec::from_iter(found))
 }

@@ -5,14 +5,12 @@ use std::time::SystemTime;
 
 use super::error::Result;
 use super::instance::Instance;
-use super::overlay::{MANAGED, standby_name};
+use super::overlay::MANAGED;
 use super::processes::Postmaster;
 use super::session::Session;
 use super::warning::Warning;
 use super::{Request, archive, files, slots};
 
-/// By how many seconds the replay may lag.
-const REPLAY_LAG: u64 = 5;
 /// A failover to a standby with other values would end the archiving or the logical decoding.
 const VITAL: &str = "name IN ('archive_mode', 'wal_level')";
 
@@ -38,7 +36,7 @@ pub(super) fn warning(
             return Ok(Some(Warning::PrimaryUnasked { said: error.to_string() }));
         }
         all.push(archive::track(instance, session, primary)?);
-        all.push(replay_lag(&request.node, primary)?);
+        all.push(archive::probe(instance, primary, request.deadline(70))?);
         all.push(slots::lost(instance, primary)?);
         all.push(slots::compare(session, primary)?);
         all.push(differences(session, primary, VITAL)?);
@@ -51,15 +49,6 @@ pub(super) fn warning(
 /// Our own sessions override that setting, so they cannot read it back.
 pub(super) fn is_read_only(instance: &Instance) -> bool {
     instance.config.is_on("default_transaction_read_only")
-}
-
-fn replay_lag(node: &str, primary: &mut Session) -> Result<Option<Warning>> {
-    let is_behind = primary.has(&format!(
-        "pg_stat_replication WHERE application_name = '{}' AND replay_lsn < flush_lsn \
-         AND replay_lag > '{REPLAY_LAG} s'",
-        standby_name(node)
-    ))?;
-    Ok(is_behind.then_some(Warning::ReplayBehind { seconds: REPLAY_LAG }))
 }
 
 /// Names the settings of a standby that differ from those of its primary.

@@ -8,8 +8,8 @@ pub(crate) enum Warning {
     Slow,
     ReadOnly,
     PrimaryUnasked { said: String },
-    ReplayBehind { seconds: u64 },
     ArchiveBehind(usize),
+    ArchiveUnshared(String),
     ArchiveFails { name: String, is_inherited: bool },
     ArchiveGap { name: String, note: PathBuf },
     UnarchivedMissing(String),
@@ -29,9 +29,10 @@ impl fmt::Display for Warning {
             Self::Slow => f.write_str("PostgreSQL writes, but is too busy to answer in time"),
             Self::PrimaryUnasked { said } => write!(f, "the primary cannot be asked: {said}"),
             Self::ReadOnly => f.write_str("default_transaction_read_only is on; turn it off"),
-            Self::ReplayBehind { seconds } => write!(
+            Self::ArchiveUnshared(name) => write!(
                 f,
-                "the replay lags by over {seconds} s, which delays a failover; look for long queries"
+                "the primary has archived {name}, which is not found from here; all nodes need the \
+                 same WAL archive, so check its mount and restore_command"
             ),
             Self::ArchiveBehind(count) => write!(
                 f,
