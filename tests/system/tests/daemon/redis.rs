@@ -1,9 +1,10 @@
 //! `lifesign:redis` as its page prints it, on the configuration of Debian's package.
 
 use std::fs;
-use std::io::Write;
+use std::io::{Read, Write};
 use std::net::TcpStream;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
+use std::time::{Duration, Instant};
 
 use lifesign_control::report::AlertKind;
 use lifesign_system_tests::trial::{self, Setup, Trial};
@@ -207,21 +208,83 @@ fn a_full_disk_ends_a_copy_with_an_alert() {
     });
 }
 
+/// Returns a connection to alpha, unless Redis refuses it or closes it at once.
+fn connect(trial: &mut Trial) -> Option<TcpStream> {
+    let client = trial.cluster_mut().lab_mut().machine("client");
+    let mut stream = client.within(|| TcpStream::connect(("10.77.0.1", 6379))).ok()?;
+    is_done(&mut stream, "AUTH 'a long password of your own'").then_some(stream)
+}
+
+fn is_done(stream: &mut TcpStream, command: &str) -> bool {
+    let mut answer = [0; 99];
+    let sent = stream.write_all(format!("{command}\r\n").as_bytes());
+    sent.and_then(|()| stream.read(&mut answer)).is_ok() && answer.starts_with(b"+OK")
+}
+
+/// Lets clients take every connection that alpha offers, until `condition` holds.
+fn crowd(trial: &mut Trial, all: &mut Vec<TcpStream>, mut condition: impl FnMut(&Trial) -> bool) {
+    let end = Instant::now() + Duration::from_secs(60);
+    while !condition(trial) {
+        assert!(Instant::now() < end, "{}", trial.ask("alpha", &["status"]));
+        all.extend(std::iter::from_fn(|| connect(trial)).take(20));
+        all.retain_mut(|stream| is_done(stream, "SELECT 0"));
+    }
+}
+
+fn play_maxclients(trial: &mut Trial) {
+    trial.start_all();
+    await_good(trial);
+    let mut all = vec![connect(trial).unwrap()];
+    assert!(is_done(&mut all[0], "CONFIG SET maxclients 9"));
+    let is_current = |trial: &Trial| {
+        let status = trial.status("alpha");
+        let mut replicas = status["overview"]["replicas"].as_array().into_iter().flatten();
+        replicas.any(|it| it["failover"] == "loses-recent")
+    };
+    crowd(trial, &mut all, |it| it.alert_says("alpha", AlertKind::ReplicaDegraded, "maxclients"));
+    let beyond_lag_limit = Instant::now() + Duration::from_secs(8);
+    crowd(trial, &mut all, |trial| {
+        assert!(is_current(trial));
+        Instant::now() > beyond_lag_limit
+    });
+    trial.crash("beta");
+    crowd(trial, &mut all, |trial| !is_current(trial));
+    assert!(is_done(&mut all[0], "SET n 7"), "an old client has lost its connection");
+    trial.repair("beta");
+    crowd(trial, &mut all, is_current);
+    all.extend(std::iter::from_fn(|| connect(trial)).take(20));
+    assert!(all.len() < 9, "{} clients are connected", all.len());
+    trial.order("beta", &["takeover", "www"]);
+    assert_eq!(count(trial), "8");
+    assert!(is_done(&mut all[0], "SELECT 0"), "it was stopped, and not demoted");
+}
+
 #[test]
-fn a_primary_at_maxclients_is_shown_and_keeps_its_clients() {
-    installed(["redis-cli set n 1\n", ""], |trial| {
-        trial.start_all();
-        await_good(trial);
-        let client = trial.cluster_mut().lab_mut().machine("client");
-        let mut only = client.within(|| TcpStream::connect((SERVICE, 6379))).unwrap();
-        only.write_all(b"AUTH 'a long password of your own'\r\nCONFIG SET maxclients 1\r\n")
-            .unwrap();
-        trial.await_that("it is shown", |trial| {
-            trial.alert_says("alpha", AlertKind::ReplicaDegraded, "maxclients")
-        });
-        only.write_all(b"CONFIG SET maxclients 99\r\nINCR n\r\n").unwrap();
-        await_good(trial);
-        assert_eq!((trial.holder(0).as_deref(), &*count(trial)), (Some("alpha"), "3"));
+fn a_primary_at_maxclients_keeps_its_clients_and_its_replica_and_lets_that_return() {
+    installed([ONE, ""], play_maxclients);
+}
+
+#[test]
+fn real_valkey_does_the_same() {
+    let program = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../target/tools/valkey");
+    if !program.exists() {
+        needs::skip("no Valkey; `tests/install soak` gets it with micromamba");
+    }
+    installed([ONE, ""], |trial| {
+        // Its user may not be able to enter the project's folder.
+        let script = include_str!("redis/machine.sh").replace(
+            "systemctl() {",
+            &format!(
+                "mkdir /run/valkey; mount --bind {} /run/valkey\n\
+                 printf '#!/bin/sh\\nexec /run/valkey/bin/valkey-server \"$@\"' >/run/server\n\
+                 chmod 755 /run/server; mount --bind /run/server /usr/bin/redis-server\n\
+                 systemctl() {{",
+                program.display()
+            ),
+        );
+        trial.write_script("machine", &script);
+        play_maxclients(trial);
+        assert!(ask(trial, SERVICE, "info server").contains("valkey_version:9"));
     });
 }
 

@@ -7,13 +7,14 @@ mod config;
 mod error;
 mod follow;
 mod server;
+mod spare;
 mod state;
 mod validation;
 
 use std::thread;
 use std::time::{Duration, Instant};
 
-use self::client::Client;
+use self::client::{Client, Info};
 use self::config::Config;
 use self::error::Error;
 use self::state::State;
@@ -43,6 +44,7 @@ pub(crate) fn run(operation: Operation, request: &Request) -> Result<Reply, Erro
         Operation::WaitFor | Operation::Checkpoint | Operation::Discard => {
             return Ok(Reply::code(ocf::UNIMPLEMENTED));
         }
+        Operation::Spare => spare::keep(&config)?,
         Operation::Start => server::start(&config, request)?,
         Operation::Stop => server::stop(&config, request.deadline(75)),
         Operation::Promote => promote(&config, &mut local()?)?,
@@ -53,15 +55,13 @@ pub(crate) fn run(operation: Operation, request: &Request) -> Result<Reply, Erro
 }
 
 fn monitor(config: &Config, client: Result<Client, Error>, request: &Request) -> Reply {
-    match client.and_then(|mut client| Ok((client.info()?, client.disk_error()))) {
-        Ok((info, disk_error)) => {
+    match client.and_then(|mut client| Ok((client.info()?, client))) {
+        Ok((info, client)) => {
             let is_replica = info.text("role") == "slave";
+            let warning = tend(config, client, &info, request);
             if !is_replica && !info.are_replicas_heard() {
                 let _next_time = store_score(config);
             }
-            // The field is there only while the setting is in force.
-            let needs_replicas = !info.text("min_slaves_good_slaves").is_empty();
-            let warning = disk_error.or_else(|| needs_replicas.then_some(Error::NeedsReplicas));
             match (warning, is_replica) {
                 (None, true) => Reply::DONE,
                 (None, false) => Reply::code(ocf::PROMOTED),
@@ -72,13 +72,26 @@ fn monitor(config: &Config, client: Result<Client, Error>, request: &Request) ->
         Err(error) if error.is_nobody_there() && server::processes(config).is_empty() => {
             Reply::code(ocf::NOT_RUNNING)
         }
-        // It serves the clients that it has. Its role cannot be asked, and is taken as unchanged.
+        // It serves the clients that it has. Without a spare connection its role cannot be asked.
         Err(error) if error.is_maxclients() && request.is_held() => Reply {
             code: if request.is_holder() { ocf::DEGRADED_PROMOTED } else { ocf::DEGRADED },
-            text: "new clients are refused; end some, or raise `maxclients`".to_owned(),
+            text: Error::NoConnections.to_string(),
         },
         Err(error) => Reply { code: ocf::FAILED_PROMOTED, text: error.to_string() },
     }
+}
+
+/// Sees to the connections of a Redis that answers, and returns what is wrong with it.
+fn tend(config: &Config, mut client: Client, info: &Info, request: &Request) -> Option<Error> {
+    if !client.is_spare {
+        let _next_time = spare::provide(config, request);
+    } else if request.is_holder() {
+        let _next_time = spare::admit_replicas(&mut client, info, config, request);
+    }
+    // The field is there only while the setting is in force.
+    let needs_replicas = !info.text("min_slaves_good_slaves").is_empty();
+    let warning = client.disk_error().or_else(|| needs_replicas.then_some(Error::NeedsReplicas));
+    warning.or_else(|| client.is_spare.then_some(Error::NoConnections))
 }
 
 /// Lets a primary that goes on alone show after a restart that it is ahead.
@@ -114,11 +127,9 @@ fn caught_up(client: &mut Client, request: &Request) -> Result<Reply, Error> {
             return Ok(Reply { code: ocf::NOT_RUNNING, text: "it is not connected".to_owned() });
         }
         let confirmed = info.replicas(address).flatten().max();
-        if confirmed >= Some(written) {
-            return Ok(Reply::DONE);
-        }
-        if Instant::now() >= until {
-            return Err(Error::Behind(written - confirmed.unwrap_or_default()));
+        let has_all = confirmed >= Some(written);
+        if has_all || Instant::now() >= until {
+            return Ok(Reply::positions(has_all, written, confirmed.unwrap_or_default()));
         }
         thread::sleep(POLL);
     }

@@ -4,22 +4,36 @@ use std::io::{self, BufRead, BufReader, Read, Write};
 use std::net::{IpAddr, Ipv4Addr, SocketAddr, TcpStream};
 use std::time::{Duration, Instant};
 
-use super::{Config, Error};
+use super::{Config, Error, spare};
 
 /// What a replica follows that is attached to nobody.
 pub(super) const NOBODY: [&str; 2] = ["127.0.0.1", "0"];
-/// The most bytes of one answer.
-const MOST_BYTES: u64 = 1 << 20;
+/// The name of the agent's connections.
+pub(super) const NAME: &str = "lifesign";
+/// The most bytes of one answer. The longest is the list of clients.
+const MOST_BYTES: u64 = 64 << 20;
+
+trait Stream: Read + Write {}
+
+impl<S: Read + Write> Stream for S {}
 
 pub(super) struct Client {
-    stream: BufReader<TcpStream>,
+    stream: BufReader<Box<dyn Stream>>,
     address: SocketAddr,
+    /// Whether it is the [spare] connection, because Redis takes no other.
+    pub(super) is_spare: bool,
 }
 
 impl Client {
     pub(super) fn local(config: &Config, deadline: Instant) -> Result<Self, Error> {
-        let left = deadline.saturating_duration_since(Instant::now());
-        Self::open(Ipv4Addr::LOCALHOST.into(), config, left.max(Duration::from_millis(1)))
+        let limit =
+            deadline.saturating_duration_since(Instant::now()).max(Duration::from_millis(1));
+        let address = SocketAddr::new(Ipv4Addr::LOCALHOST.into(), config.port);
+        Self::open(address.ip(), config, limit).or_else(|error| {
+            let spare = error.is_maxclients().then(|| spare::borrow(config, limit).ok());
+            let stream = spare.flatten().ok_or(error)?;
+            Ok(Self { stream: BufReader::new(Box::new(stream)), address, is_spare: true })
+        })
     }
 
     /// Each answer has to come within `limit`.
@@ -28,42 +42,23 @@ impl Client {
         let failed = |error| Error::Unreachable(address, error);
         let stream = TcpStream::connect_timeout(&address, limit).map_err(failed)?;
         stream.set_read_timeout(Some(limit)).map_err(failed)?;
-        let mut client = Self { stream: BufReader::new(stream), address };
+        let mut client =
+            Self { stream: BufReader::new(Box::new(stream)), address, is_spare: false };
         if let Some(password) = config.password() {
             // A Redis that has no password yet accepts any in this form.
             client.call(&["AUTH", "default", password])?;
         }
+        client.call(&["CLIENT", "SETNAME", NAME])?;
         Ok(client)
     }
 
     /// Returns the strings and numbers of the answer in their order, however they are nested.
     pub(super) fn call(&mut self, words: &[&str]) -> Result<Vec<String>, Error> {
         let address = self.address;
-        let failed = |error| Error::Unreachable(address, error);
-        let parts: Vec<_> = words.iter().map(|it| format!("${}\r\n{it}\r\n", it.len())).collect();
-        let request = format!("*{}\r\n{}", words.len(), parts.concat());
-        self.stream.get_mut().write_all(request.as_bytes()).map_err(failed)?;
-        let mut answer = (&mut self.stream).take(MOST_BYTES);
-        let (mut values, mut missing) = (Vec::new(), 1_usize);
-        while missing > 0 {
-            missing -= 1;
-            let mut line = String::new();
-            answer.read_line(&mut line).map_err(failed)?;
-            let (kind, rest) = line.trim_end().split_at_checked(1).unwrap_or_default();
-            match (kind, rest.parse::<usize>()) {
-                ("-", _) => return Err(Error::refused(address, rest)),
-                ("+" | ":", _) => values.push(rest.to_owned()),
-                ("*", Ok(count)) => missing = missing.saturating_add(count),
-                ("$", Ok(len)) if len as u64 <= MOST_BYTES => {
-                    let mut bytes = vec![0; len + 2];
-                    answer.read_exact(&mut bytes).map_err(failed)?;
-                    values.push(String::from_utf8_lossy(&bytes[..len]).into_owned());
-                }
-                ("$" | "*", Err(_)) => {}
-                _ => return Err(failed(io::ErrorKind::UnexpectedEof.into())),
-            }
-        }
-        Ok(values)
+        let sent = self.stream.get_mut().write_all(array(words).as_bytes());
+        let answer = sent.and_then(|()| read_values(&mut self.stream));
+        let answer = answer.map_err(|error| Error::Unreachable(address, error))?;
+        answer.map_err(|said| Error::refused(address, &said))
     }
 
     pub(super) fn info(&mut self) -> Result<Info, Error> {
@@ -102,6 +97,36 @@ impl Client {
         self.set("replica-read-only", "yes")?;
         self.call(&["REPLICAOF", NOBODY[0], NOBODY[1]]).map(drop)
     }
+}
+
+/// Returns words as a request or an answer.
+pub(super) fn array(words: &[impl AsRef<str>]) -> String {
+    let parts = words.iter().map(AsRef::as_ref).map(|it| format!("${}\r\n{it}\r\n", it.len()));
+    format!("*{}\r\n{}", words.len(), parts.collect::<String>())
+}
+
+/// Reads a request or an answer, and returns its values or the text of its error.
+pub(super) fn read_values(from: &mut impl BufRead) -> io::Result<Result<Vec<String>, String>> {
+    let (mut from, mut values, mut missing) = (from.take(MOST_BYTES), Vec::new(), 1_usize);
+    while missing > 0 {
+        missing -= 1;
+        let mut line = String::new();
+        from.read_line(&mut line)?;
+        let (kind, rest) = line.trim_end().split_at_checked(1).unwrap_or_default();
+        match (kind, rest.parse::<usize>()) {
+            ("-", _) => return Ok(Err(rest.to_owned())),
+            ("+" | ":", _) => values.push(rest.to_owned()),
+            ("*", Ok(count)) => missing = missing.saturating_add(count),
+            ("$", Ok(len)) if len as u64 <= MOST_BYTES => {
+                let mut bytes = vec![0; len + 2];
+                from.read_exact(&mut bytes)?;
+                values.push(String::from_utf8_lossy(&bytes[..len]).into_owned());
+            }
+            ("$" | "*", Err(_)) => {}
+            _ => return Err(io::ErrorKind::UnexpectedEof.into()),
+        }
+    }
+    Ok(Ok(values))
 }
 
 /// The answer to `INFO`.

@@ -32,7 +32,7 @@ pub(crate) enum Error {
     Unrelated(IpAddr, PathBuf),
     NotSaved(PathBuf),
     NotCopied(PathBuf),
-    Behind(u64),
+    NoConnections,
     Unbound(Unbound),
     Unreadable(PathBuf),
     Unwritable(PathBuf),
@@ -124,7 +124,7 @@ impl fmt::Display for Error {
                 "Redis refuses writes while it lacks replicas; set `min-replicas-to-write` to 0",
             ),
             Self::OutOfMemory => out.write_str("Redis refuses new data; raise `maxmemory`"),
-            Self::Behind(bytes) => write!(out, "it is {bytes} bytes behind"),
+            Self::NoConnections => out.write_str("new clients are refused; raise `maxclients`"),
         }
     }
 }

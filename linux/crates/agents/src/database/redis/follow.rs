@@ -1,6 +1,6 @@
 //! Attaching a replica to the primary.
 
-use std::net::{IpAddr, Ipv4Addr};
+use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 use std::{fs, io, thread};
@@ -18,9 +18,9 @@ const KEPT: usize = 3;
 
 pub(super) fn follow(config: &Config, request: &Request) -> Result<(), Error> {
     let host = request.address_of(&request.promoted()?)?;
-    let mut replica = Client::open(Ipv4Addr::LOCALHOST.into(), config, LOCAL_PATIENCE)?;
+    let mut replica = Client::local(config, Instant::now() + LOCAL_PATIENCE)?;
     server::configure(config, &mut replica)?;
-    let mut primary = Client::open(host, config, PATIENCE)?;
+    let mut primary = connect(host, config)?;
     while replica.info()?.is("loading") {
         request.progress("loading");
         thread::sleep(POLL);
@@ -46,6 +46,17 @@ pub(super) fn follow(config: &Config, request: &Request) -> Result<(), Error> {
     }
     replica.detach()?;
     copied.and(Err(Error::NotCopied(folder)))
+}
+
+/// A primary at `maxclients` makes room for a moment in each of its monitors.
+fn connect(primary: IpAddr, config: &Config) -> Result<Client, Error> {
+    let end = Instant::now() + PATIENCE;
+    loop {
+        match Client::open(primary, config, PATIENCE) {
+            Err(error) if error.is_maxclients() && Instant::now() < end => thread::sleep(POLL),
+            outcome => return outcome,
+        }
+    }
 }
 
 /// An older replica would drop its keys, and then be unable to read the copy.

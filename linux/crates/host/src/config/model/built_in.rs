@@ -226,6 +226,8 @@ pub enum Operation {
     Checkpoint,
     /// Stops a replica, whose next `follow` then makes a new copy.
     Discard,
+    /// Keeps a connection to a replica for as long as that runs, and lends it to other commands.
+    Spare,
     /// Tells what would go wrong on this machine, and changes nothing.
     Check,
     /// Proves what a start or a promotion on this machine needs, and changes nothing. Ends with 0
@@ -234,7 +236,7 @@ pub enum Operation {
 }
 
 impl Operation {
-    const WORDS: [(Self, &str); 14] = [
+    const WORDS: [(Self, &str); 15] = [
         (Self::Start, "start"),
         (Self::Stop, "stop"),
         (Self::Monitor, "monitor"),
@@ -247,6 +249,7 @@ impl Operation {
         (Self::CaughtUp, "caught_up"),
         (Self::Checkpoint, "checkpoint"),
         (Self::Discard, "discard"),
+        (Self::Spare, "spare"),
         (Self::Check, "check"),
         (Self::Validate, "validate-all"),
     ];
