@@ -27,7 +27,8 @@ use crate::trial::{Setup, Trial, pause};
 
 const PAGES: &str = concat!(
     include_str!("../../../linux/docs/postgres.md"),
-    include_str!("../../../linux/docs/postgres-operations.md")
+    include_str!("../../../linux/docs/postgres-operations.md"),
+    include_str!("../../../linux/docs/postgres-standbys.md")
 );
 /// How long anything may take that must come.
 const PATIENCE: Duration = Duration::from_secs(120);
@@ -68,10 +69,8 @@ impl Site {
         let version = path.iter().nth(4).expect("a version").to_string_lossy().into_owned();
         sandbox::unshare_mounts();
         let setup = if servers == 2 { Setup::pair() } else { Setup::three() };
-        let mut trial = Trial::build(program, setup.with_spans(spans).with_longest_promise("5s"));
-        let text = fs::read_to_string(trial.settings()).expect("the settings");
-        let (cluster, _) = text.split_once("[[group]]").expect("a group");
-        trial.write("lifesign.toml", &format!("{cluster}{}", printed("Setting it up", "toml")));
+        let setup = setup.with_group("read", &[]).with_spans(spans).with_longest_promise("5s");
+        let mut trial = Trial::build(program, setup);
         trial.write_script("machine", include_str!("postgres/machine.sh"));
         fs::create_dir(trial.cluster().directory().join("srv")).expect("a folder");
         let wrapper = trial.cluster().directory().join("machine");
@@ -79,6 +78,7 @@ impl Site {
         let nodes = ["alpha", "beta", "gamma"][..servers].to_vec();
         let mut site =
             Self { trial, nodes, version, program: program.to_owned(), writers: Vec::new() };
+        site.configure("Setting it up");
         for node in site.nodes.clone() {
             let disk = site.disk(node);
             fs::create_dir(&disk).expect("a folder");
@@ -92,6 +92,20 @@ impl Site {
             );
         }
         site
+    }
+
+    /// Replaces the groups by those below a heading of the manual, at the watched addresses.
+    pub fn configure(&self, heading: &str) {
+        let text = fs::read_to_string(self.trial.settings()).expect("the settings");
+        let (cluster, _) = text.split_once("[[group]]").expect("a group");
+        let groups = printed(heading, "toml").replace("10.77.0.11", "10.77.0.10");
+        self.trial.write("lifesign.toml", &format!("{cluster}{groups}"));
+    }
+
+    /// Adds lines to the group of the database.
+    pub fn add_to_group(&self, lines: &str) {
+        let name = "name = \"db\"\n";
+        let _path = self.trial.write_changed("lifesign.toml", name, &format!("{name}{lines}\n"));
     }
 
     /// Plays the manual's commands on each server, and admits the client.
@@ -160,9 +174,28 @@ impl Site {
 
     /// Connects the client to a server, if that lets it.
     pub fn connect(&mut self, node: &str) -> Option<Connection> {
-        let address = self.address(node);
+        self.connect_to(&self.address(node))
+    }
+
+    /// Does the same for an address.
+    pub fn connect_to(&mut self, address: &str) -> Option<Connection> {
         let client = self.trial.cluster_mut().lab_mut().machine("client");
-        client.within(|| Connection::open_at(&address)).ok()
+        client.within(|| Connection::open_at(address)).ok()
+    }
+
+    /// Waits until the readers' address leads to a standby, or to the primary, which has all rows
+    /// that are acknowledged by now.
+    pub fn await_readers(&mut self, is_standby: bool) {
+        let rows: Vec<u64> = self.acknowledged().iter().map(|row| row.number).collect();
+        let sql = format!(
+            "SELECT pg_is_in_recovery() = {is_standby} \
+             AND NOT EXISTS (SELECT unnest('{{{}}}'::bigint[]) EXCEPT TABLE rows)",
+            format!("{rows:?}").trim_matches(['[', ']'])
+        );
+        self.await_that("the readers are served", |site| {
+            let answer = site.connect_to(client::READERS).and_then(|mut it| it.ask(&sql).ok());
+            answer.is_some_and(|it| it == ["t"])
+        });
     }
 
     /// Takes all connections that a server has left.
@@ -193,13 +226,18 @@ impl Site {
         self.trial.run_on(node, &format!("nft {rules}"));
     }
 
-    /// Sends a signal to the processes of a machine whose command line has `part`.
+    /// Returns the processes of a machine whose command line has `part`.
+    pub fn processes(&mut self, node: &str, part: &str) -> Vec<i32> {
+        let all =
+            self.trial.cluster_mut().lab_mut().machine(node).process_ids().expect("processes");
+        let title = |id: &i32| fs::read_to_string(format!("/proc/{id}/cmdline"));
+        all.into_iter().filter(|id| title(id).is_ok_and(|it| it.contains(part))).collect()
+    }
+
+    /// Sends a signal to them.
     pub fn signal(&mut self, node: &str, part: &str, signal: Signal) {
-        for id in self.trial.cluster_mut().lab_mut().machine(node).process_ids().expect("processes")
-        {
-            if fs::read_to_string(format!("/proc/{id}/cmdline")).is_ok_and(|it| it.contains(part)) {
-                let _ended = kill(Pid::from_raw(id), signal);
-            }
+        for id in self.processes(node, part) {
+            let _ended = kill(Pid::from_raw(id), signal);
         }
     }
 

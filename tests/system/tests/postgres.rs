@@ -8,6 +8,8 @@ mod backups;
 mod overload;
 #[path = "postgres/routine.rs"]
 mod routine;
+#[path = "postgres/standbys.rs"]
+mod standbys;
 
 use lifesign_control::report::AlertKind;
 use lifesign_system_tests::postgres::{PATIENT, Site, TABLE, accidents, client, printed};
@@ -51,6 +53,15 @@ fn await_warning(site: &mut Site, node: &str, part: &str) {
 fn is_lossless(site: &Site) -> bool {
     let status = site.trial.status("alpha");
     status["overview"]["replicas"].as_array().unwrap().iter().any(|it| it["failover"] == "lossless")
+}
+
+/// Returns a reader on beta for which its replay waits.
+fn hold_replay(site: &mut Site) -> client::Connection {
+    site.sql("alpha", "SET synchronous_commit = remote_apply; CREATE TABLE small (number int)");
+    let mut reader = site.connect("beta").unwrap();
+    reader.ask("BEGIN; TABLE small").unwrap();
+    site.sql("alpha", "TRUNCATE small");
+    reader
 }
 
 /// Runs the lines of a recipe where their comments say.
@@ -186,6 +197,6 @@ fn missing_data_and_a_lowered_commit_are_alerts_that_end_by_themselves() {
 #[test]
 fn accidents_that_overlap_lose_no_row() {
     installed(2, |site| {
-        accidents::play(site, 1, 8, &|line| println!("{line}"));
+        accidents::play(site, "stop", (1, 8), &|line| println!("{line}"));
     });
 }

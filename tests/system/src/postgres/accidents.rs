@@ -5,9 +5,11 @@ use std::process::{Command, Stdio};
 use lifesign_tests::random::Random;
 use nix::sys::signal::Signal;
 
-use super::client::Connection;
+use super::client::{Connection, READERS};
 use super::{Site, archive};
 use crate::trial::{WITNESS, pause};
+
+const REPORT: &str = "BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT count(*) FROM rows";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Accident {
@@ -27,6 +29,8 @@ enum Accident {
     MoveTo(&'static str),
     /// Readers take all its connections, and keep their snapshots.
     Overload(&'static str),
+    /// A reader at the readers' address keeps its snapshot.
+    Report,
 }
 
 struct Play<'s> {
@@ -40,9 +44,11 @@ struct Play<'s> {
 }
 
 /// Starts the daemons and plays `count` accidents. After every few, all is mended, and the
-/// cluster has to become GOOD by itself with every acknowledged row. In the end, a backup
-/// from the beginning is restored.
-pub fn play(site: &mut Site, seed: u64, count: u64, tell: &dyn Fn(&str)) {
+/// cluster has to become GOOD by itself with every acknowledged row, also for the readers of a
+/// standby. In the end, a backup from the beginning is restored.
+pub fn play(site: &mut Site, guard: &str, (seed, count): (u64, u64), tell: &dyn Fn(&str)) {
+    site.configure("Readers");
+    site.add_to_group(&format!("guard = {guard:?}"));
     // By default a failure is an alert for ten minutes, and a group gives up after a few.
     let group = "[[group]]\nmoves = 1000\nfailure_window = \"10s\"";
     let _path = site.trial.write_changed("lifesign.toml", "[[group]]", group);
@@ -101,6 +107,7 @@ impl Play<'_> {
             Accident::Database(node, Signal::SIGSTOP),
             Accident::MoveTo(node),
             Accident::Overload(node),
+            Accident::Report,
         ])
     }
 
@@ -130,9 +137,13 @@ impl Play<'_> {
             Accident::Lag(node) => self.site.block(node, true),
             Accident::Overload(node) => {
                 let mut readers = self.site.use_up_connections(node);
-                let read = "BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT count(*) FROM rows";
-                readers.iter_mut().take(3).for_each(|reader| _ = reader.ask(read));
+                readers.iter_mut().take(3).for_each(|reader| _ = reader.ask(REPORT));
                 self.readers.extend(readers);
+            }
+            Accident::Report => {
+                let mut reader = self.site.connect_to(READERS);
+                reader.iter_mut().for_each(|reader| _ = reader.ask(REPORT));
+                self.readers.extend(reader);
             }
             Accident::Split(_) | Accident::Cut(..) => {}
         }
@@ -149,7 +160,7 @@ impl Play<'_> {
                 self.site.signal(member, "", Signal::SIGCONT);
             }
             Accident::Lag(node) => self.site.block(node, false),
-            Accident::Overload(_) => self.readers.clear(),
+            Accident::Overload(_) | Accident::Report => self.readers.clear(),
             _ => self.lay_cables(),
         }
     }
@@ -190,6 +201,7 @@ impl Play<'_> {
             goal.is_some_and(|goal| rows >= goal)
         });
         self.site.audit();
+        self.site.await_readers(true);
         (self.tell)(&format!("healed, {} rows, 0 lost", self.site.acknowledged().len()));
     }
 }

@@ -18,6 +18,8 @@ use lifesign::system::clock;
 
 /// The service address.
 pub const ADDRESS: &str = "10.77.0.100";
+/// The address of the readers' group.
+pub const READERS: &str = "10.77.0.101";
 
 /// The field of an error by which a standby refuses a write.
 const READ_ONLY: &str = "C25006";
@@ -58,7 +60,12 @@ impl Connection {
 
     /// Does the same at another address.
     pub fn open_at(address: &str) -> io::Result<Self> {
-        let mut stream = connect(address, 5432)?;
+        Self::open_port(address, 5432)
+    }
+
+    /// Does the same at another port.
+    pub fn open_port(address: &str, port: u16) -> io::Result<Self> {
+        let mut stream = connect(address, port)?;
         let mut told = 196_608_u32.to_be_bytes().to_vec();
         told.extend(b"user\0postgres\0database\0postgres\0\0");
         send(&mut stream, None, &told)?;

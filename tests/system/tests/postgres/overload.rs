@@ -1,6 +1,13 @@
 //! A server that is busy has not failed, and one that takes no writes does not serve.
 
-use super::{await_holder, await_warning, begin_on_alpha, installed, is_lossless};
+use std::process::Child;
+use std::time::Instant;
+
+use lifesign_system_tests::postgres::Site;
+use lifesign_system_tests::trial::pause;
+use lifesign_tests::needs;
+
+use super::{await_holder, await_warning, begin_on_alpha, hold_replay, installed, is_lossless};
 
 #[test]
 fn a_standby_returns_while_superusers_have_every_connection() {
@@ -22,20 +29,74 @@ fn a_standby_returns_while_superusers_have_every_connection() {
 }
 
 #[test]
-fn a_replay_that_lags_is_shown_and_a_primary_that_cannot_write_yields() {
+fn a_primary_that_cannot_write_yields() {
     installed(2, |site| {
-        site.set("beta", "max_standby_streaming_delay = -1");
         begin_on_alpha(site);
-        site.sql("alpha", "SET synchronous_commit = remote_apply; CREATE TABLE small ()");
-        let mut reader = site.connect("beta").unwrap();
-        reader.ask("BEGIN; TABLE small").unwrap();
-        site.sql("alpha", "TRUNCATE small");
-        await_warning(site, "beta", "replay");
-        drop(reader);
-        assert_eq!(site.await_good(), "alpha");
         site.sql("alpha", "ALTER SYSTEM SET default_transaction_read_only = on");
         site.sql("alpha", "SELECT pg_reload_conf()");
         await_holder(site, "beta");
         site.audit();
+    });
+}
+
+/// Delays some system calls of the processes with `part` in their titles, until it is dropped.
+struct Brake(Child);
+
+impl Brake {
+    fn new(site: &mut Site, (node, part): (&str, &str), calls: &str, delay: &str) -> Self {
+        let mut strace = needs::command(&format!(
+            "strace -fqq -o /dev/null -e trace={calls} -e inject={calls}:delay_enter={delay}"
+        ));
+        strace.args(site.processes(node, part).iter().map(|id| format!("--attach={id}")));
+        Self(strace.spawn().unwrap())
+    }
+}
+
+impl Drop for Brake {
+    fn drop(&mut self) {
+        let _ended = self.0.kill().and_then(|()| self.0.wait());
+    }
+}
+
+#[test]
+fn a_slow_disk_moves_nothing_and_its_standby_returns() {
+    installed(2, |site| {
+        begin_on_alpha(site);
+        let servers =
+            |site: &mut Site| ["alpha", "beta"].map(|it| site.processes(it, "bin/postgres"));
+        let before = servers(site);
+        // Each sync takes longer than `monitor_timeout` and `lag_limit`.
+        let brake = Brake::new(site, ("alpha", "postgres"), "fsync,fdatasync", "7s");
+        pause(1000);
+        let rows = site.acknowledged().len();
+        site.trial.expect_to_stay("alpha", 25_000);
+        assert!(site.acknowledged().len() < rows + 20, "the disk is not slow");
+        drop(brake);
+        assert_eq!(site.await_good(), "alpha");
+        let brake = Brake::new(site, ("beta", "postgres"), "fsync,fdatasync", "7s");
+        site.await_that("it is left behind", |site| !is_lossless(site));
+        site.await_rows();
+        drop(brake);
+        assert_eq!((site.await_good(), servers(site)), ("alpha", before));
+        site.audit();
+    });
+}
+
+#[test]
+fn a_promotion_that_advances_outlasts_start_timeout() {
+    installed(2, |site| {
+        let timeout = "start_timeout = '5s'\nagent =";
+        let _path = site.trial.write_changed("lifesign.toml", "agent =", timeout);
+        site.set("beta", "max_standby_streaming_delay = -1");
+        begin_on_alpha(site);
+        let _reader = hold_replay(site);
+        site.sql("alpha", "INSERT INTO small SELECT generate_series(1, 200000)");
+        // It reads over 1500 pages of WAL.
+        let _brake = Brake::new(site, ("beta", "startup"), "pread64", "10ms");
+        let (server, crash) = (site.processes("beta", "bin/postgres"), Instant::now());
+        site.trial.crash("alpha");
+        site.audit();
+        assert!(crash.elapsed().as_secs() >= 15, "the replay was not slow");
+        assert_eq!(site.processes("beta", "bin/postgres"), server);
     });
 }

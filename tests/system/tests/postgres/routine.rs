@@ -1,9 +1,10 @@
 //! The routine work of the manual, as printed.
 
 use std::fs;
+use std::os::unix::fs::symlink;
 use std::path::Path;
 
-use lifesign_system_tests::postgres::{Site, printed};
+use lifesign_system_tests::postgres::{CLIENT_RULE, Site, printed};
 use lifesign_tests::needs;
 use nix::mount::{MsFlags, mount};
 
@@ -158,6 +159,38 @@ fn the_newest_version_comes_by_pg_upgrade_and_keeps_a_subscriber() {
         let rows: Vec<u64> = site.acknowledged().iter().map(|row| row.number).collect();
         let lacks = format!("\\c - - - 5440\nSELECT unnest(ARRAY{rows:?}) EXCEPT TABLE rows");
         site.await_that("the subscriber has all", |site| site.sql("alpha", &lacks).is_empty());
+    });
+}
+
+/// Lays files over a folder of this machine, for this test alone.
+fn overlay(site: &Site, folder: &str) {
+    let [upper, work] = ["upper", "work"].map(|it| site.disk("alpha").join(it).join(&folder[1..]));
+    [&upper, &work].into_iter().for_each(|it| fs::create_dir_all(it).unwrap());
+    let options =
+        format!("lowerdir={folder},upperdir={},workdir={}", upper.display(), work.display());
+    mount(Some("overlay"), folder, Some("overlay"), MsFlags::empty(), Some(&*options)).unwrap();
+}
+
+#[test]
+fn red_hat_s_folders_are_found_without_a_parameter() {
+    installed(2, |site| {
+        ["/usr", "/var/lib"].into_iter().for_each(|folder| overlay(site, folder));
+        let version = &site.version;
+        symlink(format!("lib/postgresql/{version}"), format!("/usr/pgsql-{version}")).unwrap();
+        symlink("postgresql", "/var/lib/pgsql").unwrap();
+        let data = format!("/var/lib/pgsql/{version}/data");
+        let initdb = format!("runuser -u postgres -- /usr/pgsql-{version}/bin/initdb -N {data}");
+        for node in site.nodes.clone() {
+            site.shell(node, "rm -r /etc/postgresql/* /var/lib/postgresql/*");
+            site.shell(node, &format!("{initdb}; echo {CLIENT_RULE} >>{data}/pg_hba.conf"));
+        }
+        let first = site.begin();
+        let second = site.other(first);
+        move_to(site, second);
+        site.trial.crash(second);
+        site.audit();
+        site.trial.repair(second);
+        assert_eq!(site.await_good(), first);
     });
 }
 

@@ -1,7 +1,7 @@
 //! The program that these tests start: `lifesign` as they were built with it, and what measures it.
 //!
 //! `cargo run --release -p lifesign-system-tests -- TOOL --help` says what a tool takes. Words that
-//! begin with none of their names are for `lifesign`.
+//! begin with none of their names are for `lifesign`. Called as `lifesign-web`, it is that.
 #![allow(clippy::print_stdout, clippy::print_stderr, reason = "a program for the terminal")]
 
 mod accidents;
@@ -53,6 +53,9 @@ const TOOLS: [Tool; 13] = [
 fn main() -> ExitCode {
     if let Some(played) = machine::play_role() {
         return if played.is_ok() { ExitCode::SUCCESS } else { ExitCode::FAILURE };
+    }
+    if std::env::args().next().is_some_and(|name| name == "lifesign-web") {
+        return lifesign::web::command_line::main();
     }
     let words: Vec<String> = std::env::args().skip(1).collect();
     let called = |tool: &&Tool| words.first().is_some_and(|word| word == tool.name);

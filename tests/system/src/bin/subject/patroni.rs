@@ -13,7 +13,7 @@ const HELP: &str = "\
 usage: patroni [ROUNDS]
 
 Crashes and switches over a synchronous pair of PostgreSQL ROUNDS times (default 5), under lifesign
-and under Patroni. Needs root and the packages postgresql, patroni, python3-etcd and etcd-server.";
+and under Patroni. Needs root and the packages postgresql, curl, patroni, python3-etcd and etcd-server.";
 
 pub(crate) const TOOL: Tool = Tool { name: "patroni", help: HELP, users: Some(Users::Same), run };
 
@@ -79,12 +79,14 @@ fn run(words: &[String]) -> Outcome {
         return Err("install the packages patroni, python3-etcd and etcd-server".into());
     }
     let program = std::env::current_exe()?.display().to_string();
-    let mut site = Site::build(&program, 2, "");
-    site.install();
-    site.begin();
-    measure(&mut site, &LIFESIGN, rounds);
-    println!("lifesign: {} rows lost", site.lost_at(ADDRESS).len());
-    drop(site);
+    for (name, lines) in [("lifesign", ""), ("lifesign, guard address", "guard = 'address'")] {
+        let mut site = Site::build(&program, 2, "");
+        site.add_to_group(lines);
+        site.install();
+        site.begin();
+        measure(&mut site, &Manager { name, ..LIFESIGN }, rounds);
+        println!("{name}: {} rows lost", site.lost_at(ADDRESS).len());
+    }
 
     let mut site = Site::build(&program, 3, "");
     site.nodes.clone().into_iter().for_each(|node| boot_patroni(&mut site, node));
@@ -131,9 +133,12 @@ fn measure(site: &mut Site, manager: &Manager, rounds: u64) -> &'static str {
 fn boot_patroni(site: &mut Site, node: &str) {
     let mut script = format!("{ETCD} 2>/var/log/postgresql/etcd &\n");
     if PAIR.contains(&node) {
+        // Patroni chooses its protocol by the version that the members of etcd have agreed on.
         script += &format!(
             "rm -f /run/postgresql/.s.*\ncat >/run/patroni.yml <<END{SETTINGS}END\n\
-             runuser -u postgres -- patroni /run/patroni.yml \
+             (until curl -s --noproxy IP IP:2379/version | grep 'etcdcluster.:.3[.][1-9]'; \
+             do sleep 0.2; done; \
+             runuser -u postgres -- patroni /run/patroni.yml) \
              >>/var/log/postgresql/postgresql-{}-main.log 2>&1 &",
             site.version
         );
