@@ -65,6 +65,8 @@ pub struct Failures {
     is_reprieved: bool,
     /// When it is tried in spite of a penalty, unless somebody serves it by then.
     retry: Option<Instant>,
+    /// When the primary ended here, while this node leaves the next turn to the others.
+    primary_ended: Option<Instant>,
 }
 
 /// How often one service was restarted in place.
@@ -102,6 +104,7 @@ impl Failures {
             tried_alone: None,
             is_reprieved: false,
             retry: None,
+            primary_ended: None,
         }
     }
 
@@ -159,8 +162,24 @@ impl Failures {
         self.was_penalised = self.penalised_until(now).is_some();
     }
 
+    pub(crate) const fn handle_primary_ended(&mut self, now: Instant) {
+        self.primary_ended = Some(now);
+    }
+
+    /// Ends the pause after the end of a primary, once the others have had the time of an `offer`.
+    pub(crate) fn end_pause(&mut self, offer: Duration, now: Instant) {
+        self.primary_ended.take_if(|at| now.since(*at) >= offer.min(PRIMARY_BACK_OFF));
+    }
+
+    /// Returns whether that pause lasts. It replaces the engine's, which is ten times as long, and
+    /// which a node is spared that is neither ready nor able when it releases its group.
+    pub(crate) const fn is_pausing(&self) -> bool {
+        self.primary_ended.is_some()
+    }
+
     /// Forgets everything, because the operator says so.
     pub fn clear(&mut self) {
+        self.primary_ended = None;
         self.services.iter_mut().for_each(|restarts| restarts.at.clear());
         self.failed.clear();
         self.was_penalised = false;

@@ -265,10 +265,14 @@ impl<E: Driven> Node<E> {
             && group.config.watchdog.is_some()
             && matches!(self.watchdog, Device::Unusable | Device::Opening);
         let role = self.engine.group(id).map_or(Role::Idle, |state| state.role());
+        if !role.is_up() {
+            group.failures.end_pause(self.engine.config().timing.offer, self.now);
+        }
         let is_able = (group.is_equipped || group.fallback.does_without_carrier(role, self.now))
             && !lacks_watchdog
             && (!group.config.requires_ready || group.checks.is_ready())
             && group.failures.penalised_until(self.now).is_none()
+            && !group.failures.is_pausing()
             && is_promotable
             && self.interfaces.reaches(id, &group.fallback, &self.engine);
         if core::mem::replace(&mut group.is_able, is_able) != is_able {
@@ -282,6 +286,7 @@ impl<E: Driven> Node<E> {
         let is_ready = self.why_unready(id).is_none()
             && !self.is_passed_over(id, self.me())
             && self.stranded_follower(id).is_none()
+            && !self.group(id).is_some_and(|it| it.failures.is_pausing())
             && !self.yields(id);
         let is_leader = self.group(id).is_some_and(|group| group.config.with.is_none());
         if is_leader && self.engine.is_unready(id) == is_ready {

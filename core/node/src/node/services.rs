@@ -119,6 +119,9 @@ impl<E: Driven> Node<E> {
     fn handle_dead(&mut self, id: GroupId, at: usize) {
         let Some(group) = self.groups.get_mut(id.index()) else { return };
         if group.failures.handle_dead(at, self.now) == Remedy::Move {
+            if at == 0 && group.replica.is_some() {
+                group.failures.handle_primary_ended(self.now);
+            }
             return self.take_steps(id, Some(Step::Failed));
         }
         self.end_monitors(id);

@@ -77,3 +77,14 @@ fn a_primary_that_ends_again_and_again_is_back_within_seconds() {
         assert!(world.ledger.rows() > rows, "{}", world.told());
     }
 }
+
+#[test]
+fn the_only_current_replica_is_promoted_again_without_the_pause_of_a_failed_start() {
+    let world = &mut pair(Mode::Synchronous);
+    world.restart(1, FOR_EVER);
+    expect(world, Some(0));
+    let offer = world.hosts[0].node().unwrap().engine().config().timing.offer.as_millis();
+    world.hosts[0].database.crash();
+    live(world, 5 * offer);
+    assert_eq!((world.answering(0), world.ledger.promotions), (vec![0], 2), "{}", world.told());
+}

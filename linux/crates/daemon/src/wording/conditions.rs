@@ -7,6 +7,7 @@ use lifesign_core::group::GroupId;
 use lifesign_core::node::{NodeId, NodeSet};
 use lifesign_host::config::Config;
 use lifesign_host::precondition::label;
+use lifesign_node::outlook;
 use lifesign_node::rehearsal::condition::{Cause, Condition, State};
 
 use crate::node::Node;
@@ -45,8 +46,7 @@ pub(crate) fn report(node: &Node, is_whole: bool) -> EvidenceReport {
         changing: table.changing.contains(id),
         needs: names(node.core.needed_by_holder(id)),
         standby: standby(Some(id)),
-        no_failover: settings
-            .lack_of_failover(group, lifesign_node::outlook::holder(node.engine(), id)),
+        no_failover: settings.lack_of_failover(group, outlook::holder(node.engine(), id)),
     });
     EvidenceReport {
         advice: Vec::new(),
