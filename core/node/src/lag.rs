@@ -17,9 +17,11 @@ pub(crate) struct Lag {
 }
 
 impl Lag {
-    /// Returns the lag now. It grows once the next measurement, due after `probe`, is overdue.
+    /// Returns the lag now. That of a replica which was behind grows at once, and else once the
+    /// next measurement, due after `probe`, is overdue.
     pub(crate) fn now(self, probe: Duration, now: Instant) -> Duration {
-        self.measured + now.since(self.at + probe.times(2))
+        let grace = if self.measured == Duration::ZERO { probe.times(2) } else { Duration::ZERO };
+        self.measured + now.since(self.at + grace)
     }
 }
 
@@ -71,7 +73,10 @@ mod tests {
 
     #[test]
     fn a_lag_grows_while_nothing_is_measured() {
-        let lag = Lag { measured: SECOND, at: at(10) };
-        assert_eq!([12, 15].map(|now| lag.now(SECOND, at(now))), [SECOND, SECOND.times(4)]);
+        for (measured, expected) in [(0, [0, 3]), (1, [3, 6])] {
+            let lag = Lag { measured: SECOND.times(measured), at: at(10) };
+            let found = [12, 15].map(|now| lag.now(SECOND, at(now)));
+            assert_eq!(found, expected.map(|it| SECOND.times(it)));
+        }
     }
 }

@@ -106,6 +106,8 @@ pub struct Replica {
     pub(crate) checkpointed: Option<Instant>,
     /// What a holder has last said of its lag, and of which copy, unless it has not run since.
     pub(crate) lag: Option<(Lag, Ticket)>,
+    /// Since when it has been trying to follow.
+    unfollowed_since: Option<Instant>,
     /// What the others were told last, and when.
     pub(crate) reported: Option<(Report, Instant)>,
     /// When it is looked at next.
@@ -142,6 +144,15 @@ impl Replica {
 
     pub(crate) const fn is_busy(&self) -> bool {
         self.running.is_some()
+    }
+
+    /// Forgets its lag if it may not serve readers. A `follow` that takes long may have stopped it
+    /// for a rewind or a new copy.
+    pub(crate) fn review_lag(&mut self, probe: Duration, now: Instant) {
+        let since = self.unfollowed_since.or(Some(now)).filter(|_| self.copy.is_unfollowed);
+        let is_long = since.is_some_and(|since| now.since(since) >= probe.times(2));
+        self.lag = self.lag.filter(|_| self.obstacle().is_none() && !is_long);
+        self.unfollowed_since = since;
     }
 
     /// Takes a task of the primary for begun.
@@ -196,6 +207,7 @@ impl Replica {
         }
         #[cfg(feature = "__internal")]
         if self.reinit.take().is_some_and(|it| Some(it) == situation.promoted.map(|it| it.0)) {
+            self.lag = None;
             return Some((Task::Discard, None));
         }
         // The successor may still be attached, and would copy a database that starts empty.
@@ -228,6 +240,8 @@ impl Replica {
             return None;
         }
         self.copy.begin_follow();
+        // Data that is about to be replaced need not answer.
+        self.failure.take_if(|it| matches!(it.0, Task::Score | Task::Copy));
         if !situation.config.has_follow {
             self.handle_followed(
                 Some(token),

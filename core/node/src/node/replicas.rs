@@ -117,7 +117,7 @@ impl<E: Driven> Node<E> {
             (replica.objection, replica.forced) = (None, None);
         }
         replica.forced.take_if(|until| now.has_reached(*until));
-        replica.lag = replica.lag.filter(|_| replica.obstacle().is_none());
+        replica.review_lag(config.probe, now);
         if replica.is_in_vain(&situation) {
             self.cancel_task(id);
         } else if let Some(task) = replica.poll_task(&situation) {

@@ -85,3 +85,21 @@ fn a_standby_that_has_never_caught_up_gets_no_readers() {
         assert_eq!(visited(world), [0], "{}", world.told());
     }
 }
+
+#[test]
+fn readers_leave_a_standby_that_is_copied_again_long_before_max_lag() {
+    let is_left = |world: &mut World, standby: usize| {
+        live(world, MAX_LAG / 2);
+        assert_ne!(world.answering(1), [standby], "{}", world.told());
+    };
+    let world = &mut with_readers(TWO_AND_WITNESS, Mode::Synchronous);
+    world.hosts[1].database.cannot_follow = true;
+    world.hosts[1].order(|node, id, now| node.order_reinit(id, now));
+    is_left(world, 1);
+
+    let world = &mut with_readers(THREE, Mode::Synchronous);
+    let standby = world.answering(1)[0];
+    world.hosts[standby].database.cannot_follow = true;
+    world.hosts[3 - standby].order(|node, id, now| node.order_takeover(Some(id), now));
+    is_left(world, standby);
+}

@@ -296,8 +296,8 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "A lag that nobody measures grows.",
         &[Change {
             file: "core/node/src/lag.rs",
-            find: "self.at + probe.times(2)",
-            replace: "self.at + probe.times(9999)",
+            find: "self.at + grace",
+            replace: "self.at + grace + probe.times(9999)",
         }],
     ),
     caught(
