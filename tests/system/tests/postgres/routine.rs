@@ -40,9 +40,9 @@ fn a_restart_is_asked_for_and_lowers_max_connections_or_updates_the_program() {
         begin_on_alpha(site);
         site.set("alpha", "work_mem = 7MB");
         for node in ["alpha", "beta"] {
-            site.set(node, "max_connections = 50");
+            site.set(node, "max_connections = 50\nsynchronous_commit = remote_apply");
             site.shell(node, "pg_ctlcluster 15 main reload");
-            await_warning(site, node, "max_connections");
+            await_warning(site, node, "max_connections, synchronous_commit");
         }
         restart_as_printed(site);
         assert_eq!(["alpha", "beta"].map(|it| site.sql(it, "SHOW max_connections")), ["50"; 2]);

@@ -5,8 +5,8 @@ use std::time::SystemTime;
 
 use super::error::Result;
 use super::instance::Instance;
-use super::overlay::MANAGED;
-use super::processes::Postmaster;
+use super::overlay::{COMMIT, MANAGED, lacks_stricter_commit};
+use super::processes::{self, Postmaster};
 use super::session::Session;
 use super::warning::Warning;
 use super::{Request, archive, files, slots};
@@ -24,7 +24,9 @@ pub(super) fn warning(
     // Reading `pg_file_settings` would mark changes that no reload has asked for.
     let pending = session
         .ask("SELECT name FROM pg_settings WHERE pending_restart AND source <> 'command line'")?;
-    let pending: Vec<String> = pending.lines().map(str::to_owned).collect();
+    let commit = lacks_stricter_commit(instance, &processes::title(postmaster.pid));
+    let pending = pending.lines().chain(commit.then_some(COMMIT));
+    let pending: Vec<String> = pending.map(str::to_owned).collect();
     let mut all = vec![is_read_only(instance).then_some(Warning::ReadOnly), archive::gap(instance)];
     if is_primary {
         all.push(archive::tend(instance, session, request.deadline(60))?);

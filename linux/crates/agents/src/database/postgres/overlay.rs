@@ -168,6 +168,13 @@ fn forced_with(
     known.map(move |it| if it.0 == COMMIT && is_stricter { (COMMIT, STRICTER_COMMIT) } else { it })
 }
 
+/// Returns whether the settings ask for the stricter commit, and a server with this command line
+/// lacks it.
+pub(super) fn lacks_stricter_commit(instance: &Instance, title: &str) -> bool {
+    instance.config.is(COMMIT, &[STRICTER_COMMIT])
+        && !title.contains(&format!("--{COMMIT}={STRICTER_COMMIT}"))
+}
+
 /// Returns the arguments of the server.
 pub(super) fn arguments(instance: &Instance) -> Vec<String> {
     let mut all = vec![format!("--config_file={}", path(instance).display())];
