@@ -89,6 +89,40 @@ fn pgbackrest_has_every_row_after_a_move_and_a_crash() {
 }
 
 #[test]
+fn pgbackrest_restores_to_a_time_as_printed() {
+    needs::program("pgbackrest");
+    installed(2, |site| {
+        let settings = "[global]\nrepo1-path=/srv/repo\nlock-path=/run/postgresql\n\
+            log-level-file=off\nstart-fast=y\n[db]\npg1-path=/var/lib/postgresql/15/main";
+        let file = "PGBACKREST_CONFIG=/srv/pgbackrest.conf";
+        let program = format!("env {file} pgbackrest --stanza=db");
+        site.shell("alpha", &format!("echo '{settings}' >/srv/pgbackrest.conf"));
+        site.archive_by(&format!(
+            "archive_command = '{program} archive-push %p'\n\
+             restore_command = '{program} archive-get %f %p'"
+        ));
+        site.shell("alpha", &format!("runuser -u postgres -- {program} --no-online stanza-create"));
+        begin_on_alpha(site);
+        site.shell("alpha", &format!("runuser -u postgres -- {program} backup; sleep 1"));
+        site.sql("alpha", "CREATE TABLE orders AS SELECT 7");
+        move_to(site, "beta");
+        let time = site.sql("beta", "SELECT now()");
+        site.sql("beta", "DROP TABLE orders");
+        site.await_archive("beta");
+        let recipe = printed("From pgBackRest", "sh").replace("2030-01-31 11:55:00+00", &time);
+        site.shell("alpha", &format!("export {file}\n{recipe}"));
+        play(site, printed("Putting it into service", "sh"));
+        replace_database(site, "restored");
+        assert_eq!(site.sql("beta", "SELECT * FROM orders"), "7");
+        site.await_archive("alpha");
+        site.shell(
+            "beta",
+            "! grep restore_command /var/lib/postgresql/15/main/postgresql.auto.conf",
+        );
+    });
+}
+
+#[test]
 fn the_manual_restores_to_a_time_that_the_archive_has() {
     installed(2, |site| {
         site.archive_by(CAREFUL);
