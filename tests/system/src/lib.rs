@@ -5,7 +5,7 @@
 //! [`name_server`] runs the name servers that they tell. [`rig`] runs the dongle's real firmware in
 //! QEMU. At a [`bridge`] of the kernel, which learns where machines are, addresses are tried
 //! without daemons, by a process that is a [`holder`] of them or by the test itself.
-//! [`postgres`] gives the servers of a trial a database.
+//! [`postgres`] gives the servers of a trial a database, and a [`brake`] a slow disk.
 //!
 //! A test enters a [`sandbox`]: it runs once more in namespaces of its own. Nothing is left of one
 //! that is [`doomed`]. What tests measure by the way becomes [`figures`]. [`fuzz`] hands any bytes
@@ -13,6 +13,7 @@
 //!
 //! What needs only the core and virtual time is in the package `lifesign-tests`.
 
+pub mod brake;
 pub mod bridge;
 pub mod doomed;
 pub mod figures;

@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use lifesign_control::report::AlertKind;
+use lifesign_system_tests::brake::Brake;
 use lifesign_system_tests::trial::{self, Setup, Trial};
 use lifesign_tests::needs;
 use nix::sys::signal::{Signal, kill};
@@ -84,11 +85,15 @@ fn marks(trial: &Trial) -> usize {
     texts.map(|text| text.matches("lifesign_").count()).sum()
 }
 
+fn servers(trial: &mut Trial, name: &str) -> Vec<i32> {
+    let all = trial.cluster_mut().lab_mut().machine(name).process_ids().unwrap();
+    let program = |id: &i32| fs::read_to_string(format!("/proc/{id}/comm"));
+    all.into_iter().filter(|id| program(id).is_ok_and(|it| it == "redis-server\n")).collect()
+}
+
 fn signal_redis(trial: &mut Trial, name: &str, signal: Signal) {
-    for id in trial.cluster_mut().lab_mut().machine(name).process_ids().unwrap() {
-        if fs::read_to_string(format!("/proc/{id}/comm")).is_ok_and(|it| it == "redis-server\n") {
-            let _gone = kill(Pid::from_raw(id), signal);
-        }
+    for id in servers(trial, name) {
+        let _gone = kill(Pid::from_raw(id), signal);
     }
 }
 
@@ -262,6 +267,34 @@ fn play_maxclients(trial: &mut Trial) {
 #[test]
 fn a_primary_at_maxclients_keeps_its_clients_and_its_replica_and_lets_that_return() {
     installed([ONE, ""], play_maxclients);
+}
+
+#[test]
+fn slow_syncs_and_a_long_load_end_no_server() {
+    let keys = "for key in $(seq 300); do echo set $key $key$key$key$key; done | redis-cli\n";
+    let slow = "redis-cli config set key-load-delay 30000 \
+                loading-process-events-interval-bytes 1024\n";
+    installed([keys, slow], |trial| {
+        trial.start_all();
+        let info = |trial: &mut Trial, host| ask(trial, host, "info");
+        let end = Instant::now() + Duration::from_secs(60);
+        while !info(trial, "10.77.0.2").contains("\nloading:1") {
+            assert!(Instant::now() < end, "beta loads nothing");
+            trial::pause(100);
+        }
+        let loading = servers(trial, "beta");
+        await_good(trial);
+        let brake = Brake::new(&servers(trial, "alpha"), "fsync,fdatasync", "7s");
+        for _ in 0..15 {
+            count(trial);
+            trial.expect_to_stay("alpha", 1000);
+        }
+        assert!(!info(trial, SERVICE).contains("aof_delayed_fsync:0"), "the disk is not slow");
+        drop(brake);
+        await_good(trial);
+        assert_eq!(count(trial), "16");
+        assert!(servers(trial, "beta").iter().any(|it| loading.contains(it)));
+    });
 }
 
 #[test]

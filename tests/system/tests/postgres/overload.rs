@@ -1,11 +1,10 @@
 //! A server that is busy has not failed, and one that takes no writes does not serve.
 
-use std::process::Child;
 use std::time::Instant;
 
+use lifesign_system_tests::brake::Brake;
 use lifesign_system_tests::postgres::Site;
 use lifesign_system_tests::trial::pause;
-use lifesign_tests::needs;
 
 use super::{await_holder, await_warning, begin_on_alpha, hold_replay, installed, is_lossless};
 
@@ -39,25 +38,6 @@ fn a_primary_that_cannot_write_yields() {
     });
 }
 
-/// Delays some system calls of the processes with `part` in their titles, until it is dropped.
-struct Brake(Child);
-
-impl Brake {
-    fn new(site: &mut Site, (node, part): (&str, &str), calls: &str, delay: &str) -> Self {
-        let mut strace = needs::command(&format!(
-            "strace -fqq -o /dev/null -e trace={calls} -e inject={calls}:delay_enter={delay}"
-        ));
-        strace.args(site.processes(node, part).iter().map(|id| format!("--attach={id}")));
-        Self(strace.spawn().unwrap())
-    }
-}
-
-impl Drop for Brake {
-    fn drop(&mut self) {
-        let _ended = self.0.kill().and_then(|()| self.0.wait());
-    }
-}
-
 #[test]
 fn a_slow_disk_moves_nothing_and_its_standby_returns() {
     installed(2, |site| {
@@ -66,14 +46,14 @@ fn a_slow_disk_moves_nothing_and_its_standby_returns() {
             |site: &mut Site| ["alpha", "beta"].map(|it| site.processes(it, "bin/postgres"));
         let before = servers(site);
         // Each sync takes longer than `monitor_timeout` and `lag_limit`.
-        let brake = Brake::new(site, ("alpha", "postgres"), "fsync,fdatasync", "7s");
+        let brake = Brake::new(&site.processes("alpha", "postgres"), "fsync,fdatasync", "7s");
         pause(1000);
         let rows = site.acknowledged().len();
         site.trial.expect_to_stay("alpha", 25_000);
         assert!(site.acknowledged().len() < rows + 20, "the disk is not slow");
         drop(brake);
         assert_eq!(site.await_good(), "alpha");
-        let brake = Brake::new(site, ("beta", "postgres"), "fsync,fdatasync", "7s");
+        let brake = Brake::new(&site.processes("beta", "postgres"), "fsync,fdatasync", "7s");
         site.await_that("it is left behind", |site| !is_lossless(site));
         site.await_rows();
         drop(brake);
@@ -92,7 +72,7 @@ fn a_promotion_that_advances_outlasts_start_timeout() {
         let _reader = hold_replay(site);
         site.sql("alpha", "INSERT INTO small SELECT generate_series(1, 200000)");
         // It reads over 1500 pages of WAL.
-        let _brake = Brake::new(site, ("beta", "startup"), "pread64", "10ms");
+        let _brake = Brake::new(&site.processes("beta", "startup"), "pread64", "10ms");
         let (server, crash) = (site.processes("beta", "bin/postgres"), Instant::now());
         site.trial.crash("alpha");
         site.audit();

@@ -48,8 +48,11 @@ impl Client {
             // A Redis that has no password yet accepts any in this form.
             client.call(&["AUTH", "default", password])?;
         }
-        client.call(&["CLIENT", "SETNAME", NAME])?;
-        Ok(client)
+        match client.call(&["CLIENT", "SETNAME", NAME]) {
+            // Only the admission of a replica at `maxclients` needs that command.
+            Err(Error::Refused(_, said)) if said.starts_with("ERR unknown command") => Ok(client),
+            named => named.map(|_| client),
+        }
     }
 
     /// Returns the strings and numbers of the answer in their order, however they are nested.
