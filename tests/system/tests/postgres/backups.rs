@@ -3,6 +3,7 @@
 use lifesign_system_tests::postgres::archive::CAREFUL;
 use lifesign_system_tests::postgres::{Site, printed};
 use lifesign_tests::needs;
+use nix::sys::signal::Signal;
 
 use super::{await_warning, begin_on_alpha, installed, move_to, play, replace_database};
 
@@ -48,6 +49,32 @@ fn an_archive_that_overwrites_nothing_goes_on_after_moves() {
         site.set("alpha", "restore_command = 'cp /srv/%f %p'");
         move_to(site, "alpha");
         site.audit_archive("alpha");
+    });
+}
+
+/// Each promotion renames the segment in which it happens.
+#[test]
+fn a_standby_streams_across_promotions_that_it_has_missed_within_one_segment() {
+    installed(2, |site| {
+        site.archive_by(CAREFUL);
+        begin_on_alpha(site);
+        site.shell("beta", "touch /var/lib/postgresql/15/main/same-copy");
+        site.trial.crash("beta");
+        site.await_rows();
+        // One such segment is finished, and the other is still being written.
+        for promotion in 0..4 {
+            if promotion % 2 == 0 {
+                site.sql("alpha", "SELECT pg_switch_wal()");
+            }
+            site.signal_database("alpha", Signal::SIGKILL);
+            site.trial.await_nobody();
+            site.await_rows();
+        }
+        site.trial.repair("beta");
+        site.await_that("it is current", |site| super::is_lossless(site));
+        site.shell("beta", "ls /var/lib/postgresql/15/main/same-copy");
+        site.trial.crash("alpha");
+        site.audit();
     });
 }
 

@@ -13,12 +13,10 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
-use base64::Engine;
-use base64::engine::general_purpose::STANDARD;
 use nix::sys::signal::{Signal, killpg};
 use nix::unistd::Pid;
 
-use super::error::{At, Error, Result};
+use super::error::{At, Result};
 use super::history::History;
 use super::instance::Instance;
 use super::overlay::RETENTION;
@@ -115,9 +113,7 @@ pub(super) fn fetch(instance: &Instance, primary: &mut Session, replayed: u64) -
     let ready = note(instance, &mut Session::local(instance)?, primary)?;
     let open = primary.ask(&format!("SELECT pg_walfile_name('0/0'::pg_lsn + {replayed})"))?;
     for name in ready.iter().filter(|it| **it < open && !wal(instance, it).exists()) {
-        let read = format!("SELECT encode(pg_read_binary_file('pg_wal/{name}'), 'base64')");
-        let bytes = STANDARD.decode(primary.ask(&read)?.replace('\n', ""));
-        let bytes = bytes.map_err(|error| Error::Unexpected { said: error.to_string() })?;
+        let bytes = primary.bytes(&format!("pg_read_binary_file('pg_wal/{name}')"))?;
         files::write(&wal(instance, name), bytes)?;
     }
     Ok(())

@@ -112,7 +112,9 @@ fn judge(instance: &Instance, request: &Request, source: &mut Source) -> Result<
     }
     let end = session.value(REPLAYED)?;
     Ok(match History::local(instance)?.need(end, &source.history()?) {
-        Need::Stream if source.shares_wal(instance, end)? => Need::Stream,
+        Need::Stream if source.shares_wal(instance, end)? => {
+            source.fetch_forks(instance, end).map(|()| Need::Stream)?
+        }
         Need::Rewind(fork) if source.shares_wal(instance, fork)? => Need::Rewind(fork),
         _ => Need::Copy,
     })

@@ -73,6 +73,13 @@ impl History {
         (format!("pg_wal/{timeline:08X}{high:08X}{low:08X}"), end - begin)
     }
 
+    /// Returns the beginnings of the segments from `position` on in which several timelines begin.
+    pub(super) fn segments_with_several_forks(&self, position: u64, size: u64) -> Vec<u64> {
+        let forks: Vec<u64> = self.0.iter().skip(1).map(|(_, begin)| begin / size).collect();
+        let shared = forks.chunk_by(u64::eq).filter(|it| it.len() > 1 && it[0] >= position / size);
+        shared.map(|it| it[0] * size).collect()
+    }
+
     /// Returns the files of earlier timelines that a restore needs, from the name `first` on.
     pub(super) fn inherited(&self, first: &str, size: u64) -> Vec<String> {
         let own = self.0.last().map_or(0, |(_, begin)| begin / size);

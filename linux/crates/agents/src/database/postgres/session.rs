@@ -7,6 +7,9 @@ use std::sync::mpsc::{self, Receiver, RecvTimeoutError};
 use std::thread;
 use std::time::{Duration, Instant};
 
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+
 use super::config::quoted;
 use super::error::{At, Error, Result, complaint, parse};
 use super::instance::Instance;
@@ -150,6 +153,12 @@ impl Session {
 
     pub(super) fn value<T: FromStr>(&mut self, sql: &str) -> Result<T> {
         parse(&self.ask(sql)?)
+    }
+
+    /// Returns the value of an expression of the type `bytea`.
+    pub(super) fn bytes(&mut self, expression: &str) -> Result<Vec<u8>> {
+        let text = self.ask(&format!("SELECT encode({expression}, 'base64')"))?.replace('\n', "");
+        STANDARD.decode(text).map_err(|error| Error::Unexpected { said: error.to_string() })
     }
 
     /// Returns whether a condition is true.

@@ -11,7 +11,6 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use sha2::{Digest, Sha256};
 
-use super::Request;
 use super::access::{self, ROLE};
 use super::config::quoted;
 use super::error::{Error, Result, parse};
@@ -19,6 +18,7 @@ use super::history::History;
 use super::instance::Instance;
 use super::overlay::standby_name;
 use super::session::{ALONE, Session};
+use super::{Request, files};
 
 /// A connection whose other end has gone ends by itself.
 const TIMEOUTS: &str = "connect_timeout=10 keepalives_idle=5 keepalives_interval=2 \
@@ -122,6 +122,27 @@ impl Source {
         let hash = format!("sha256(pg_read_binary_file('{name}', 0, {len}, true))");
         let own = STANDARD.encode(Sha256::digest(own));
         self.session.is(&format!("encode({hash}, 'base64') = '{own}'"))
+    }
+
+    /// Fetches the segments that a standby whose WAL reaches to `end` could not stream.
+    ///
+    /// A WAL sender reads the end of a timeline from the first file of the next. If that timeline
+    /// ends in the same segment, a server that archives has renamed the file to `.partial`. The
+    /// file of the newest timeline has the same WAL, and the standby prefers it.
+    pub(super) fn fetch_forks(&mut self, instance: &Instance, end: u64) -> Result<()> {
+        let (history, size, flushed) = (self.history()?, self.segment_size()?, self.position()?);
+        for begin in history.segments_with_several_forks(end, size) {
+            let (name, _) = history.segment(begin + size, size);
+            let path = instance.data.join(&name);
+            if !path.exists() {
+                let len = flushed.saturating_sub(begin).min(size);
+                let read = format!("pg_read_binary_file('{name}', 0, {len}, false)");
+                let mut bytes = self.session.bytes(&read)?;
+                bytes.resize(size.try_into().unwrap_or_default(), 0);
+                files::write(&path, bytes)?;
+            }
+        }
+        Ok(())
     }
 
     /// Returns the bytes of the tables in its data directory.
