@@ -38,10 +38,11 @@ pub(super) fn warning(
             return Ok(Some(Warning::PrimaryUnasked { said: error.to_string() }));
         }
         all.push(archive::track(instance, session, primary)?);
-        all.push(archive::probe(instance, primary, request.deadline(70))?);
         all.push(slots::lost(instance, primary)?);
         all.push(slots::compare(session, primary)?);
         all.push(differences(session, primary, VITAL)?);
+        // This may use up the time of both sessions.
+        all.push(archive::probe(instance, primary, request.deadline(70))?);
     }
     all.push((!pending.is_empty()).then_some(Warning::RestartPending(pending)));
     all.push(postmaster.is_replaced().then_some(Warning::ProgramReplaced));
