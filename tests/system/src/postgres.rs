@@ -183,10 +183,13 @@ impl Site {
         client.within(|| Connection::open_at(address)).ok()
     }
 
-    /// Waits until the readers' address leads to a standby, or to the primary, which has all rows
-    /// that are acknowledged by now.
+    /// Waits until the readers' address leads to a standby, or to the primary, which has the rows
+    /// that were acknowledged last.
     pub fn await_readers(&mut self, is_standby: bool) {
-        let rows: Vec<u64> = self.acknowledged().iter().map(|row| row.number).collect();
+        let mut rows = self.acknowledged();
+        rows.sort_unstable_by_key(|row| row.at_us);
+        // WAL is replayed in order, and a query for all rows would outlast the client's timeout.
+        let rows: Vec<u64> = rows.iter().rev().take(1000).map(|row| row.number).collect();
         let sql = format!(
             "SELECT pg_is_in_recovery() = {is_standby} \
              AND NOT EXISTS (SELECT unnest('{{{}}}'::bigint[]) EXCEPT TABLE rows)",
