@@ -5,7 +5,7 @@ use lifesign_system_tests::postgres::{Site, printed};
 use lifesign_tests::needs;
 use nix::sys::signal::Signal;
 
-use super::{await_warning, begin_on_alpha, installed, move_to, play, replace_database};
+use super::{AlertKind, await_warning, begin_on_alpha, installed, move_to, play, replace_database};
 
 fn write_segments(site: &mut Site, primary: &str) {
     for _ in 0..2 {
@@ -33,6 +33,16 @@ fn a_full_archive_is_shown_and_completed_by_a_new_copy_after_a_crash() {
         site.shell("beta", "rm /srv/full");
         site.audit();
         site.audit_archive("beta");
+    });
+}
+
+#[test]
+fn an_archive_that_a_standby_has_no_way_to_read_is_not_verified() {
+    installed(2, |site| {
+        site.archive_by("archive_command = 'cp %p /srv/'");
+        begin_on_alpha(site);
+        site.await_archive("alpha");
+        assert!(site.trial.ask("beta", &["rehearse"]).contains("restore_command"));
     });
 }
 
@@ -87,8 +97,15 @@ fn a_standby_with_an_archive_of_its_own_is_not_good() {
         site.await_archive("alpha");
         await_warning(site, "beta", "archive");
         site.shell("alpha", "cp /var/log/postgresql/0* /srv; chown postgres /srv/0*");
+        site.set("beta", "restore_command = 'echo >>/var/lib/postgresql/tries; sleep 60'");
+        // After a try that counted as a success, the next would come in ten minutes.
+        site.await_that("a command that hangs is tried again", |site| {
+            site.shell("beta", "cat /var/lib/postgresql/tries 2>/dev/null | wc -l").trim() >= "2"
+        });
+        assert!(site.trial.alert_says("beta", AlertKind::ReplicaDegraded, "archive"));
         site.set("beta", "restore_command = 'cp /srv/%f %p'");
         assert_eq!(site.await_good(), "alpha");
+        assert!(!site.trial.ask("beta", &["rehearse"]).contains("archive"));
     });
 }
 

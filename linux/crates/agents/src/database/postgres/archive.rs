@@ -30,6 +30,8 @@ const UNARCHIVED: &str = "unarchived";
 const GAP: &str = "archive-gap";
 /// A file of ours with the name of an archived file that a standby has not found, if there is one.
 const UNSHARED: &str = "archive-unshared";
+/// A file of ours that exists while a standby's last try has found the archived file.
+const SHARED: &str = "archive-shared";
 /// How often a standby fetches a file from the archive while that works.
 const PROBE_INTERVAL: Duration = Duration::from_secs(600);
 /// How long a file may wait for the archiver.
@@ -210,12 +212,23 @@ pub(super) fn probe(
         if name.is_empty() {
             return files::remove(&note).map(|()| None);
         }
-        let copies = look_up(instance, &name, deadline, |path| path.exists())?;
+        let proof = instance.own.join(SHARED);
+        files::remove(&proof)?;
         // One of several places may be the file's temporary name.
-        missing = if copies.iter().max() == Some(&false) { name } else { String::new() };
+        match look_up(instance, &name, deadline, |path| path.exists())?.into_iter().max() {
+            Some(true) => fs::write(&proof, "").at(&proof).map(|()| missing.clear())?,
+            Some(false) => missing = name,
+            None => {}
+        }
         fs::write(&note, &missing).at(&note)?;
     }
     Ok((!missing.is_empty()).then_some(Warning::ArchiveUnshared(missing)))
+}
+
+/// Says so if no [`probe`] has shown that this standby reaches the archive.
+pub(super) fn unproved(instance: &Instance) -> Option<Warning> {
+    let is_open = instance.config.is_on("archive_mode") && !instance.own.join(SHARED).exists();
+    is_open.then_some(Warning::ArchiveUnproved)
 }
 
 /// Returns whether the archive is seen to have a file, with the same bytes.

@@ -14,7 +14,7 @@ use super::instance::Instance;
 use super::processes::Postmaster;
 use super::session::Session;
 use super::warning::Warning;
-use super::{Reply, Request, data, health, ocf, overlay};
+use super::{Reply, Request, archive, data, health, ocf, overlay};
 use crate::validation::{self, Unbound};
 
 const PROGRAMS: [&str; 7] =
@@ -143,7 +143,8 @@ fn check_running(instance: &Instance, postmaster: &Postmaster, request: &Request
     else {
         return Ok(());
     };
-    health::other_settings(&mut session, &mut primary)?.map_or(Ok(()), |it| Err(Error::Warning(it)))
+    let differences = health::other_settings(&mut session, &mut primary)?;
+    differences.or_else(|| archive::unproved(instance)).map_or(Ok(()), |it| Err(Error::Warning(it)))
 }
 
 fn check_bound(listed: &str, request: &Request) -> Result<()> {

@@ -10,6 +10,7 @@ pub(crate) enum Warning {
     PrimaryUnasked { said: String },
     ArchiveBehind(usize),
     ArchiveUnshared(String),
+    ArchiveUnproved,
     ArchiveFails { name: String, is_inherited: bool },
     ArchiveGap { name: String, note: PathBuf },
     UnarchivedMissing(String),
@@ -22,6 +23,9 @@ pub(crate) enum Warning {
 }
 
 const RESTART: &str = "stop PostgreSQL on each standby, then move the group";
+const REPLACED: &str = "the program has been replaced";
+const UNPROVED: &str = "no file has been fetched from the WAL archive here; that needs an archived \
+    file, and a restore_command that ends in time";
 
 impl fmt::Display for Warning {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -34,6 +38,7 @@ impl fmt::Display for Warning {
                 "the primary has archived {name}, which is not found from here; all nodes need the \
                  same WAL archive, so check its mount and restore_command"
             ),
+            Self::ArchiveUnproved => f.write_str(UNPROVED),
             Self::ArchiveBehind(count) => write!(
                 f,
                 "the WAL archive is over a minute behind (files: {count}); check archive_command"
@@ -76,9 +81,7 @@ impl fmt::Display for Warning {
             Self::RestartPending(names) => {
                 write!(f, "restart pending for {}; {RESTART}", names.join(", "))
             }
-            Self::ProgramReplaced => {
-                write!(f, "restart pending: the program has been replaced; {RESTART}")
-            }
+            Self::ProgramReplaced => write!(f, "restart pending: {REPLACED}; {RESTART}"),
             Self::OtherSettings(names) => {
                 write!(f, "these settings differ from the primary's: {}", names.join(", "))
             }
