@@ -42,8 +42,7 @@ fn a_primary_that_cannot_write_yields() {
 fn a_slow_disk_moves_nothing_and_its_standby_returns() {
     installed(2, |site| {
         begin_on_alpha(site);
-        let servers =
-            |site: &mut Site| ["alpha", "beta"].map(|it| site.processes(it, "bin/postgres"));
+        let servers = |site: &mut Site| ["alpha", "beta"].map(|it| start_time(site, it));
         let before = servers(site);
         // Each sync takes longer than `monitor_timeout` and `lag_limit`.
         let brake = Brake::new(&site.processes("alpha", "postgres"), "fsync,fdatasync", "7s");
@@ -62,6 +61,10 @@ fn a_slow_disk_moves_nothing_and_its_standby_returns() {
     });
 }
 
+fn start_time(site: &mut Site, node: &str) -> String {
+    site.sql(node, "SELECT pg_postmaster_start_time()")
+}
+
 #[test]
 fn a_promotion_that_advances_outlasts_start_timeout() {
     installed(2, |site| {
@@ -73,10 +76,10 @@ fn a_promotion_that_advances_outlasts_start_timeout() {
         site.sql("alpha", "INSERT INTO small SELECT generate_series(1, 200000)");
         // It reads over 1500 pages of WAL.
         let _brake = Brake::new(&site.processes("beta", "startup"), "pread64", "10ms");
-        let (server, crash) = (site.processes("beta", "bin/postgres"), Instant::now());
+        let (server, crash) = (start_time(site, "beta"), Instant::now());
         site.trial.crash("alpha");
         site.audit();
         assert!(crash.elapsed().as_secs() >= 15, "the replay was not slow");
-        assert_eq!(site.processes("beta", "bin/postgres"), server);
+        assert_eq!(start_time(site, "beta"), server);
     });
 }
