@@ -277,6 +277,11 @@ fn tablespaces_and_disks_of_their_own_are_copied_and_set_aside() {
         site.shell("alpha", &format!("install -d -o postgres '{place}'"));
         site.sql("alpha", &format!("CREATE TABLESPACE more LOCATION '{place}'"));
         site.sql("alpha", "ALTER TABLE rows SET TABLESPACE more; INSERT INTO rows VALUES (1)");
+        // PostgreSQL only warns of a location in the data directory.
+        let place = format!("/var/lib/postgresql/{}/main/inner", site.version);
+        site.shell("alpha", &format!("install -d -o postgres {place}"));
+        site.sql("alpha", &format!("CREATE TABLESPACE inside LOCATION '{place}'"));
+        site.sql("alpha", "CREATE TABLE seven TABLESPACE inside AS SELECT 7");
         run(site, "beta", "follow");
         promote(site, "beta");
         site.sql("beta", "INSERT INTO rows VALUES (9); CHECKPOINT");
@@ -293,6 +298,7 @@ fn tablespaces_and_disks_of_their_own_are_copied_and_set_aside() {
             run(site, "beta", "validate-all");
             run(site, "beta", "follow");
             assert_eq!(rows(site, "beta"), "1");
+            assert_eq!(site.sql("beta", "TABLE seven"), "7");
             site.shell("beta", &format!("test -L {DATA}/pg_wal"));
             site.shell(
                 "beta",

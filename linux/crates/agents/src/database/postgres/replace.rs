@@ -78,7 +78,7 @@ pub(super) fn copy(instance: &Instance, request: &Request, source: &mut Source) 
     let Instance { data, own, .. } = instance;
     let (new, tablespaces) = (own.join(NEW), source.tablespaces()?);
     let discard = || {
-        tablespaces.iter().try_for_each(|it| files::remove(&it.location.join(NEW_TABLESPACE)))?;
+        tablespaces.iter().try_for_each(|it| files::remove(&arrival(instance, it)))?;
         files::remove(&new)
     };
     discard()?;
@@ -95,20 +95,38 @@ pub(super) fn copy(instance: &Instance, request: &Request, source: &mut Source) 
     own_config::keep(instance)?;
     move_aside(instance)?;
     clear(instance)?;
-    for Tablespace { oid, location, .. } in &tablespaces {
-        let link = format!("pg_tblspc/{oid}");
-        files::remove(&new.join(&link))?;
-        // The link comes first, so that `clear` finds what an interruption leaves.
-        make_directory(&data.join("pg_tblspc"))?;
-        symlink(location, data.join(&link)).at(data)?;
-        move_into(&files::entries(&location.join(NEW_TABLESPACE))?, location)?;
-    }
+    let link = |it: &Tablespace| format!("pg_tblspc/{}", it.oid);
+    tablespaces.iter().try_for_each(|it| files::remove(&new.join(link(it))))?;
     for name in ["pg_wal", "pg_tblspc"] {
         move_into(&files::entries(&new.join(name))?, &data.join(name))?;
         files::remove(&new.join(name))?;
     }
     move_into(&files::entries(&new)?, data)?;
+    for tablespace in &tablespaces {
+        let place = arrival(instance, tablespace);
+        // A directory that is gone would pass for an empty one.
+        place.metadata().at(&place)?;
+        // The link comes first, so that `clear` finds what an interruption leaves.
+        symlink(&tablespace.location, data.join(link(tablespace))).at(data)?;
+        move_into(&files::entries(&place)?, &tablespace.location)?;
+    }
+    File::open(data.join("pg_tblspc")).and_then(|it| it.sync_all()).at(data)?;
     discard()
+}
+
+/// Returns where the new copy of a tablespace arrives. All in the data directory is set aside.
+fn arrival(Instance { data, own, .. }: &Instance, tablespace: &Tablespace) -> PathBuf {
+    let data = data.canonicalize().ok();
+    if tablespace
+        .location
+        .ancestors()
+        .flat_map(Path::canonicalize)
+        .any(|it| data.iter().any(|data| it.starts_with(data)))
+    {
+        own.join(format!("{NEW}.{}", tablespace.oid))
+    } else {
+        tablespace.location.join(NEW_TABLESPACE)
+    }
 }
 
 fn fetch(
@@ -128,11 +146,13 @@ fn fetch(
     let mut command = source.tool(instance, "pg_basebackup");
     command.args(["--checkpoint=fast", "--no-manifest", "--no-password", "-d", &source.connection]);
     command.arg("-D").arg(own.join(NEW));
-    for Tablespace { size, location, .. } in tablespaces {
-        make_directory(location)?;
-        check_space(location, *size)?;
-        let location = location.to_string_lossy().replace('=', "\\=");
-        command.arg(format!("--tablespace-mapping={location}={location}/{NEW_TABLESPACE}"));
+    for tablespace in tablespaces {
+        let place = arrival(instance, tablespace);
+        make_directory(&place)?;
+        check_space(&place, tablespace.size)?;
+        let [from, to] =
+            [&tablespace.location, &place].map(|it| it.to_string_lossy().replace('=', "\\="));
+        command.arg(format!("--tablespace-mapping={from}={to}"));
     }
     with_progress("pg_basebackup", command, request, &format!("copying from {}", source.node))
 }
