@@ -190,3 +190,26 @@ fn the_manual_restores_to_a_time_that_the_archive_has() {
         site.await_archive("alpha");
     });
 }
+
+#[test]
+fn a_restore_over_a_disabled_primary_is_not_undone_by_its_standby() {
+    installed(2, |site| {
+        begin_on_alpha(site);
+        site.trial.order("alpha", &["disable", "db"]);
+        site.shell("alpha", "cd /var/lib/postgresql/15; mv main old; cp -a old main");
+        site.shell("alpha", "pg_ctlcluster 15 main start");
+        site.sql("alpha", "CREATE TABLE restored AS SELECT 7");
+        site.shell("alpha", "pg_ctlcluster 15 main stop");
+        let _said = site.trial.ask("alpha", &["enable", "db"]);
+        site.await_that("both wait", |site| {
+            site.trial.alert_says("alpha", AlertKind::ReplicaFailed, "main.lifesign/left")
+                && site.trial.has_alert("beta", AlertKind::ReplicaBarred, "db")
+        });
+        assert_eq!(site.sql("beta", "SELECT pg_is_in_recovery()"), "t");
+        site.trial.order("alpha", &["disable", "db"]);
+        site.shell("alpha", "cd /var/lib/postgresql/15; mv main restored && mkdir main");
+        play(site, printed("Putting it into service", "sh"));
+        replace_database(site, "restored");
+        assert_eq!(site.sql("beta", "TABLE restored"), "7");
+    });
+}

@@ -7,7 +7,7 @@ use std::time::UNIX_EPOCH;
 
 use lifesign_host::process::agent::database_protocol::NEEDS_COMPARISON;
 
-use super::error::{At, Error, Result, parse};
+use super::error::{At, Error, Result, VolumeError, parse};
 use super::files;
 use super::history::{self, History};
 use super::instance::Instance;
@@ -20,6 +20,8 @@ pub(super) const INCOMPLETE: &str = "incomplete";
 /// A file of ours: this standby was stopped with its disabled group, whose primary may have been
 /// started by hand since.
 pub(super) const DISABLED: &str = "disabled";
+/// A file of ours that names the control file of a disabled group's primary.
+const LEFT: &str = "left";
 /// A file of ours with a random part of the copy's id.
 const COPY: &str = "copy";
 /// `initdb` numbers its objects below this, and everybody else from here on.
@@ -125,13 +127,42 @@ pub(super) fn identity(instance: &Instance) -> Result<String> {
         renew_identity(instance)?;
     }
     let random = files::text(&instance.own.join(COPY))?;
+    let (file, system) = control_file(instance)?;
+    let id = format!("{}-{file}-{system:x}", random.trim());
+    let doubt = if instance.own.join(DISABLED).exists() { NEEDS_COMPARISON } else { "" };
+    Ok(if is_pristine(instance)? { id } else { format!("{id} {system}{doubt}") })
+}
+
+/// Returns what tells the control file from any other file, and the database's identifier.
+fn control_file(instance: &Instance) -> Result<(String, u64)> {
     let path = instance.data.join("global/pg_control");
     let file = path.metadata().at(path)?;
     let born = file.created().ok().and_then(|time| time.duration_since(UNIX_EPOCH).ok());
-    let (born, system) = (born.unwrap_or_default().as_nanos(), Control::read(instance)?.system()?);
-    let id = format!("{}-{:x}-{born:x}-{system:x}", random.trim(), file.ino());
-    let doubt = if instance.own.join(DISABLED).exists() { NEEDS_COMPARISON } else { "" };
-    Ok(if is_pristine(instance)? { id } else { format!("{id} {system}{doubt}") })
+    let born = born.unwrap_or_default().as_nanos();
+    Ok((format!("{:x}-{born:x}", file.ino()), Control::read(instance)?.system()?))
+}
+
+/// Notes which data the primary of a disabled group leaves to the operator.
+pub(super) fn note_left(instance: &Instance) -> Result<()> {
+    let note = instance.own.join(LEFT);
+    if note.exists() {
+        return Ok(());
+    }
+    let (file, system) = control_file(instance)?;
+    files::write(&note, format!("{system} {file}")).map(drop)
+}
+
+/// Fails if the operator has restored a backup over that data. It would count as stale, and the
+/// promotion of a standby would undo the restore. The standbys wait for as long as this fails.
+pub(super) fn check_left(instance: &Instance) -> Result<()> {
+    let note = instance.own.join(LEFT);
+    if note.exists() && !is_vacant(instance) {
+        let (file, system) = control_file(instance)?;
+        if files::text(&note)?.strip_prefix(&format!("{system} ")).is_some_and(|it| it != file) {
+            return Err(Error::Volume(VolumeError::Restored { note }));
+        }
+    }
+    files::remove(&note)
 }
 
 pub(super) fn renew_identity(instance: &Instance) -> Result<()> {

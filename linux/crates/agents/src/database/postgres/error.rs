@@ -153,6 +153,7 @@ pub(crate) enum VolumeError {
     Missing(PathBuf),
     Unmounted { point: PathBuf, record: PathBuf },
     Damaged { record: PathBuf },
+    Restored { note: PathBuf },
 }
 
 impl fmt::Display for VolumeError {
@@ -170,6 +171,12 @@ impl fmt::Display for VolumeError {
                  the data has moved for good",
                 point.display(),
                 record.display()
+            ),
+            Self::Restored { note } => write!(
+                f,
+                "the data was restored while disabled; put it into service as the manual says, or \
+                 give it up by removing {}",
+                note.display()
             ),
             Self::Damaged { record } => write!(
                 f,

@@ -46,8 +46,10 @@ pub(super) fn demote(instance: &Instance, request: &Request) -> Result<()> {
     if request.is_disabled() && instance.own.join(PROMOTED).exists() {
         // Tools such as pg_upgrade refuse data that a standby has shut down.
         files::remove(&instance.data.join("standby.signal"))?;
+        let _a_full_disk_stops_too = data::note_left(instance);
         return files::remove(&instance.own.join(STARTED));
     }
+    data::check_left(instance)?;
     files::write(&instance.own.join(STARTED), "")?;
     if data::is_vacant(instance) {
         return Ok(());
