@@ -34,6 +34,7 @@
 //! | `lag` | how far a replica is behind for its readers |
 //! | `serial_notes` | which note a frame carries where no network does |
 //! | [`fencing`], [`reset_line`] | by what a server is fenced, and whether that has worked |
+//! | `reservation` | the order of the commands that keep one writer on a shared disk |
 //! | [`watchdog`] | until when the machine is fed |
 //! | [`reload`], [`apply`] | the steps by which a changed configuration becomes active |
 //! | [`witness_keys`] | what counts under the derived key of a witness |
@@ -79,6 +80,8 @@ mod rehearsal;
 pub mod reload;
 pub mod replica;
 pub mod replication;
+#[cfg(feature = "__internal")]
+pub mod reservation;
 pub mod reset_line;
 mod serial_notes;
 pub mod service;

@@ -15,6 +15,7 @@ mod operator;
 mod oracle;
 pub mod quorum_disk;
 pub mod recoveries;
+pub mod reservation;
 pub mod storage;
 mod texts;
 

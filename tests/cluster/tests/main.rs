@@ -6,4 +6,5 @@ mod changes;
 mod data;
 mod disks;
 mod quorum_disk;
+mod reservation;
 mod services;

@@ -1,31 +1,36 @@
-//! `lifesign:reservation`: one writer on a shared disk, by SCSI-3 persistent reservations.
-//!
-//! - **R1** A server registers only while nothing has the disk mounted there, so that no mount from
-//!   an earlier turn can write again.
-//! - **R2** It removes all other keys, with the commands that they have under way, and reads back
-//!   that it is alone. Only then do the next services start.
-//! - **R3** The reservation is never released. A disk without one takes the writes of anybody,
-//!   also those of a server that was paused through a takeover.
-//! - **R4** A disk with a key of anybody else than this group is not touched.
+//! `lifesign:reservation`: one writer on a shared disk. [`lifesign_node::reservation`] has the
+//! rules, and decides on the commands.
 
 mod disk;
 mod error;
 mod key;
+mod notes;
+mod scsi;
+mod suspension;
 mod sysfs;
 
 use core::fmt;
+use core::pin::pin;
+use core::task::{Context, Poll, Waker};
 use std::path::Path;
+use std::thread;
+use std::time::{Duration, Instant};
 
 use lifesign_core::group::Token;
-
-use self::disk::{Disk, Keys, ScsiDisk};
-pub(crate) use self::error::Error;
-use self::key::Key;
-pub(crate) use self::key::Owner;
-use self::sysfs::BlockDevice;
-use crate::{Reply, Request, unknown, validation};
 use lifesign_host::config::model::built_in::{CLUSTER, DISK, Operation};
-use lifesign_os::sys::scsi::Change;
+use lifesign_node::reservation::{self, Change, Disk, Fault, Key, PathId};
+
+use self::disk::ScsiDisk;
+pub(crate) use self::error::Error;
+pub(crate) use self::key::Owner;
+use self::notes::Notes;
+use self::sysfs::BlockDevice;
+use crate::{Reply, Request, ocf, unknown, validation};
+
+/// The parameter of `add-path` for the worldwide identifier by which multipathd knows the disk.
+const WWID: &str = "wwid";
+/// How often a monitor looks for a path while there is none.
+const RETRY: Duration = Duration::from_millis(200);
 
 /// Runs one command.
 pub(crate) fn answer(
@@ -33,95 +38,86 @@ pub(crate) fn answer(
     request: &Request,
 ) -> Result<Reply, Box<dyn core::error::Error>> {
     let told = |name| request.parameter(name).unwrap_or_default();
+    if operation == Operation::AddPath {
+        return Ok(add_path(Path::new(told(DISK)), told(WWID)).map(|()| Reply::DONE)?);
+    }
     let disk = (Path::new(told(DISK)), Owner::new(told(CLUSTER), &request.group()?));
-    let is_known = match run(operation, disk, (&request.node, request.token().unwrap_or_default()))
-    {
+    match run(operation, disk, (&request.node, request.token().unwrap_or_default())) {
         Err(Error::System(error))
             if operation == Operation::Validate && validation::needs_root(&error) =>
         {
-            return Ok(Reply::unverified(validation::NEEDS_ROOT));
+            Ok(Reply::unverified(validation::NEEDS_ROOT))
         }
-        outcome => outcome?,
-    };
-    if is_known { Ok(Reply::DONE) } else { Err(unknown(operation).into()) }
+        outcome => Ok(outcome?.ok_or_else(|| unknown(operation))?),
+    }
 }
 
-/// Does that for the holder `node` with this `token`. Returns whether there is such an operation.
+/// Does that for the holder `node` with this `token`, if there is such an operation.
 fn run(
     operation: Operation,
     (path, owner): (&Path, Owner),
     (node, token): (&str, Token),
-) -> Result<bool, Error> {
-    let own = Key::new(owner, node, token);
-    let done = match operation {
-        Operation::Start => take(&mut ScsiDisk::open_unused(path)?, own),
-        Operation::Stop => Ok(()),
+) -> Result<Option<Reply>, Error> {
+    let own = owner.key(node, token);
+    match operation {
+        Operation::Start => complete(reservation::take(&mut ScsiDisk::open_unused(path)?, own))?,
+        Operation::Stop => BlockDevice::find(path).iter().for_each(|it| Notes::of(it).clear(it)),
         // A sweep has no token, and need not wait for a disk to learn that it holds none.
-        Operation::Monitor if token == Token(0) => Err(Error::Lost),
-        Operation::Monitor => {
-            let keys = ScsiDisk::open(path)?.keys()?;
-            if keys.holder == Some(own) { Ok(()) } else { Err(Error::Lost) }
+        Operation::Monitor if token == Token(0) => return Err(Fault::Lost.into()),
+        Operation::Monitor => monitor(path, own)?,
+        Operation::Check => return check(path, own).map(Some),
+        Operation::Validate => return validate(path, own, token == Token(0)).map(Some),
+        _ => return Ok(None),
+    }
+    Ok(Some(Reply::DONE))
+}
+
+/// The commands of a real disk block, so one poll takes a sequence to its end.
+fn complete<T>(sequence: impl Future<Output = Result<T, Fault>>) -> Result<T, Error> {
+    match pin!(sequence).poll(&mut Context::from_waker(Waker::noop())) {
+        Poll::Ready(outcome) => Ok(outcome?),
+        Poll::Pending => unreachable!("no command of a real disk yields"),
+    }
+}
+
+/// A multipath device queues its writes while all paths are down, so the monitor waits too.
+fn monitor(path: &Path, own: Key) -> Result<(), Error> {
+    let until = Instant::now() + scsi::TIMEOUT;
+    loop {
+        let disk = &mut ScsiDisk::open(path)?;
+        match complete(reservation::keep(disk, own)) {
+            Err(Error::Disk(Fault::Down)) if disk.is_multipath && Instant::now() < until => {
+                thread::sleep(RETRY);
+            }
+            outcome => return outcome,
         }
-        Operation::Check => ours(&mut ScsiDisk::open(path)?, owner).map(drop),
-        Operation::Validate => validate(path, owner, token == Token(0)),
-        _ => return Ok(false),
-    };
-    done.map(|()| true)
+    }
+}
+
+/// Registers a new path for udev, which tells multipathd of it only afterwards.
+fn add_path(path: &Path, wwid: &str) -> Result<(), Error> {
+    // `udevadm trigger` repeats the event for paths that carry I/O.
+    let is_new = BlockDevice::find(path).is_some_and(|it| !it.is_in_use());
+    let Some(own) = Notes::of_wwid(wwid).key().filter(|_| is_new) else { return Ok(()) };
+    complete(reservation::join(&mut ScsiDisk::open(path)?, PathId(0), own))
+}
+
+fn check(path: &Path, own: Key) -> Result<Reply, Error> {
+    let disk = &mut ScsiDisk::open(path)?;
+    let paths = complete(reservation::inspect(disk, Some(own)))?;
+    let degraded = |it: Error| Reply { code: ocf::DEGRADED, text: it.to_string() };
+    Ok(disk.lack_of_paths(&paths).map_or(Reply::DONE, degraded))
 }
 
 /// Fails if a start would. It never claims the disk: a start or a mount at that moment would fail.
-fn validate(path: &Path, owner: Owner, is_standby: bool) -> Result<(), Error> {
-    if let Some(device) = BlockDevice::find(path) {
-        if let Some(name) = device.dead_path() {
-            return Err(Error::DeadPath(name));
-        } else if is_standby && device.is_in_use() {
-            return Err(Error::InUse);
-        }
+fn validate(path: &Path, own: Key, is_standby: bool) -> Result<Reply, Error> {
+    if is_standby && BlockDevice::find(path).is_some_and(|it| it.is_in_use()) {
+        return Err(Error::InUse);
     }
-    ours(&mut ScsiDisk::open(path)?, owner).map(drop)
-}
-
-/// Returns the keys of a disk, unless one is foreign.
-fn ours(disk: &mut impl Disk, owner: Owner) -> Result<Keys, Error> {
-    let keys = disk.keys()?;
-    let foreign = keys.registered.iter().copied().find(|key| key.owner() != owner);
-    foreign.map_or(Ok(keys), |key| Err(Error::Foreign(key)))
-}
-
-fn take(disk: &mut impl Disk, own: Key) -> Result<(), Error> {
-    ours(disk, own.owner())?;
-    displace(disk, own).inspect_err(|_| {
-        // The key could write beside the winner's. But the holder's takes the reservation along.
-        if disk.keys().is_ok_and(|keys| keys.holder != Some(own)) {
-            let _left_to_the_next_winner = disk.change(Change::Register(0));
-        }
-    })
-}
-
-fn displace(disk: &mut impl Disk, own: Key) -> Result<(), Error> {
-    // This replaces the key of an earlier turn, so the others are read afterwards.
-    disk.change(Change::Register(own.into()))?;
-    let before = ours(disk, own.owner())?;
-    for other in before.registered.iter().filter(|key| **key != own) {
-        disk.change(Change::Preempt { own: own.into(), other: (*other).into() })?;
-    }
-    if before.holder.is_none() {
-        try_preemption(disk, own)?;
-        disk.change(Change::Reserve(own.into()))?;
-    }
-    let after = disk.keys()?;
-    let is_alone = after.holder == Some(own) && after.registered.iter().all(|key| *key == own);
-    if is_alone { Ok(()) } else { Err(Error::Conflict) }
-}
-
-/// Finds out now whether a failover could preempt. A disk that can objects only to the key.
-fn try_preemption(disk: &mut impl Disk, own: Key) -> Result<(), Error> {
-    let other = own.owner().unused_key().into();
-    match disk.change(Change::Preempt { own: own.into(), other }) {
-        Ok(()) | Err(Error::Conflict) => Ok(()),
-        Err(Error::Rejected) => Err(Error::NoPreemption),
-        Err(error) => Err(error),
-    }
+    let disk = &mut ScsiDisk::open(path)?;
+    let paths = complete(reservation::inspect(disk, Some(own)))?;
+    let has_one = disk.is_multipath && paths.up.len() + paths.down.len() == 1;
+    Ok(if has_one { Reply::unverified(Error::OnePath) } else { Reply::DONE })
 }
 
 /// What `lifesign fence test` has found.
@@ -154,22 +150,24 @@ pub(crate) fn prove(
     me: Option<&str>,
     nodes: &[String],
 ) -> Result<Proof, Error> {
-    let disk = &mut ScsiDisk::open(path)?;
-    let keys = ours(disk, owner)?;
-    let Some(holder) = keys.holder else {
+    let (disk, own) = (&mut ScsiDisk::open(path)?, owner.trial_key());
+    let paths = complete(reservation::inspect(disk, Some(own)))?.up;
+    let Some(holder) = complete(disk.holder(paths[0]))? else {
         // Without a reservation, a key gives no right that everybody does not have.
-        let own = owner.trial_key();
-        let tried = disk.change(Change::Register(own.into()));
-        let tried = tried.and_then(|()| try_preemption(disk, own));
-        let unregistered = disk.change(Change::Register(0));
+        complete(disk.change(paths[0], Change::Register(own)))?;
+        let tried = complete(reservation::try_preemption(disk, paths[0], own));
+        let unregistered = complete(disk.change(paths[0], Change::Unregister(own)));
         return tried.and(unregistered).map(|()| Proof::Unreserved);
     };
-    if disk.is_closed()? {
-        return Ok(Proof::Fenced(nodes.iter().find(|node| holder.is_of(node)).cloned()));
-    } else if me.is_some_and(|me| !holder.is_of(me)) {
-        return Err(Error::Unfenced);
+    for path in paths {
+        if disk.is_closed(path)? {
+            continue;
+        } else if me.is_some_and(|me| !key::is_of(holder, me)) {
+            return Err(Error::Unfenced);
+        }
+        return complete(reservation::try_preemption(disk, path, holder)).map(|()| Proof::Writable);
     }
-    try_preemption(disk, holder).map(|()| Proof::Writable)
+    Ok(Proof::Fenced(nodes.iter().find(|node| key::is_of(holder, node)).cloned()))
 }
 
 #[cfg(test)]

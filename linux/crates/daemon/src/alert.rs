@@ -23,6 +23,8 @@ pub(super) enum Alert {
     LossAccepted(GroupId),
     /// The monitor of a built-in agent has found something that a person has to mend.
     ReplicaDegraded(GroupId),
+    /// The shared disk with this name works, but not on all of its paths.
+    DiskPath(String),
     /// The service with this number among the hazards, and this name, is not safe as it is
     /// configured.
     Hazard(usize, String),

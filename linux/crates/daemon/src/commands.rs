@@ -160,6 +160,9 @@ pub(super) fn judge(
         _ if matches!(probe, Some(Probe::Unit(_))) && !unit::has_answered(ended) => {
             (Outcome::Unanswered, ended.to_string())
         }
+        _ if matches!(probe, Some(Probe::Disk(_))) && promotable::is_degraded(ended) => {
+            (Outcome::Good, "works".to_owned())
+        }
         (Job::Replica(_, task, _), _) if plain != Outcome::Cancelled => judge_task(task, end),
         (Job::Fence(.., order), _) if plain == Outcome::Cancelled => {
             (plain, format!("{} {ended}", fence::deed_word(order.deed)))
@@ -243,7 +246,7 @@ fn judge_service(service: &Service, action: Action, end: End<'_>) -> (Outcome, S
     (outcome, judgement.said)
 }
 
-fn check(group: GroupId, at: usize, node: &Node) -> Option<&Check> {
+pub(super) fn check(group: GroupId, at: usize, node: &Node) -> Option<&Check> {
     node.settings.groups.get(group.index())?.checks_on(&node.name()).get(at).copied()
 }
 

@@ -5,7 +5,6 @@ use std::path::Path;
 
 use lifesign_core::node::NodeId;
 use lifesign_core::time::Duration;
-use lifesign_host::config::hazard::multipath_warnings;
 use lifesign_host::config::{Config, LoadError};
 use lifesign_host::process::agent::inspect::{Lack, inspect, longest_inspection};
 use lifesign_host::process::agent::{Places, unit};
@@ -44,9 +43,8 @@ pub(super) fn inspect_agents(
     lack: Lack,
 ) -> Result<Vec<String>, StartError> {
     Places::here().settle(settings);
-    let advice = inspect(settings, me, file, lack)
-        .map_err(|mistakes| StartError::Settings(LoadError::Wrong(mistakes)))?;
-    Ok([advice, multipath_warnings(settings)].concat())
+    inspect(settings, me, file, lack)
+        .map_err(|mistakes| StartError::Settings(LoadError::Wrong(mistakes)))
 }
 
 /// Refuses to start beside Linux-HA heartbeat, which could have the same addresses. `run` is where

@@ -1,6 +1,7 @@
 //! The programs that the node has run, and what has come of all jobs, handed to who asked for them.
 
 use lifesign_host::config::Service;
+use lifesign_host::config::health_check::Probe;
 use lifesign_host::process::agent::promotable::Task;
 use lifesign_host::process::agent::{Action, promotable};
 use lifesign_host::process::executor::message::Reply;
@@ -114,6 +115,7 @@ impl Daemon {
     fn handle_program_ended(&mut self, id: JobId, job: effect::Job, end: End<'_>) {
         let (outcome, said) = commands::judge(job, self.service_of(job), end, &self.node);
         self.alert_degraded(job, end);
+        self.alert_disk_path(job, end);
         self.end_job(id, job, outcome, said);
     }
 
@@ -136,6 +138,19 @@ impl Daemon {
             self.node.core.retest(Kind::Replica, self.node.now);
         }
         self.node.set_alert(alert, text);
+    }
+
+    /// Has an alert from when the health check of a disk misses a path until it finds all.
+    fn alert_disk_path(&mut self, job: effect::Job, (ended, output): End<'_>) {
+        if let effect::Job::Check(group, at, _) = job
+            && let Some(Probe::Disk(disk)) =
+                commands::check(group, at, &self.node).map(|it| &it.probe)
+            && (ended.is_success() || promotable::is_degraded(ended))
+        {
+            let text = output.lines().last().map(|said| format!("disk {disk}: {said}"));
+            self.node
+                .set_alert(Alert::DiskPath(disk.clone()), text.filter(|_| !ended.is_success()));
+        }
     }
 
     /// Returns the service that a job is about.

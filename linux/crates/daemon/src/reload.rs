@@ -136,6 +136,9 @@ impl Daemon {
                 self.node.set_alert(Alert::ReplicaDegraded(id), None);
             }
         }
+        let own = self.node.settings.groups.iter().filter(|it| it.prefer.contains(&self.node.id));
+        let is_used = |disk: &str| own.clone().flat_map(Group::disks).any(|it| it == disk);
+        self.node.journal.end(|alert| matches!(alert, Alert::DiskPath(disk) if !is_used(disk)));
         if before.record != self.node.settings.record {
             self.node.core.engine_mut().set_bound(self.node.settings.record);
         }

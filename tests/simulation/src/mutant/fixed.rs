@@ -47,11 +47,6 @@ pub const SET: &[Kill] = &[
         "virtual_ip::nftables::batch::tests::no_batch_is_empty_and_only_a_change_is_acknowledged",
     ),
     kill(
-        "foreign-disk-taken",
-        Layer::Linux(Crate::Agents),
-        "reservation::tests::the_disk_of_another_cluster_or_group_is_left_alone",
-    ),
-    kill(
         "agent-run-before-acceptance",
         Layer::Linux(Crate::Daemon),
         "loading::tests::a_new_agent_is_found_without_running_it",
@@ -149,6 +144,11 @@ pub const SET: &[Kill] = &[
         "scenarios::status::a_failure_is_called_survivable_only_if_it_is",
     ),
     kill("alert-never-ends", Layer::Scenarios, "scenarios::status::alerts_end_with_their_causes"),
+    kill(
+        "foreign-disk-taken",
+        Layer::Clusters,
+        "reservation::a_disk_that_is_foreign_ambiguous_out_of_reach_or_cannot_preempt_is_left_alone",
+    ),
     kill(
         "witness-gives-orders",
         Layer::Clusters,

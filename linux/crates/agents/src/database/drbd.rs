@@ -50,7 +50,7 @@ pub(crate) fn run(operation: Operation, request: &Request) -> Result<Reply, Erro
         }
         (Operation::Start | Operation::Check | Operation::Validate, _)
         | (Operation::Stop | Operation::Demote, None) => {}
-        (Operation::Checkpoint | Operation::Discard | Operation::Spare, _) => {
+        (Operation::Checkpoint | Operation::Discard | Operation::Spare | Operation::AddPath, _) => {
             return Ok(Reply::code(ocf::UNIMPLEMENTED));
         }
         (_, None) => return Ok(Reply::code(ocf::NOT_RUNNING)),

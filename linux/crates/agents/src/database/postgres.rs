@@ -126,7 +126,7 @@ fn carry_out(
         Operation::Follow => follow::follow(instance, request, &passwords?)?,
         Operation::Checkpoint => primary::checkpoint(instance, request)?,
         Operation::Discard => replace::discard(instance)?,
-        Operation::Spare => return Ok(Reply::code(ocf::UNIMPLEMENTED)),
+        Operation::Spare | Operation::AddPath => return Ok(Reply::code(ocf::UNIMPLEMENTED)),
         Operation::WaitFor => return primary::wait_for(instance, request, passwords),
         Operation::CaughtUp => return primary::caught_up(instance, request),
         Operation::Monitor => {

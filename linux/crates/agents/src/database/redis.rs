@@ -41,7 +41,7 @@ pub(crate) fn run(operation: Operation, request: &Request) -> Result<Reply, Erro
         Operation::Score => return Ok(Reply::text(State::ask(&mut local()?)?.score().to_string())),
         Operation::Copy => return Ok(Reply::text(State::ask(&mut local()?)?.copy())),
         Operation::CaughtUp => return caught_up(&mut local()?, request),
-        Operation::WaitFor | Operation::Checkpoint | Operation::Discard => {
+        Operation::WaitFor | Operation::Checkpoint | Operation::Discard | Operation::AddPath => {
             return Ok(Reply::code(ocf::UNIMPLEMENTED));
         }
         Operation::Spare => spare::keep(&config)?,

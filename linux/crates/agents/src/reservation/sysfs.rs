@@ -39,18 +39,48 @@ impl BlockDevice {
         })
     }
 
-    /// Returns the name of a path that takes no commands, if this is a multipath device.
-    pub(super) fn dead_path(&self) -> Option<String> {
-        let is_multipath = text(&self.folder.join("dm/uuid")).starts_with("mpath-");
-        let is_dead = |path: &PathBuf| {
-            matches!(
-                &*text(&path.join("device/state")),
-                "blocked" | "offline" | "transport-offline"
-            )
-        };
-        entries(&self.folder.join("slaves"))
-            .find(|it| is_multipath && is_dead(it))
-            .map(|it| name(&it))
+    /// Returns whether device-mapper provides it, as it does a multipath device.
+    pub(super) fn is_mapped(&self) -> bool {
+        self.folder.join("dm").exists()
+    }
+
+    /// Returns the identifier by which multipathd knows it.
+    pub(super) fn wwid(&self) -> Option<String> {
+        text(&self.folder.join("dm/uuid")).strip_prefix("mpath-").map(str::to_owned)
+    }
+
+    /// Returns the paths of a multipath device, or else the disk itself.
+    pub(super) fn paths(&self) -> Vec<Self> {
+        let own = (!self.is_mapped()).then(|| self.folder.clone());
+        let all = entries(&self.folder.join("slaves")).chain(own);
+        all.map(|folder| Self { root: self.root.clone(), folder }).collect()
+    }
+
+    /// Returns the name of the multipath device whose path it is.
+    pub(super) fn map_above(&self) -> Option<String> {
+        entries(&self.folder.join("holders")).next().map(|it| text(&it.join("dm/name")))
+    }
+
+    pub(super) fn name(&self) -> String {
+        name(&self.folder)
+    }
+
+    /// Returns a name that a later device with the same name does not have.
+    pub(super) fn unique_name(&self) -> String {
+        format!("{}.{}", self.name(), self.folder.metadata().map_or(0, |it| it.ino()))
+    }
+
+    /// Returns whether the kernel sends commands to it.
+    pub(super) fn is_running(&self) -> bool {
+        text(&self.folder.join("device/state")) == "running"
+    }
+
+    /// Returns the file for its commands. That of the module `sg` lets a process end while its
+    /// command hangs; the block device makes it wait until the kernel gives the path up.
+    pub(super) fn node(&self) -> PathBuf {
+        let node = |folder: &Path| self.root.join("dev").join(name(folder));
+        let mut generic = entries(&self.folder.join("device/scsi_generic")).map(|it| node(&it));
+        generic.find(|it| it.exists()).unwrap_or_else(|| node(&self.folder))
     }
 }
 
@@ -100,10 +130,16 @@ mod tests {
     }
 
     #[test]
-    fn a_dead_path_is_named() {
-        for (state, dead) in [("running", None), ("transport-offline", Some("sdc"))] {
+    fn a_multipath_device_has_the_paths_below_it_and_any_other_disk_is_its_own() {
+        let paths = |files: &[_]| {
+            let (disk, _root) = disk(files);
+            Vec::from_iter(disk.paths().iter().map(|it| (it.name(), it.is_running())))
+        };
+        for (state, is_running) in [("running", true), ("transport-offline", false)] {
             let files = [("sdb/dm/uuid", "mpath-36"), ("sdb/slaves/sdc/device/state", state)];
-            assert_eq!(disk(&files).0.dead_path().as_deref(), dead);
+            assert_eq!(paths(&files), [("sdc".to_owned(), is_running)]);
         }
+        assert_eq!(paths(&[("sdb/dm/uuid", "mpath-36")]), []);
+        assert_eq!(paths(&[("sdb/device/state", "running")]), [("sdb".to_owned(), true)]);
     }
 }

@@ -49,6 +49,7 @@ pub enum AlertKind {
     LossAccepted,
     FloorUnsupported,
     FloorMissing,
+    DiskPath,
     NoFence,
     FenceFailed,
     ResetFailed,

@@ -32,6 +32,7 @@ pub(crate) fn of(alert: &Alert, settings: &Config) -> (Kind, String) {
         Alert::Disputed(id) => (Kind::GroupDisputed, group(*id)),
         Alert::ActionFailed(id) => (Kind::ActionFailed, group(*id)),
         Alert::ReplicaDegraded(id) => (Kind::ReplicaDegraded, group(*id)),
+        Alert::DiskPath(disk) => (Kind::DiskPath, disk.rsplit('/').take(1).collect()),
         Alert::LossAccepted(id) => (Kind::LossAccepted, group(*id)),
         Alert::Unguarded(id) => (Kind::WatchdogUnarmed, group(*id)),
         Alert::Watchdog => (Kind::WatchdogUnarmed, String::new()),

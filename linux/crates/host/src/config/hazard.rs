@@ -5,7 +5,6 @@
 
 use core::fmt;
 use core::net::IpAddr;
-use std::path::Path;
 
 use lifesign_core::group::Guard;
 use lifesign_core::time::Duration;
@@ -187,24 +186,6 @@ fn source_address(agent: &Agent) -> Option<IpAddr> {
     given.or_else(|| agent.arguments.first())?.split('/').next()?.parse().ok()
 }
 
-/// Returns a warning for each reserved disk that is a multipath device, by its name or on this
-/// machine.
-pub fn multipath_warnings(settings: &Config) -> Vec<String> {
-    let is_multipath = |disk: &&str| {
-        let device = Path::new(disk).canonicalize().unwrap_or_default();
-        [disk, &*device.to_string_lossy()].iter().any(|it| file_name(it).starts_with("dm-"))
-    };
-    let disks = settings.groups.iter().flat_map(Group::disks).filter(is_multipath);
-    let warning = |disk| {
-        format!(
-            "{disk} is a multipath device: the loss of one path can stop its group on all nodes, \
-             and writes fail on a path that comes later; use one path, or mount it with a \
-             `[[node.fence]]` in place of lifesign:reservation"
-        )
-    };
-    disks.map(warning).collect()
-}
-
 #[cfg(test)]
 mod tests {
     use super::HazardKind::{NoGuard, ShortStop, SourceAddress};
@@ -283,17 +264,6 @@ mod tests {
             let line = found(STOP, service)[0].write.replace("GATEWAY", "10.77.0.254");
             assert!(line.contains("src 10.77.0.222"), "{line}");
             assert_eq!(kinds(&line, "agent = 'lsb:a'"), []);
-        }
-    }
-
-    #[test]
-    fn only_a_multipath_disk_gets_the_warning() {
-        for (disk, count) in [("dm-uuid-mpath-36001", 1), ("wwn-0x6001", 0)] {
-            let keys = format!(
-                "agent = 'lifesign:reservation'\nparameters.disk = '/dev/disk/by-id/{disk}'"
-            );
-            let settings = Config::parse("test.toml", &text("", &keys)).unwrap();
-            assert_eq!(multipath_warnings(&settings).len(), count, "{disk}");
         }
     }
 }

@@ -5,7 +5,6 @@ use std::path::Path;
 
 use lifesign_core::node::NodeId;
 use lifesign_core::quorum::Module;
-use lifesign_host::config::hazard::multipath_warnings;
 use lifesign_host::config::health_check::Probe;
 use lifesign_host::config::{Config, Group, Link};
 use lifesign_host::process::agent::fence::means_against;
@@ -71,7 +70,6 @@ pub(super) fn warnings(settings: &Config) -> Vec<String> {
     warnings.extend(subnets(settings));
     warnings.extend(checks_of_service_addresses(settings));
     warnings.extend(unfenced(settings));
-    warnings.extend(multipath_warnings(settings));
     warnings.extend(absent_clients(settings));
     warnings.extend(watchdog::warnings(settings));
     warnings.extend(LineCheck::warnings(settings));

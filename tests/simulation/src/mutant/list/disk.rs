@@ -67,57 +67,94 @@ pub(super) const MUTANTS: &[Mutant] = &[
         }],
     ),
     caught(
+        "reservation-released",
+        "R3: A stop leaves the disk reserved.",
+        &[Change {
+            file: "linux/crates/agents/src/reservation.rs",
+            find: "Operation::Stop =>",
+            replace: "Operation::Stop => complete(ScsiDisk::open(path)?.change(PathId(0), \
+                      Change::Unregister(own)))?, Operation::Demote =>",
+        }],
+    ),
+    caught(
         "other-keys-stay",
         "R2: The winner removes all other keys.",
         &[Change {
-            file: "linux/crates/agents/src/reservation.rs",
-            find: ".filter(|key| **key != own) {",
-            replace: ".filter(|key| Some(**key) == before.holder && **key != own) {",
+            file: "core/node/src/reservation.rs",
+            find: "for other in other_keys(disk, path, own).await? {",
+            replace: "for other in other_keys(disk, path, own).await?.into_iter().skip(1) {",
         }],
     ),
     caught(
         "reservation-not-read-back",
         "R2: The winner reads back that it is alone.",
         &[Change {
-            file: "linux/crates/agents/src/reservation.rs",
-            find: "if is_alone { Ok(()) }",
-            replace: "if is_alone || true { Ok(()) }",
+            file: "core/node/src/reservation.rs",
+            find: "if disk.keys(path).await? == [own] &&",
+            replace: "if !disk.keys(path).await?.is_empty() &&",
         }],
     ),
     caught(
         "loser-stays-registered",
-        "R2: A server that has not won the disk unregisters.",
+        "R2: A node that has not won the disk unregisters.",
         &[Change {
-            file: "linux/crates/agents/src/reservation.rs",
-            find: "keys.holder != Some(own))",
-            replace: "keys.holder != Some(own) && false)",
-        }],
-    ),
-    caught(
-        "reservation-released",
-        "R3: A stop leaves the disk reserved.",
-        &[Change {
-            file: "linux/crates/agents/src/reservation.rs",
-            find: "Operation::Stop => Ok(()),",
-            replace: "Operation::Stop => ScsiDisk::open(path)?.change(Change::Register(0)),",
+            file: "core/node/src/reservation.rs",
+            find: "    if is_lost {",
+            replace: "    if is_lost && false {",
         }],
     ),
     caught(
         "reservation-released-by-a-failed-start",
         "R3: A start that fails leaves the disk reserved.",
         &[Change {
-            file: "linux/crates/agents/src/reservation.rs",
-            find: "keys.holder != Some(own))",
-            replace: "keys.holder != Some(own) || true)",
+            file: "core/node/src/reservation.rs",
+            find: "winner = withdraw(disk, path, own).await;",
+            replace: "winner = disk.change(path, Change::Unregister(own)).await;",
         }],
     ),
     caught(
         "foreign-disk-taken",
         "R4: A disk with a foreign key is not touched.",
         &[Change {
-            file: "linux/crates/agents/src/reservation.rs",
-            find: "key.owner() != owner)",
-            replace: "key.owner() != owner && false)",
+            file: "core/node/src/reservation.rs",
+            find: "key.of_group() != own.of_group())",
+            replace: "key.of_group() != own.of_group() && false)",
+        }],
+    ),
+    caught(
+        "paths-to-different-disks",
+        "R4: Nor is one whose paths lead to different disks.",
+        &[Change {
+            file: "core/node/src/reservation.rs",
+            find: "Some(it) != first)",
+            replace: "Some(it) != first && false)",
+        }],
+    ),
+    caught(
+        "path-registered-in-use",
+        "R5: A path is suspended before it is registered beside a mount.",
+        &[Change {
+            file: "core/node/src/reservation.rs",
+            find: "disk.set_state(path, PathState::Suspended).await?;",
+            replace: "",
+        }],
+    ),
+    caught(
+        "path-resumed-unverified",
+        "R5: It is resumed only if the node still has the reservation.",
+        &[Change {
+            file: "core/node/src/reservation.rs",
+            find: "{ Err(Fault::Lost) } else { Ok(()) }",
+            replace: "{ Ok(()) } else { Ok(()) }",
+        }],
+    ),
+    caught(
+        "dead-path-not-suspended",
+        "R5: A start suspends a path on which its key may arrive late.",
+        &[Change {
+            file: "core/node/src/reservation.rs",
+            find: ".filter(|_| is_won)",
+            replace: ".filter(|_| false)",
         }],
     ),
     caught(

@@ -228,6 +228,8 @@ pub enum Operation {
     Discard,
     /// Keeps a connection to a replica for as long as that runs, and lends it to other commands.
     Spare,
+    /// Registers a new path of a disk that this node has reserved.
+    AddPath,
     /// Tells what would go wrong on this machine, and changes nothing.
     Check,
     /// Proves what a start or a promotion on this machine needs, and changes nothing. Ends with 0
@@ -236,7 +238,7 @@ pub enum Operation {
 }
 
 impl Operation {
-    const WORDS: [(Self, &str); 15] = [
+    const WORDS: [(Self, &str); 16] = [
         (Self::Start, "start"),
         (Self::Stop, "stop"),
         (Self::Monitor, "monitor"),
@@ -250,6 +252,7 @@ impl Operation {
         (Self::Checkpoint, "checkpoint"),
         (Self::Discard, "discard"),
         (Self::Spare, "spare"),
+        (Self::AddPath, "add-path"),
         (Self::Check, "check"),
         (Self::Validate, "validate-all"),
     ];
