@@ -20,6 +20,15 @@ pub const ZONE: &str = "example.org";
 pub const KEYS: [(&str, &str); 2] =
     [("lifesign", "c2VjcmV0LXNlY3JldC1zZWNyZXQtc2VjcmV0LXNlYyE="), ("other", "b3RoZXItb3RoZXI=")];
 
+/// What the zone has besides its few records.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Contents<'c> {
+    /// Further lines of its file.
+    pub records: &'c str,
+    /// Whether the server signs it with DNSSEC.
+    pub is_signed: bool,
+}
+
 /// Which program.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Software {
@@ -36,11 +45,16 @@ impl Software {
     /// Writes what it needs into `folder`, and returns the command that serves at `ips`.
     #[must_use]
     pub fn command(self, folder: &Path, ips: &[IpAddr]) -> Command {
+        self.command_with(folder, ips, Contents::default())
+    }
+
+    fn command_with(self, folder: &Path, ips: &[IpAddr], contents: Contents<'_>) -> Command {
+        let if_signed = |text| if contents.is_signed { text } else { "" };
         let place = folder.display();
         fs::create_dir_all(folder).expect("a folder");
         let zone = "$TTL 60\n@ IN SOA ns hostmaster 1 60 60 600 60\n@ IN NS ns\n\
                     ns IN A 127.0.0.1\nalias IN CNAME ns\n";
-        fs::write(folder.join("zone"), zone).expect("a zone");
+        fs::write(folder.join("zone"), [zone, contents.records].concat()).expect("a zone");
         let addresses = |version: bool| {
             let own = ips.iter().filter(|ip| ip.is_ipv4() == version);
             own.map(|ip| format!("{ip}; ")).collect::<String>()
@@ -55,10 +69,11 @@ impl Software {
                      listen-on-v6 {{ {}}}; pid-file none; session-keyfile none; recursion no; \
                      dnssec-validation no; notify no; empty-zones-enable no; }};\ncontrols {{ }};\n\
                      {}zone \"{ZONE}\" {{ type primary; file \"zone\"; \
-                     update-policy {{ grant lifesign subdomain {ZONE}. A AAAA TXT; }}; }};\n",
+                     update-policy {{ grant lifesign subdomain {ZONE}. A AAAA TXT; }}; {}}};\n",
                     addresses(true),
                     addresses(false),
                     keys.concat(),
+                    if_signed("dnssec-policy default; inline-signing yes; "),
                 );
                 fs::write(folder.join("named.conf"), text).expect("settings");
                 let mut command = needs::command("/usr/sbin/named");
@@ -75,9 +90,10 @@ impl Software {
                      tcp-workers: 1\n  background-workers: 1\ndatabase:\n  storage: {place}\n\
                      log:\n  - target: stderr\n    any: info\nkey:\n{}acl:\n  - id: ours\n    \
                      key: lifesign\n    action: update\nzone:\n  - domain: {ZONE}\n    \
-                     storage: {place}\n    file: zone\n    acl: ours\n",
+                     storage: {place}\n    file: zone\n    acl: ours\n{}",
                     listen.join(", "),
                     keys.concat(),
+                    if_signed("    dnssec-signing: on\n"),
                 );
                 fs::write(folder.join("knot.conf"), text).expect("settings");
                 let mut command = needs::command("/usr/sbin/knotd");
@@ -98,11 +114,11 @@ pub struct NameServer {
 impl NameServer {
     /// Starts one in the caller's network and waits until it serves.
     #[must_use]
-    pub fn start(software: Software, ips: &[IpAddr]) -> Self {
+    pub fn start(software: Software, ips: &[IpAddr], contents: Contents<'_>) -> Self {
         let scratch = Scratch::new("names");
         let folder = scratch.path();
         let journal = fs::File::create(folder.join("log")).expect("a file");
-        let mut command = software.command(folder, ips);
+        let mut command = software.command_with(folder, ips, contents);
         command.stdin(Stdio::null()).stdout(journal.try_clone().expect("a file")).stderr(journal);
         namespace::end_with_starter(&mut command);
         let process = command.spawn();
@@ -110,9 +126,10 @@ impl NameServer {
             panic!("{command:?}: {error}; install bind9, bind9-dnsutils and knot")
         });
         let server = Self { process, scratch };
+        let kind = if contents.is_signed { "RRSIG" } else { "SOA" };
         let is_there = (0..300).any(|_| {
             thread::sleep(Duration::from_millis(50));
-            ips.iter().all(|ip| !dig(*ip, ZONE, "SOA").is_empty())
+            ips.iter().all(|ip| !dig(*ip, ZONE, kind).is_empty())
         });
         let journal = fs::read_to_string(server.folder().join("log")).unwrap_or_default();
         assert!(is_there, "{software:?} does not serve:\n{journal}");

@@ -10,7 +10,7 @@ use lifesign::process::agent::Parameter;
 use lifesign::process::agent::own::primary::Primary;
 use lifesign::process::agent::own::record::{Change, Plan, Zone};
 use lifesign::system::clock;
-use lifesign_system_tests::name_server::{KEYS, NameServer, Software, dig, port_of};
+use lifesign_system_tests::name_server::{Contents, KEYS, NameServer, Software, dig, port_of};
 use lifesign_system_tests::sandbox::{self, MAIN};
 use lifesign_system_tests::{doomed, figures};
 use lifesign_tests::needs;
@@ -24,9 +24,14 @@ const BESIDE: &str = "_lifesign.www.example.org";
 
 /// Runs `body` with each name server, alone with it in a network.
 fn each(body: impl Fn(&Names)) {
+    each_with(&[Contents::default()], body);
+}
+
+/// Does that with each of these zones.
+fn each_with(zones: &[Contents<'_>], body: impl Fn(&Names)) {
     let Some(_) = sandbox::enter() else { return };
-    for software in Software::ALL {
-        let server = NameServer::start(software, &[V4, V6]);
+    for (software, zone) in zones.iter().flat_map(|zone| Software::ALL.map(|it| (it, *zone))) {
+        let server = NameServer::start(software, &[V4, V6], zone);
         let (name, secret) = KEYS[0];
         let key = server.write_key("key", name, secret, 0o600);
         let told = [
@@ -312,6 +317,58 @@ fn no_name_server_outlives_its_test() {
         return;
     }
     let software = Software::ALL.into_iter().find(|software| format!("{software:?}") == role);
-    let server = NameServer::start(software.unwrap(), &[V4]);
+    let server = NameServer::start(software.unwrap(), &[V4], Contents::default());
     doomed::wait(&[server.process().cast_signed()], server.folder());
+}
+
+/// Takes a new name, moves it and removes it.
+fn expect_to_move(names: &Names, name: &str) {
+    for (deed, token, node, address) in [
+        ("start", 1, "alpha", "10.0.0.1"),
+        ("monitor", 1, "alpha", "10.0.0.1"),
+        ("start", 2, "beta", "10.0.0.2"),
+        ("stop", 2, "beta", ""),
+    ] {
+        for deed in ["validate-all", deed] {
+            let said = names.act_with(deed, token, node, &[format!("name={name}")]);
+            assert_eq!(said, (true, String::new()), "{:?}: {deed} {name}", names.software);
+        }
+        assert_eq!(dig(V4, &name.replace('*', "any"), "A"), address, "{:?}", names.software);
+    }
+}
+
+#[test]
+fn a_name_moves_in_zones_that_have_wildcards_are_signed_or_are_large() {
+    let hosts = (0..50_000).map(|at| format!("host{at} A 10.1.0.1\n"));
+    let servers = (0..13).map(|at| format!("@ NS ns{at}.a-provider-with-the-number-{at}.net.\n"));
+    let large: String = hosts.chain(servers).collect();
+    let wildcards = "* TXT \"v=spf1 -all\"\n* TXT second\n* A 10.9.9.9\n";
+    let zones = [
+        (wildcards, false),
+        (wildcards, true),
+        ("* CNAME ns\n", true),
+        ("* CNAME cdn.example.net.\n", false),
+        (&large, false),
+    ];
+    each_with(&zones.map(|(records, is_signed)| Contents { records, is_signed }), |names| {
+        expect_to_move(names, NAME);
+        expect_to_move(names, "*.apps.example.org");
+    });
+}
+
+#[test]
+fn a_truncated_answer_is_fetched_by_tcp_and_without_that_nothing_is_changed() {
+    let records: String = (0..6).map(|at| format!("* TXT {at:0200}\n")).collect();
+    let nft = |words: &str| assert!(needs::command("nft").arg(words).status().unwrap().success());
+    each_with(&[Contents { records: &records, is_signed: false }], |names| {
+        nft("add table ip t; add chain ip t c { type filter hook input priority 0; }; \
+             add rule ip t c tcp dport 53 drop");
+        for deed in ["validate-all", "start"] {
+            let (is_good, said) = names.act_with(deed, 1, "alpha", &["patience=2s".to_owned()]);
+            assert!(!is_good && said.contains("TCP"), "{said}");
+        }
+        nft("delete table ip t");
+        assert_eq!(dig(V4, NAME, "A"), "");
+        expect_to_move(names, NAME);
+    });
 }

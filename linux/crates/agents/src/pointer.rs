@@ -55,7 +55,9 @@ pub(crate) fn validate_dns(parameters: &[Parameter]) -> Reply {
     match Primary::open(&plan).map(|mut primary| primary::validate(&mut primary)) {
         Ok(Ok(())) => Reply::DONE,
         Ok(Err(Failure::Said(why))) => Reply::invalid(why, "check the zone and its key there"),
-        Ok(Err(Failure::Silent(why))) => Reply::invalid(why, "start it, or open its UDP port"),
+        Ok(Err(Failure::Silent(why))) => {
+            Reply::invalid(why, "start it, or open its port for UDP and TCP")
+        }
         Err(why) => Reply::invalid(why, "check `key_file` and `server`"),
     }
 }

@@ -8,6 +8,9 @@
 //! Order, limits, monitors and failures are those of every service. They run as children of the
 //! executor, as `lifesign agent dns start NAME=VALUE..`, and say in one line what is wrong.
 //!
+//! Messages and signatures are our own code. `hickory-proto` 0.26 cannot sign with `hmac-sha1`,
+//! which key files may name, and would bring 40 more crates in place of 600 lines.
+//!
 //! | file | what it is |
 //! |---|---|
 //! | [`record`] | a name's records: who may change them, and how |

@@ -13,6 +13,8 @@ pub(super) const MESSAGE_MAX: usize = 65_535;
 pub(super) const UPDATE: u16 = 5 << 11;
 /// The flag of an answer by a server that has the zone.
 pub(super) const AUTHORITATIVE: u16 = 1 << 10;
+/// The flag of an answer that did not fit into its datagram.
+pub(super) const TRUNCATED: u16 = 1 << 9;
 /// The flags that are the answer's code.
 const RCODE: u16 = 0xF;
 

@@ -2,11 +2,11 @@
 //!
 //! One datagram is sent, and again after longer and longer pauses, until its answer is there or
 //! patience is over. What is not signed with our key, for what we asked, is no answer; only if
-//! nothing better comes is it told.
+//! nothing better comes is it told. If the answer is truncated, the request is repeated by TCP.
 
 use core::fmt;
-use std::io;
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket};
+use std::io::{self, Read, Write};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, TcpStream, UdpSocket};
 
 use lifesign_core::time::{Duration, Instant};
 use lifesign_os::{clock, error_text};
@@ -14,8 +14,8 @@ use lifesign_os::{clock, error_text};
 use super::message::{
     AUTHORITATIVE, Class, HEADER_LEN, MESSAGE_MAX, Message, Rcode, Reader, Record,
 };
-use super::message::{RecordType, UPDATE, text_data, text_of};
-use super::record::{Change, DomainName, Failure, Plan, Zone, check_mark};
+use super::message::{RecordType, TRUNCATED, UPDATE, text_data, text_of, write_counted};
+use super::record::{Change, DomainName, Failure, Plan, Zone, check_mark, is_mark};
 use super::secret::{self, Key};
 use super::tsig::{SignatureError, SignedRequest};
 
@@ -114,7 +114,7 @@ impl Primary {
             }
             let until = self.deadline.min(clock::now() + pause);
             if let Some(answer) = self.await_answer(&request, until, &mut noted) {
-                return Ok(answer);
+                return answer;
             }
             if let Noted::Unsigned(why) = noted {
                 return Err(self.no(&why));
@@ -136,7 +136,7 @@ impl Primary {
         request: &SignedRequest<'_>,
         until: Instant,
         noted: &mut Noted,
-    ) -> Option<Message> {
+    ) -> Option<Result<Message, Failure>> {
         let mut buffer = [0; ANSWER_LEN];
         loop {
             let left = until.since(clock::now());
@@ -151,8 +151,12 @@ impl Primary {
                     if answer.len() < HEADER_LEN || answer.get(..2) != request.bytes.get(..2) {
                         continue;
                     }
+                    // Such an answer may lack its signature too. Nothing in it is believed.
+                    if u16::from_be_bytes([answer[2], answer[3]]) & TRUNCATED != 0 {
+                        return Some(self.exchange_by_tcp(request));
+                    }
                     match request.check(answer, wall_clock()) {
-                        Ok(answer) => return Some(answer),
+                        Ok(answer) => return Some(Ok(answer)),
                         Err(error) => *noted = Noted::Unsigned(self.distrust(error)),
                     }
                 }
@@ -163,6 +167,30 @@ impl Primary {
                     std::thread::sleep(left);
                 }
             }
+        }
+    }
+
+    fn exchange_by_tcp(&self, request: &SignedRequest<'_>) -> Result<Message, Failure> {
+        let server = self.plan.server;
+        let answer = ask_by_tcp(server, &request.bytes, self.deadline).map_err(|error| {
+            let why = if is_timeout(&error) { "no answer".to_owned() } else { error_text(&error) };
+            Failure::Silent(format!(
+                "name server {server}: its answer needs TCP: {why}; let it accept TCP from this node"
+            ))
+        })?;
+        request.check(&answer, wall_clock()).map_err(|error| self.no(&self.distrust(error)))
+    }
+
+    /// Returns whether `name` itself has records of `kind`, by an update that has only a
+    /// prerequisite. Unlike a question, that matches no wildcard (RFC 2136, section 1.1.3).
+    fn has(&self, name: &DomainName, kind: RecordType) -> Result<bool, Failure> {
+        let mut message = Message::new(fresh_id(), UPDATE, self.plan.zone.clone(), RecordType::SOA);
+        let owner = name.clone();
+        message.answer.push(Record { owner, kind, class: Class::NONE, ttl: 0, data: Vec::new() });
+        match self.exchange(message, "an update")?.rcode() {
+            Rcode::NOERROR => Ok(false),
+            Rcode::YXRRSET => Ok(true),
+            code => Err(self.no(&self.reason(code))),
         }
     }
 
@@ -217,6 +245,8 @@ impl Zone for Primary {
         }
         match texts.as_slice() {
             [] => Ok(None),
+            [text] if is_mark(text) => Ok(Some(text.clone())),
+            _ if !self.has(beside, RecordType::TXT)? => Ok(None),
             [text] => Ok(Some(text.clone())),
             _ => Err(self.no(&format!("there is more than one TXT record at {beside}"))),
         }
@@ -248,14 +278,8 @@ impl Zone for Primary {
 /// # Errors
 /// What the server would not do. Rights that it gives name by name are not tried.
 pub fn validate(primary: &mut Primary) -> Result<(), Failure> {
-    let Plan { zone, name, .. } = &primary.plan;
-    let mut message = Message::new(fresh_id(), UPDATE, zone.clone(), RecordType::SOA);
-    let (owner, kind) = (name.clone(), RecordType::CNAME);
-    message.answer.push(Record { owner, kind, class: Class::NONE, ttl: 0, data: Vec::new() });
-    match primary.exchange(message, "an update")?.rcode() {
-        Rcode::NOERROR => {}
-        Rcode::YXRRSET => primary.refuse_alias()?,
-        code => return Err(primary.no(&primary.reason(code))),
+    if primary.has(&primary.plan.name, RecordType::CNAME)? {
+        primary.refuse_alias()?;
     }
     check_mark(primary)
 }
@@ -311,6 +335,28 @@ fn update(id: u16, plan: &Plan, change: &Change) -> Message {
     let becomes = text_data(&change.becomes);
     updates.push(record(&plan.beside, Class::IN, RecordType::TXT, becomes));
     message
+}
+
+/// Over TCP each message follows its length (RFC 1035, section 4.2.2).
+fn ask_by_tcp(server: SocketAddr, request: &[u8], deadline: Instant) -> io::Result<Vec<u8>> {
+    let left = || match deadline.since(clock::now()).as_micros() {
+        0 => Err(io::ErrorKind::TimedOut),
+        micros => Ok(std::time::Duration::from_micros(micros)),
+    };
+    let (mut stream, mut bytes) = (TcpStream::connect_timeout(&server, left()?)?, Vec::new());
+    write_counted(&mut bytes, request);
+    stream.write_all(&bytes)?;
+    let (mut received, mut buffer) = (Vec::new(), [0; ANSWER_LEN]);
+    loop {
+        if let Some(answer) = (Reader { bytes: &received, position: 0 }).counted() {
+            return Ok(answer.to_vec());
+        }
+        stream.set_read_timeout(Some(left()?))?;
+        match stream.read(&mut buffer)? {
+            0 => return Err(io::ErrorKind::ConnectionAborted.into()),
+            len => received.extend(&buffer[..len]),
+        }
+    }
 }
 
 fn is_timeout(error: &io::Error) -> bool {

@@ -9,6 +9,8 @@
 
 use core::fmt;
 use std::net::IpAddr;
+use std::thread;
+use std::time::Duration;
 
 use lifesign_core::group::Token;
 
@@ -46,6 +48,11 @@ impl Mark {
         let holder = Holder { token: Token(token.parse().ok()?), node: node.to_owned() };
         Some(Self { holder, is_stopped })
     }
+}
+
+/// Returns whether a text is one that a holder writes.
+pub(super) fn is_mark(text: &str) -> bool {
+    Mark::parse(text).is_some()
 }
 
 /// What stands behind a holder that has stopped.
@@ -104,6 +111,20 @@ pub trait Zone {
 
 /// How often what somebody else has changed meanwhile is read anew.
 const ATTEMPTS: u32 = 5;
+/// The pauses between the questions that wait for a change to show, in milliseconds.
+const READ_BACK_PAUSES: [u64; 8] = [5, 10, 20, 40, 80, 160, 320, 640];
+
+/// Tries a change, and waits until the old text is gone from the answers. With `inline-signing`,
+/// BIND updates one copy of a zone and answers from another, which follows a moment later.
+fn change_and_read_back(zone: &mut impl Zone, change: &Change) -> Result<bool, Failure> {
+    let is_made = zone.change(change)?;
+    let is_old =
+        |text: Option<String>| text == change.was && text.as_ref() != Some(&change.becomes);
+    for pause in READ_BACK_PAUSES.into_iter().take_while(|_| zone.beside().is_ok_and(is_old)) {
+        thread::sleep(Duration::from_millis(pause));
+    }
+    Ok(is_made)
+}
 
 /// Gives the name to `holder`, with `addresses`.
 ///
@@ -117,7 +138,7 @@ pub fn take(zone: &mut impl Zone, holder: &Holder, addresses: &[IpAddr]) -> Resu
             check_newest(&mark.holder, holder)?;
         }
         let change = Change { was, becomes: holder.to_string(), addresses: addresses.to_vec() };
-        if zone.change(&change).map_err(Failure::into_said)? {
+        if change_and_read_back(zone, &change).map_err(Failure::into_said)? {
             return Ok(String::new());
         }
     }
@@ -148,7 +169,7 @@ pub fn give_up(zone: &mut impl Zone, holder: &Holder) -> Result<String, String> 
             return Ok(format!("the DNS name is not changed, because it is not ours: {who}"));
         };
         let becomes = format!("{}{STOPPED}", mark.holder);
-        match zone.change(&Change { was, becomes, addresses: Vec::new() }) {
+        match change_and_read_back(zone, &Change { was, becomes, addresses: Vec::new() }) {
             Ok(true) => return Ok(String::new()),
             Ok(false) => {}
             Err(failure) => return unless_silent(failure),

@@ -10,6 +10,9 @@ struct Table {
     /// What others write, the last first.
     others: Vec<&'static str>,
     is_silent: bool,
+    /// How many answers after a change still have the old text, and those that are left.
+    lag: usize,
+    stale: Vec<Option<String>>,
 }
 
 impl Zone for Table {
@@ -17,7 +20,7 @@ impl Zone for Table {
         if self.is_silent {
             return Err(Failure::Silent("no answer".to_owned()));
         }
-        Ok(self.beside.clone())
+        Ok(self.stale.pop().unwrap_or_else(|| self.beside.clone()))
     }
 
     fn addresses(&mut self) -> Result<Vec<IpAddr>, Failure> {
@@ -31,7 +34,7 @@ impl Zone for Table {
         if self.beside != change.was {
             return Ok(false);
         }
-        self.beside = Some(change.becomes.clone());
+        self.stale = vec![self.beside.replace(change.becomes.clone()); self.lag];
         self.addresses.clone_from(&change.addresses);
         Ok(true)
     }
@@ -134,4 +137,11 @@ fn a_look_tells_what_is_there_in_place_of_it() {
     }
     zone.is_silent = true;
     assert_eq!(look(&mut zone, &own, &ip("10.0.0.9")), Ok("no answer".to_owned()));
+}
+
+#[test]
+fn a_start_ends_only_when_the_answers_show_it() {
+    let (mut zone, own) = (Table { lag: 3, ..having("token=1 node=beta") }, holder(2, "alpha"));
+    take(&mut zone, &own, &ip("10.0.0.1")).unwrap();
+    look(&mut zone, &own, &ip("10.0.0.1")).unwrap();
 }
