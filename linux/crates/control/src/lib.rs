@@ -10,6 +10,7 @@
 //! | [`summary`] | what a person wants to know first, for every display |
 //! | [`verdict`] | what a report means: GOOD, DEGRADED or DOWN, and why |
 //! | [`notice`] | one event, for hooks, webhooks and clients that watch |
+//! | `incident` | which notices begin and end a problem |
 //! | `delivery` | the command that takes a notice to a target |
 //! | [`view`], [`explain`] | the engine's state and reasons as sentences, with the names of the settings |
 #![cfg(any(test, feature = "__internal"))]
@@ -28,6 +29,7 @@ pub mod delivery;
 pub mod explain;
 mod feed;
 pub mod follow;
+pub mod incident;
 pub mod notice;
 pub mod protocol;
 pub mod relay;

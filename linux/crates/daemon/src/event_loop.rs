@@ -340,6 +340,7 @@ impl Daemon {
             self.companions.manager.set_status(wording::status_line(&self.node));
         }
         self.node.journal.look(now);
+        self.operators.look(&mut self.node);
     }
 
     /// Hands over to the executor what targets are to be notified of.
@@ -347,6 +348,7 @@ impl Daemon {
         self.operators.announce(&mut self.node);
         let notifications = &mut self.operators.notifications;
         notifications.handle_timeout(&mut self.node, &mut self.jobs, now);
+        self.operators.incidents.save(notifications, &self.node, &mut self.jobs);
     }
 
     /// Returns when a part next has something to do.

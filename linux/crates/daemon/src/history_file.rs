@@ -4,9 +4,9 @@ use lifesign_host::state::history;
 use lifesign_os::log::Level;
 
 use super::Daemon;
-use super::jobs::{Job, Work};
+use super::jobs::Job;
 use super::node::Node;
-use crate::order::{Order, read_reply};
+use crate::order::read_reply;
 
 impl Daemon {
     /// Has the file written, if it is time.
@@ -19,8 +19,7 @@ impl Daemon {
 
     pub(super) fn save_history(&mut self) {
         let path = history::path(&self.node.settings.state_dir, &self.node.name());
-        let order = Order::Save(path, self.groups.timeline.contents());
-        if self.jobs.submit_work(Job::SaveHistory, Work::Order(order.to_bytes())).is_ok() {
+        if self.jobs.submit_file(Job::SaveHistory, path, self.groups.timeline.contents()).is_ok() {
             self.groups.timeline.note_saved(self.node.now);
         }
     }

@@ -1,6 +1,7 @@
 //! Jobs for the executor: what each of them is for, until it has ended.
 
 use std::os::fd::{AsFd, BorrowedFd};
+use std::path::PathBuf;
 
 use lifesign_core::group::GroupId;
 use lifesign_core::time::Duration;
@@ -8,6 +9,8 @@ use lifesign_host::process::executor::message::{Reply, Request, Run};
 use lifesign_host::process::executor::{Executor, ExecutorExt, SubmitError};
 use lifesign_node::config::Fingerprint;
 use lifesign_node::effect::{self, JobId, Save};
+
+use crate::order::Order;
 
 /// How long something that failed waits until it is tried again.
 pub(super) const RETRY: Duration = Duration::from_millis(500);
@@ -53,6 +56,8 @@ pub(super) enum Job {
     FindKeepalived,
     /// Save who has held the groups.
     SaveHistory,
+    /// Save which incidents are open at the targets.
+    SaveIncidents,
     /// Read how far a `follow` has come.
     Progress(GroupId),
 }
@@ -121,6 +126,16 @@ impl Jobs {
             Work::Run(run) => self.hand_over(job, |executor, id| executor.submit_run(id, run)),
             Work::Order(order) => self.submit(job, |id| Request::Work { id, order }),
         }
+    }
+
+    /// Has a file replaced for which no decision waits.
+    pub(super) fn submit_file(
+        &mut self,
+        job: Job,
+        path: PathBuf,
+        contents: Vec<u8>,
+    ) -> Result<(), SubmitError> {
+        self.submit_work(job, Work::Order(Order::Save(path, contents).to_bytes()))
     }
 
     /// Returns a job that has ended, and how. A reply that has come in parts is whole.

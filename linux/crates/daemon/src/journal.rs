@@ -161,6 +161,11 @@ impl Journal {
         self.alerts.iter().take(MOST_ALERTS).map(|known| (&known.alert, known.since, &*known.text))
     }
 
+    /// Returns whether any alert is meant, by itself and by what notices call it.
+    pub(super) fn has_alert(&self, is_meant: impl Fn(&Alert, &str) -> bool) -> bool {
+        self.alerts.iter().any(|known| is_meant(&known.alert, &known.subject))
+    }
+
     fn end_raised(&mut self, is_over: impl Fn(&Raised) -> bool) {
         while let Some(over) =
             self.alerts.iter().position(&is_over).and_then(|at| self.alerts.remove(at))

@@ -32,6 +32,7 @@ impl Daemon {
         self.await_jobs(LAST_DELIVERIES, |daemon| {
             daemon.notify(clock::now());
             daemon.operators.notifications.are_delivered()
+                && daemon.jobs.find(|job| *job == Job::SaveIncidents).is_none()
         });
         // The next start has to know on which settings the servers have agreed.
         let is_record = |job: &Job| {

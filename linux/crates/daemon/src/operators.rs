@@ -1,12 +1,13 @@
 //! Administrators: who asks and watches at the control socket, and who is notified.
 
+mod incidents;
 pub(super) mod notices;
 pub(super) mod notifications;
 mod outbox;
 
 use lifesign_control::server::Control;
-use lifesign_host::config::Config;
 
+use self::incidents::Incidents;
 use self::notices::EventNotices;
 use self::notifications::Notifications;
 use super::node::Node;
@@ -17,13 +18,23 @@ pub(super) struct Operators {
     pub(super) control: Control,
     pub(super) notices: EventNotices,
     pub(super) notifications: Notifications,
+    pub(super) incidents: Incidents,
 }
 
 impl Operators {
     /// Begins with the `control` socket open and no notice sent.
-    pub(super) fn new(control: Control, settings: &Config) -> Self {
-        let notices = EventNotices::new(settings);
-        Self { control, notices, notifications: Notifications::new(settings) }
+    pub(super) fn new(control: Control, node: &mut Node) -> Self {
+        let (notices, incidents) = (EventNotices::new(&node.settings), Incidents::load(node));
+        let notifications = Notifications::new(&node.settings, &incidents.saved);
+        // A group that was stuck is idle now, and may be taken before the first look.
+        incidents::end_those_over(&notifications, node);
+        Self { control, notices, notifications, incidents }
+    }
+
+    /// Ends the incidents that no event will end.
+    pub(super) fn look(&mut self, node: &mut Node) {
+        self.announce(node);
+        incidents::end_those_over(&self.notifications, node);
     }
 
     /// Goes on with the settings that `node` has by now.

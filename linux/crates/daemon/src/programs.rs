@@ -14,6 +14,7 @@ use super::commands::{self, End};
 use super::history_file;
 use super::jobs::Job;
 use super::loading::read_answer;
+use super::order::read_reply;
 use super::{Daemon, keepalived, wording};
 
 impl Daemon {
@@ -86,6 +87,9 @@ impl Daemon {
                 }
                 (Job::SaveHistory, Reply::Worked { part, .. }) => {
                     history_file::handle_saved(&part, node);
+                }
+                (Job::SaveIncidents, Reply::Worked { part, .. }) => {
+                    self.operators.incidents.handle_saved(read_reply(&part).flatten(), node);
                 }
                 (Job::Progress(group), Reply::Worked { part, .. }) => {
                     node.journal.progress.handle_read(group, &part);

@@ -163,7 +163,7 @@ fn prepare(
         disk.remind(&mut engine, &outset, now);
         engine
     });
-    let node = run_node((settings, me), core, witness_keys, quorum_disk, executor.logger, now);
+    let mut node = run_node((settings, me), core, witness_keys, quorum_disk, executor.logger, now);
     let mut daemon = Daemon {
         jobs,
         executor: executor.process,
@@ -175,7 +175,7 @@ fn prepare(
         given: Given::default(),
         groups: Groups::new(&node, addresses, gateway, supervisor),
         reachability,
-        operators: Operators::new(control, &node.settings),
+        operators: Operators::new(control, &mut node),
         companions,
         node,
         wake_ups: WakeUps::new(signals).map_err(failed_call("wait for events"))?,

@@ -1,5 +1,6 @@
 //! Health checks and webhooks over https, against a server of another make.
 
+use std::collections::BTreeMap;
 use std::fs;
 
 use lifesign_control::report::AlertKind;
@@ -114,5 +115,43 @@ fn a_required_check_asks_for_a_host_and_a_text() {
         trial.await_nobody();
         trial.write("health", "ok again");
         trial.await_that("it is held again", |trial| trial.holder(0).is_some());
+    });
+}
+
+/// Returns the last action for each incident of a node, by its key.
+fn incidents(trial: &Trial, node: &str) -> BTreeMap<String, Value> {
+    let events = posts(trial, "/pager").into_iter().map(|it| it.1.parse::<Value>().unwrap());
+    let actions = events.map(|it| (it["dedup_key"].to_string(), it["event_action"].clone()));
+    actions.filter(|(key, _)| key.split('/').nth(1) == Some(node)).collect()
+}
+
+#[test]
+fn an_incident_outlasts_a_restart_with_its_cause_and_is_resolved_after_one_without() {
+    let check = "[[group.ready]]\ncommand = ['/bin/cat', 'DIRECTORY/health']\n".to_owned();
+    let keys = "format = 'pagerduty'\nrouting_key = '${S}'\nsecrets = { S = 'DIRECTORY/secret' }";
+    tried(&(check + &webhook("/pager", keys)), |trial| {
+        let about_check = |trial: &Trial, action: &str| {
+            let all = posts(trial, "/pager").into_iter().map(|it| it.1.parse::<Value>().unwrap());
+            let is_it = |it: &Value| {
+                it["payload"]["source"] == "beta" && it.to_string().contains("/bin/cat")
+            };
+            let key = all.clone().find(is_it).map(|it| it["dedup_key"].clone());
+            all.filter(|it| Some(&it["dedup_key"]) == key.as_ref() && it["event_action"] == action)
+                .count()
+        };
+        trial.begin();
+        fs::remove_file(trial.cluster().directory().join("health")).unwrap();
+        trial.await_that("it is triggered", |trial| about_check(trial, "trigger") == 1);
+        trial.stop("beta");
+        trial.start("beta");
+        trial.await_that("it is triggered again", |trial| about_check(trial, "trigger") == 2);
+        assert_eq!(about_check(trial, "resolve"), 0);
+        trial.crash("beta");
+        trial.write("health", "ok");
+        trial.repair("beta");
+        trial.await_that("all are resolved", |it| {
+            incidents(it, "beta").values().all(|it| it == "resolve")
+        });
+        assert_eq!(about_check(trial, "resolve"), 1);
     });
 }

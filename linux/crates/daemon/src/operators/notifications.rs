@@ -2,6 +2,7 @@
 //! each has arrived.
 
 use lifesign_control::delivery::{self, Failure};
+use lifesign_control::incident::Incident;
 use lifesign_control::notice::Notice;
 use lifesign_core::time::Instant;
 use lifesign_host::config::{Config, Target};
@@ -31,11 +32,29 @@ struct Recipient {
 }
 
 impl Notifications {
-    /// Begins with nothing that waits for the targets of `settings`.
-    pub(crate) fn new(settings: &Config) -> Self {
+    /// Begins with nothing that waits for the targets of `settings`, at which some incidents are
+    /// still `open`.
+    pub(super) fn new(settings: &Config, open: &[Incident]) -> Self {
         let mut notifications = Self { recipients: Vec::new(), next: 0 };
         notifications.take_up(&settings.notify);
+        for Recipient { target, outbox, .. } in &mut notifications.recipients {
+            outbox.open.extend(open.iter().filter(|it| target.events.contains(&it.kind)).cloned());
+        }
         notifications
+    }
+
+    /// Returns the incidents that are open at any target, each once.
+    pub(super) fn open(&self) -> Vec<&Incident> {
+        let mut all = Vec::new();
+        for incident in self.recipients.iter().flat_map(|it| &it.outbox.open) {
+            all.extend(Some(incident).filter(|it| !all.contains(it)));
+        }
+        all
+    }
+
+    /// Returns whether the end of an incident waits for a target.
+    pub(super) fn is_ending(&self, incident: &Incident) -> bool {
+        self.recipients.iter().any(|it| it.outbox.end_of(incident).is_some())
     }
 
     /// Tells these targets from now on. One that is told in the same way as before goes on as it
@@ -63,10 +82,12 @@ impl Notifications {
         }
     }
 
-    /// Lets a notice wait for each target that is to have its kind.
+    /// Lets a notice wait for each target that is to have its kind, or where it ends an incident.
     pub(super) fn push(&mut self, notice: &Notice) {
         for Recipient { target, outbox, .. } in &mut self.recipients {
-            if target.events.contains(&notice.kind) {
+            if target.events.contains(&notice.kind)
+                || outbox.open.iter().any(|it| it.is_ended_by(notice))
+            {
                 outbox.push(notice.clone());
             }
         }

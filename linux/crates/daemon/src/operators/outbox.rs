@@ -3,11 +3,12 @@
 //! A delivery that fails is tried again, after longer and longer pauses, unless the receiver keeps
 //! refusing it. What waits is bounded: where there is no room, an earlier notice on the same
 //! subject is merged into the next one, which says how many it stands for. So whatever comes in,
-//! the last state of each subject is delivered.
+//! the last state of each subject is delivered, and so is the end of each incident that was begun.
 
 use std::collections::VecDeque;
 
 use lifesign_control::delivery::Failure;
+use lifesign_control::incident::Incident;
 use lifesign_control::notice::{Kind, Notice};
 use lifesign_core::time::{Duration, Instant};
 
@@ -25,6 +26,8 @@ pub(super) struct Outbox {
     due: Option<Instant>,
     /// Why it was not delivered.
     failure: Option<Failure>,
+    /// The incidents whose beginning may have arrived, and whose end has not.
+    pub(super) open: Vec<Incident>,
 }
 
 impl Outbox {
@@ -38,7 +41,7 @@ impl Outbox {
 
     /// Returns what waits, for another target, which has been told nothing yet.
     pub(super) fn begun_anew(self) -> Self {
-        Self { waiting: self.waiting, ..Self::default() }
+        Self { waiting: self.waiting, open: self.open, ..Self::default() }
     }
 
     /// Returns the notice to deliver now, if one is due; it is under way from here on.
@@ -47,17 +50,19 @@ impl Outbox {
             return None;
         }
         let notice = self.waiting.front()?.clone();
+        self.open.extend(Incident::begun_by(&notice).filter(|it| !self.open.contains(it)));
         self.is_under_way = true;
         Some(notice)
     }
 
     /// Drops the notice that was under way: it has arrived.
     pub(super) fn handle_delivered(&mut self) {
-        if self.is_under_way {
-            self.waiting.pop_front();
+        if self.is_under_way
+            && let Some(notice) = self.waiting.pop_front()
+        {
+            self.open.retain(|it| !it.is_ended_by(&notice));
         }
-        let waiting = core::mem::take(&mut self.waiting);
-        *self = Self { waiting, ..Self::default() };
+        *self = core::mem::take(self).begun_anew();
     }
 
     /// Has the notice that was under way tried again after a pause, or drops it so that later
@@ -92,6 +97,11 @@ impl Outbox {
         self.waiting.is_empty()
     }
 
+    /// Returns where the first notice waits that ends an incident.
+    pub(super) fn end_of(&self, incident: &Incident) -> Option<usize> {
+        self.waiting.iter().position(|notice| incident.is_ended_by(notice))
+    }
+
     /// Merges the oldest notice that another one follows on the same subject. Groups and members
     /// are fewer than there is room for, so if there is none, alerts are: then two of them.
     fn merge(&mut self) {
@@ -105,7 +115,8 @@ impl Outbox {
             |one: &Notice, other: &Notice| one.kind == other.kind && one.subject == other.subject;
         let alerts =
             |one: &Notice, other: &Notice| one.kind == Kind::Alert && other.kind == Kind::Alert;
-        let all = first..self.waiting.len();
+        let ends: Vec<usize> = self.open.iter().filter_map(|it| self.end_of(it)).collect();
+        let all = (first..self.waiting.len()).filter(|at| !ends.contains(at));
         let found = all.clone().find_map(|at| later(at, &same));
         let found = found.or_else(|| all.clone().find_map(|at| later(at, &alerts)));
         let Some((at, next)) = found else { return };
@@ -236,6 +247,23 @@ mod tests {
         let expected: Vec<(u64, u32)> = (0..32).map(|sequence| (sequence, 0)).collect();
         assert_eq!(all[..32], expected);
         assert_eq!(all.last(), Some(&(499, 0)));
+    }
+
+    #[test]
+    fn the_end_of_an_open_incident_is_never_merged_away() {
+        let alert = |number: u64, state: &str| Notice {
+            state: state.to_owned(),
+            ..notice(Kind::Alert, &number.to_string(), number)
+        };
+        let mut outbox = Outbox::default();
+        outbox.push(alert(0, "raised"));
+        assert_eq!((drained(&mut outbox).len(), outbox.open.len()), (1, 1));
+        outbox.push(alert(0, "over"));
+        for number in 1..500 {
+            outbox.push(alert(number, "raised"));
+            outbox.push(alert(number, "over"));
+        }
+        assert_eq!((drained(&mut outbox).len(), outbox.open.len()), (MOST, 0));
     }
 
     #[test]

@@ -1,5 +1,6 @@
 //! An event as the request that a receiver expects. Its text is never read as markup.
 
+use lifesign_control::incident::Turn;
 use lifesign_host::config::http::Format;
 use serde_json::{Value, json};
 
@@ -12,14 +13,6 @@ pub(super) struct Message {
 
 /// The fields of an event.
 struct Event(Value);
-
-/// What an event does to a problem that has an end.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Problem {
-    /// It begins, with this severity in the body for `pagerduty`.
-    Begins(&'static str),
-    Ends,
-}
 
 impl Event {
     fn field(&self, name: &str) -> &str {
@@ -34,19 +27,8 @@ impl Event {
         format!("{}: {}", self.origin(), self.field("text"))
     }
 
-    fn problem(&self) -> Option<Problem> {
-        match (self.field("event"), self.field("state"), self.field("hook")) {
-            ("peer", "lost", _) | ("group", "stuck", _) | (_, _, "network_down") => {
-                Some(Problem::Begins("critical"))
-            }
-            ("alert", "raised", _) => Some(Problem::Begins("error")),
-            (_, _, "fail_standby") => Some(Problem::Begins("warning")),
-            ("alert", "over", _)
-            | ("peer", "alive", _)
-            | ("group", "idle", _)
-            | (_, _, "network_up" | "join_standby") => Some(Problem::Ends),
-            _ => None,
-        }
+    fn problem(&self) -> Option<Turn> {
+        Turn::of(self.field("event"), self.field("state"), self.field("hook"))
     }
 
     /// Returns what the beginning and the end of a problem have in common, in at most 255 bytes.
@@ -70,7 +52,7 @@ pub(super) fn message(format: Format, json: &str, routing_key: &str) -> Option<M
         Format::Teams => teams(&event).to_string(),
         Format::PagerDuty => pagerduty(&event, routing_key)?.to_string(),
         Format::Ntfy => {
-            let is_urgent = matches!(event.problem(), Some(Problem::Begins(_)));
+            let is_urgent = matches!(event.problem(), Some(Turn::Begins(_)));
             headers = vec![
                 header("Content-Type", "text/plain; charset=utf-8"),
                 header("X-Title", &event.origin()),
@@ -110,8 +92,8 @@ fn teams(event: &Event) -> Value {
 fn pagerduty(event: &Event, routing_key: &str) -> Option<Value> {
     let mut body = json!({ "routing_key": routing_key, "dedup_key": event.problem_key() });
     match event.problem()? {
-        Problem::Ends => body["event_action"] = "resolve".into(),
-        Problem::Begins(severity) => {
+        Turn::Ends => body["event_action"] = "resolve".into(),
+        Turn::Begins(severity) => {
             body["event_action"] = "trigger".into();
             body["payload"] = json!({
                 "summary": event.sentence(),
