@@ -3,7 +3,7 @@
 //! Interrupts and the loop share nothing but queues: the interrupt of a port owns its UART and one
 //! end of the port's two queues, the loop owns the other ends. Neither ever waits for the other.
 
-use core::sync::atomic::{AtomicU32, Ordering};
+use core::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 
 use cortex_m::interrupt::InterruptNumber;
 use cortex_m::peripheral::SYST;
@@ -113,6 +113,9 @@ static __INTERRUPTS: [Vector; chip::INTERRUPTS] = chip::vectors(unexpected);
 #[exception]
 fn SysTick() {}
 
+/// Whether the loop has ended a turn. From then on, reading the flash feeds no watchdog.
+static HAS_STARTED: AtomicBool = AtomicBool::new(false);
+
 /// The board, as the loop sees it.
 pub(crate) struct Board {
     clock: Clock,
@@ -144,8 +147,11 @@ impl Board {
     /// Moves what port `port` has received to `into`, as much as fits, and returns how many bytes.
     pub(crate) fn receive(&mut self, port: usize, into: &mut [u8]) -> usize {
         #[cfg(feature = "board-rp2040")]
-        if port == chip::USB && chip::is_usb_due() {
-            service(port);
+        if port == chip::USB {
+            chip::follow_vbus();
+            if chip::is_usb_due() {
+                service(port);
+            }
         }
         let Some(port) = PORT.get(port) else { return 0 };
         let received = core::iter::from_fn(|| port.received.take());
@@ -204,6 +210,7 @@ impl Board {
     /// Feeds the watchdog, but only if time has gone on since it was last fed: a board whose clock
     /// stands still keeps no promise.
     pub(crate) fn feed(&mut self, now: Instant) {
+        HAS_STARTED.store(true, Ordering::Relaxed);
         if now > self.fed {
             self.fed = now;
             chip::feed();
@@ -315,6 +322,10 @@ impl Medium for Flash {
     fn read(&self, area: Area, offset: usize) -> u32 {
         if offset > chip::AREA_LEN.saturating_sub(4) || !offset.is_multiple_of(4) {
             return u32::MAX;
+        }
+        // Replaying a full journal takes longer than the watchdog waits.
+        if offset.is_multiple_of(1024) && !HAS_STARTED.load(Ordering::Relaxed) {
+            chip::feed();
         }
         let place =
             core::ptr::with_exposed_provenance::<u32>(chip::area(area).wrapping_add(offset));

@@ -7,7 +7,7 @@ const { Uart } = require('./uart');
 const { UsbHost } = require('./usb');
 
 const RESET_PINS = [18, 19, 20];
-const LED_PIN = 25;
+const [VBUS_PIN, LED_PIN] = [24, 25];
 const [WATCHDOG, SYST_CVR, HARD_FAULT] = [0x40058, 0x18, 3];
 
 class Board {
@@ -74,6 +74,7 @@ class Board {
 
   setHost(mode) {
     this.hostMode = mode;
+    this.chip.gpio[VBUS_PIN].setInputValue(mode !== 'dead');
     this.ports[2].setMode(mode);
   }
 

@@ -20,6 +20,8 @@ const COMMANDS = {
   'wear-out': () => (board.flash.isWorn = true),
   // Leaves the files of another firmware in the upper half of the flash.
   litter: () => board.flash.bytes.fill(0x4a, 1 << 20),
+  // Writes a file over the two areas of the store.
+  store: (file) => board.flash.bytes.set(fs.readFileSync(`${directory}/${file}`), 0x1e0000),
   // Copies the image again: all of it, or so many blocks.
   flash: (blocks = Infinity) => {
     board.flash.load(fs.readFileSync(image).subarray(0, 512 * Number(blocks)));

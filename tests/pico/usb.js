@@ -9,6 +9,8 @@ const [PULLUP_EN, CONNECTED] = [1 << 16, 1 << 16];
 const [SET_ADDRESS, GET_DESCRIPTOR, SET_CONFIGURATION] = [5, 6, 9];
 const [DEVICE, CONFIGURATION, STRING, INTERFACE, ENDPOINT] = [1, 2, 3, 4, 5];
 const PACKET = 64;
+// Erratum RP2040-E15.
+const LONGEST_BULK_IN = 50;
 const POLL_TIME = 125e3;
 // A flood at full speed would make the emulator slower than real time.
 const FLOOD_TIME = 2e6;
@@ -30,6 +32,7 @@ class UsbHost {
   }
 
   wake() {
+    this.state.isPulledUp = Boolean(this.usb.sieCtrl & PULLUP_EN);
     if (this.mode === 'dead' || !this.state.usb) this.cable.toBoard.length = 0;
   }
 
@@ -38,6 +41,7 @@ class UsbHost {
     let transfer = [];
     for (;;) {
       const packet = this.mode === 'deaf' ? null : this.take(input);
+      assert(!(packet?.length > LONGEST_BULK_IN), 'this packet can hang the controller');
       transfer.push(...(packet ?? []));
       if (packet?.length < PACKET) this.cable.fromBoard.push(...transfer.splice(0));
       const waiting = this.mode === 'flooding' ? Array(PACKET).fill(0x55) : this.cable.toBoard;

@@ -22,7 +22,7 @@ use rp2040_hal::watchdog::ScratchRegister;
 use rp2040_hal::{Clock, Sio, Timer, Watchdog, clocks, pac};
 
 pub(super) use self::flash::{AREA_LEN, area, erase, program};
-pub(super) use self::usb::is_due as is_usb_due;
+pub(super) use self::usb::{follow_vbus, is_due as is_usb_due};
 use super::{Interrupt, Vector, port};
 
 pub(super) const NAME: &str = "rp2040";
@@ -42,6 +42,8 @@ const STARTED_HERE: u32 = u32::from_le_bytes(*b"life");
 const FIRST_LINE: u32 = 18;
 const LINES: u32 = 0b111 << FIRST_LINE;
 const UNLOCK: u32 = 1 << 22;
+/// The board connects it to the 5 V of its USB socket, by a divider.
+const VBUS: u32 = 1 << 24;
 const LED: u32 = 1 << 25;
 
 const PORT_INTERRUPTS: [Interrupt; PORTS] = [
@@ -77,8 +79,8 @@ impl<T> Driver<T> {
 
 /// Returns the registers, for what faults and the loop do with one access each.
 fn registers() -> pac::Peripherals {
-    // SAFETY: only `start` hands them to drivers. Everybody else reads, or writes a register that
-    // sets or clears bits at once.
+    // SAFETY: only `start` hands them to drivers. Everybody else reads, writes a register that
+    // sets or clears bits at once, or one of USB, which only the loop touches.
     unsafe { pac::Peripherals::steal() }
 }
 
@@ -96,6 +98,7 @@ pub(super) fn start() {
         line.set_drive_strength(OutputDriveStrength::TwelveMilliAmps);
     }
     pins.gpio22.into_pull_down_input();
+    pins.gpio24.into_floating_input();
     pins.gpio25.into_push_pull_output_in_state(PinState::Low);
 
     // Before the crystal, which may not start.

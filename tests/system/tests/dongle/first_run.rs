@@ -53,6 +53,25 @@ fn await_said(trial: &Trial, text: &str) -> String {
     said().split(text).nth(1).unwrap().lines().next().unwrap_or_default().to_owned()
 }
 
+/// Pulls the USB cable twice: without power from beta, and with it.
+fn test_power(trial: &Trial, pico: &Pico, mut keyboard: &File, by_id: &str) {
+    let count = |text| fs::read_to_string("/run/said").unwrap().matches(text).count();
+    for (round, outcome) in [(1, "has restarted"), (2, "It ran on")] {
+        keyboard.write_all(b"now\n").unwrap();
+        trial.await_that("the cable is to be pulled", |_| count("Pull the") == round);
+        fs::rename(by_id, "/dev/unplugged").unwrap();
+        pico.order("host dead");
+        trial.await_that("it is to be plugged in", |_| count("Plug it") == round);
+        if round == 1 {
+            pico.order("power-cycle");
+        }
+        pico.order("host reading");
+        trial.await_that("USB finds it", |_| !pico.state()["usb"].is_null());
+        fs::rename("/dev/unplugged", by_id).unwrap();
+        await_said(trial, outcome);
+    }
+}
+
 #[test]
 fn init_flashes_a_blank_board_provisions_it_and_tests_a_reset_line() {
     needs::program("hostname");
@@ -84,6 +103,7 @@ fn init_flashes_a_blank_board_provisions_it_and_tests_a_reset_line() {
     let text = fs::read_to_string(&alpha).unwrap();
     fs::write(&alpha, format!("state_dir = {state:?}\ncontrol = {control:?}\n{text}")).unwrap();
     trial.run_on("beta", &join);
+    test_power(trial, &pico, &keyboard, &by_id);
     await_said(trial, "Test the reset line");
     trial.start_with("alpha", &alpha);
     trial.await_holder("alpha");

@@ -4,6 +4,7 @@ use std::fs;
 use std::process::Output;
 
 use lifesign::lab::dongle::{DONGLE, device};
+use lifesign_firmware::store::{Area, MAX_SETTINGS_LEN, Medium, Store};
 use lifesign_system_tests::pico::{self, Pico};
 use lifesign_system_tests::trial::{self, Setup, Trial};
 use nix::sys::signal::Signal;
@@ -247,6 +248,7 @@ fn a_usb_host_that_is_deaf_floods_or_is_dead_holds_up_no_other_port() {
         for mode in ["deaf", "flooding", "dead"] {
             pico.order(&format!("host {mode}"));
             trial.expect_to_stay("beta", A_WHILE);
+            assert_eq!(pico.state()["isPulledUp"], mode != "dead");
         }
         assert_eq!(trial.status("beta")["groups"][0]["token"], token);
         pico.order("host reading");
@@ -294,5 +296,47 @@ fn a_flash_full_of_other_data_is_erased_and_a_later_erase_costs_the_holder_nothi
         });
         assert_eq!(pico.state()["starts"], json!(["power", "power"]));
         expect_failover(trial);
+    });
+}
+
+/// The two areas of a Pico's store.
+struct Areas([Vec<u32>; 2]);
+
+impl Medium for &mut Areas {
+    fn area_len(&self) -> usize {
+        self.0[0].len() * 4
+    }
+
+    fn read(&self, area: Area, offset: usize) -> u32 {
+        self.0[area as usize].get(offset / 4).copied().unwrap_or(u32::MAX)
+    }
+
+    fn erase(&mut self, area: Area) {
+        self.0[area as usize].fill(u32::MAX);
+    }
+
+    fn program(&mut self, area: Area, offset: usize, word: u32) {
+        self.0[area as usize][offset / 4] &= word;
+    }
+}
+
+#[test]
+fn it_starts_with_both_areas_of_its_journal_full_of_short_entries() {
+    trial::run(PROGRAM, setup(), |trial| {
+        let mut areas = Areas([0, 1].map(|_| vec![u32::MAX; 16 << 10]));
+        let mut store = Store::open(&mut areas);
+        store.save_settings(&[1; MAX_SETTINGS_LEN], 0).unwrap();
+        while store.count_start().unwrap() < 3900 {}
+        assert!(areas.0.iter().all(|words| words[14 << 10] != u32::MAX));
+        let bytes: Vec<u8> = areas.0.iter().flatten().flat_map(|it| it.to_le_bytes()).collect();
+        let pico = Pico::start(trial, &pico::image());
+        fs::write(trial.cluster().directory().join("pico/journal"), bytes).unwrap();
+        pico.order("store journal");
+        pico.order("power-cycle");
+        // The emulator takes a minute for it on a busy machine. A board that hangs is reset.
+        while pico.state()["usb"].is_null() {
+            assert_eq!(pico.state()["starts"], json!(["power", "power"]));
+            trial::pause(100);
+        }
     });
 }

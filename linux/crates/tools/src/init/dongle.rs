@@ -1,14 +1,15 @@
-//! The steps of `lifesign init` for a dongle: flashing, provisioning, and the test of a reset line.
+//! The steps of `lifesign init` for a dongle: flashing, provisioning, and the tests of its wiring.
 
 use std::fs::DirBuilder;
 use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 
-use lifesign_core::dongle::Lock;
+use lifesign_core::dongle::{Info, Lock};
 use lifesign_core::group::GroupId;
 use lifesign_core::time::Duration;
 use lifesign_host::config::Config;
 use lifesign_net::link::serial::SPEED;
+use lifesign_os::clock;
 
 use super::facts::Facts;
 use super::plan::Witness;
@@ -27,6 +28,15 @@ const FIRST_ADAPTER: &str = "/dev/ttyUSB0";
 const PULSE: Duration = Duration::from_millis(500);
 /// How long a server may take to restart.
 const RESTART: Duration = Duration::from_millis(600_000);
+
+const POWER: Question = Question {
+    option: "dongle info",
+    text: "Test the second power supply",
+    help: "now      you pull the Pico's USB cable for a moment; the other node has to keep it running\n\
+           later    without that supply, the dongle dies with this node",
+};
+/// How long a person may take to pull a cable, or to plug it in.
+const PLUGGING: Duration = Duration::from_millis(120_000);
 
 const RESET: Question = Question {
     option: "dongle try-reset",
@@ -104,17 +114,52 @@ impl Setup<'_> {
         false
     }
 
+    /// Leads through the test that a Pico runs on without this server's power.
+    pub(super) fn test_power(&self, administrator: &mut dyn Administrator) {
+        let other = &self.names[1];
+        if !flash::is_pico(Path::new(&self.devices[0])) {
+            return;
+        }
+        while is_wanted(&POWER, "now", administrator) {
+            let said = match self.outlasts_unplugging(administrator) {
+                Ok(true) => return administrator.say(&format!("It ran on: {other} supplies it.")),
+                Ok(false) => format!(
+                    "the dongle has restarted: check the 5 V wire from {other}, and that the \
+                     diode's ring points to VSYS"
+                ),
+                Err(error) => error.to_string(),
+            };
+            administrator.say(&format!("  {said}"));
+        }
+        administrator.say(
+            "\nThe second power supply is untested. Pull the Pico's USB cable: its light has to \
+             stay lit, or go on blinking.",
+        );
+    }
+
+    fn outlasts_unplugging(
+        &self,
+        administrator: &mut dyn Administrator,
+    ) -> Result<bool, DongleError> {
+        let info = || -> Result<Info, DongleError> { Client::new(self.line()?).info() };
+        let (before, device) = (info()?, Path::new(&self.devices[0]));
+        administrator.say("Pull the Pico's USB cable ..");
+        await_success(|| match device.exists() {
+            true => Err(DongleError::Unfit(format!("{} was not unplugged", device.display()))),
+            false => Ok(()),
+        })?;
+        administrator.say("Plug it in again ..");
+        let after = await_success(info)?;
+        Ok(after.starts == before.starts && after.uptime > before.uptime)
+    }
+
     /// Leads through the test of the other server's line, and names the commands for what is left.
     pub(super) fn test_reset(&self, is_ready: bool, administrator: &mut dyn Administrator) {
         let mut is_tested = false;
-        while is_ready && !is_tested && administrator.is_there() {
-            match administrator.ask(&RESET).map(|answer| answer.to_lowercase()).as_deref() {
-                Some("later") | None => break,
-                Some("reset") => match self.reset(administrator) {
-                    Ok(_) => is_tested = true,
-                    Err(error) => administrator.say(&format!("  {error}")),
-                },
-                Some(_) => administrator.say("  write reset or later"),
+        while is_ready && !is_tested && is_wanted(&RESET, "reset", administrator) {
+            match self.reset(administrator) {
+                Ok(_) => is_tested = true,
+                Err(error) => administrator.say(&format!("  {error}")),
             }
         }
         if is_tested {
@@ -166,5 +211,29 @@ impl Setup<'_> {
         let boot = test.find(|id| name_of(id).unwrap_or_default())?;
         administrator.say(&format!("Resetting {other}, and waiting until it is back .."));
         test.run(boot, RESTART)
+    }
+}
+
+/// Returns whether the answer is `word`, and not `later`.
+fn is_wanted(test: &Question, word: &str, administrator: &mut dyn Administrator) -> bool {
+    while administrator.is_there() {
+        match administrator.ask(test).map(|answer| answer.to_lowercase()).as_deref() {
+            Some("later") | None => break,
+            Some(answer) if answer == word => return true,
+            Some(_) => administrator.say(&format!("  write {word} or later")),
+        }
+    }
+    false
+}
+
+fn await_success<T>(attempt: impl Fn() -> Result<T, DongleError>) -> Result<T, DongleError> {
+    let until = clock::now() + PLUGGING;
+    loop {
+        match attempt() {
+            Err(_) if clock::now() < until => {
+                std::thread::sleep(std::time::Duration::from_millis(50));
+            }
+            outcome => return outcome,
+        }
     }
 }

@@ -208,6 +208,9 @@ fn conclude(
             let settings = Config::load(file).map_err(InitError::Settings)?;
             let setup = dongle::Setup { file, settings, names: &plan.names, devices };
             let is_ready = setup.provision(around.root().is_some(), administrator);
+            if is_ready {
+                setup.test_power(administrator);
+            }
             administrator.say(&start);
             if is_ready {
                 steps::offer_start(file, administrator);
