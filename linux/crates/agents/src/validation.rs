@@ -4,8 +4,8 @@ use std::net::IpAddr;
 use std::path::Path;
 use std::{fs, io};
 
-use nix::sys::statvfs::statvfs;
 use nix::unistd::geteuid;
+use rustix::fs::statvfs;
 
 use crate::Request;
 
@@ -27,8 +27,8 @@ pub(crate) fn is_full(place: &Path) -> bool {
 pub(crate) fn has_less(place: &Path, bytes: u128) -> bool {
     // One without a limit has a total of zero.
     statvfs(place).is_ok_and(|disk| {
-        let free = u128::from(disk.blocks_available()) * u128::from(disk.fragment_size());
-        disk.blocks() > 0 && free < bytes || disk.files() > 0 && disk.files_available() == 0
+        let free = u128::from(disk.f_bavail) * u128::from(disk.f_frsize);
+        disk.f_blocks > 0 && free < bytes || disk.f_files > 0 && disk.f_favail == 0
     })
 }
 

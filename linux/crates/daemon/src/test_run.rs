@@ -11,8 +11,8 @@ use lifesign_node::config::Fingerprint;
 use lifesign_node::rehearsal::clients::Answers;
 use lifesign_node::rehearsal::schedule::Outcome;
 use nix::errno::Errno;
-use nix::sys::statvfs::statvfs;
 use nix::unistd::{AccessFlags, access};
+use rustix::fs::statvfs;
 use serde::{Deserialize, Serialize};
 
 use super::options::{self, Options, StartError, refused};
@@ -78,12 +78,13 @@ fn restart(options: &Options, cluster: &str, key: KeyProof) -> Result<(), StartE
         return Err(refused(format!("{file} lacks the key in use; copy it from another node")));
     }
     let folder = &settings.state_dir;
-    let room = access(folder, AccessFlags::W_OK).and_then(|()| statvfs(folder));
+    let room = access(folder, AccessFlags::W_OK)
+        .and_then(|()| statvfs(folder).map_err(|it| Errno::from_raw(it.raw_os_error())));
     // A file system without a limit counts nothing.
     let is_full = |all, free| all > 0 && free == 0;
     let errno = match room {
-        Ok(it) if is_full(it.blocks(), it.blocks_free()) => Errno::ENOSPC,
-        Ok(it) if is_full(it.files(), it.files_free()) => Errno::ENOSPC,
+        Ok(it) if is_full(it.f_blocks, it.f_bfree) => Errno::ENOSPC,
+        Ok(it) if is_full(it.f_files, it.f_ffree) => Errno::ENOSPC,
         Ok(_) => return Ok(()),
         Err(errno) => errno,
     };

@@ -249,7 +249,7 @@ fn escape(to: &mut String, text: &str) {
 /// `JOURNAL_STREAM` names the device and inode of the stream.
 fn is_journal() -> bool {
     let Ok(stream) = std::env::var("JOURNAL_STREAM") else { return false };
-    nix::sys::stat::fstat(io::stderr())
+    rustix::fs::fstat(io::stderr())
         .is_ok_and(|file| stream == format!("{}:{}", file.st_dev, file.st_ino))
 }
 

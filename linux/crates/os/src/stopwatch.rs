@@ -67,7 +67,8 @@ fn distance() -> (i128, i128) {
 }
 
 fn micros(time: TimeSpec) -> i128 {
-    i128::from(time.tv_sec()) * 1_000_000 + i128::from(time.tv_nsec()) / 1_000
+    // From 2038 on, the kernel's stamps of 32 bits are negative.
+    i128::from(time.tv_sec()).rem_euclid(1 << 32) * 1_000_000 + i128::from(time.tv_nsec()) / 1_000
 }
 
 #[cfg(test)]

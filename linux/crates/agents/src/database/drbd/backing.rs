@@ -7,7 +7,7 @@ use std::path::Path;
 
 use lifesign_os::persist::with_ending;
 use nix::fcntl::{PosixFadviseAdvice, posix_fadvise};
-use nix::sys::statvfs::statvfs;
+use rustix::fs::statvfs;
 
 use super::resource::{FOLDER, Generation, Resource, run};
 use super::{Error, Request};
@@ -50,7 +50,7 @@ pub(super) fn set_aside(
     let mut disk = open(&resource.admin(&["sh-ll-dev"])?)?;
     let len = disk.seek(SeekFrom::End(0)).map_err(Error::file(&path))?;
     let space = statvfs(folder).map_err(|error| Error::file(folder)(error.into()))?;
-    if u128::from(space.blocks_available()) * u128::from(space.fragment_size()) <= len.into() {
+    if u128::from(space.f_bavail) * u128::from(space.f_frsize) <= len.into() {
         return Err(Error::NoRoom(folder.to_owned(), len));
     }
     copy(&disk, len, &part, request)

@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
-use nix::sys::statvfs::statvfs;
+use rustix::fs::statvfs;
 
 use super::data::{self, Control, INCOMPLETE, MOVING};
 use super::error::{At, Error, Result, complaint, parse};
@@ -236,7 +236,7 @@ fn make_directory(path: &Path) -> Result<()> {
 
 pub(super) fn check_space(place: &Path, needed: u64) -> Result<()> {
     let disk = statvfs(place).at(place)?;
-    let free = u128::from(disk.blocks_available()) * u128::from(disk.fragment_size());
+    let free = u128::from(disk.f_bavail) * u128::from(disk.f_frsize);
     let free = u64::try_from(free).unwrap_or(u64::MAX);
     if free < needed {
         Err(Error::NoSpace { place: place.to_owned(), needed, free })

@@ -7,13 +7,14 @@
 use std::fmt;
 use std::fs::{self, File, TryLockError};
 use std::os::fd::{AsFd, BorrowedFd};
+use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 
 use lifesign_os::sys::terminal as call;
 use lifesign_os::sys::terminal::DriverCounts;
 use nix::errno::Errno;
 use nix::fcntl::{OFlag, open};
-use nix::sys::stat::{Mode, fstat, major};
+use nix::sys::stat::{Mode, major};
 use nix::sys::termios::{
     ControlFlags, FlushArg, InputFlags, SetArg, cfmakeraw, tcflush, tcgetattr, tcsetattr,
 };
@@ -108,7 +109,7 @@ impl Terminal {
         })?;
         // A pseudo-terminal stays exclusive after its user was killed, for as long as the other end
         // lives, and only root could open it again. There, the lock alone must do.
-        if !is_pseudo(&descriptor)? {
+        if !is_pseudo(&descriptor) {
             call::set_exclusive(descriptor.as_fd())?;
         }
         cfmakeraw(&mut settings);
@@ -205,9 +206,9 @@ fn is_near(actual: u32, speed: u32) -> bool {
     u64::from(actual.abs_diff(speed)) * 100 <= u64::from(speed) * 3
 }
 
-fn is_pseudo(descriptor: &File) -> Result<bool, Errno> {
+fn is_pseudo(descriptor: &File) -> bool {
     // The numbers of Documentation/admin-guide/devices.txt in the kernel's sources.
-    Ok((136..=143).contains(&major(fstat(descriptor.as_fd())?.st_rdev)))
+    descriptor.metadata().is_ok_and(|it| (136..=143).contains(&major(it.rdev())))
 }
 
 fn latency(descriptor: &File, is_wanted: bool) -> LowLatency {
