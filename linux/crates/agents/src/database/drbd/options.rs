@@ -33,13 +33,28 @@ pub(super) fn check_kernel(name: &str) -> Result<(), Error> {
 }
 
 /// Both tools print one option in a line.
-fn check(text: &str) -> Result<(), Error> {
-    let values = |name: &'static str| {
-        text.lines().filter_map(move |line| {
-            let mut words = line.split(';').next()?.split_whitespace();
-            (words.next()? == name).then(|| words.next().unwrap_or("yes"))
-        })
+fn values<'t>(text: &'t str, name: &'t str) -> impl Iterator<Item = &'t str> {
+    text.lines().filter_map(move |line| {
+        let mut words = line.split(';').next()?.split_whitespace();
+        (words.next()? == name).then(|| words.next().unwrap_or("yes"))
+    })
+}
+
+/// Returns a warning if flushes are off, which is right only behind a battery.
+fn flush_warning(text: &str) -> Option<String> {
+    let is_off = |name: &&str| {
+        values(text, name).any(|it| it == "no")
+            || values(text, &format!("no-{name}")).any(|it| it == "yes")
     };
+    let name = ["disk-flushes", "md-flushes"].into_iter().find(is_off)?;
+    Some(format!(
+        "`{name}` is off, so a power cut of both nodes loses synced writes; turn it on, unless the \
+         disk's cache has a battery"
+    ))
+}
+
+fn check(text: &str) -> Result<(), Error> {
+    let values = |name| values(text, name);
     let differs = |name, safe: &str| values(name).any(|value| !value.eq_ignore_ascii_case(safe));
     if let Some((name, _)) = DEFAULTS.into_iter().find(|(name, safe)| differs(name, safe)) {
         return Err(Error::Unsafe(name));
@@ -57,12 +72,19 @@ pub(super) fn advice(name: &str, request: &Request) -> Vec<String> {
     });
     let enabled = "systemd starts DRBD too; run `systemctl disable drbd`";
     let enabled = Path::new(ENABLED).exists().then(|| enabled.to_owned());
-    checked.err().iter().map(Error::to_string).chain(enabled).collect()
+    let flushes = run("drbdadm", &["dump", name]).ok().and_then(|text| flush_warning(&text));
+    checked.err().iter().map(Error::to_string).chain(enabled).chain(flushes).collect()
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn flushes_that_are_off_get_a_warning_in_both_spellings() {
+        let lines = ["disk-flushes \tno;", "no-md-flushes;", "disk-flushes;", "md-flushes yes;"];
+        assert_eq!(lines.map(|it| flush_warning(it).is_some()), [true, true, false, false]);
+    }
 
     #[test]
     fn what_would_acknowledge_alone_or_overwrite_is_refused() {
