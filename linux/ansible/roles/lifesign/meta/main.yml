@@ -6,7 +6,5 @@ galaxy_info:
   min_ansible_version: "2.14"
   platforms:
     - name: Debian
-      versions: [bookworm, trixie]
-    - name: EL
-      versions: ["9"]
+      versions: [bookworm]
 dependencies: []
