@@ -1,5 +1,7 @@
 """Accidents of a server that writes rows to the reserved disk of linux/docs/shared-disks.md."""
 
+import re
+
 import host
 import rows
 import san
@@ -16,10 +18,10 @@ CUT = ("nft 'add table ip cut; add chain ip cut in { type filter hook input prio
        "add rule ip cut out udp sport 6940 drop'")
 
 
-def add_file_system(servers):
+def add_file_system(servers, disk=DISK):
     """Returns the holder and the standby of the new group."""
-    play(FORMAT, servers)
-    add_settings(servers, GROUP)
+    play(FORMAT.replace(DISK, disk), servers)
+    add_settings(servers, GROUP.replace(DISK, disk))
     holder, standby = settle(servers)
     holder.run("mkdir /srv/data && sync")
     for server in servers:
@@ -59,6 +61,22 @@ def pause(holder, standby):
     write(wait_until_mounted([standby]))
     holder.resume()
     await_failure(holder)
+
+
+def split(holder, standby):
+    """The holder keeps its way to the disk, and its writer keeps it from unmounting."""
+    holder.run(CUT)
+    wait_until_mounted([standby])
+    await_failure(holder)
+    holder.run("nft delete table ip cut")
+
+
+def time_to_fence(winner):
+    """Returns the seconds from the last grant until the disk was reserved and mounted."""
+    journal = winner.run("journalctl -u lifesign -o cat --grep files | tail -n 30")
+    times = [re.findall(rf"\[([\d.]+)\].* {it}", journal)[-1] for it in
+             ["starts files ", "holds files "]]
+    return float(times[1]) - float(times[0])
 
 
 def play_rounds(servers, accidents, after=lambda winner: None):

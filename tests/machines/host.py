@@ -28,7 +28,8 @@ ROUNDS = None
 # The Debian package of each program.
 FOR_GUESTS = {"qemu-system-x86_64": "qemu-system-x86", "mmdebstrap": "mmdebstrap",
               "mke2fs": "e2fsprogs", "ip": "iproute2", "ping": "iputils-ping",
-              "unshare": "util-linux", "dpkg-deb": "dpkg", "xz": "xz-utils"}
+              "unshare": "util-linux", "dpkg-deb": "dpkg", "xz": "xz-utils", "cpio": "cpio",
+              "depmod": "kmod"}
 FOR_PACKING = {"git": "git", "dpkg-shlibdeps": "dpkg-dev", "strip": "binutils"}
 
 
@@ -103,7 +104,7 @@ def pack(folder):
     return package
 
 
-def prepare(source, kernel, variant):
+def prepare(source, kernel, variant, more):
     """Makes the package and the image, and starts the test again in namespaces that end with it."""
     os.environ["PATH"] = f"{TOP}/target/tools/bin:{os.environ['PATH']}:/usr/sbin:/sbin"
     need(platform.machine() == "x86_64", "the guests are x86-64", "use such a machine")
@@ -124,11 +125,13 @@ def prepare(source, kernel, variant):
     tell("the package is ready")
     run("tests/machines/image", kernel, *variant, limit=2 * LIMIT)
     tell(f"the image with {kernel} is ready")
+    more(source)
     os.execvp("unshare", [*unshare.split(), sys.executable, *sys.argv, f"--begun={BEGIN}"])
 
 
-def enter(description, kernel, *variant, rounds=None):
-    """Reads the command line, and returns the image of a kernel once the network is there."""
+def enter(description, kernel, *variant, rounds=None, more=lambda source: None):
+    """Reads the command line, and returns the image of a kernel once the network is there. `more`
+    prepares what needs the host's own network."""
     global BEGIN, ROUNDS
     parser = argparse.ArgumentParser(description=description)
     parser.add_argument("source", metavar="FOLDER", type=pathlib.Path,
@@ -136,10 +139,13 @@ def enter(description, kernel, *variant, rounds=None):
     parser.add_argument("--begun", type=float, help=argparse.SUPPRESS)
     if rounds:
         parser.add_argument("--rounds", type=int, default=rounds, help="how many accidents")
+    if not variant:
+        parser.add_argument("--trixie", action="store_true", help="Debian 13 in place of 12")
     arguments = parser.parse_args()
+    variant = ["trixie"] if vars(arguments).get("trixie") else variant
     ROUNDS = vars(arguments).get("rounds")
     if arguments.begun is None:
-        prepare(arguments.source.resolve(), kernel, variant)
+        prepare(arguments.source.resolve(), kernel, variant, more)
     BEGIN = arguments.begun
     # The first process of a namespace ignores the signals that it does not handle.
     signal.signal(signal.SIGTERM, lambda number, _: os._exit(128 + number))
@@ -151,14 +157,14 @@ def enter(description, kernel, *variant, rounds=None):
     return IMAGES / "+".join([kernel, *variant])
 
 
-def make_disk(image, names):
+def make_disk(image, names, disk="disk"):
     """Makes the guests' disk, with these files of WORK in /root."""
     home = image / "tree/root"
     shutil.rmtree(home)
     home.mkdir()
     for name in names:
         shutil.copy(WORK / name, home)
-    run("mke2fs -q -t ext4 -d", image / "tree", WORK / "disk", "1G")
+    run("mke2fs -q -t ext4 -d", image / "tree", WORK / disk, "1G")
 
 
 def make_installed_disk(image, disabled=()):

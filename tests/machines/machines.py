@@ -13,6 +13,13 @@ import time
 from host import LIMIT, PROGRAM, WORK, demand, fail, run, start_witness, tell, wait_until
 
 ETH_P_ALL = 3
+# The emulator and the serial port of each architecture. On armhf it is 2040, beyond 32-bit time.
+BOARDS = {
+    "amd64": ("qemu-system-x86_64 -cpu qemu64,+rdrand", "ttyS0"),
+    "arm64": ("qemu-system-aarch64 -machine virt -cpu cortex-a76", "ttyAMA0"),
+    "armhf": ("qemu-system-arm -machine virt,highmem=off -cpu cortex-a15 -rtc base=2040-01-01",
+              "ttyAMA0"),
+}
 # Commands that print what lifesign has left on a machine.
 LEFTOVERS = {
     "files": "find / /run /dev/shm /sys/fs/bpf -xdev -name '*lifesign*' -not -path '/root/*'",
@@ -31,10 +38,12 @@ class Machine:
     """A server that is starting. What it writes to its disk is gone after its end, unless it has
     raw `disks` of its own."""
 
-    def __init__(self, image, name, number, disks=()):
+    def __init__(self, image, name, number, disks=(), ports=1):
         self.name, self.tap, self.mac = name, f"tap{number}", f"52:54:00:77:00:0{number}"
-        run(f"ip tuntap add mode tap {self.tap}")
-        run(f"ip link set {self.tap} master lan up")
+        self.ports = [(self.tap, self.mac), (f"tap1{number}", f"52:54:00:77:01:0{number}")][:ports]
+        for tap, _ in self.ports:
+            run(f"ip tuntap add mode tap {tap}")
+            run(f"ip link set {tap} master lan up")
         self.image = image
         # The host's cache stands for the medium: it outlasts a guest's power cut.
         self.drives = [f"{it},cache=unsafe" for it in disks] or [f"{WORK / 'disk'},snapshot=on"]
@@ -43,19 +52,21 @@ class Machine:
 
     def power_on(self):
         image, name = self.image, self.name
+        emulator, serial = BOARDS[(image / "architecture").read_text().strip()]
         # The kernel's check of the timer fails if the host is busy at that moment.
         # With random addresses, the emulator translates each program again at each start.
-        kernel = ("rw console=ttyS0 quiet net.ifnames=0 mitigations=off no_timer_check "
+        kernel = (f"rw console={serial} quiet net.ifnames=0 mitigations=off no_timer_check "
                   "norandmaps nokaslr init_on_alloc=0 audit=0 "
                   f"cryptomgr.notests modprobe.blacklist=cfg80211 systemd.hostname={name}")
         self.console, far = socket.socketpair()
         self.process = subprocess.Popen([
-            "qemu-system-x86_64", "-accel", "tcg", "-cpu", "qemu64,+rdrand", "-m", "512",
+            *emulator.split(), "-accel", "tcg", "-m", "512",
             "-nodefaults", "-display", "none", "-serial", f"file:{WORK / name}.kernel",
             "-kernel", image / "vmlinux", "-initrd", image / "initrd", "-append", kernel,
             *(word for it in self.drives for word in ["-drive", f"file={it},format=raw,if=virtio"]),
-            "-netdev", f"tap,id=lan,ifname={self.tap},script=no,downscript=no",
-            "-device", f"virtio-net-pci,netdev=lan,mac={self.mac},romfile=",
+            *(word for tap, mac in self.ports for word in [
+                "-netdev", f"tap,id={tap},ifname={tap},script=no,downscript=no",
+                "-device", f"virtio-net-pci,netdev={tap},mac={mac},romfile="]),
             "-chardev", f"socket,id=console,fd={far.fileno()}",
             "-device", "virtio-serial-pci", "-device", "virtconsole,chardev=console",
             "-monitor", "stdio"],
@@ -107,6 +118,10 @@ class Machine:
         self.process.stdin.write(b"cont\n")
         self.command = None
 
+    def set_cable(self, port, is_plugged):
+        state = "on" if is_plugged else "off"
+        self.process.stdin.write(f"set_link {self.ports[port][0]} {state}\n".encode())
+
     def pause(self, seconds, address):
         """Stops the machine and its clocks for a while. Returns when it sent from this IPv4 address
         in the second after that, in ms."""
@@ -154,9 +169,11 @@ def own_disk(name):
 
 
 @contextlib.contextmanager
-def pair(image, disks=lambda name: ()):
-    """Boots alpha and beta. If the test fails, shows what lifesign has said on them."""
-    servers = [Machine(image, "alpha", 1, disks("alpha")), Machine(image, "beta", 2, disks("beta"))]
+def pair(image, disks=lambda name: (), ports=1, of_beta=None):
+    """Boots alpha and beta, which may have another image. If the test fails, shows what lifesign
+    has said on them."""
+    servers = [Machine(image, "alpha", 1, disks("alpha"), ports),
+               Machine(of_beta or image, "beta", 2, disks("beta"), ports)]
     try:
         for server in servers:
             server.wait_until_up()
@@ -245,10 +262,14 @@ def demand_enforcer(servers, name):
 def purge(server):
     """Purges the package, which must leave nothing."""
     server.run("apt purge -qy lifesign")
+    demand_no_leftovers(server)
+
+
+def demand_no_leftovers(server):
     journal = server.run("journalctl -n 30 -u lifesign -u lifesign-web | cat")
     demand("timed out" not in journal, f"systemd had to end a unit on {server.name}:\n{journal}")
     left = [f"{what}:\n{said}" for what, look in LEFTOVERS.items() if (said := server.run(look))]
-    demand(not left, "\n".join([f"a purge leaves on {server.name}", *left]))
+    demand(not left, "\n".join([f"lifesign has left on {server.name}", *left]))
 
 
 class Client:

@@ -9,26 +9,31 @@ from machines import play, read_code, run_on_all, wait_until_good
 # The disk of the pages, another one, and one without reservations.
 SERIALS = ["a1b2c3d4e5f60718293a4b5c6", "2" * 25, "3" * 25]
 DISK, OTHER_DISK, PLAIN_DISK = (f"/dev/disk/by-id/wwn-0x6001405{it}" for it in SERIALS)
+MULTIPATH = DISK.replace("wwn-0x", "dm-uuid-mpath-3")
+# Its arguments are ports. Each is a portal group of its own, which has its own registrations.
 TARGET = f"""set -e
 modprobe -a configfs target_core_file iscsi_target_mod
 mountpoint -q /sys/kernel/config || mount -t configfs none /sys/kernel/config
 mkdir -p /var/target/pr
 cd /sys/kernel/config/target
-portal=$PWD/iscsi/iqn.2026-12.lab:san/tpgt_1
 number=0
 for serial in {" ".join(SERIALS)}; do
-    disk=$PWD/core/fileio_0/disk$number
-    mkdir -p $disk $portal/lun/lun_$number
+    disk=core/fileio_0/disk$number
+    mkdir -p $disk
     echo fd_dev_name=/root/disk$number,fd_dev_size=67108864 >$disk/control
     echo 1 >$disk/enable
     echo $serial >$disk/wwn/vpd_unit_serial
-    [ $number != 2 ] || echo 0 >$disk/attrib/emulate_pr
-    ln -s $disk $portal/lun/lun_$((number++))/disk
+    [ $((number++)) != 2 ] || echo 0 >$disk/attrib/emulate_pr
 done
-mkdir $portal/np/10.77.0.3:3260
-cd $portal/attrib
-echo 0 | tee authentication demo_mode_write_protect
-echo 1 | tee generate_node_acls cache_dynamic_acls ../enable
+for port; do
+    portal=iscsi/iqn.2026-12.lab:san/tpgt_$port
+    mkdir -p $portal/lun/lun_{{0,1,2}} $portal/np/10.77.0.3:$port
+    for number in 0 1 2; do
+        ln -s $PWD/core/fileio_0/disk$number $portal/lun/lun_$number/disk
+    done
+    echo 0 | tee $portal/attrib/{{authentication,demo_mode_write_protect}}
+    echo 1 | tee $portal/attrib/{{generate_node_acls,cache_dynamic_acls}} $portal/enable
+done
 """
 WAIT = f"udevadm wait {DISK} {OTHER_DISK} {PLAIN_DISK}"
 # The units of the image that only the page on NFS needs.
@@ -71,15 +76,15 @@ def form_with_quorum_disk(servers, profile="standard"):
 
 
 @contextlib.contextmanager
-def cluster(image, *disabled, form=machines.form_cluster):
+def cluster(image, *disabled, form=machines.form_cluster, is_multipath=False):
     """Returns the array and two servers that have its disks, once `form` has started lifesign on
     them. Some units are `disabled`."""
-    host.make_installed_disk(image, ["multipathd", *disabled])
+    host.make_installed_disk(image, disabled if is_multipath else ["multipathd", *disabled])
     array = machines.Machine(image, "array", 3)
     with machines.pair(image, machines.own_disk) as servers:
         array.wait_until_up()
         array.write("/root/target", TARGET)
-        array.run("bash /root/target")
+        array.run(f"bash /root/target 3260 {3261 if is_multipath else ''}")
         discover(servers)
         form(servers)
         yield array, servers
