@@ -4,9 +4,16 @@
 
 use std::fs;
 use std::process::Command;
+use std::thread;
+use std::time::Duration;
 
 use lifesign::lab::namespace::{self, Users};
 use lifesign::system::realtime::{PRIORITY, Scheduling, enter};
+use lifesign_os::channel::channel;
+use lifesign_os::sys::set_fifo_priority;
+use lifesign_test_runner::needs;
+use nix::sched::{CpuSet, sched_getcpu, sched_setaffinity};
+use nix::unistd::Pid;
 
 #[test]
 fn what_is_reported_is_what_the_kernel_says() {
@@ -40,6 +47,34 @@ fn what_is_reported_is_what_the_kernel_says() {
     assert!(obtained.timers.is_ok() && slack <= 1, "{slack} ns");
     let score = fs::read_to_string("/proc/self/oom_score_adj").unwrap();
     assert_eq!(obtained.survival.is_ok(), score.trim() == "-1000", "{obtained}");
+}
+
+#[test]
+fn a_receiver_that_preempts_its_sender_on_one_processor_gets_every_value() {
+    const COUNT: usize = 100_000;
+    let mut one = CpuSet::new();
+    one.set(sched_getcpu().unwrap()).unwrap();
+    sched_setaffinity(Pid::from_raw(0), &one).unwrap();
+    if set_fifo_priority(3).is_err() {
+        needs::skip("no real-time priority; run the tests as root");
+    }
+    let (sender, receiver) = channel();
+    let reader = thread::spawn(move || {
+        set_fifo_priority(2).unwrap();
+        thread::spawn(move || {
+            set_fifo_priority(1).unwrap();
+            (0..COUNT).for_each(|value| sender.send(value));
+        });
+        let mut all = Vec::new();
+        while all.len() < COUNT {
+            thread::sleep(Duration::from_micros(50));
+            all.extend(std::iter::from_fn(|| receiver.poll()));
+        }
+        all.into_iter().eq(0..COUNT) && receiver.wait().is_none()
+    });
+    let mut pauses = (0..1000).map(|_| thread::sleep(Duration::from_millis(10)));
+    assert!(pauses.any(|()| reader.is_finished()), "the receiver spins");
+    assert!(reader.join().unwrap());
 }
 
 fn scheduling(path: &str) -> (u32, u32, i32) {

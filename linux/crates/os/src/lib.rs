@@ -15,6 +15,7 @@
 //! | [`stopwatch`] | boot time beside the kernel's stamps on packets |
 //! | [`text`] | text for terminals: widths, tables, suggestions |
 //! | `worker` | a thread for system calls that may wait |
+//! | `channel` | how such a thread and the decision thread pass values |
 //! | `sys` | every call without a safe wrapper; the only unsafe code |
 #![cfg(any(test, feature = "__internal"))]
 #![allow(
@@ -27,6 +28,7 @@
 )]
 
 pub mod account;
+pub mod channel;
 pub mod clock;
 mod error_text;
 pub mod foreign;

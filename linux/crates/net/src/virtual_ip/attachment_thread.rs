@@ -6,10 +6,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::os::fd::{AsFd, OwnedFd};
-use std::sync::mpsc::{Receiver, Sender, channel};
 use std::sync::{Arc, Mutex};
 
 use lifesign_core::time::{Duration, Instant};
+use lifesign_os::channel::{Receiver, Sender, channel};
 use lifesign_os::clock;
 use lifesign_os::worker::{Alarm, Worker, lock};
 use nix::errno::Errno;
@@ -32,10 +32,9 @@ pub(super) struct Guard {
     /// What the thread takes with it when it starts.
     watcher: Option<Watcher>,
     worker: Option<Worker>,
-    /// In a lock only so that `Addresses` is `Sync`.
-    events: Mutex<Receiver<AddressEvent>>,
+    events: Receiver<AddressEvent>,
     orders: Sender<Order>,
-    outcomes: Mutex<Receiver<Outcome>>,
+    outcomes: Receiver<Outcome>,
 }
 
 /// The subjects for which there are to be programs.
@@ -85,12 +84,11 @@ impl Guard {
             due: BTreeMap::new(),
             failed: BTreeMap::new(),
             events: sender,
-            orders: Mutex::new(ordered),
+            orders: ordered,
             order: None,
             loaded: 0,
             outcomes: done,
         };
-        let (events, outcomes) = (Mutex::new(events), Mutex::new(outcomes));
         Ok(Self { state, watcher: Some(watcher), worker: None, events, orders, outcomes })
     }
 
@@ -110,25 +108,24 @@ impl Guard {
 
     /// Has the thread attach other programs everywhere. No interface is without any meanwhile.
     pub(super) fn replace(&self, order: Order) {
-        // Nobody listens only while the daemon ends.
-        let _ = self.orders.send(order);
+        self.orders.send(order);
         self.worker.iter().for_each(Worker::wake);
     }
 
     /// Returns what has last become of an order, if that is news.
     pub(super) fn poll_outcome(&self) -> Option<Outcome> {
-        lock(&self.outcomes).try_iter().last()
+        self.outcomes.poll_last()
     }
 
     /// Waits for the next outcome, and does the work of a thread that has not been started.
     pub(super) fn await_outcome(&mut self) -> Option<Outcome> {
         self.watcher.iter_mut().for_each(|watcher| watcher.take_orders(false));
-        lock(&self.outcomes).recv().ok()
+        self.outcomes.wait()
     }
 
     /// Returns news of an interface that the programs cannot be attached to.
     pub(super) fn poll_event(&self) -> Option<AddressEvent> {
-        lock(&self.events).try_recv().ok()
+        self.events.poll()
     }
 
     /// Ends the thread and removes the programs from all interfaces.
@@ -171,8 +168,7 @@ struct Watcher {
     /// The interfaces on which the last attempt has failed, and the name under which that was told.
     failed: BTreeMap<u32, Option<String>>,
     events: Sender<AddressEvent>,
-    /// In a lock only so that `Addresses` is `Sync`.
-    orders: Mutex<Receiver<Order>>,
+    orders: Receiver<Order>,
     /// The last order, if it has failed.
     order: Option<Order>,
     /// The edition of the programs. Another attempt at an order keeps them.
@@ -206,11 +202,11 @@ impl Watcher {
 
     /// Carries out the newest order, or with `may_retry` the one that has failed.
     fn take_orders(&mut self, may_retry: bool) {
-        let newest = lock(&self.orders).try_iter().last();
+        let newest = self.orders.poll_last();
         let Some(order) = newest.or_else(|| self.order.take_if(|_| may_retry)) else { return };
         let (edition, outcome) = (order.edition, self.replace(&order));
         self.order = outcome.is_err().then_some(order);
-        let _ = self.outcomes.send((edition, outcome));
+        self.outcomes.send((edition, outcome));
     }
 
     /// Fails if an interface for service addresses lacks the programs. Others are tried again.
@@ -302,8 +298,7 @@ impl Watcher {
                 })
             }
         };
-        // Nobody listens only while the daemon ends.
-        let _ = event.map(|event| self.events.send(event));
+        event.into_iter().for_each(|event| self.events.send(event));
     }
 }
 

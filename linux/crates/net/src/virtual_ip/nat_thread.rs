@@ -8,12 +8,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::os::fd::{AsFd, OwnedFd};
-use std::sync::Mutex;
-use std::sync::mpsc::{Receiver, Sender, channel};
 
 use lifesign_core::time::{Duration, Instant};
+use lifesign_os::channel::{Receiver, Sender, channel};
 use lifesign_os::clock;
-use lifesign_os::worker::{Alarm, Worker, lock};
+use lifesign_os::worker::{Alarm, Worker};
 use nix::sys::socket::SockProtocol;
 
 use super::error::Error;
@@ -32,9 +31,8 @@ pub(super) struct NatGuard {
     watcher: Option<Watcher>,
     worker: Option<Worker>,
     news: Sender<News>,
-    /// In a lock only so that `Addresses` is `Sync`.
-    events: Mutex<Receiver<AddressEvent>>,
-    absent_outcomes: Mutex<Receiver<Result<(), Error>>>,
+    events: Receiver<AddressEvent>,
+    absent_outcomes: Receiver<Result<(), Error>>,
 }
 
 /// What [`Addresses`] says of the tables against old IPv6 sockets and proxy ARP.
@@ -45,7 +43,7 @@ pub trait AbsentTables {
 
 impl AbsentTables for Addresses {
     fn poll_absent(&self) -> Option<Result<(), Error>> {
-        lock(&self.lease.nat().absent_outcomes).try_recv().ok()
+        self.lease.nat().absent_outcomes.poll()
     }
 }
 
@@ -72,10 +70,9 @@ impl NatGuard {
     /// Covers `addresses`. A failure is an event, and is tried again.
     pub(super) fn open(addresses: Vec<Covered>) -> Self {
         let ((news, heard), (told, events)) = (channel(), channel());
-        let (judged, outcomes) = channel();
+        let (judged, absent_outcomes) = channel();
         let mut watcher = Watcher::new(addresses, heard, (told, judged));
         watcher.look();
-        let (events, absent_outcomes) = (Mutex::new(events), Mutex::new(outcomes));
         Self { watcher: Some(watcher), worker: None, news, events, absent_outcomes }
     }
 
@@ -126,7 +123,7 @@ impl NatGuard {
 
     /// Returns news of a failure, or of its end.
     pub(super) fn poll_event(&self) -> Option<AddressEvent> {
-        lock(&self.events).try_recv().ok()
+        self.events.poll()
     }
 
     /// Ends the thread.
@@ -146,8 +143,7 @@ impl NatGuard {
     }
 
     fn queue(&self, news: News) {
-        // Nobody listens only while the daemon ends.
-        let _ = self.news.send(news);
+        self.news.send(news);
     }
 }
 
@@ -177,8 +173,7 @@ struct Watcher {
     is_in_vrf: fn(u32) -> Result<bool, Error>,
     next_look: Instant,
     has_failed: bool,
-    /// In a lock only so that `Addresses` is `Sync`.
-    news: Mutex<Receiver<News>>,
+    news: Receiver<News>,
     events: Sender<AddressEvent>,
 }
 
@@ -211,7 +206,7 @@ impl Watcher {
             is_in_vrf: interface::is_in_vrf,
             next_look: Instant::ZERO,
             has_failed: false,
-            news: Mutex::new(news),
+            news,
             events,
         }
     }
@@ -237,19 +232,19 @@ impl Watcher {
         if let Some(absent) = self.absent.as_mut().filter(|_| now.has_reached(self.absent_look.0)) {
             let outcome = absent.maintain(self.is_in_vrf);
             if outcome != self.absent_look.1 {
-                let _ = self.absent_outcomes.send(outcome.clone());
+                self.absent_outcomes.send(outcome.clone());
             }
             self.absent_look = (now.next_tick(REST), outcome);
         }
         if std::mem::replace(&mut self.has_failed, failure.is_some()) != failure.is_some() {
             let unguarded = |reason| AddressEvent::NatUnguarded { reason };
-            let _ = self.events.send(failure.map_or(AddressEvent::NatGuarded, unguarded));
+            self.events.send(failure.map_or(AddressEvent::NatGuarded, unguarded));
         }
     }
 
     /// Takes in the news, and deletes the connections of the addresses that are gone.
     fn take_news(&mut self, now: Instant) -> Result<(), Error> {
-        for news in lock(&self.news).try_iter() {
+        while let Some(news) = self.news.poll() {
             match news {
                 News::Covered(addresses) => {
                     let mut dropped = std::mem::replace(&mut self.addresses, addresses);

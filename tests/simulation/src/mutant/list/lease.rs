@@ -359,7 +359,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "A host that may speak for an absent address says so.",
         &[Change {
             file: "linux/crates/net/src/virtual_ip/nat_thread.rs",
-            find: "let _ = self.absent_outcomes.send(outcome.clone());",
+            find: "self.absent_outcomes.send(outcome.clone());",
             replace: "",
         }],
     ),

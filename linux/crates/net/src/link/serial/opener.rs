@@ -6,9 +6,10 @@
 use std::os::fd::{AsFd, BorrowedFd};
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::sync::mpsc::{Receiver, Sender, channel};
+use std::sync::mpsc::{self, Sender};
 use std::thread::Builder;
 
+use lifesign_os::channel::{self, Receiver, channel};
 use nix::errno::Errno;
 use nix::sys::eventfd::{EfdFlags, EventFd};
 
@@ -20,7 +21,7 @@ pub(super) struct Opener {
     tasks: Option<Sender<Task>>,
     opened: Receiver<Opened>,
     /// Where the thread puts what it opened.
-    results: Sender<Opened>,
+    results: Arc<channel::Sender<Opened>>,
     /// Rings when something was put there.
     bell: Arc<EventFd>,
 }
@@ -55,7 +56,7 @@ impl Opener {
         let flags = EfdFlags::EFD_CLOEXEC | EfdFlags::EFD_NONBLOCK;
         let bell = Arc::new(EventFd::from_flags(flags)?);
         let (results, opened) = channel();
-        Ok(Self { tasks: None, opened, results, bell })
+        Ok(Self { tasks: None, opened, results: Arc::new(results), bell })
     }
 
     /// Has a device opened. Without a thread to do it, it is done here.
@@ -68,7 +69,7 @@ impl Opener {
             None => Some(task),
         };
         if let Some(task) = refused {
-            let _heard = self.results.send(task.run());
+            self.results.send(task.run());
             let _full = self.bell.write(1);
         }
     }
@@ -76,18 +77,16 @@ impl Opener {
     /// Returns what was opened, or could not be.
     pub(super) fn poll_opened(&self) -> Option<Opened> {
         let _quiet = self.bell.read();
-        self.opened.try_recv().ok()
+        self.opened.poll()
     }
 
     fn start(&self) -> std::io::Result<Sender<Task>> {
-        let (tasks, incoming) = channel::<Task>();
-        let (results, bell) = (self.results.clone(), Arc::clone(&self.bell));
+        let (tasks, incoming) = mpsc::channel::<Task>();
+        let (results, bell) = (Arc::clone(&self.results), Arc::clone(&self.bell));
         // The thread ends with the link, and what it opened in vain is closed again.
         let run = move || {
             for task in incoming {
-                if results.send(task.run()).is_err() {
-                    return;
-                }
+                results.send(task.run());
                 let _full = bell.write(1);
             }
         };

@@ -51,7 +51,7 @@ impl Host {
     fn take(&mut self) {
         let index = nix::net::if_::if_nametoindex("near").unwrap();
         for ip in services() {
-            self.news.send(News::Taken(ip, index)).unwrap();
+            self.news.send(News::Taken(ip, index));
         }
         self.look(Duration::ZERO);
         for [_, ip] in ADDRESSES {
@@ -104,7 +104,7 @@ fn nat_follows_an_address_in_a_vrf() {
     let mut host = Host::new();
     host.take();
     delete_addresses();
-    host.news.send(News::Left(services().to_vec(), Translated::Keep)).unwrap();
+    host.news.send(News::Left(services().to_vec(), Translated::Keep));
     host.look(Duration::ZERO);
     assert_eq!(host.translates(), [false; 2], "after a release");
     host.take();
