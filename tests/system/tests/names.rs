@@ -372,3 +372,12 @@ fn a_truncated_answer_is_fetched_by_tcp_and_without_that_nothing_is_changed() {
         expect_to_move(names, NAME);
     });
 }
+
+#[test]
+fn a_name_of_a_child_zone_fails_its_start_and_not_the_stop_after_that() {
+    each_with(&[Contents { records: "kid NS ns.example.net.\n", is_signed: false }], |names| {
+        let name = ["name=www.kid.example.org".to_owned()];
+        names.expect_refusal(&name, "zone kid.example.org");
+        assert!(names.act_with("stop", 50, "alpha", &name).0);
+    });
+}

@@ -24,6 +24,7 @@ pub(super) struct RecordType(pub(super) u16);
 
 impl RecordType {
     pub(super) const A: Self = Self(1);
+    pub(super) const NS: Self = Self(2);
     pub(super) const CNAME: Self = Self(5);
     pub(super) const SOA: Self = Self(6);
     pub(super) const TXT: Self = Self(16);

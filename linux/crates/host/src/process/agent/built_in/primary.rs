@@ -73,6 +73,18 @@ impl Primary {
     fn query(&self, name: &DomainName, kind: RecordType) -> Result<Vec<Record>, Failure> {
         let answer =
             self.exchange(Message::new(fresh_id(), 0, name.clone(), kind), "a question")?;
+        // An empty answer names the zone of the name, and a referral the one to ask. The parent
+        // would take an update for it, and never answer with that.
+        let mut zones = answer
+            .authority
+            .iter()
+            .filter(|it| [RecordType::SOA, RecordType::NS].contains(&it.kind));
+        let is_below = |it: &&Record| it.owner.wire().len() > self.plan.zone.wire().len();
+        if let Some(Record { owner, .. }) =
+            zones.find(is_below).filter(|_| answer.answer.is_empty())
+        {
+            return Err(self.no(&format!("the name belongs to the zone {owner}: write that as `zone`, and its primary as `server`")));
+        }
         match answer.rcode() {
             Rcode::NOERROR | Rcode::NXDOMAIN if answer.flags & AUTHORITATIVE != 0 => {
                 let found = answer.answer.into_iter().filter(|record| record.kind == kind);

@@ -153,7 +153,8 @@ pub(super) fn check_mark(zone: &mut impl Zone) -> Result<(), Failure> {
 
 /// Takes the addresses of the name away, if `holder` has it.
 ///
-/// A server that says nothing is no reason to stay: what it keeps is replaced under the next token.
+/// A server that does not show the name as ours is no reason to stay: what it keeps is replaced
+/// under the next token.
 ///
 /// # Errors
 /// Why they are still there, in one line.
@@ -161,7 +162,7 @@ pub fn give_up(zone: &mut impl Zone, holder: &Holder) -> Result<String, String> 
     for _ in 0..ATTEMPTS {
         let was = match zone.beside() {
             Ok(was) => was,
-            Err(failure) => return unless_silent(failure),
+            Err(failure) => return Ok(failure.into_said()),
         };
         let mark = was.as_deref().and_then(Mark::parse);
         let Some(mark) = mark.filter(|mark| mark.holder == *holder && !mark.is_stopped) else {
