@@ -576,3 +576,19 @@ fn a_prepared_transaction_outlasts_a_failover_to_a_node_that_allows_none() {
         assert_eq!(rows(site, "beta"), "1");
     });
 }
+
+/// `DROP DATABASE` in a dump has the same lock while it waits for the clients to leave.
+#[test]
+fn a_primary_whose_logins_wait_for_a_lock_is_degraded_and_has_not_failed() {
+    installed(2, |site| {
+        begin(site);
+        site.shell(
+            "alpha",
+            "setsid -f runuser -u postgres -- psql -d template1 -c BEGIN \
+             -c 'ALTER DATABASE postgres RENAME TO other' -c '\\! sleep 99' >/dev/null 2>&1",
+        );
+        site.await_that("it is locked", |site| !site.processes("alpha", "sleep\x0099").is_empty());
+        let (status, said) = attempt_within(site, "alpha", ("monitor", ""), 5000);
+        assert_eq!(status, 191, "{said}");
+    });
+}

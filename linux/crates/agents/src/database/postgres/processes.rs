@@ -110,6 +110,11 @@ pub(super) fn replay_title(instance: &Instance) -> Result<Option<String>> {
     Ok(titles.find(|it| it.contains("startup recovering") || it.contains("startup waiting for")))
 }
 
+/// Returns whether a login waits for a lock, as it does while its database is being dropped.
+pub(super) fn has_waiting_login(instance: &Instance) -> bool {
+    all(instance).into_iter().flatten().any(|pid| title(pid).contains("[local] startup waiting"))
+}
+
 /// Returns whether any server runs that this agent has started.
 pub(super) fn is_any_managed() -> Result<bool> {
     Ok(of_any_server()?.any(|pid| title(pid).contains(OWN_ENDING)))

@@ -191,17 +191,20 @@ fn examine(
 ) -> Result<(bool, Option<Error>)> {
     let (mut session, began) = (Session::reading(instance)?, SystemTime::now());
     session.deadline = Some(request.deadline(80));
-    let is_alive = || instance.run("pg_isready", &["-h", &postmaster.host, "-p", &postmaster.port]);
+    // A refusal is an answer too, and no dump locks this database.
+    let target = ["-h", &postmaster.host, "-p", &postmaster.port, "-d", "template0"];
+    let is_alive = || instance.run("pg_isready", &target);
     let role = session.is("NOT pg_is_in_recovery()");
     let is_primary =
         match role.and_then(|it| readback::check_settings(instance, &mut session).map(|()| it)) {
             Ok(is_primary) => is_primary,
-            // Neither refused clients nor a slow disk are a reason for a failover.
+            // Refused clients, a lock and a slow disk are no reason for a failover.
             Err(error @ Error::Tool { .. }) if is_alive().is_ok() => {
                 return Ok((Control::read(instance)?.is_primary(), Some(error)));
             }
             Err(Error::Silent)
-                if health::has_written(instance, began + Duration::from_secs(1))
+                if (processes::has_waiting_login(instance)
+                    || health::has_written(instance, began + Duration::from_secs(1)))
                     && is_alive().is_ok() =>
             {
                 return Ok((

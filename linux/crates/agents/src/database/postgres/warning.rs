@@ -30,7 +30,7 @@ const UNPROVED: &str = "no file has been fetched from the WAL archive here; that
 impl fmt::Display for Warning {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Slow => f.write_str("PostgreSQL writes, but is too busy to answer in time"),
+            Self::Slow => f.write_str("PostgreSQL runs, but is too busy to answer in time"),
             Self::PrimaryUnasked { said } => write!(f, "the primary cannot be asked: {said}"),
             Self::ReadOnly => f.write_str("default_transaction_read_only is on; turn it off"),
             Self::ArchiveUnshared(name) => write!(
