@@ -132,6 +132,22 @@ fn slots_leave_a_former_primary_and_a_lost_one_is_shown() {
 }
 
 #[test]
+fn slots_of_backup_programs_are_made_again_after_a_crash() {
+    installed(2, |site| {
+        begin_on_alpha(site);
+        site.sql("alpha", "SELECT pg_create_physical_replication_slot('barman', true)");
+        site.await_that("the standby knows it", |site| {
+            let note = "cat /var/lib/postgresql/15/main.lifesign/physical-slots || true";
+            site.shell("beta", note).contains("barman")
+        });
+        site.trial.crash("alpha");
+        site.audit();
+        let slots = "SELECT slot_name FROM pg_replication_slots WHERE restart_lsn IS NOT NULL";
+        site.await_that("it keeps WAL", |site| site.sql("beta", slots) == "barman");
+    });
+}
+
+#[test]
 fn the_newest_version_comes_by_pg_upgrade_and_keeps_a_subscriber() {
     let newest = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../target/tools/postgresql");
     if !newest.exists() {

@@ -29,6 +29,7 @@ pub(super) fn warning(
     let pending: Vec<String> = pending.map(str::to_owned).collect();
     let mut all = vec![is_read_only(instance).then_some(Warning::ReadOnly), archive::gap(instance)];
     if is_primary {
+        slots::inherit_physical(instance, session)?;
         all.push(archive::tend(instance, session, request.deadline(60))?);
         all.push(slots::lost(instance, session)?);
     } else if request.is_held()
@@ -38,6 +39,7 @@ pub(super) fn warning(
             return Ok(Some(Warning::PrimaryUnasked { said: error.to_string() }));
         }
         all.push(archive::track(instance, session, primary)?);
+        slots::note_physical(instance, primary)?;
         all.push(slots::lost(instance, primary)?);
         all.push(slots::compare(session, primary)?);
         all.push(differences(session, primary, VITAL)?);

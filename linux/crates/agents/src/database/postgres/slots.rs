@@ -15,6 +15,8 @@ use super::warning::Warning;
 pub(super) const OF_PRIMARY: &str = "slots-of-primary";
 /// A file of ours with the logical slots that the new primary lacked.
 const LOST: &str = "lost-slots";
+/// A file of ours with the users' physical slots on the primary that this standby follows.
+const PHYSICAL: &str = "physical-slots";
 /// The slots, with a column that PostgreSQL has only from 17 on.
 const SLOTS: &str = "(SELECT *, to_jsonb(s) @> '{\"synced\": true}' AS is_synced \
     FROM pg_replication_slots s) AS slots";
@@ -28,6 +30,13 @@ fn create(primary: &mut Session, name: &str) -> Result<()> {
     let call = format!("pg_create_physical_replication_slot('{name}', true)");
     let slot = format!("SELECT FROM pg_replication_slots WHERE slot_name = '{name}'");
     primary.ask(&format!("SELECT {call} WHERE NOT EXISTS ({slot})")).map(drop)
+}
+
+/// Leaves one slot free for a standby.
+fn create_if_spare(primary: &mut Session, name: &str) -> Result<()> {
+    let spare = "current_setting('max_replication_slots')::int - count(*)";
+    let has_spare = primary.is(&format!("SELECT {spare} > 1 FROM pg_replication_slots"))?;
+    if has_spare { create(primary, name) } else { Ok(()) }
 }
 
 fn drop_inactive(session: &mut Session, condition: &str) -> Result<()> {
@@ -78,10 +87,7 @@ pub(super) fn hand_over(instance: &Instance, primary: &mut Session) -> Result<()
     let (mut own, theirs) = (Session::local(instance)?, names(primary, "true")?);
     let users = format!("NOT active AND NOT starts_with(slot_name, '{STANDBY_PREFIX}')");
     for name in names(&mut own, &format!("slot_type = 'physical' AND {users}"))? {
-        let spare = "current_setting('max_replication_slots')::int - count(*)";
-        if primary.is(&format!("SELECT {spare} > 1 FROM pg_replication_slots"))? {
-            create(primary, &name)?;
-        }
+        create_if_spare(primary, &name)?;
     }
     let mut lost = names(&mut own, &users)?;
     lost.retain(|name| !theirs.contains(name));
@@ -90,6 +96,21 @@ pub(super) fn hand_over(instance: &Instance, primary: &mut Session) -> Result<()
     }
     drop_inactive(&mut own, "NOT is_synced")?;
     files::remove(&marker)
+}
+
+/// On a standby: notes the users' physical slots, since the `primary` may never hand them over.
+pub(super) fn note_physical(instance: &Instance, primary: &mut Session) -> Result<()> {
+    let users =
+        format!("slot_type = 'physical' AND NOT starts_with(slot_name, '{STANDBY_PREFIX}')");
+    files::write(&instance.own.join(PHYSICAL), names(primary, &users)?.join("\n")).map(drop)
+}
+
+/// On a primary: makes the slots that it has noted as a standby, once.
+pub(super) fn inherit_physical(instance: &Instance, session: &mut Session) -> Result<()> {
+    let note = instance.own.join(PHYSICAL);
+    let Ok(noted) = files::text(&note) else { return Ok(()) };
+    noted.lines().try_for_each(|name| create_if_spare(session, name))?;
+    files::remove(&note)
 }
 
 /// Returns a slot of the former primary that the `primary` still lacks.
