@@ -144,7 +144,9 @@ fn check_running(instance: &Instance, postmaster: &Postmaster, request: &Request
         return Ok(());
     };
     let differences = health::other_settings(&mut session, &mut primary)?;
-    differences.or_else(|| archive::unproved(instance)).map_or(Ok(()), |it| Err(Error::Warning(it)))
+    let all = differences.into_iter().chain(archive::unproved(instance));
+    let warning = all.reduce(|first, second| Warning::Both(Box::new([first, second])));
+    warning.map_or(Ok(()), |it| Err(Error::Warning(it)))
 }
 
 fn check_bound(listed: &str, request: &Request) -> Result<()> {

@@ -20,10 +20,12 @@ pub(crate) enum Warning {
     RestartPending(Vec<String>),
     ProgramReplaced,
     OtherSettings(Vec<String>),
+    Both(Box<[Self; 2]>),
 }
 
 const RESTART: &str = "stop PostgreSQL on each standby, then move the group";
 const REPLACED: &str = "the program has been replaced";
+const OTHER_SETTINGS: &str = "these settings differ from the primary's";
 const UNPROVED: &str = "no file has been fetched from the WAL archive here; that needs an archived \
     file, and a restore_command that ends in time";
 
@@ -82,9 +84,8 @@ impl fmt::Display for Warning {
                 write!(f, "restart pending for {}; {RESTART}", names.join(", "))
             }
             Self::ProgramReplaced => write!(f, "restart pending: {REPLACED}; {RESTART}"),
-            Self::OtherSettings(names) => {
-                write!(f, "these settings differ from the primary's: {}", names.join(", "))
-            }
+            Self::OtherSettings(names) => write!(f, "{OTHER_SETTINGS}: {}", names.join(", ")),
+            Self::Both(both) => write!(f, "{}; {}", both[0], both[1]),
         }
     }
 }
