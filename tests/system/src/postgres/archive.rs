@@ -31,8 +31,14 @@ impl Site {
 
     /// Demands that the base backup and the archive have every acknowledged row.
     pub fn audit_archive(&mut self, primary: &str) {
+        assert!(!self.acknowledged().is_empty() && self.lost_at(client::ADDRESS).is_empty());
+        let lost = self.lost_in_archive(primary);
+        assert!(lost.is_empty(), "the archive lacks {} rows from {:?}", lost.len(), lost.first());
+    }
+
+    /// Returns the acknowledged rows that a restore from the base backup and the archive lacks.
+    pub fn lost_in_archive(&mut self, primary: &str) -> BTreeSet<u64> {
         let mut lost: BTreeSet<u64> = self.acknowledged().iter().map(|row| row.number).collect();
-        assert!(!lost.is_empty() && self.lost_at(client::ADDRESS).is_empty());
         self.await_archive(primary);
         let rows = self.shell(
             primary,
@@ -44,6 +50,6 @@ impl Site {
         );
         let number = |line: &str| line.split_once("number = \"")?.1.split('"').next()?.parse().ok();
         rows.lines().filter_map(number).for_each(|it| _ = lost.remove(&it));
-        assert!(lost.is_empty(), "the archive lacks {} rows: {:.3000}", lost.len(), rows);
+        lost
     }
 }

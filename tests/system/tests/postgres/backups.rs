@@ -62,6 +62,35 @@ fn an_archive_that_overwrites_nothing_goes_on_after_moves() {
     });
 }
 
+#[test]
+fn a_timeline_that_a_trial_restore_has_archived_is_not_used_again() {
+    installed(2, |site| {
+        site.archive_by(CAREFUL);
+        begin_on_alpha(site);
+        site.back_up("alpha");
+        site.shell(
+            "alpha",
+            "cd /var/lib/postgresql; touch 15/main/same-copy; cp -a /srv/base trial; cd trial
+             mv standby.signal recovery.signal
+             runuser -u postgres -- /usr/lib/postgresql/15/bin/postgres --single \
+             -D /etc/postgresql/15/main --data_directory=$PWD postgres </dev/null
+             gzip <pg_wal/00000003.history >/srv/00000003.history",
+        );
+        move_to(site, "beta");
+        site.audit_archive("beta");
+        // As after a crash between the placeholder and the promotion.
+        site.shell("alpha", "cd /var/lib/postgresql/15/main; cp -a pg_wal/00000003.history new");
+        site.shell("alpha", "cd /var/lib/postgresql/15/main; mv new pg_wal/00000005.history");
+        site.trial.crash("alpha");
+        site.trial.repair("alpha");
+        site.set("alpha", "restore_command = 'sleep 600'");
+        site.await_good();
+        site.shell("alpha", "ls /var/lib/postgresql/15/main/same-copy");
+        site.trial.crash("beta");
+        site.audit();
+    });
+}
+
 /// Each promotion renames the segment in which it happens.
 #[test]
 fn a_standby_streams_across_promotions_that_it_has_missed_within_one_segment() {

@@ -4,9 +4,11 @@ use std::fs;
 use std::os::unix::process::CommandExt;
 use std::process::Command;
 
+use lifesign_system_tests::postgres::archive::CAREFUL;
 use lifesign_system_tests::postgres::client::{ADDRESS, Connection};
 use lifesign_system_tests::postgres::{Site, TABLE, printed};
 use lifesign_tests::needs;
+use nix::sys::signal::Signal;
 use serde_json::Value;
 
 use super::{await_holder, begin_on_alpha, hold_replay, installed, move_to, play};
@@ -136,15 +138,27 @@ fn a_node_is_added_as_remote_and_only_a_person_moves_the_primary_there() {
     });
 }
 
+/// The remote replica has missed a promotion, whose timeline is in the archive.
 #[test]
 fn the_second_site_takes_over_when_the_first_is_lost() {
     installed(3, |site| {
+        site.archive_by(CAREFUL);
         add_remote_node(site);
+        site.back_up("alpha");
         site.await_rows();
         let last = site.acknowledged().pop().unwrap().number;
         let has_row = format!("SELECT number FROM rows WHERE number = {last}");
         site.await_that("the row has arrived", |site| !site.sql("gamma", &has_row).is_empty());
+        site.trial.crash("gamma");
+        site.await_rows();
+        site.signal_database("alpha", Signal::SIGKILL);
+        site.trial.await_nobody();
+        site.await_rows();
+        let holder = site.trial.holder(0).unwrap();
+        site.await_archive(&holder);
         ["alpha", "beta"].into_iter().for_each(|node| site.trial.crash(node));
+        site.trial.lab().set_cables("gamma", true);
+        site.trial.start_with("gamma", &site.trial.cluster().directory().join("gamma.toml"));
         site.await_that("it may recover", |site| {
             site.trial.ask("gamma", &["why", "db"]).contains("`lifesign recover")
         });
@@ -152,6 +166,8 @@ fn the_second_site_takes_over_when_the_first_is_lost() {
         play(site, &recipe.replace("recover ", "recover --yes "));
         await_holder(site, "gamma");
         site.await_rows();
-        assert!(site.lost_at(ADDRESS).iter().all(|row| *row > last));
+        let lost = site.lost_at(ADDRESS);
+        assert!(lost.iter().all(|row| *row > last));
+        assert!(site.lost_in_archive("gamma").iter().eq(&lost));
     });
 }

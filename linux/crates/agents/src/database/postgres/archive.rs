@@ -17,7 +17,7 @@ use nix::sys::signal::{Signal, killpg};
 use nix::unistd::Pid;
 
 use super::error::{At, Result};
-use super::history::History;
+use super::history::{History, PLACEHOLDER};
 use super::instance::Instance;
 use super::overlay::RETENTION;
 use super::session::Session;
@@ -28,10 +28,12 @@ use super::{files, poll, processes};
 const UNARCHIVED: &str = "unarchived";
 /// A file of ours with the name of such a file that was gone at the promotion.
 const GAP: &str = "archive-gap";
-/// A file of ours with the name of an archived file that a standby has not found, if there is one.
-const UNSHARED: &str = "archive-unshared";
-/// A file of ours that exists while a standby's last try has found the archived file.
-const SHARED: &str = "archive-shared";
+/// A file of ours with what a standby's last try to fetch an archived file has shown: [`FOUND`],
+/// the name of a file that it has not found, or nothing.
+const PROBED: &str = "archive-probe";
+const FOUND: &str = "found";
+/// How long a promotion waits for an answer of the archive, which may have died with the primary.
+const HISTORY_TIMEOUT: Duration = Duration::from_secs(2);
 /// How often a standby fetches a file from the archive while that works.
 const PROBE_INTERVAL: Duration = Duration::from_secs(600);
 /// How long a file may wait for the archiver.
@@ -121,6 +123,25 @@ pub(super) fn fetch(instance: &Instance, primary: &mut Session, replayed: u64) -
     Ok(())
 }
 
+/// Before a promotion: keeps it from taking a timeline that the archive has, from a primary that
+/// this standby never followed or from a restore. PostgreSQL would see that by `restore_command`.
+pub(super) fn skip_timelines(instance: &Instance, deadline: Instant) -> Result<()> {
+    if !instance.config.is_on("archive_mode") {
+        return Ok(());
+    }
+    let has_text = |path: &Path| path.metadata().is_ok_and(|it| it.len() > 0);
+    for timeline in (History::local(instance)?.timeline()..u32::MAX).skip(1) {
+        let (name, now) = (format!("{timeline:08X}.history"), Instant::now());
+        if now >= deadline
+            || !look_up(instance, &name, now + HISTORY_TIMEOUT, has_text)?.contains(&true)
+        {
+            break;
+        }
+        files::write(&wal(instance, &name), PLACEHOLDER)?;
+    }
+    Ok(())
+}
+
 /// After a promotion: has the archiver take what earlier primaries have left. A node that has
 /// followed none since it was the primary has the right marks already.
 pub(super) fn take_over(instance: &Instance, session: &mut Session) -> Result<()> {
@@ -199,10 +220,11 @@ pub(super) fn probe(
     primary: &mut Session,
     deadline: Instant,
 ) -> Result<Option<Warning>> {
-    let note = instance.own.join(UNSHARED);
-    let mut missing = files::text(&note).unwrap_or_default();
+    let note = instance.own.join(PROBED);
+    let mut result = files::text(&note).unwrap_or_default();
+    let is_missing = |result: &str| !["", FOUND].contains(&result);
     let age = note.metadata().and_then(|it| it.modified()).ok().and_then(|it| it.elapsed().ok());
-    let rest = if missing.is_empty() { PROBE_INTERVAL } else { PROBE_INTERVAL / 60 };
+    let rest = if is_missing(&result) { PROBE_INTERVAL / 60 } else { PROBE_INTERVAL };
     if age.is_none_or(|age| age >= rest) {
         let name = primary.ask(
             "SELECT last_archived_wal FROM pg_stat_archiver \
@@ -210,31 +232,32 @@ pub(super) fn probe(
         )?;
         // A new primary has archived nothing yet.
         if name.is_empty() {
-            return files::remove(&note).map(|()| None);
+            return if result == FOUND { Ok(None) } else { files::remove(&note).map(|()| None) };
         }
-        let proof = instance.own.join(SHARED);
-        files::remove(&proof)?;
         // One of several places may be the file's temporary name.
         match look_up(instance, &name, deadline, |path| path.exists())?.into_iter().max() {
-            Some(true) => fs::write(&proof, "").at(&proof).map(|()| missing.clear())?,
-            Some(false) => missing = name,
+            Some(true) => FOUND.clone_into(&mut result),
+            Some(false) => result = name,
+            None if result == FOUND => result.clear(),
             None => {}
         }
-        fs::write(&note, &missing).at(&note)?;
+        fs::write(&note, &result).at(&note)?;
     }
-    Ok((!missing.is_empty()).then_some(Warning::ArchiveUnshared(missing)))
+    Ok(is_missing(&result).then_some(Warning::ArchiveUnshared(result)))
 }
 
 /// Says so if no [`probe`] has shown that this standby reaches the archive.
 pub(super) fn unproved(instance: &Instance) -> Option<Warning> {
-    let is_open = instance.config.is_on("archive_mode") && !instance.own.join(SHARED).exists();
-    is_open.then_some(Warning::ArchiveUnproved)
+    let is_found = files::text(&instance.own.join(PROBED)).is_ok_and(|it| it == FOUND);
+    (instance.config.is_on("archive_mode") && !is_found).then_some(Warning::ArchiveUnproved)
 }
 
 /// Returns whether the archive is seen to have a file, with the same bytes.
 fn is_archived(instance: &Instance, name: &str, deadline: Instant) -> Result<bool> {
     let own = fs::read(wal(instance, name)).at(wal(instance, name))?;
-    let is_same = |path: &Path| fs::read(path).is_ok_and(|it| it == own);
+    // Each promotion within a segment leaves another `.partial`, and no restore reads one.
+    let is_same =
+        |path: &Path| fs::read(path).is_ok_and(|it| it == own || name.ends_with(".partial"));
     Ok(look_up(instance, name, deadline, is_same)?.iter().min() == Some(&true))
 }
 
@@ -246,12 +269,30 @@ fn look_up(
     fits: impl Fn(&Path) -> bool,
 ) -> Result<Vec<bool>> {
     let setting = |name| instance.config.get(name).filter(|it| !it.is_empty());
-    let Some(restore) = setting("restore_command") else {
-        let words = setting("archive_command").unwrap_or_default().split([' ', '"', '\'', ';']);
-        let places: Vec<_> = words.filter(|word| word.contains("%f")).collect();
-        let local = places.iter().filter(|_| places.iter().all(|it| it.starts_with('/')));
-        return Ok(local.map(|it| fits(it.replace("%f", name).as_ref())).collect());
-    };
+    let commands = setting("restore_command").map_or_else(
+        || local_fetches(setting("archive_command").unwrap_or_default()),
+        |it| vec![it.to_owned()],
+    );
+    let found = commands.iter().map(|it| fetch_archived(instance, it, name, deadline, &fits));
+    Ok(found.collect::<Result<Option<_>>>()?.unwrap_or_default())
+}
+
+/// Returns a `restore_command` for each place in an `archive_command`, if all are local paths. A
+/// mount that hangs then holds up only that command.
+fn local_fetches(archive: &str) -> Vec<String> {
+    let places = archive.split([' ', '"', '\'', ';']).filter(|word| word.contains("%f"));
+    let fetch = |place: &str| place.starts_with('/').then(|| format!("cp '{place}' %p"));
+    places.map(fetch).collect::<Option<_>>().unwrap_or_default()
+}
+
+/// Returns whether the command `restore` fetches a file that `fits`, if it ends by the deadline.
+fn fetch_archived(
+    instance: &Instance,
+    restore: &str,
+    name: &str,
+    deadline: Instant,
+    fits: impl Fn(&Path) -> bool,
+) -> Result<Option<bool>> {
     const TARGET: &str = "pg_wal/lifesign.restored";
     let fill = |part: &str| part.replace("%f", name).replace("%p", TARGET);
     let script = restore.split("%%").map(fill).collect::<Vec<_>>().join("%");
@@ -266,5 +307,5 @@ fn look_up(
         let _ended = killpg(Pid::from_raw(child.id().cast_signed()), Signal::SIGKILL);
     }
     let found = status.map(|it| it.success() && fits(&instance.data.join(TARGET)));
-    files::remove(&instance.data.join(TARGET)).map(|()| Vec::from_iter(found))
+    files::remove(&instance.data.join(TARGET)).map(|()| found)
 }

@@ -1,8 +1,14 @@
 //! Timelines, and where the histories of two servers part.
 
+use std::path::{Path, PathBuf};
+
 use super::error::{Error, Result, parse};
 use super::files;
 use super::instance::Instance;
+
+/// The history file of a timeline that only the archive has. A promotion skips the number of any
+/// file, and a running standby follows no timeline without ancestors. Standbys fetch it too.
+pub(super) const PLACEHOLDER: &str = "# lifesign: this timeline is taken in the WAL archive\n";
 
 /// Each timeline with the position at which it begins, oldest first.
 #[derive(Debug)]
@@ -21,12 +27,8 @@ pub(super) enum Need {
 impl History {
     /// Returns that of the newest timeline here, which is the one that a standby follows.
     pub(super) fn local(instance: &Instance) -> Result<Self> {
-        let paths = files::entries(&instance.data.join("pg_wal"))?;
-        let newest = paths.iter().rev().find_map(|path| {
-            Some((u32::from_str_radix(files::name(path).strip_suffix(".history")?, 16).ok()?, path))
-        });
-        match newest {
-            Some((timeline, path)) => Self::parse(timeline, &files::text(path)?),
+        match history_files(instance)?.into_iter().rfind(|(_, path)| !is_placeholder(path)) {
+            Some((timeline, path)) => Self::parse(timeline, &files::text(&path)?),
             None => Self::parse(1, ""),
         }
     }
@@ -91,6 +93,24 @@ impl History {
         all.sort_unstable();
         all
     }
+}
+
+/// Returns the history files with their timelines, the oldest first.
+fn history_files(instance: &Instance) -> Result<Vec<(u32, PathBuf)>> {
+    let numbered = |path: PathBuf| {
+        Some((u32::from_str_radix(files::name(&path).strip_suffix(".history")?, 16).ok()?, path))
+    };
+    Ok(files::entries(&instance.data.join("pg_wal"))?.into_iter().filter_map(numbered).collect())
+}
+
+fn is_placeholder(path: &Path) -> bool {
+    files::text(path).is_ok_and(|it| it == PLACEHOLDER)
+}
+
+/// Removes the placeholders that no timeline has followed. A standby would not start with them.
+pub(super) fn remove_last_placeholders(instance: &Instance) -> Result<()> {
+    let newest = history_files(instance)?.into_iter().rev().map(|(_, path)| path);
+    newest.take_while(|path| is_placeholder(path)).try_for_each(|path| files::remove(&path))
 }
 
 /// Reads a position such as `16/B374D848`.

@@ -37,8 +37,11 @@ pub(super) fn promote(instance: &Instance, request: &Request) -> Result<()> {
     {
         replay::await_end(instance, patience)?;
     }
-    files::write(&instance.own.join(PROMOTED), "")?;
+    let is_first_try = files::write(&instance.own.join(PROMOTED), "")?;
     if !Control::read(instance)?.is_primary() {
+        if is_first_try {
+            archive::skip_timelines(instance, Instant::now() + patience)?;
+        }
         instance.run("pg_ctl", &["promote", "--no-wait"])?;
     }
     replay::await_queries(instance, patience)?;

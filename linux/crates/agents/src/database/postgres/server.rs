@@ -14,7 +14,9 @@ use super::overlay::{self, Mode, PROMOTED};
 use super::processes::{self, Postmaster};
 use super::session::Session;
 use super::warning::Warning;
-use super::{Reply, Request, files, health, in_seconds, ocf, poll, readback, slots, validation};
+use super::{
+    Reply, Request, files, health, history, in_seconds, ocf, poll, readback, slots, validation,
+};
 
 /// A file of ours: a replica without data counts as running.
 const STARTED: &str = "started";
@@ -68,6 +70,7 @@ pub(super) fn shut_down(instance: &Instance) -> Result<()> {
 /// Starts the server, and waits only until it can be found.
 pub(super) fn launch(instance: &Instance, mode: Mode<'_>) -> Result<()> {
     processes::remove_stale_locks(instance)?;
+    history::remove_last_placeholders(instance)?;
     keep_standby(instance)?;
     if instance.own.join(PROMOTED).exists() {
         files::rename(&instance.own.join(PROMOTED), &instance.own.join(slots::OF_PRIMARY))?;
