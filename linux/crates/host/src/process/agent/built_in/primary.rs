@@ -83,7 +83,10 @@ impl Primary {
         if let Some(Record { owner, .. }) =
             zones.find(is_below).filter(|_| answer.answer.is_empty())
         {
-            return Err(self.no(&format!("the name belongs to the zone {owner}: write that as `zone`, and its primary as `server`")));
+            return Err(self.no(&format!(
+                "the name belongs to the zone {owner}: write that as `zone`, and its primary as \
+                 `server`"
+            )));
         }
         match answer.rcode() {
             Rcode::NOERROR | Rcode::NXDOMAIN if answer.flags & AUTHORITATIVE != 0 => {

@@ -112,7 +112,9 @@ pub trait Zone {
 /// How often what somebody else has changed meanwhile is read anew.
 const ATTEMPTS: u32 = 5;
 /// The pauses between the questions that wait for a change to show, in milliseconds.
-const READ_BACK_PAUSES: [u64; 8] = [5, 10, 20, 40, 80, 160, 320, 640];
+const READ_BACK_PAUSES: [u64; 9] = [5, 10, 20, 40, 80, 160, 320, 640, 1280];
+const UNSHOWN: &str = "the name server has accepted the update, but still gives the old answer; \
+    `server` must be the zone's primary, and answer without a cache";
 
 /// Tries a change, and waits until the old text is gone from the answers. With `inline-signing`,
 /// BIND updates one copy of a zone and answers from another, which follows a moment later.
@@ -120,8 +122,13 @@ fn change_and_read_back(zone: &mut impl Zone, change: &Change) -> Result<bool, F
     let is_made = zone.change(change)?;
     let is_old =
         |text: Option<String>| text == change.was && text.as_ref() != Some(&change.becomes);
-    for pause in READ_BACK_PAUSES.into_iter().take_while(|_| zone.beside().is_ok_and(is_old)) {
-        thread::sleep(Duration::from_millis(pause));
+    let mut pauses = READ_BACK_PAUSES.into_iter();
+    while zone.beside().is_ok_and(is_old) {
+        match pauses.next() {
+            Some(pause) => thread::sleep(Duration::from_millis(pause)),
+            None if is_made => return Err(Failure::Silent(UNSHOWN.to_owned())),
+            None => break,
+        }
     }
     Ok(is_made)
 }

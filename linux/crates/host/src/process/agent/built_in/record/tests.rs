@@ -145,3 +145,9 @@ fn a_start_ends_only_when_the_answers_show_it() {
     take(&mut zone, &own, &ip("10.0.0.1")).unwrap();
     look(&mut zone, &own, &ip("10.0.0.1")).unwrap();
 }
+
+#[test]
+fn a_change_that_never_shows_fails_a_start() {
+    let mut zone = Table { lag: 100, ..having("token=1 node=beta") };
+    take(&mut zone, &holder(2, "alpha"), &ip("10.0.0.1")).unwrap_err();
+}
