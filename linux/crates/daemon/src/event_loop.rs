@@ -340,7 +340,9 @@ impl Daemon {
             self.companions.manager.set_status(wording::status_line(&self.node));
         }
         self.node.journal.look(now);
-        self.operators.look(&mut self.node);
+        self.operators.look(&mut self.node, |network, interface| {
+            self.reachability.networks.is_unproven(network, interface, &self.groups.addresses)
+        });
     }
 
     /// Hands over to the executor what targets are to be notified of.

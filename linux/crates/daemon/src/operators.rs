@@ -27,14 +27,14 @@ impl Operators {
         let (notices, incidents) = (EventNotices::new(&node.settings), Incidents::load(node));
         let notifications = Notifications::new(&node.settings, &incidents.saved);
         // A group that was stuck is idle now, and may be taken before the first look.
-        incidents::end_those_over(&notifications, node);
+        incidents::end_those_over(&notifications, node, |_, _| true);
         Self { control, notices, notifications, incidents }
     }
 
     /// Ends the incidents that no event will end.
-    pub(super) fn look(&mut self, node: &mut Node) {
+    pub(super) fn look(&mut self, node: &mut Node, is_unproven: impl Fn(&str, &str) -> bool) {
         self.announce(node);
-        incidents::end_those_over(&self.notifications, node);
+        incidents::end_those_over(&self.notifications, node, is_unproven);
     }
 
     /// Goes on with the settings that `node` has by now.

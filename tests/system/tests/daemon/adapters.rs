@@ -278,6 +278,14 @@ fn a_network_without_a_word_is_down_and_moves_nothing() {
         trial.await_that("it is told", |trial| told(trial).contains("alpha fail_standby front"));
         trial.lab().set_carrier("alpha", STANDBY, true).expect("a carrier");
         trial.await_that("it is told", |trial| told(trial).contains("alpha join_standby front"));
+        trial.lab().set_carrier("beta", STANDBY, false).expect("no carrier");
+        trial.await_that("it is told", |trial| told(trial).contains("beta fail_standby front"));
+        trial.stop("beta");
+        trial.lab().set_carrier("beta", STANDBY, true).expect("a carrier");
+        trial.start("beta");
+        trial.await_that("it ends after a restart", |trial| {
+            told(trial).contains("beta join_standby front") && trial.is_good("beta")
+        });
         trial.lab().set_carrier("alpha", SERVICE, false).expect("no carrier");
         trial.await_that("it is told", |trial| told(trial).contains("alpha swap_adapter front"));
         trial.lab().set_carrier("alpha", STANDBY, false).expect("no carrier");

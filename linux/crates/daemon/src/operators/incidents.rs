@@ -12,7 +12,6 @@ use lifesign_node::rehearsal::condition::Cause;
 use lifesign_os::log::Level;
 
 use super::notifications::Notifications;
-use crate::alert::Alert;
 use crate::jobs::{Job, Jobs};
 use crate::node::Node;
 
@@ -71,31 +70,32 @@ fn path(node: &Node) -> PathBuf {
     node.settings.state_dir.join(format!("{}.incidents", node.name()))
 }
 
-/// Announces the end of each open incident whose cause is seen to be gone.
-pub(super) fn end_those_over(notifications: &Notifications, node: &mut Node) {
-    for incident in notifications.open() {
-        if !notifications.is_ending(incident) && is_over(incident, node) {
+/// Announces the end of each open incident whose cause is seen to be gone. `is_unproven` is asked
+/// about a network and its interface.
+pub(super) fn end_those_over(
+    notifications: &Notifications,
+    node: &mut Node,
+    is_unproven: impl Fn(&str, &str) -> bool,
+) {
+    let mut settled = None;
+    for incident in notifications.open().into_iter().filter(|it| !notifications.is_ending(it)) {
+        let (Incident { kind, subject, interface }, settings) = (incident, &node.settings);
+        let is_over = match kind {
+            Kind::Peer => {
+                settings.quorum.members().iter().all(|it| settings.name_of(it) != *subject)
+            }
+            Kind::Group => {
+                let state = settings.group(subject).and_then(|id| node.engine().group(id));
+                state.is_none_or(|it| it.role() == Role::Idle)
+            }
+            Kind::Alert => {
+                !node.journal.has_alert(|_, text| text == subject)
+                    && *settled.get_or_insert_with(|| is_settled(node))
+            }
+            Kind::Network => !is_unproven(subject, interface),
+        };
+        if is_over {
             node.journal.announce(incident.end(), true);
-        }
-    }
-}
-
-fn is_over(Incident { kind, subject, interface }: &Incident, node: &Node) -> bool {
-    let settings = &node.settings;
-    match kind {
-        Kind::Peer => settings.quorum.members().iter().all(|it| settings.name_of(it) != *subject),
-        Kind::Group => {
-            let state = settings.group(subject).and_then(|id| node.engine().group(id));
-            state.is_none_or(|it| it.role() == Role::Idle)
-        }
-        Kind::Alert => !node.journal.has_alert(|_, text| text == subject) && is_settled(node),
-        Kind::Network => {
-            let network = settings.networks.iter().position(|it| it.name == *subject);
-            let fails = node.journal.has_alert(|alert, _| {
-                matches!(alert, Alert::NetworkInterface(at, name)
-                    if Some(*at) == network && (interface.is_empty() || name == interface))
-            });
-            !fails && is_settled(node)
         }
     }
 }

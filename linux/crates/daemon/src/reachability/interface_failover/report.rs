@@ -71,6 +71,20 @@ impl Networks {
         Some(format!("no interface is left on network {}: {}", network.name, list(&said)))
     }
 
+    /// Returns whether an interface of a network is configured, and not proven to work. An empty
+    /// `interface` stands for all of them.
+    pub(crate) fn is_unproven(
+        &self,
+        network: &str,
+        interface: &str,
+        addresses: &Addresses,
+    ) -> bool {
+        let Some(at) = self.0.iter().position(|it| it.name == network) else { return false };
+        let is_meant = |place| ["", &adapter_name(at, place, addresses)].contains(&interface);
+        let meant = self.0[at].verdicts.iter().enumerate().filter(|it| is_meant(it.0));
+        meant.map(|it| it.1.is_proven()).max() == Some(false)
+    }
+
     /// Returns what the status says of every network.
     pub(crate) fn reports(
         &self,
