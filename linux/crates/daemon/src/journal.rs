@@ -161,9 +161,9 @@ impl Journal {
         self.alerts.iter().take(MOST_ALERTS).map(|known| (&known.alert, known.since, &*known.text))
     }
 
-    /// Returns whether any alert is meant, by itself and by what notices call it.
-    pub(super) fn has_alert(&self, is_meant: impl Fn(&Alert, &str) -> bool) -> bool {
-        self.alerts.iter().any(|known| is_meant(&known.alert, &known.subject))
+    /// Returns whether an alert is raised whose notices have this subject.
+    pub(super) fn has_alert(&self, subject: &str) -> bool {
+        self.alerts.iter().any(|known| known.subject == subject)
     }
 
     fn end_raised(&mut self, is_over: impl Fn(&Raised) -> bool) {

@@ -89,8 +89,7 @@ pub(super) fn end_those_over(
                 state.is_none_or(|it| it.role() == Role::Idle)
             }
             Kind::Alert => {
-                !node.journal.has_alert(|_, text| text == subject)
-                    && *settled.get_or_insert_with(|| is_settled(node))
+                !node.journal.has_alert(subject) && *settled.get_or_insert_with(|| is_settled(node))
             }
             Kind::Network => !is_unproven(subject, interface),
         };
