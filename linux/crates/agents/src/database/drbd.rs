@@ -45,7 +45,7 @@ pub(crate) fn run(operation: Operation, request: &Request) -> Result<Reply, Erro
     let resource = &Resource::find(name)?;
     match (operation, resource.status_if_up()?) {
         (Operation::Start, None) => {
-            options::check_file(name, request)?;
+            options::check_to_run(name, request)?;
             resource.attach()?;
         }
         (Operation::Start | Operation::Check | Operation::Validate, _)
@@ -154,7 +154,7 @@ fn promote(resource: &Resource<'_>, status: &Status, request: &Request) -> Resul
     if status.is_primary {
         return Ok(());
     }
-    options::check_file(resource.name, request)?;
+    options::check_to_run(resource.name, request)?;
     resource.disconnect()?;
     let status = resource.status()?;
     resource.keep(Note::Id, &copy_id(resource, &status)?)?;

@@ -13,7 +13,7 @@ pub(super) fn follow(
     status: &Status,
     request: &Request,
 ) -> Result<(), Error> {
-    options::check_file(resource.name, request)?;
+    options::check_to_run(resource.name, request)?;
     resource.pair()?;
     if !status.is_connected() {
         resource.disconnect()?;

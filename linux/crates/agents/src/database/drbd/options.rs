@@ -21,11 +21,25 @@ const DEFAULTS: [(&str, &str); 10] = [
     ("outdate-peer", ""),
 ];
 
+/// Returns the options of a resource. Only a dry run prints those that it inherits from `common`.
+fn dump(name: &str) -> Result<String, Error> {
+    run("drbdadm", &["-d", "dump", name])
+}
+
+/// Fails if the resource must not run. With an unsafe option in `common` it ran under earlier
+/// releases, so only `lifesign check` and the rehearsal object to that.
+pub(super) fn check_to_run(name: &str, request: &Request) -> Result<(), Error> {
+    match check_file(name, request) {
+        Err(Error::Unsafe(_)) if check(&run("drbdadm", &["dump", name])?).is_ok() => Ok(()),
+        checked => checked,
+    }
+}
+
 pub(super) fn check_file(name: &str, request: &Request) -> Result<(), Error> {
     if request.servers()?.len() > 2 {
         return Err(Error::Shape);
     }
-    check(&run("drbdadm", &["dump", name])?)
+    check(&dump(name)?)
 }
 
 pub(super) fn check_kernel(name: &str) -> Result<(), Error> {
@@ -72,7 +86,7 @@ pub(super) fn advice(name: &str, request: &Request) -> Vec<String> {
     });
     let enabled = "systemd starts DRBD too; run `systemctl disable drbd`";
     let enabled = Path::new(ENABLED).exists().then(|| enabled.to_owned());
-    let flushes = run("drbdadm", &["dump", name]).ok().and_then(|text| flush_warning(&text));
+    let flushes = dump(name).ok().and_then(|text| flush_warning(&text));
     checked.err().iter().map(Error::to_string).chain(enabled).chain(flushes).collect()
 }
 
