@@ -27,7 +27,7 @@ const GRACE_OF_START: Duration = Duration::from_millis(50);
 type Answer = Result<Vec<u8>, Fault>;
 
 pub(super) struct ScsiDisk {
-    _claim: File,
+    _claims: Vec<File>,
     pub(super) is_multipath: bool,
     paths: Vec<BlockDevice>,
     notes: Notes,
@@ -59,14 +59,27 @@ impl ScsiDisk {
     }
 
     fn open_with(path: &Path, flags: i32, grace: Duration) -> Result<Self, Error> {
-        let _claim = open(path, flags).map_err(|error| match error {
-            Errno::EBUSY => Error::InUse,
-            Errno::ENOENT | Errno::ENXIO | Errno::ENODEV => Error::Gone,
-            _ => Error::System(error.into()),
-        })?;
-        let device = BlockDevice::find(path).ok_or(Fault::Unsupported)?;
+        let claim = |path: &Path| {
+            open(path, flags).map_err(|error| match error {
+                Errno::EBUSY => Error::InUse,
+                Errno::ENOENT | Errno::ENXIO | Errno::ENODEV => Error::Gone,
+                _ => Error::System(error.into()),
+            })
+        };
+        let device = BlockDevice::find(path);
+        let partitions = device.as_ref().map(BlockDevice::mapped_partitions).unwrap_or_default();
+        let _claims = match claim(path) {
+            Err(Error::InUse) if !partitions.is_empty() => {
+                partitions.iter().map(|it| claim(&it.node())).collect::<Result<_, _>>()?
+            }
+            whole => vec![whole?],
+        };
+        let device = device.ok_or(Fault::Unsupported)?;
         let (is_multipath, paths) = (device.is_mapped(), device.paths());
-        Ok(Self { _claim, is_multipath, paths, notes: Notes::of(&device), grace })
+        if paths.iter().any(BlockDevice::is_mapped) {
+            return Err(Error::Part);
+        }
+        Ok(Self { _claims, is_multipath, paths, notes: Notes::of(&device), grace })
     }
 
     /// Returns whether the reservation keeps a path out.

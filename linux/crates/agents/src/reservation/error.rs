@@ -20,6 +20,8 @@ pub(crate) enum Error {
     /// With the file that remembers it.
     PathGone(PathBuf),
     OnePath,
+    /// It is a partition or a volume on a multipath device.
+    Part,
 }
 
 impl From<Fault> for Error {
@@ -56,6 +58,7 @@ impl fmt::Display for Error {
                 "a path that was down is gone; restore it, or remove {}",
                 note.display()
             ),
+            Self::Part => out.write_str("it is a part of a disk; name the whole multipath device"),
             Self::OnePath => out.write_str("the multipath device has only one path"),
         }
     }

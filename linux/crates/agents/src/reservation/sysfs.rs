@@ -30,13 +30,26 @@ impl BlockDevice {
         let mut systems = ["sys/fs/ext4", "sys/fs/xfs"].map(|it| self.root.join(it)).to_vec();
         systems.extend(entries(&self.root.join("sys/fs/btrfs")).map(|it| it.join("devices")));
         let partitions = entries(&self.folder).filter(|it| it.join("partition").exists());
-        partitions.chain([self.folder.clone()]).any(|part| {
+        let mapped = self.mapped_partitions();
+        let whole = mapped.is_empty().then(|| self.folder.clone());
+        partitions.chain(whole).chain(mapped.into_iter().map(|it| it.folder)).any(|part| {
             let (number, name) = (text(&part.join("dev")), name(&part));
             entries(&part.join("holders")).next().is_some()
                 || systems.iter().any(|system| system.join(&name).exists())
                 || mounts.lines().any(|line| line.split(' ').nth(2) == Some(&number))
                 || swaps.lines().any(|line| line.starts_with(&format!("/dev/{name} ")))
         })
+    }
+
+    /// Returns the devices that kpartx has made of its partitions, if nothing else holds it. They
+    /// have claimed the disk, so whatever uses it claims one of them.
+    pub(super) fn mapped_partitions(&self) -> Vec<Self> {
+        let partition = |folder: PathBuf| {
+            let is_one = text(&folder.join("dm/uuid")).starts_with("part");
+            is_one.then(|| Self { root: self.root.clone(), folder })
+        };
+        let all: Option<_> = entries(&self.folder.join("holders")).map(partition).collect();
+        all.unwrap_or_default()
     }
 
     /// Returns whether device-mapper provides it, as it does a multipath device.
@@ -126,6 +139,19 @@ mod tests {
             ("sys/fs/btrfs/1234/devices/sdb", "", true),
         ] {
             assert_eq!(disk(&[(name, text)]).0.is_in_use(), is_in_use, "{name}: {text}");
+        }
+    }
+
+    #[test]
+    fn the_partitions_of_a_multipath_device_are_no_use_of_it_until_they_are_used() {
+        for (name, text, is_in_use) in [
+            ("sdb/holders/dm-2/dm/uuid", "part2-mpath-36", false),
+            ("sdb/holders/dm-2/dm/uuid", "LVM-abc", true),
+            ("sdb/holders/dm-1/holders/dm-2", "", true),
+            ("sys/fs/xfs/dm-1", "", true),
+        ] {
+            let files = [("sdb/holders/dm-1/dm/uuid", "part1-mpath-36"), (name, text)];
+            assert_eq!(disk(&files).0.is_in_use(), is_in_use, "{name}: {text}");
         }
     }
 
