@@ -159,8 +159,14 @@ pub(crate) fn prove(
         let unregistered = complete(disk.change(paths[0], Change::Unregister(own)));
         return tried.and(unregistered).map(|()| Proof::Unreserved);
     };
-    for path in paths {
-        if disk.is_closed(path)? {
+    // An ALUA port in standby answers about reservations, and takes nothing like a write.
+    let mut answers = Vec::from_iter(paths.into_iter().map(|it| (it, disk.is_closed(it))));
+    answers.retain(|(_, is_closed)| *is_closed != Err(Fault::Down));
+    if answers.is_empty() {
+        return Err(Fault::Down.into());
+    }
+    for (path, is_closed) in answers {
+        if is_closed? {
             continue;
         } else if me.is_some_and(|me| !key::is_of(holder, me)) {
             return Err(Error::Unfenced);

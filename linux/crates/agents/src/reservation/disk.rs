@@ -108,14 +108,17 @@ impl ScsiDisk {
         self.is_multipath && !self.paths[path.0].is_running()
     }
 
-    fn send(&self, path: PathId, command: Command) -> Sent {
+    /// Sends commands one after the other. The answer is that of the last.
+    fn send(&self, path: PathId, commands: Vec<Command>) -> Sent {
         let ((sender, answer), is_awaited) = (mpsc::channel(), Arc::new(()));
         let (node, waiter) = (self.paths[path.0].node(), Arc::downgrade(&is_awaited));
         let flags = if self.is_multipath { libc::O_NONBLOCK } else { 0 };
         if !self.is_given_up(path) {
             thread::spawn(move || {
-                let file = open(&node, flags).map_err(scsi::of_errno);
-                sender.send(file.and_then(|it| command.send(&it, || waiter.strong_count() > 0)))
+                sender.send(open(&node, flags).map_err(scsi::of_errno).and_then(|file| {
+                    let send = |_, it: Command| it.send(&file, || waiter.strong_count() > 0);
+                    commands.into_iter().try_fold(Vec::new(), send)
+                }))
             });
         }
         Sent { path, answer, _is_awaited: is_awaited }
@@ -125,12 +128,14 @@ impl ScsiDisk {
     fn receive(&self, sent: &Sent) -> Option<Answer> {
         match sent.answer.recv_timeout(PAUSE) {
             Err(RecvTimeoutError::Timeout) if !self.is_given_up(sent.path) => None,
+            // One controller of an array can fail alone.
+            Ok(Err(Fault::Failed(..))) if self.paths.len() > 1 => Some(Err(Fault::Down)),
             answer => Some(answer.unwrap_or(Err(Fault::Down))),
         }
     }
 
     fn ask(&self, path: PathId, command: Command) -> Answer {
-        let sent = self.send(path, command);
+        let sent = self.send(path, vec![command]);
         loop {
             if let Some(answer) = self.receive(&sent) {
                 return answer;
@@ -144,7 +149,9 @@ impl Disk for ScsiDisk {
         if self.paths.len() == 1 {
             return vec![Ok(Vec::new())];
         }
-        let send = |at| self.send(PathId(at), Command::identify());
+        // A port answers INQUIRY even while it can do nothing else.
+        let probe = || vec![Command::read(READ_RESERVATION), Command::identify()];
+        let send = |at| self.send(PathId(at), probe());
         let mut waiting: Vec<Sent> = (0..self.paths.len()).map(send).collect();
         let (mut all, mut until) = (vec![Err(Fault::Down); waiting.len()], None);
         while !waiting.is_empty() && until.is_none_or(|until| Instant::now() < until) {

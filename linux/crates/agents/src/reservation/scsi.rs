@@ -29,6 +29,9 @@ const UNIT_ATTENTION: u8 = 6;
 const ABORTED_COMMAND: u8 = 0x0b;
 /// The additional sense code of a disk that the array no longer offers on a path.
 const NO_SUCH_UNIT: u8 = 0x25;
+/// That of a disk that is not ready, and its qualifier while an ALUA port changes its state.
+const UNIT_NOT_READY: u8 = 0x04;
+const IN_TRANSITION: u8 = 0x0a;
 /// Operation codes.
 const INQUIRY: u8 = 0x12;
 const MODE_SELECT_10: u8 = 0x55;
@@ -129,11 +132,11 @@ fn judge(end: &Completion, direction: Direction) -> Result<(), Fault> {
     match (end.status, end.host_status, sense(end)) {
         (GOOD, 0, _) => Ok(()),
         (RESERVATION_CONFLICT, ..) => Err(Fault::Conflict),
-        (.., Some((NOT_READY, _) | (ILLEGAL_REQUEST, NO_SUCH_UNIT))) | (_, 1.., None) => {
+        (.., Some((NOT_READY, ..) | (ILLEGAL_REQUEST, NO_SUCH_UNIT, _))) | (_, 1.., None) => {
             Err(Fault::Down)
         }
-        (.., Some((ILLEGAL_REQUEST, _))) if direction == Direction::ToDisk => Err(Fault::Rejected),
-        (.., Some((ILLEGAL_REQUEST, _))) => Err(Fault::Unsupported),
+        (.., Some((ILLEGAL_REQUEST, ..))) if direction == Direction::ToDisk => Err(Fault::Rejected),
+        (.., Some((ILLEGAL_REQUEST, ..))) => Err(Fault::Unsupported),
         (status, _, sense) => Err(Fault::Failed(status, sense.unwrap_or_default().0)),
     }
 }
@@ -150,13 +153,15 @@ pub(super) const fn of_errno(error: Errno) -> Fault {
 fn is_transient(end: &Completion) -> bool {
     [BUSY, TASK_SET_FULL, TASK_ABORTED].contains(&end.status)
         || RECOVERING.contains(&end.host_status)
-        || matches!(sense(end), Some((UNIT_ATTENTION | ABORTED_COMMAND, _)))
+        || matches!(sense(end), Some((UNIT_ATTENTION | ABORTED_COMMAND, ..)))
+        || sense(end) == Some((NOT_READY, UNIT_NOT_READY, IN_TRANSITION))
 }
 
-/// Returns the sense key and the additional code, from the fixed format or that with descriptors.
-fn sense(end: &Completion) -> Option<(u8, u8)> {
+/// Returns the sense key, the additional code and its qualifier, from either format.
+fn sense(end: &Completion) -> Option<(u8, u8, u8)> {
     let (key, code) = if end.sense[0] & 0x7f >= 0x72 { (1, 2) } else { (2, 12) };
-    (end.status == CHECK_CONDITION).then_some((end.sense[key] & 0x0f, end.sense[code]))
+    let sense = (end.sense[key] & 0x0f, end.sense[code], end.sense[code + 1]);
+    (end.status == CHECK_CONDITION).then_some(sense)
 }
 
 /// Returns what follows the generation and the length as keys, if all of it is there.
@@ -226,6 +231,9 @@ mod tests {
                 (sense[0], sense[key_at], sense[code_at]) = (format, key, code);
                 let end = Completion { status: CHECK_CONDITION, host_status: 0, sense, len: 0 };
                 assert_eq!(judge(&end, Direction::ToDisk), Err(fault));
+                assert!(!is_transient(&end));
+                sense[code_at + 1] = IN_TRANSITION;
+                assert_eq!(is_transient(&Completion { sense, ..end }), key == NOT_READY);
             }
         }
     }
