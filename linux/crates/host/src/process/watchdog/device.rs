@@ -102,6 +102,10 @@ impl Twofold {
 /// least four ticks of 0.6 s.
 pub const TWOFOLD: Twofold = Twofold { identity: "iTCO_wdt", least_s: 3 };
 
+/// That of a Raspberry Pi, and the most seconds that it counts. From Linux 6.8 on its driver takes
+/// more, and programs them modulo 16.
+const RASPBERRY_PI: (&str, i32) = ("Broadcom BCM2835 Watchdog timer", 15);
+
 /// `WDIOS_DISABLECARD`.
 pub const DISABLE: i32 = 1;
 /// `WDIOS_ENABLECARD`.
@@ -187,6 +191,8 @@ impl Device {
     /// As [`set_timeout`](Self::set_timeout).
     pub(crate) fn set_reset(&self, identity: &str, seconds: i32) -> Result<i32, Errno> {
         let rounds = if identity == TWOFOLD.identity { 2 } else { 1 };
+        let seconds =
+            if identity == RASPBERRY_PI.0 { seconds.min(RASPBERRY_PI.1) } else { seconds };
         Ok(self.set_timeout(seconds / rounds)?.saturating_mul(rounds))
     }
 
@@ -349,6 +355,17 @@ mod tests {
         let null = Device::open(Path::new("/dev/null")).unwrap();
         assert_eq!(null.info(), Err(Errno::ENOTTY));
         assert_eq!(nowayout(Path::new("/dev/null")), None);
+    }
+
+    #[test]
+    fn a_raspberry_pi_is_asked_for_no_more_than_it_counts() {
+        for (identity, asked) in [(RASPBERRY_PI.0, 15), ("Software Watchdog", 32)] {
+            let ((near, mut far), mut call) = (UnixStream::pair().unwrap(), [0; 8]);
+            far.write_all(&[0; 2 * ANSWER_LEN]).unwrap();
+            Device { handle: Handle::Program(near) }.set_reset(identity, 32).unwrap();
+            far.read_exact(&mut call).unwrap();
+            assert_eq!(word(&call, 4), asked);
+        }
     }
 
     #[test]

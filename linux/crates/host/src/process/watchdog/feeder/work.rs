@@ -202,6 +202,9 @@ impl Work {
         let opened = Device::open(&self.plan.device).map_err(|error| {
             let busy = error.raw_os_error() == Some(Errno::EBUSY as i32);
             match device::holder().filter(|_| busy) {
+                Some(holder) if holder.starts_with("systemd ") => {
+                    format!("held by {holder}; set its RuntimeWatchdogSec to 0")
+                }
                 Some(holder) => format!("held by {holder}"),
                 None if busy => "held by another program".to_owned(),
                 None => error_text(&error),
