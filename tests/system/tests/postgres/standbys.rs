@@ -149,7 +149,7 @@ fn the_second_site_takes_over_when_the_first_is_lost() {
         let last = site.acknowledged().pop().unwrap().number;
         let has_row = format!("SELECT number FROM rows WHERE number = {last}");
         site.await_that("the row has arrived", |site| !site.sql("gamma", &has_row).is_empty());
-        site.trial.crash("gamma");
+        site.trial.lab().set_cables("gamma", false);
         site.await_rows();
         site.signal_database("alpha", Signal::SIGKILL);
         site.trial.await_nobody();
@@ -158,7 +158,6 @@ fn the_second_site_takes_over_when_the_first_is_lost() {
         site.await_archive(&holder);
         ["alpha", "beta"].into_iter().for_each(|node| site.trial.crash(node));
         site.trial.lab().set_cables("gamma", true);
-        site.trial.start_with("gamma", &site.trial.cluster().directory().join("gamma.toml"));
         site.await_that("it may recover", |site| {
             site.trial.ask("gamma", &["why", "db"]).contains("`lifesign recover")
         });
