@@ -195,6 +195,8 @@ pub struct CheckConfig {
     pub can_watch: bool,
     /// The group whose replica it is about, and the lag at which it fails. Then it runs no job.
     pub(crate) replica: Option<(Option<GroupId>, Duration)>,
+    /// Whether it is about a shared disk, so that its failure may be that of all nodes.
+    pub(crate) is_shared: bool,
 }
 
 #[cfg(feature = "__internal")]
@@ -202,6 +204,11 @@ impl CheckConfig {
     /// Makes it a check of this node's replica of a group. Without the group it fails.
     pub const fn set_replica(&mut self, group: Option<GroupId>, max_lag: Duration) {
         self.replica = Some((group, max_lag));
+    }
+
+    /// Sets whether it is about a shared disk.
+    pub const fn set_shared(&mut self, is_shared: bool) {
+        self.is_shared = is_shared;
     }
 }
 

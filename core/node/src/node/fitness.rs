@@ -71,7 +71,7 @@ impl<E: Driven> Node<E> {
     #[must_use]
     pub fn why_unready(&self, id: GroupId) -> Option<Unready> {
         let checks = &self.group(id).filter(|it| it.has_standing())?.checks;
-        let (lost, is_damped) = (checks.lost_weight(), self.is_damped(id));
+        let (lost, is_damped) = (checks.lost_weight(), self.is_damped(id) || self.awaits_disk(id));
         match self.better_node(id, (self.me(), lost), &self.standings_of_others(id)) {
             _ if !checks.is_ready() && !is_damped => Some(Unready::Checks),
             #[cfg(feature = "__internal")]
@@ -136,6 +136,17 @@ impl<E: Driven> Node<E> {
         matches!(role, Some(Role::Starting(_) | Role::Holding { .. }))
             && self.group(id).is_some_and(|it| !it.checks.damper.stays_unfit(self.now))
             && self.group(id).is_some_and(|it| keeps(it) && !it.is_forbidden_by_check())
+    }
+
+    /// Returns whether this node holds a group whose shared disk may have stalled for all nodes.
+    /// They notice a stall, and its end, one after the other, and a move would fence the holder.
+    pub(super) fn awaits_disk(&self, id: GroupId) -> bool {
+        let Some(checks) = self.group(id).map(|it| &it.checks) else { return false };
+        checks.has_failed()
+            && checks.failed(false).all(|(_, it)| it.config.is_shared)
+            && !checks.damper.stays_unfit(self.now)
+            && self.engine.group(id).is_some_and(|it| matches!(it.role(), Role::Holding { .. }))
+            && !self.group(id).is_some_and(Group::is_forbidden_by_check)
     }
 
     /// Returns whether a group would return to this server, and is not to do so yet.

@@ -112,7 +112,7 @@ impl<E: Driven> Node<E> {
 
     /// Returns whether this holder provably does not serve a group, and a standby provably could.
     pub(super) fn yields(&self, id: GroupId) -> bool {
-        if self.rehearsing.summary.unserved.is_empty() {
+        if self.rehearsing.summary.unserved.is_empty() || self.awaits_disk(id) {
             return false;
         }
         let family = self.family(id);

@@ -175,6 +175,7 @@ fn check(check: &Check, settings: &Config) -> CheckConfig {
     config.timeout = check.limit + CHECK_GRACE + CHECK_SLACK;
     (config.rise, config.fall, config.weight) = (check.rise, check.fall, check.weight);
     config.can_watch = matches!(check.probe, Probe::Process(_));
+    config.set_shared(matches!(check.probe, Probe::Disk(_)));
     if let Probe::Replica { group, max_lag } = &check.probe {
         config.set_replica(settings.group(group), *max_lag);
     }

@@ -114,6 +114,9 @@ pub struct Setup {
     /// What the failure of a health check weighs; without a weight its server is not ready.
     #[serde(default)]
     pub weight: Option<u16>,
+    /// Whether that check is about a shared disk.
+    #[serde(default)]
+    pub checks_disk: bool,
     /// Whether an agent can reboot each server.
     #[serde(default)]
     pub has_fence_agents: bool,
@@ -159,6 +162,7 @@ impl Setup {
             without_services: Vec::new(),
             has_replicas: false,
             weight: None,
+            checks_disk: false,
             has_fence_agents: false,
             requires_ready: false,
             action_us: None,
@@ -260,6 +264,7 @@ impl Setup {
         (check.interval, check.timeout) = (heartbeat.times(8), heartbeat.times(20));
         (check.rise, check.fall, check.can_watch) = (1, 1, true);
         check.weight = self.weight;
+        check.set_shared(self.checks_disk);
         let mut action = node::ActionConfig::default();
         action.states = lifesign_node::actions::State::ALL.into();
         let mut replica = ReplicaConfig::default();

@@ -65,6 +65,23 @@ fn nobody_says_good_while_a_peer_fails_a_check_with_a_weight() {
 }
 
 #[test]
+fn a_shared_disk_that_stalls_moves_its_group_only_if_the_holder_alone_has_lost_it() {
+    let setup = Setup { checks_disk: true, ..Setup::standard(2, 1) };
+    for mut world in with_and_without_rehearsal(&setup) {
+        for (host, change, millis, holder) in [
+            (0, Order::Unready, 3000, 0),
+            (1, Order::Unready, 20_000, 0),
+            (1, Order::Ready, 6000, 0),
+            (0, Order::Ready, 12_000, 0),
+            (0, Order::Unready, 12_000, 1),
+        ] {
+            order(&mut world, host, change);
+            expect_holder(&mut world, millis, Some(holder));
+        }
+    }
+}
+
+#[test]
 fn a_start_is_not_good_before_its_monitor_has_succeeded() {
     let mut world = World::running(Setup::standard(2, 1), 1);
     expect_holder(&mut world, 8000, Some(0));

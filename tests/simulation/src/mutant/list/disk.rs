@@ -95,6 +95,15 @@ pub(super) const MUTANTS: &[Mutant] = &[
         }],
     ),
     caught(
+        "mounted-partition-unseen",
+        "R1: A multipath device is in use while one of its partitions is.",
+        &[Change {
+            file: "linux/crates/agents/src/reservation/sysfs.rs",
+            find: "mapped.into_iter().map(",
+            replace: "mapped.into_iter().take(0).map(",
+        }],
+    ),
+    caught(
         "loser-stays-registered",
         "R2: A node that has not won the disk unregisters.",
         &[Change {
