@@ -143,7 +143,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "A holder that provably does not serve yields.",
         &[Change {
             file: "core/node/src/node/yielding.rs",
-            find: "if self.rehearsing.summary.unserved.is_empty() {",
+            find: "if self.rehearsing.summary.unserved.is_empty() || self.awaits_disk(id) {",
             replace: "if self.rehearsing.is_on {",
         }],
     ),
