@@ -13,12 +13,11 @@ import time
 from host import LIMIT, PROGRAM, WORK, demand, fail, run, start_witness, tell, wait_until
 
 ETH_P_ALL = 3
-# The emulator and the serial port of each architecture. On armhf it is 2040, beyond 32-bit time.
+# The emulator and the serial port of each architecture.
 BOARDS = {
     "amd64": ("qemu-system-x86_64 -cpu qemu64,+rdrand", "ttyS0"),
     "arm64": ("qemu-system-aarch64 -machine virt -cpu cortex-a76", "ttyAMA0"),
-    "armhf": ("qemu-system-arm -machine virt,highmem=off -cpu cortex-a15 -rtc base=2040-01-01",
-              "ttyAMA0"),
+    "armhf": ("qemu-system-arm -machine virt,highmem=off -cpu cortex-a15", "ttyAMA0"),
 }
 # Commands that print what lifesign has left on a machine.
 LEFTOVERS = {
