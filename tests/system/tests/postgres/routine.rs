@@ -136,14 +136,19 @@ fn slots_of_backup_programs_are_made_again_after_a_crash() {
     installed(2, |site| {
         begin_on_alpha(site);
         site.sql("alpha", "SELECT pg_create_physical_replication_slot('barman', true)");
-        site.await_that("the standby knows it", |site| {
+        site.sql("alpha", "SELECT pg_create_physical_replication_slot('surplus', true)");
+        // Of the ten slots of beta, two stay free.
+        let own = "SELECT pg_create_physical_replication_slot('s' || generate_series(1, 8))";
+        site.sql("beta", own);
+        site.await_that("the standby knows them", |site| {
             let note = "cat /var/lib/postgresql/15/main.lifesign/physical-slots || true";
-            site.shell("beta", note).contains("barman")
+            site.shell("beta", note).contains("surplus")
         });
         site.trial.crash("alpha");
         site.audit();
         let slots = "SELECT slot_name FROM pg_replication_slots WHERE restart_lsn IS NOT NULL";
         site.await_that("it keeps WAL", |site| site.sql("beta", slots) == "barman");
+        await_warning(site, "beta", "surplus");
     });
 }
 

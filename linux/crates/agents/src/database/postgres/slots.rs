@@ -3,6 +3,8 @@
 //! A standby has a permanent slot on its primary only where PostgreSQL needs that to synchronise
 //! logical slots. Slot names have only small letters, digits and `_`, so they need no quoting.
 
+use std::path::Path;
+
 use super::access::SNAPSHOT;
 use super::error::Result;
 use super::files;
@@ -13,7 +15,7 @@ use super::warning::Warning;
 
 /// A file of ours: the slots here were made on a primary.
 pub(super) const OF_PRIMARY: &str = "slots-of-primary";
-/// A file of ours with the logical slots that the new primary lacked.
+/// A file of ours with the slots that the new primary lacked.
 const LOST: &str = "lost-slots";
 /// A file of ours with the users' physical slots on the primary that this standby follows.
 const PHYSICAL: &str = "physical-slots";
@@ -32,11 +34,29 @@ fn create(primary: &mut Session, name: &str) -> Result<()> {
     primary.ask(&format!("SELECT {call} WHERE NOT EXISTS ({slot})")).map(drop)
 }
 
-/// Leaves one slot free for a standby.
-fn create_if_spare(primary: &mut Session, name: &str) -> Result<()> {
+/// Makes the `physical` slots of a former primary anew, as far as one stays free for a standby, and
+/// notes which slots the `primary` lacks then. A new `logical` one would hide that its consumer
+/// misses changes.
+fn carry_over(
+    instance: &Instance,
+    primary: &mut Session,
+    physical: &[String],
+    logical: &[String],
+) -> Result<()> {
     let spare = "current_setting('max_replication_slots')::int - count(*)";
-    let has_spare = primary.is(&format!("SELECT {spare} > 1 FROM pg_replication_slots"))?;
-    if has_spare { create(primary, name) } else { Ok(()) }
+    for name in physical {
+        if primary.is(&format!("SELECT {spare} > 1 FROM pg_replication_slots"))? {
+            create(primary, name)?;
+        }
+    }
+    let (note, theirs) = (instance.own.join(LOST), names(primary, "true")?);
+    let mut lost = [physical, logical, &noted(&note)].concat();
+    lost.retain(|name| !theirs.contains(name));
+    if lost.is_empty() { Ok(()) } else { files::write(&note, lost.join("\n")).map(drop) }
+}
+
+fn noted(note: &Path) -> Vec<String> {
+    files::text(note).unwrap_or_default().lines().map(str::to_owned).collect()
 }
 
 fn drop_inactive(session: &mut Session, condition: &str) -> Result<()> {
@@ -77,23 +97,17 @@ pub(super) fn release(
     Ok(())
 }
 
-/// On a former primary: drops the slots that no consumer can reach any more. Physical ones are made
-/// anew on the `primary`. A new logical one would hide that its consumer misses changes.
+/// On a former primary: carries its slots over, and drops those that no consumer can reach any
+/// more. The `primary` has not noted the newest.
 pub(super) fn hand_over(instance: &Instance, primary: &mut Session) -> Result<()> {
     let marker = instance.own.join(OF_PRIMARY);
     if !marker.exists() {
         return Ok(());
     }
-    let (mut own, theirs) = (Session::local(instance)?, names(primary, "true")?);
+    let mut own = Session::local(instance)?;
     let users = format!("NOT active AND NOT starts_with(slot_name, '{STANDBY_PREFIX}')");
-    for name in names(&mut own, &format!("slot_type = 'physical' AND {users}"))? {
-        create_if_spare(primary, &name)?;
-    }
-    let mut lost = names(&mut own, &users)?;
-    lost.retain(|name| !theirs.contains(name));
-    if !lost.is_empty() {
-        files::write(&instance.own.join(LOST), lost.join("\n"))?;
-    }
+    let mut of_type = |kind| names(&mut own, &format!("slot_type = '{kind}' AND {users}"));
+    carry_over(instance, primary, &of_type("physical")?, &of_type("logical")?)?;
     drop_inactive(&mut own, "NOT is_synced")?;
     files::remove(&marker)
 }
@@ -108,8 +122,10 @@ pub(super) fn note_physical(instance: &Instance, primary: &mut Session) -> Resul
 /// On a primary: makes the slots that it has noted as a standby, once.
 pub(super) fn inherit_physical(instance: &Instance, session: &mut Session) -> Result<()> {
     let note = instance.own.join(PHYSICAL);
-    let Ok(noted) = files::text(&note) else { return Ok(()) };
-    noted.lines().try_for_each(|name| create_if_spare(session, name))?;
+    if !note.exists() {
+        return Ok(());
+    }
+    carry_over(instance, session, &noted(&note), &[])?;
     files::remove(&note)
 }
 
