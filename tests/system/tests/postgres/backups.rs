@@ -40,9 +40,11 @@ fn a_full_archive_is_shown_and_completed_by_a_new_copy_after_a_crash() {
 fn an_archive_that_a_standby_has_no_way_to_read_is_not_verified() {
     installed(2, |site| {
         site.archive_by("archive_command = 'cp %p /srv/'");
+        site.set("beta", "work_mem = 5MB");
         begin_on_alpha(site);
         site.await_archive("alpha");
-        assert!(site.trial.ask("beta", &["rehearse"]).contains("restore_command"));
+        let said = site.trial.ask("beta", &["rehearse"]);
+        assert!(said.contains("restore_command") && said.contains("work_mem"), "{said}");
     });
 }
 

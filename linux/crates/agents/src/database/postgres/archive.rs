@@ -28,10 +28,8 @@ use super::{files, poll, processes};
 const UNARCHIVED: &str = "unarchived";
 /// A file of ours with the name of such a file that was gone at the promotion.
 const GAP: &str = "archive-gap";
-/// A file of ours with what a standby's last try to fetch an archived file has shown: [`FOUND`],
-/// the name of a file that it has not found, or nothing.
+/// A file of ours with a [`Probe`].
 const PROBED: &str = "archive-probe";
-const FOUND: &str = "found";
 /// How long a promotion waits for an answer of the archive, which may have died with the primary.
 const HISTORY_TIMEOUT: Duration = Duration::from_secs(2);
 /// How often a standby fetches a file from the archive while that works.
@@ -39,6 +37,35 @@ const PROBE_INTERVAL: Duration = Duration::from_secs(600);
 /// How long a file may wait for the archiver.
 const LONGEST_WAIT: Duration = Duration::from_secs(60);
 const SEGMENT_SIZE: &str = "SELECT bytes_per_wal_segment FROM pg_control_init()";
+
+/// What a standby's last try to fetch an archived file has shown.
+#[derive(Debug, PartialEq, Eq)]
+enum Probe {
+    Unknown,
+    Found,
+    /// With the name of the file.
+    Missing(String),
+}
+
+impl Probe {
+    const FOUND: &str = "found";
+
+    fn read(instance: &Instance) -> Self {
+        match files::text(&instance.own.join(PROBED)).unwrap_or_default().as_str() {
+            "" => Self::Unknown,
+            Self::FOUND => Self::Found,
+            name => Self::Missing(name.to_owned()),
+        }
+    }
+
+    fn text(&self) -> &str {
+        match self {
+            Self::Unknown => "",
+            Self::Found => Self::FOUND,
+            Self::Missing(name) => name,
+        }
+    }
+}
 
 fn is_on(session: &mut Session) -> Result<bool> {
     session.is("current_setting('archive_mode') = 'on'")
@@ -221,10 +248,10 @@ pub(super) fn probe(
     deadline: Instant,
 ) -> Result<Option<Warning>> {
     let note = instance.own.join(PROBED);
-    let mut result = files::text(&note).unwrap_or_default();
-    let is_missing = |result: &str| !["", FOUND].contains(&result);
+    let mut result = Probe::read(instance);
+    let is_missing = matches!(result, Probe::Missing(_));
     let age = note.metadata().and_then(|it| it.modified()).ok().and_then(|it| it.elapsed().ok());
-    let rest = if is_missing(&result) { PROBE_INTERVAL / 60 } else { PROBE_INTERVAL };
+    let rest = if is_missing { PROBE_INTERVAL / 60 } else { PROBE_INTERVAL };
     if age.is_none_or(|age| age >= rest) {
         let name = primary.ask(
             "SELECT last_archived_wal FROM pg_stat_archiver \
@@ -232,23 +259,28 @@ pub(super) fn probe(
         )?;
         // A new primary has archived nothing yet.
         if name.is_empty() {
-            return if result == FOUND { Ok(None) } else { files::remove(&note).map(|()| None) };
+            return if result == Probe::Found {
+                Ok(None)
+            } else {
+                files::remove(&note).map(|()| None)
+            };
         }
         // One of several places may be the file's temporary name.
         match look_up(instance, &name, deadline, |path| path.exists())?.into_iter().max() {
-            Some(true) => FOUND.clone_into(&mut result),
-            Some(false) => result = name,
-            None if result == FOUND => result.clear(),
-            None => {}
+            Some(true) => result = Probe::Found,
+            Some(false) => result = Probe::Missing(name),
+            None if is_missing => {}
+            None => result = Probe::Unknown,
         }
-        fs::write(&note, &result).at(&note)?;
+        fs::write(&note, result.text()).at(&note)?;
     }
-    Ok(is_missing(&result).then_some(Warning::ArchiveUnshared(result)))
+    let Probe::Missing(name) = result else { return Ok(None) };
+    Ok(Some(Warning::ArchiveUnshared(name)))
 }
 
 /// Says so if no [`probe`] has shown that this standby reaches the archive.
 pub(super) fn unproved(instance: &Instance) -> Option<Warning> {
-    let is_found = files::text(&instance.own.join(PROBED)).is_ok_and(|it| it == FOUND);
+    let is_found = Probe::read(instance) == Probe::Found;
     (instance.config.is_on("archive_mode") && !is_found).then_some(Warning::ArchiveUnproved)
 }
 
