@@ -247,6 +247,15 @@ pub(super) const MUTANTS: &[Mutant] = &[
         }],
     ),
     caught(
+        "archived-timeline-used-again",
+        "A promotion takes no timeline that the archive has.",
+        &[Change {
+            file: "linux/crates/agents/src/database/postgres/history.rs",
+            find: "..u32::MAX).skip(1)",
+            replace: "..u32::MAX).skip(1).take(1)",
+        }],
+    ),
+    caught(
         "remote-is-waited-for",
         "No write waits for a remote replica.",
         &[Change {

@@ -157,16 +157,12 @@ pub(super) fn skip_timelines(instance: &Instance, deadline: Instant) -> Result<(
         return Ok(());
     }
     let has_text = |path: &Path| path.metadata().is_ok_and(|it| it.len() > 0);
-    for timeline in (History::local(instance)?.timeline()..u32::MAX).skip(1) {
-        let (name, now) = (format!("{timeline:08X}.history"), Instant::now());
-        if now >= deadline
-            || !look_up(instance, &name, now + HISTORY_TIMEOUT, has_text)?.contains(&true)
-        {
-            break;
-        }
-        files::write(&wal(instance, &name), PLACEHOLDER)?;
-    }
-    Ok(())
+    let taken = History::local(instance)?.later_in_archive(|name| {
+        let now = Instant::now();
+        Ok(now < deadline
+            && look_up(instance, name, now + HISTORY_TIMEOUT, has_text)?.contains(&true))
+    })?;
+    taken.iter().try_for_each(|name| files::write(&wal(instance, name), PLACEHOLDER).map(drop))
 }
 
 /// After a promotion: has the archiver take what earlier primaries have left. A node that has

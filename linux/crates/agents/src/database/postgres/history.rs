@@ -82,6 +82,17 @@ impl History {
         shared.map(|it| it[0] * size).collect()
     }
 
+    /// Returns the history files of the next timelines, up to the first that the archive lacks.
+    pub(super) fn later_in_archive(
+        &self,
+        is_archived: impl Fn(&str) -> Result<bool>,
+    ) -> Result<Vec<String>> {
+        let names = (self.timeline()..u32::MAX).skip(1).map(|it| format!("{it:08X}.history"));
+        names
+            .map_while(|name| is_archived(&name).map(|it| it.then_some(name)).transpose())
+            .collect()
+    }
+
     /// Returns the files of earlier timelines that a restore needs, from the name `first` on.
     pub(super) fn inherited(&self, first: &str, size: u64) -> Vec<String> {
         let own = self.0.last().map_or(0, |(_, begin)| begin / size);
@@ -152,6 +163,16 @@ mod tests {
         }
         assert_eq!(history.inherited(&name(1, 3), 1 << 24), all[1..]);
         assert!(history.inherited(&name(3, 5), 1 << 24).is_empty());
+    }
+
+    #[test]
+    fn a_promotion_skips_each_later_timeline_of_the_archive() {
+        let archive = ["00000009.history", "0000000A.history", "0000000B.history"];
+        for (timeline, from) in [(8, 0), (9, 1), (11, 3)] {
+            let history = History::parse(timeline, "1 0/100").unwrap();
+            let later = history.later_in_archive(|name| Ok(archive.contains(&name)));
+            assert_eq!(later.unwrap(), archive[from..]);
+        }
     }
 
     #[test]
