@@ -123,7 +123,7 @@ fn change_and_read_back(zone: &mut impl Zone, change: &Change) -> Result<bool, F
     let is_old =
         |text: Option<String>| text == change.was && text.as_ref() != Some(&change.becomes);
     let mut pauses = READ_BACK_PAUSES.into_iter();
-    while zone.beside().is_ok_and(is_old) {
+    while is_old(zone.beside()?) {
         match pauses.next() {
             Some(pause) => thread::sleep(Duration::from_millis(pause)),
             None if is_made => return Err(Failure::Silent(UNSHOWN.to_owned())),

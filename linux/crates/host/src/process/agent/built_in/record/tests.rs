@@ -10,6 +10,8 @@ struct Table {
     /// What others write, the last first.
     others: Vec<&'static str>,
     is_silent: bool,
+    /// How many questions for the text it answers before it falls silent.
+    answers: Option<usize>,
     /// How many answers after a change still have the old text, and those that are left.
     lag: usize,
     stale: Vec<Option<String>>,
@@ -17,9 +19,10 @@ struct Table {
 
 impl Zone for Table {
     fn beside(&mut self) -> Result<Option<String>, Failure> {
-        if self.is_silent {
+        if self.is_silent || self.answers == Some(0) {
             return Err(Failure::Silent("no answer".to_owned()));
         }
+        self.answers = self.answers.map(|left| left - 1);
         Ok(self.stale.pop().unwrap_or_else(|| self.beside.clone()))
     }
 
@@ -150,4 +153,13 @@ fn a_start_ends_only_when_the_answers_show_it() {
 fn a_change_that_never_shows_fails_a_start() {
     let mut zone = Table { lag: 100, ..having("token=1 node=beta") };
     take(&mut zone, &holder(2, "alpha"), &ip("10.0.0.1")).unwrap_err();
+}
+
+#[test]
+fn silence_after_an_update_fails_a_start_and_no_stop() {
+    for answers in [Some(1), Some(2)] {
+        let zone = || Table { lag: 3, answers, ..having("token=1 node=beta") };
+        take(&mut zone(), &holder(2, "alpha"), &ip("10.0.0.1")).unwrap_err();
+        give_up(&mut zone(), &holder(1, "beta")).unwrap();
+    }
 }
