@@ -87,6 +87,14 @@ pub enum Fault {
     NoSuspension,
 }
 
+impl Fault {
+    /// Returns whether another path may still work. One controller of an array can fail alone.
+    #[must_use]
+    pub const fn is_of_path(self) -> bool {
+        matches!(self, Self::Down | Self::Failed(..))
+    }
+}
+
 /// What a node has noted of a path.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum PathState {
@@ -136,7 +144,7 @@ pub async fn inspect(disk: &mut impl Disk, own: Option<Key>) -> Result<Paths, Fa
     if identities.iter().flatten().any(|it| Some(it) != first) {
         return Err(Fault::DifferentDisks);
     }
-    let mut paths = Paths::default();
+    let (mut paths, mut last) = (Paths::default(), Fault::Down);
     for (path, identity) in (0..).map(PathId).zip(identities) {
         let tried = match (identity, own) {
             (Ok(_), Some(own)) => other_keys(disk, path, own).await.map(drop),
@@ -144,11 +152,14 @@ pub async fn inspect(disk: &mut impl Disk, own: Option<Key>) -> Result<Paths, Fa
         };
         match tried {
             Ok(()) => paths.up.push(path),
-            Err(Fault::Down) => paths.down.push(path),
+            Err(fault) if fault.is_of_path() => {
+                paths.down.push(path);
+                last = fault;
+            }
             Err(fault) => return Err(fault),
         }
     }
-    if paths.up.is_empty() { Err(Fault::Down) } else { Ok(paths) }
+    if paths.up.is_empty() { Err(last) } else { Ok(paths) }
 }
 
 /// Makes this node the only writer, under the key of a new turn.
@@ -157,7 +168,7 @@ pub async fn inspect(disk: &mut impl Disk, own: Option<Key>) -> Result<Paths, Fa
 /// It is not known to be that.
 pub async fn take(disk: &mut impl Disk, own: Key) -> Result<(), Fault> {
     let Paths { up, mut down } = inspect(disk, Some(own)).await?;
-    let mut is_won = false;
+    let (mut is_won, mut last) = (false, Fault::Down);
     for path in up {
         let tried =
             if is_won { join(disk, path, own).await } else { displace(disk, path, own).await };
@@ -169,7 +180,11 @@ pub async fn take(disk: &mut impl Disk, own: Key) -> Result<(), Fault> {
             Err(Fault::Down) => down.push(path),
             Err(fault) => {
                 let _or_by_the_next_winner = withdraw(disk, path, own).await;
-                return Err(fault);
+                if !fault.is_of_path() {
+                    return Err(fault);
+                }
+                down.push(path);
+                last = fault;
             }
         }
     }
@@ -177,7 +192,7 @@ pub async fn take(disk: &mut impl Disk, own: Key) -> Result<(), Fault> {
     for path in down.into_iter().filter(|_| is_won) {
         let _by_the_monitor = disk.set_state(path, PathState::Suspended).await;
     }
-    if is_won { Ok(()) } else { Err(Fault::Down) }
+    if is_won { Ok(()) } else { Err(last) }
 }
 
 /// Verifies that this node has the reservation, and registers the paths that lack its key.
@@ -189,7 +204,10 @@ pub async fn keep(disk: &mut impl Disk, own: Key) -> Result<(), Fault> {
     let mut outcome = Err(Fault::Down);
     for path in up {
         match tend(disk, path, own).await {
-            Err(Fault::Down) => down.push(path),
+            Err(fault) if fault.is_of_path() => {
+                down.push(path);
+                outcome = outcome.or(Err(fault));
+            }
             tended => outcome = Ok(tended?),
         }
     }

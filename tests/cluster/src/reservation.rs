@@ -23,6 +23,8 @@ pub struct Path {
     pub key: Option<Key>,
     /// Whether commands get no answer.
     pub is_down: bool,
+    /// Whether its controller then answers with a hardware error instead.
+    pub reports_errors: bool,
     /// Whether the multipath device lacks it.
     pub is_absent: bool,
     /// The disk to which it leads.
@@ -116,7 +118,9 @@ impl View<'_> {
         })
         .await;
         let at = self.paths[path.0];
-        if self.san.borrow().paths[self.node][at].is_down { Err(Fault::Down) } else { Ok(at) }
+        let Path { is_down, reports_errors, .. } = self.san.borrow().paths[self.node][at];
+        let fault = if reports_errors { Fault::Failed(2, 4) } else { Fault::Down };
+        if is_down { Err(fault) } else { Ok(at) }
     }
 }
 
@@ -225,7 +229,10 @@ pub fn play(seed: u64) -> u64 {
                     .iter_mut()
                     .for_each(|it| it.state = PathState::Unknown);
             }
-            3..6 => san.borrow_mut().paths[node][at].is_down = true,
+            kind @ 3..6 => {
+                let path = &mut san.borrow_mut().paths[node][at];
+                (path.is_down, path.reports_errors) = (true, kind == 5);
+            }
             6 | 7 => san.borrow_mut().deliver((node, at)),
             8 => san.borrow_mut().paths[node][at].late.clear(),
             9..20 => {

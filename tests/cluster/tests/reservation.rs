@@ -44,8 +44,10 @@ fn each_turn_has_one_writer() {
 
 #[test]
 fn a_path_that_fails_at_any_moment_of_a_start_is_no_obstacle_and_returns_with_the_key() {
-    for (path, moment) in (0..ALL).flat_map(|moment| [(0, moment), (1, moment)]) {
+    let kinds = [(0, false), (0, true), (1, false), (1, true)];
+    for ((path, reports_errors), moment) in (0..ALL).flat_map(|at| kinds.map(|it| (it, at))) {
         let san = &RefCell::<San>::default();
+        san.borrow_mut().paths[1][path].reports_errors = reports_errors;
         start(san, 0, 1).unwrap();
         let mut agent = Agent::start(san, 1, 2);
         let early = agent.run(moment);

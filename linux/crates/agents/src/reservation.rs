@@ -86,7 +86,9 @@ fn monitor(path: &Path, own: Key) -> Result<(), Error> {
     loop {
         let disk = &mut ScsiDisk::open(path)?;
         match complete(reservation::keep(disk, own)) {
-            Err(Error::Disk(Fault::Down)) if disk.is_multipath && Instant::now() < until => {
+            Err(Error::Disk(fault))
+                if fault.is_of_path() && disk.is_multipath && Instant::now() < until =>
+            {
                 thread::sleep(RETRY);
             }
             outcome => return outcome,
@@ -161,9 +163,9 @@ pub(crate) fn prove(
     };
     // An ALUA port in standby answers about reservations, and takes nothing like a write.
     let mut answers = Vec::from_iter(paths.into_iter().map(|it| (it, disk.is_closed(it))));
-    answers.retain(|(_, is_closed)| *is_closed != Err(Fault::Down));
-    if answers.is_empty() {
-        return Err(Fault::Down.into());
+    let works = |(_, it): &(PathId, Result<bool, Fault>)| !it.is_err_and(Fault::is_of_path);
+    if answers.iter().any(works) {
+        answers.retain(works);
     }
     for (path, is_closed) in answers {
         if is_closed? {

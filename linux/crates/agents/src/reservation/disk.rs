@@ -67,9 +67,10 @@ impl ScsiDisk {
             })
         };
         let device = BlockDevice::find(path);
-        let partitions = device.as_ref().map(BlockDevice::mapped_partitions).unwrap_or_default();
         let _claims = match claim(path) {
-            Err(Error::InUse) if !partitions.is_empty() => {
+            Err(Error::InUse) => {
+                let partitions = device.as_ref().map(BlockDevice::mapped_partitions);
+                let partitions = partitions.filter(|it| !it.is_empty()).ok_or(Error::InUse)?;
                 partitions.iter().map(|it| claim(&it.node())).collect::<Result<_, _>>()?
             }
             whole => vec![whole?],
@@ -128,8 +129,6 @@ impl ScsiDisk {
     fn receive(&self, sent: &Sent) -> Option<Answer> {
         match sent.answer.recv_timeout(PAUSE) {
             Err(RecvTimeoutError::Timeout) if !self.is_given_up(sent.path) => None,
-            // One controller of an array can fail alone.
-            Ok(Err(Fault::Failed(..))) if self.paths.len() > 1 => Some(Err(Fault::Down)),
             answer => Some(answer.unwrap_or(Err(Fault::Down))),
         }
     }
