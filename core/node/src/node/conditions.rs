@@ -27,6 +27,19 @@ impl<E: Driven> Node<E> {
         self.table()
     }
 
+    /// Returns whether an alert that is missing since the start is good news: all is proved well,
+    /// or this node has had its time and has a result of each of its tests.
+    #[cfg(feature = "__internal")]
+    #[must_use]
+    pub fn has_settled_alerts(&self) -> bool {
+        /// How long after a start an alert may take to be raised again.
+        const SETTLING: Duration = Duration::from_millis(60_000);
+        let (all, is_late) = (self.table().conditions, self.now.since(self.started) >= SETTLING);
+        let mut findings = all.iter().filter(|it| it.0.state.is_finding());
+        !all.is_empty()
+            && findings.all(|(it, of)| is_late && (*of != self.me() || it.cause != Cause::Untested))
+    }
+
     pub(super) fn table(&self) -> Table {
         let mut table = Table::default();
         if !self.rehearsing.is_on {

@@ -141,6 +141,16 @@ fn tests_that_hang_or_come_late_are_not_good_and_move_nothing() {
 }
 
 #[test]
+fn a_missing_alert_is_good_news_only_once_all_is_proved_or_has_had_its_time() {
+    let is_settled = |world: &World| world.daemon(0).unwrap().has_settled_alerts();
+    assert!(is_settled(&after(pair(), &[])));
+    let mut world = after(pair(), &[(1, Mishap::Hang)]);
+    assert!(!is_settled(&world));
+    world.run_for(60_000 * MS);
+    assert!(is_settled(&world));
+}
+
+#[test]
 fn a_result_from_another_role_does_not_count() {
     let mut world = after(pair(), &[]);
     (0..2).for_each(|host| world.set_mishap(host, Mishap::Hang, true));

@@ -8,7 +8,6 @@ use lifesign_control::incident::Incident;
 use lifesign_control::notice::Kind;
 use lifesign_core::group::Role;
 use lifesign_core::time::{Duration, Instant};
-use lifesign_node::rehearsal::condition::Cause;
 use lifesign_os::log::Level;
 
 use super::notifications::Notifications;
@@ -17,8 +16,6 @@ use crate::node::Node;
 
 /// The file's first line. The incidents follow in postcard's format.
 const HEADER: &[u8] = b"lifesign incidents, version 1\n";
-/// How long after a start an alert may take to be raised again.
-const SETTLING: Duration = Duration::from_millis(60_000);
 /// When a write that has failed is repeated.
 const RETRY: Duration = Duration::from_millis(60_000);
 
@@ -89,7 +86,8 @@ pub(super) fn end_those_over(
                 state.is_none_or(|it| it.role() == Role::Idle)
             }
             Kind::Alert => {
-                !node.journal.has_alert(subject) && *settled.get_or_insert_with(|| is_settled(node))
+                !node.journal.has_alert(subject)
+                    && *settled.get_or_insert_with(|| node.core.has_settled_alerts())
             }
             Kind::Network => !is_unproven(subject, interface),
         };
@@ -97,14 +95,4 @@ pub(super) fn end_those_over(
             node.journal.announce(incident.end(), true);
         }
     }
-}
-
-/// Returns whether a missing alert is good news: all is proved well, or this node has had its time
-/// and has a result of each of its tests.
-fn is_settled(node: &Node) -> bool {
-    let all = node.core.conditions().conditions;
-    let is_late = node.now.since(node.started) >= SETTLING;
-    let mut findings = all.iter().filter(|it| it.0.state.is_finding());
-    !all.is_empty()
-        && findings.all(|(it, of)| is_late && (*of != node.id || it.cause != Cause::Untested))
 }
