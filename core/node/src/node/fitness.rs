@@ -134,8 +134,11 @@ impl<E: Driven> Node<E> {
         let role = self.engine.group(id).map(|state| state.role());
         let keeps = |it: &Group| it.checks.damper.keeps_until(it.config.budget, self.now).is_some();
         matches!(role, Some(Role::Starting(_) | Role::Holding { .. }))
-            && self.group(id).is_some_and(|it| !it.checks.damper.stays_unfit(self.now))
-            && self.group(id).is_some_and(|it| keeps(it) && !it.is_forbidden_by_check())
+            && self.group(id).is_some_and(|it| keeps(it) && self.may_stay_unready(it))
+    }
+
+    fn may_stay_unready(&self, group: &Group) -> bool {
+        !group.checks.damper.stays_unfit(self.now) && !group.is_forbidden_by_check()
     }
 
     /// Returns whether this node holds a group whose shared disk may have stalled for all nodes.
@@ -144,9 +147,8 @@ impl<E: Driven> Node<E> {
         let Some(checks) = self.group(id).map(|it| &it.checks) else { return false };
         checks.has_failed()
             && checks.failed(false).all(|(_, it)| it.config.is_shared)
-            && !checks.damper.stays_unfit(self.now)
             && self.engine.group(id).is_some_and(|it| matches!(it.role(), Role::Holding { .. }))
-            && !self.group(id).is_some_and(Group::is_forbidden_by_check)
+            && self.group(id).is_some_and(|it| self.may_stay_unready(it))
     }
 
     /// Returns whether a group would return to this server, and is not to do so yet.
