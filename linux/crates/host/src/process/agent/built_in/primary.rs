@@ -71,8 +71,7 @@ impl Primary {
 
     /// Asks for the records of `kind` at `name`, of this server and of no other.
     fn query(&self, name: &DomainName, kind: RecordType) -> Result<Vec<Record>, Failure> {
-        let answer =
-            self.exchange(Message::new(fresh_id(), 0, name.clone(), kind), "a question")?;
+        let answer = self.ask_until_loaded(name, kind)?;
         // An empty answer names the zone of the name, and a referral the one to ask. The parent
         // would take an update for it, and never answer with that.
         let mut zones = answer
@@ -97,7 +96,27 @@ impl Primary {
                 let zone = &self.plan.zone;
                 Err(self.no(&format!("it does not have the zone {zone}, and is not its primary")))
             }
+            Rcode::REFUSED => {
+                Err(self.no("it does not have the zone, or this node may not query it (REFUSED)"))
+            }
             code => Err(self.no(&self.reason(code))),
+        }
+    }
+
+    /// BIND and Knot answer SERVFAIL until they have loaded a zone. Like silence, that says nothing
+    /// about the name.
+    fn ask_until_loaded(&self, name: &DomainName, kind: RecordType) -> Result<Message, Failure> {
+        loop {
+            let answer =
+                self.exchange(Message::new(fresh_id(), 0, name.clone(), kind), "a question")?;
+            if answer.rcode() != Rcode::SERVFAIL {
+                return Ok(answer);
+            }
+            if clock::now() + FIRST_PAUSE.times(2) >= self.deadline {
+                let why = self.no("it has not loaded the zone (SERVFAIL); see its log");
+                return Err(Failure::Silent(why.into_said()));
+            }
+            std::thread::sleep(std::time::Duration::from_micros(FIRST_PAUSE.as_micros()));
         }
     }
 
@@ -222,6 +241,12 @@ impl Primary {
             SignatureError::BadTime => {
                 "its clock and ours differ by more than five minutes (BADTIME)".to_owned()
             }
+            // From 3.4 on at least, Knot answers so whatever its `acl` denies.
+            SignatureError::Unsigned(Rcode::NOTAUTH) => format!(
+                "it does not accept the key {name} for this request, or is not the primary of the \
+                 zone {} (NOTAUTH)",
+                self.plan.zone
+            ),
             SignatureError::Unsigned(code) if code != Rcode::NOERROR => {
                 format!("{}, unsigned", self.reason(code))
             }

@@ -1,7 +1,7 @@
 //! Files in which the key of a name server stands.
 //!
 //! They are written as `tsig-keygen` does, `key "NAME" { algorithm hmac-sha256; secret "..."; };`,
-//! or in one line as `keymgr tsig` does, `hmac-sha256:NAME:SECRET`. As for every file with a
+//! or in one line as `keymgr -t` does, `hmac-sha256:NAME:SECRET`. As for every file with a
 //! secret, nobody but root and the caller may be able to read it, and nothing of it is shown.
 
 use core::str::FromStr;

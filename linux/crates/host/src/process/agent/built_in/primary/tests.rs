@@ -196,3 +196,25 @@ fn a_validation_tries_the_key_and_changes_nothing() {
     assert_eq!(asked[0].flags, UPDATE);
     assert_eq!(records(&asked[0]), ["if www.example.org 254 5 0 "]);
 }
+
+#[test]
+fn a_zone_that_is_not_loaded_is_waited_for_and_then_counts_as_silence() {
+    let ways = [Rcode::SERVFAIL, Rcode::NXDOMAIN, Rcode::SERVFAIL].map(Way::Signed);
+    let (mut primary, _folder, server) = serve(ways.to_vec());
+    assert_eq!(primary.beside(), Ok(None));
+    primary.deadline = clock::now() + FIRST_PAUSE;
+    assert!(matches!(primary.beside(), Err(Failure::Silent(_))));
+    server.join().unwrap();
+}
+
+#[test]
+fn a_denial_names_the_key_only_if_that_may_be_the_cause() {
+    for (way, is_named) in
+        [(Way::Unsigned(Rcode::NOTAUTH), true), (Way::Signed(Rcode::REFUSED), false)]
+    {
+        let (mut primary, _folder, server) = serve(vec![way]);
+        let said = primary.beside().unwrap_err().into_said();
+        assert_eq!(said.contains("lifesign"), is_named, "{said}");
+        server.join().unwrap();
+    }
+}
