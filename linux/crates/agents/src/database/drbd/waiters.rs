@@ -187,7 +187,7 @@ const KERNEL_THREAD: u64 = 0x20_0000;
 const OWN_THREADS: [&str; 4] = ["drbd", "+flush-147:", "ext4lazyinit", "+ext4-"];
 const RING: &str = "anon_inode:[io_uring]";
 /// The kernel shows nothing of their requests, so it is enough that one is loaded.
-const TARGETS: [&str; 4] = ["target_core_mod", "nvmet", "xen_blkback", "rnbd_server"];
+const TARGETS: [&str; 5] = ["target_core_mod", "scst", "nvmet", "xen_blkback", "rnbd_server"];
 
 #[cfg(test)]
 mod tests;

@@ -65,6 +65,7 @@ fn asynchronous_io_may_wait_without_a_sleeper() {
         ("proc/7/task/7/maps", AIO, queue(7, "idle) D (x")),
         ("proc/5/task/5/maps", RING, queue(5, "writer")),
         ("sys/module/nvmet/refcnt", "1", Waiter::Target("nvmet")),
+        ("sys/module/scst/refcnt", "1", Waiter::Target("scst")),
     ] {
         let host = Host::new("drbd-queues");
         host.put(path, text);
