@@ -42,6 +42,7 @@ pub(crate) fn run(operation: Operation, request: &Request) -> Result<Reply, Erro
         Operation::Stop | Operation::Demote => return Ok(Reply::DONE),
         _ => return Ok(Reply::code(ocf::NOT_RUNNING)),
     }
+    status::check_module()?;
     let resource = &Resource::find(name)?;
     match (operation, resource.status_if_up()?) {
         (Operation::Start, None) => {

@@ -39,6 +39,7 @@ pub(super) fn check_file(name: &str, request: &Request) -> Result<(), Error> {
     if request.servers()?.len() > 2 {
         return Err(Error::Shape);
     }
+    status::check_module()?;
     check(&dump(name)?)
 }
 

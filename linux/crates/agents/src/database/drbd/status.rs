@@ -1,6 +1,8 @@
 //! What `/proc/drbd` says of a device.
 
-use super::Error;
+use std::fs;
+
+use super::{Error, resource};
 
 pub(super) const FILE: &str = "/proc/drbd";
 
@@ -34,12 +36,23 @@ pub(super) struct Status {
     pub(super) out_of_sync_kib: u64,
 }
 
+/// Fails on another version of the module, loaded or not. With that of DRBD 9, `drbdadm` would only
+/// say that it cannot parse the configuration.
+pub(super) fn check_module() -> Result<(), Error> {
+    let installed =
+        || resource::run("modinfo", &["-F", "version", "drbd"]).ok().filter(|it| !it.is_empty());
+    fs::read_to_string(FILE).ok().or_else(installed).map_or(Ok(()), |it| check_version(&it))
+}
+
+fn check_version(text: &str) -> Result<(), Error> {
+    let is_known = text.trim_start_matches("version: ").starts_with("8.4.");
+    if is_known { Ok(()) } else { Err(Error::Version) }
+}
+
 impl Status {
     /// Returns nothing for a device that is down.
     pub(super) fn parse(text: &str, minor: u32) -> Result<Option<Self>, Error> {
-        if !text.starts_with("version: 8.4.") {
-            return Err(Error::Version);
-        }
+        check_version(text)?;
         let start = format!("{minor}: cs:");
         let lines = text.lines().skip_while(|line| !line.trim_start().starts_with(&start));
         let words: Vec<&str> = lines.take(2).flat_map(str::split_whitespace).collect();
@@ -107,6 +120,7 @@ mod tests {
         let expected = [None, Some((true, false)), None, Some((false, false)), Some((false, true))];
         assert_eq!([0, 1, 2, 11, 12].map(read), expected);
         assert!(matches!(Status::parse("version: 9.2.5", 0), Err(Error::Version)));
+        assert_eq!(["8.4.11", "9.2.5"].map(|it| check_version(it).is_ok()), [true, false]);
     }
 
     #[test]
