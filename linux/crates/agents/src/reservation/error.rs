@@ -79,8 +79,8 @@ fn describe(fault: Fault, out: &mut fmt::Formatter<'_>) -> fmt::Result {
              nodes with `[[node.fence]]`",
         ),
         Fault::Rejected => out.write_str(
-            "it rejects a reservation that persists through a power loss (APTPL); see `dmesg`, and \
-             the settings of the array",
+            "it rejects a reservation that persists through a power loss (APTPL); enable that on \
+             the array, or fence the nodes' power",
         ),
         Fault::NoPreemption => out.write_str(
             "it rejects PREEMPT AND ABORT, which a failover needs; fence the nodes with \
