@@ -116,21 +116,28 @@ const READ_BACK_PAUSES: [u64; 9] = [5, 10, 20, 40, 80, 160, 320, 640, 1280];
 const UNSHOWN: &str = "the name server has accepted the update, but still gives the old answer; \
     `server` must be the zone's primary, and answer without a cache";
 
-/// Tries a change, and waits until the old text is gone from the answers. With `inline-signing`,
-/// BIND updates one copy of a zone and answers from another, which follows a moment later.
+/// Tries a change, and waits until the answers show it, or what has come in its place. With
+/// `inline-signing`, BIND updates one copy of a zone and answers from another, which follows a
+/// moment later. Meanwhile the texts of a wildcard look like a stranger's.
 fn change_and_read_back(zone: &mut impl Zone, change: &Change) -> Result<bool, Failure> {
     let is_made = zone.change(change)?;
-    let is_old =
-        |text: Option<String>| text == change.was && text.as_ref() != Some(&change.becomes);
+    let is_new = |text: Option<&str>| {
+        let is_other = text != change.was.as_deref() && (!is_made || text.is_some_and(is_mark));
+        is_other || text == Some(change.becomes.as_str())
+    };
     let mut pauses = READ_BACK_PAUSES.into_iter();
-    while is_old(zone.beside()?) {
+    loop {
+        let failure = match zone.beside() {
+            Ok(text) if is_new(text.as_deref()) => return Ok(is_made),
+            Ok(_) => Failure::Silent(UNSHOWN.to_owned()),
+            Err(silence @ Failure::Silent(_)) => return Err(silence),
+            Err(said) => said,
+        };
         match pauses.next() {
             Some(pause) => thread::sleep(Duration::from_millis(pause)),
-            None if is_made => return Err(Failure::Silent(UNSHOWN.to_owned())),
-            None => break,
+            None => return if is_made { Err(failure) } else { Ok(false) },
         }
     }
-    Ok(is_made)
 }
 
 /// Gives the name to `holder`, with `addresses`.

@@ -14,7 +14,9 @@ struct Table {
     answers: Option<usize>,
     /// How many answers after a change still have the old text, and those that are left.
     lag: usize,
-    stale: Vec<Option<String>>,
+    stale: Vec<Result<Option<String>, Failure>>,
+    /// What those answers are instead, because of a wildcard.
+    wildcard: Option<Result<Option<String>, Failure>>,
 }
 
 impl Zone for Table {
@@ -23,7 +25,7 @@ impl Zone for Table {
             return Err(Failure::Silent("no answer".to_owned()));
         }
         self.answers = self.answers.map(|left| left - 1);
-        Ok(self.stale.pop().unwrap_or_else(|| self.beside.clone()))
+        self.stale.pop().unwrap_or_else(|| Ok(self.beside.clone()))
     }
 
     fn addresses(&mut self) -> Result<Vec<IpAddr>, Failure> {
@@ -37,7 +39,8 @@ impl Zone for Table {
         if self.beside != change.was {
             return Ok(false);
         }
-        self.stale = vec![self.beside.replace(change.becomes.clone()); self.lag];
+        let old = self.beside.replace(change.becomes.clone());
+        self.stale = vec![self.wildcard.clone().unwrap_or(Ok(old)); self.lag];
         self.addresses.clone_from(&change.addresses);
         Ok(true)
     }
@@ -161,5 +164,14 @@ fn silence_after_an_update_fails_a_start_and_no_stop() {
         let zone = || Table { lag: 3, answers, ..having("token=1 node=beta") };
         take(&mut zone(), &holder(2, "alpha"), &ip("10.0.0.1")).unwrap_err();
         give_up(&mut zone(), &holder(1, "beta")).unwrap();
+    }
+}
+
+#[test]
+fn a_first_start_waits_while_a_wildcard_still_answers() {
+    for answer in [Ok(Some("v=spf1".to_owned())), Err(Failure::Said("two texts".to_owned()))] {
+        let mut zone = Table { lag: 3, wildcard: Some(answer), ..Table::default() };
+        take(&mut zone, &holder(1, "alpha"), &ip("10.0.0.1")).unwrap();
+        look(&mut zone, &holder(1, "alpha"), &ip("10.0.0.1")).unwrap();
     }
 }
