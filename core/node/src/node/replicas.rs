@@ -17,7 +17,7 @@ use crate::engine::{Call, Driven};
 use crate::input::{Outcome, Said};
 use crate::lifecycle::Progress;
 use crate::outlook;
-use crate::replica::task::Task;
+use crate::replica::task::{Found, Task};
 use crate::replica::{Replica, Situation};
 use crate::replication::{Peer, PrimaryReport, Report, Reports, State};
 use crate::stamp::{Source, Stamp};
@@ -135,6 +135,10 @@ impl<E: Driven> Node<E> {
             && let Some((replica, config)) = group.replica.as_mut().zip(group.config.replica)
         {
             replica.handle_ended(outcome, said.whole(), &config, self.now);
+            // If the first sweep could not demote it, no later sweep looks at a replica.
+            if matches!(outcome, Outcome::Found(Found::Unpromoted | Found::Down)) {
+                group.strays.take_in(0, None);
+            }
         }
         self.tell_right(id);
         self.tell_able(id);

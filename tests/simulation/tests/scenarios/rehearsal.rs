@@ -402,6 +402,22 @@ fn a_failed_start_is_not_verified_until_one_succeeds() {
 }
 
 #[test]
+fn a_replica_that_the_first_sweep_could_not_demote_is_good_once_it_is_unpromoted() {
+    let mut world = after(Setup { has_replicas: true, ..pair() }, &[]);
+    world.apply(&Fault::Agent { host: 0, group: 0, manner: Manner::FailStop });
+    world.kill(0);
+    world.run_for(3000 * MS);
+    world.start(0);
+    world.run_for(SHOWN * MS);
+    let is_stray = |world: &World| world.daemon(0).unwrap().group(group()).unwrap().is_stray(0);
+    assert!(is_stray(&world), "{}", world.told());
+    world.apply(&Fault::Agent { host: 0, group: 0, manner: Manner::Honest });
+    world.run_for(3 * SHOWN * MS);
+    assert!(!is_stray(&world));
+    expect_all(&world, is_good);
+}
+
+#[test]
 fn a_failed_stop_counts_until_one_succeeds() {
     let mut world = after(pair(), &[]);
     world.apply(&Fault::Agent { host: 0, group: 0, manner: Manner::FailStop });
