@@ -149,6 +149,14 @@ fn slots_of_backup_programs_are_made_again_after_a_crash() {
         let slots = "SELECT slot_name FROM pg_replication_slots WHERE restart_lsn IS NOT NULL";
         site.await_that("it keeps WAL", |site| site.sql("beta", slots) == "barman");
         await_warning(site, "beta", "surplus");
+        for name in ["lost-slots", "physical-slots"] {
+            let note = format!("/var/lib/postgresql/15/main.lifesign/{name}");
+            site.shell("beta", &format!("rm -f {note}; umask 777; echo late >{note}"));
+            await_warning(site, "beta", &format!("{name}: "));
+        }
+        site.sql("beta", "SELECT pg_drop_replication_slot('barman')");
+        site.shell("beta", "chmod 644 /var/lib/postgresql/15/main.lifesign/*-slots");
+        site.await_that("the note was kept", |site| site.sql("beta", slots) == "late");
     });
 }
 

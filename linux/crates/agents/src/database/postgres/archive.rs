@@ -206,9 +206,9 @@ fn mark_archived(instance: &Instance, name: &str) -> Result<()> {
         .or_else(|error| if ready.exists() { Err(error) } else { Ok(()) })
 }
 
-pub(super) fn gap(instance: &Instance) -> Option<Warning> {
+pub(super) fn gap(instance: &Instance) -> Result<Option<Warning>> {
     let note = instance.own.join(GAP);
-    Some(Warning::ArchiveGap { name: files::text(&note).ok()?, note })
+    Ok(files::text_if_any(&note)?.map(|name| Warning::ArchiveGap { name, note }))
 }
 
 /// On a primary: looks whether the archiver keeps up, and helps it past a file that the archive

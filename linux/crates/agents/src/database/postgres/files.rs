@@ -15,6 +15,11 @@ pub(super) fn text(path: &Path) -> Result<String> {
     Ok(String::from_utf8_lossy(&fs::read(path).at(path)?).into_owned())
 }
 
+/// Returns the text of a file, unless it is missing. One that cannot be read is an error.
+pub(super) fn text_if_any(path: &Path) -> Result<Option<String>> {
+    path.try_exists().at(path)?.then(|| text(path)).transpose()
+}
+
 /// Returns what is in a directory, sorted. One that is missing is empty.
 pub(super) fn entries(directory: &Path) -> Result<Vec<PathBuf>> {
     let entries = match fs::read_dir(directory) {

@@ -27,7 +27,8 @@ pub(super) fn warning(
     let commit = lacks_stricter_commit(instance, &processes::title(postmaster.pid));
     let pending = pending.lines().chain(commit.then_some(COMMIT));
     let pending: Vec<String> = pending.map(str::to_owned).collect();
-    let mut all = vec![is_read_only(instance).then_some(Warning::ReadOnly), archive::gap(instance)];
+    let mut all = vec![is_read_only(instance).then_some(Warning::ReadOnly)];
+    all.push(archive::gap(instance)?);
     if is_primary {
         slots::inherit_physical(instance, session)?;
         all.push(archive::tend(instance, session, request.deadline(60))?);

@@ -50,13 +50,13 @@ fn carry_over(
         }
     }
     let (note, theirs) = (instance.own.join(LOST), names(primary, "true")?);
-    let mut lost = [physical, logical, &noted(&note)].concat();
+    let mut lost = [physical, logical, &noted(&note)?.unwrap_or_default()].concat();
     lost.retain(|name| !theirs.contains(name));
     if lost.is_empty() { Ok(()) } else { files::write(&note, lost.join("\n")).map(drop) }
 }
 
-fn noted(note: &Path) -> Vec<String> {
-    files::text(note).unwrap_or_default().lines().map(str::to_owned).collect()
+fn noted(note: &Path) -> Result<Option<Vec<String>>> {
+    Ok(files::text_if_any(note)?.map(|text| text.lines().map(str::to_owned).collect()))
 }
 
 fn drop_inactive(session: &mut Session, condition: &str) -> Result<()> {
@@ -122,20 +122,18 @@ pub(super) fn note_physical(instance: &Instance, primary: &mut Session) -> Resul
 /// On a primary: makes the slots that it has noted as a standby, once.
 pub(super) fn inherit_physical(instance: &Instance, session: &mut Session) -> Result<()> {
     let note = instance.own.join(PHYSICAL);
-    if !note.exists() {
-        return Ok(());
-    }
-    carry_over(instance, session, &noted(&note), &[])?;
+    let Some(physical) = noted(&note)? else { return Ok(()) };
+    carry_over(instance, session, &physical, &[])?;
     files::remove(&note)
 }
 
 /// Returns a slot of the former primary that the `primary` still lacks.
 pub(super) fn lost(instance: &Instance, primary: &mut Session) -> Result<Option<Warning>> {
     let note = instance.own.join(LOST);
-    let Ok(lost) = files::text(&note) else { return Ok(None) };
+    let Some(lost) = noted(&note)? else { return Ok(None) };
     let theirs = names(primary, "true")?;
-    match lost.lines().find(|name| !theirs.iter().any(|it| it == name)) {
-        Some(name) => Ok(Some(Warning::SlotLost { name: name.to_owned(), note })),
+    match lost.into_iter().find(|name| !theirs.contains(name)) {
+        Some(name) => Ok(Some(Warning::SlotLost { name, note })),
         None => files::remove(&note).map(|()| None),
     }
 }
