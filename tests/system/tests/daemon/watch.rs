@@ -4,8 +4,10 @@ use std::fs::{self, File};
 use std::path::PathBuf;
 use std::process::{Child, Command, Stdio};
 
+use lifesign::control::{self, Request, Response};
 use lifesign::lab::observer::SILENCE_US;
 use lifesign_system_tests::trial::{self, Setup, Trial, WITNESS};
+use lifesign_tools::operate::LIMIT;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use serde_json::Value;
@@ -130,6 +132,15 @@ fn every_node_tells_its_states_in_order_through_a_takeover_and_a_crash() {
     });
 }
 
+/// Has alpha move all groups. The command line would wait for the rehearsal each time, and the
+/// daemon drops a client that has not read for `WATCHER_PATIENCE`.
+fn move_all(trial: &Trial, command: control::Command, to: &str) {
+    let (socket, request) = (trial.cluster().control("alpha"), Request::new(command, None));
+    let response = control::client::ask(&socket, &request, LIMIT).unwrap();
+    assert!(matches!(response, Response::Accepted { .. }), "{response:?}");
+    (0..trial.groups()).for_each(|group| trial.await_holder_of(group, to));
+}
+
 #[test]
 fn who_is_stopped_is_told_how_much_it_has_missed_and_how_it_is() {
     let names = ["g1", "g2", "g3", "g4", "g5", "g6", "g7"];
@@ -145,10 +156,10 @@ fn who_is_stopped_is_told_how_much_it_has_missed_and_how_it_is() {
         dies.signal(Signal::SIGKILL);
         let before = sleeps.lines().len();
         while reads.lines().len() < before + 1_600 {
-            trial.order("alpha", &["standby"]);
+            move_all(trial, control::Command::Standby, "beta");
             // Who is back sooner counts as one who never left.
             trial::pause(2 * SILENCE_US / 1_000);
-            trial.order("alpha", &["takeover"]);
+            move_all(trial, control::Command::Takeover, "alpha");
         }
         assert_eq!(sleeps.lines().len(), before, "it sleeps");
         sleeps.signal(Signal::SIGCONT);
