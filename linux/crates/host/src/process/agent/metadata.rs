@@ -139,8 +139,9 @@ impl Metadata {
 
 /// What an agent is asked.
 const ACTION: &str = "meta-data";
-/// How long it may take to answer.
-const PATIENCE: Duration = Duration::from_millis(10_000);
+/// How long it may take to answer: as in Pacemaker 2. On a slow host, an agent in Python needs
+/// seconds to start.
+const PATIENCE: Duration = Duration::from_millis(30_000);
 /// How much it may say, in bytes.
 const LONGEST: usize = 1 << 20;
 /// How many elements, attributes and texts that may have.
