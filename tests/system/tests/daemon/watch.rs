@@ -138,7 +138,11 @@ fn move_all(trial: &Trial, command: control::Command, to: &str) {
     let (socket, request) = (trial.cluster().control("alpha"), Request::new(command, None));
     let response = control::client::ask(&socket, &request, LIMIT).unwrap();
     assert!(matches!(response, Response::Accepted { .. }), "{response:?}");
-    (0..trial.groups()).for_each(|group| trial.await_holder_of(group, to));
+    trial.await_that("all groups have moved", |trial| {
+        let is_held = |group: &Value| group["role"] == "holding";
+        (0..trial.groups()).all(|group| trial.lab().holders(group) == [to])
+            && trial.status(to)["groups"].as_array().is_some_and(|it| it.iter().all(is_held))
+    });
 }
 
 #[test]
@@ -155,7 +159,7 @@ fn who_is_stopped_is_told_how_much_it_has_missed_and_how_it_is() {
         sleeps.signal(Signal::SIGSTOP);
         dies.signal(Signal::SIGKILL);
         let before = sleeps.lines().len();
-        while reads.lines().len() < before + 1_600 {
+        while fs::read_to_string(&reads.said).unwrap().lines().count() < before + 1_600 {
             move_all(trial, control::Command::Standby, "beta");
             // Who is back sooner counts as one who never left.
             trial::pause(2 * SILENCE_US / 1_000);
