@@ -4,6 +4,7 @@ use std::fs::{self, File};
 use std::path::PathBuf;
 use std::process::{Child, Command, Stdio};
 
+use lifesign::control::server::WATCHER_PATIENCE;
 use lifesign::control::{self, Request, Response};
 use lifesign::lab::observer::SILENCE_US;
 use lifesign_system_tests::trial::{self, Setup, Trial, WITNESS};
@@ -132,8 +133,7 @@ fn every_node_tells_its_states_in_order_through_a_takeover_and_a_crash() {
     });
 }
 
-/// Has alpha move all groups. The command line would wait for the rehearsal each time, and the
-/// daemon drops a client that has not read for `WATCHER_PATIENCE`.
+/// Has alpha move all groups. The command line would wait for the rehearsal each time.
 fn move_all(trial: &Trial, command: control::Command, to: &str) {
     let (socket, request) = (trial.cluster().control("alpha"), Request::new(command, None));
     let response = control::client::ask(&socket, &request, LIMIT).unwrap();
@@ -152,10 +152,12 @@ fn who_is_stopped_is_told_how_much_it_has_missed_and_how_it_is() {
         names.iter().fold(Setup::pair(), |setup, name| setup.with_group(name, &["alpha", "beta"]));
     tried(setup, |trial| {
         trial.begin();
-        let [reads, sleeps, dies] = [(); 3].map(|()| Watch::start(trial, "alpha", &[]));
+        let [reads, dies] = [(); 2].map(|()| Watch::start(trial, "alpha", &[]));
+        let sleeps = Watch::start(trial, "alpha", &["--reconnect"]);
         for watch in [&reads, &sleeps, &dies] {
             trial.await_that("it is told", |_| watch.count("snapshot") == 1);
         }
+        let kept_until_us = trial.lab().now_us() + WATCHER_PATIENCE.as_micros();
         sleeps.signal(Signal::SIGSTOP);
         dies.signal(Signal::SIGKILL);
         let before = sleeps.lines().len();
@@ -168,6 +170,9 @@ fn who_is_stopped_is_told_how_much_it_has_missed_and_how_it_is() {
         assert_eq!(sleeps.lines().len(), before, "it sleeps");
         sleeps.signal(Signal::SIGCONT);
         trial.await_that("it is told again", |_| sleeps.count("snapshot") == 2);
+        // On a slow host the moves outlast the daemon's patience.
+        let was_kept = fs::read(errors(&sleeps.said)).unwrap().is_empty();
+        assert!(was_kept || trial.lab().now_us() >= kept_until_us, "it was dropped early");
         let lines = sleeps.lines();
         let at = lines.iter().position(|line| line["answer"] == "gap").unwrap();
         let (last, gap, snapshot) = (&lines[at - 1], &lines[at], &lines[at + 1]);
