@@ -21,6 +21,7 @@ use std::time::Duration;
 use lifesign_net::namespace;
 use lifesign_os::{clock, sys};
 use nix::errno::Errno;
+use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 use nix::sched::{CloneFlags, setns, unshare};
 use nix::sys::signal::{SigSet, SigmaskHow, Signal, kill, pthread_sigmask};
 use nix::sys::wait::{WaitStatus, wait};
@@ -79,7 +80,8 @@ impl Machine {
         }
         let network = self.network.try_clone()?;
         let mut command = Command::new(&self.program);
-        command.arg("demo").env(ROLE, FIRST_PROCESS).stdin(Stdio::null());
+        command.arg("demo").env(ROLE, FIRST_PROCESS).stdin(Stdio::piped());
+        namespace::end_with_starter(&mut command);
         let (orders, received) = mpsc::channel();
         let (reply, started) = mpsc::channel();
         let thread = thread::Builder::new().name("machine".into()).spawn(move || {
@@ -311,6 +313,10 @@ impl Process {
 /// What the kernel refused; with it the machine ends.
 pub fn serve_as_first_process() -> io::Result<()> {
     nix::sys::prctl::set_pdeathsig(Signal::SIGKILL)?;
+    // No signal comes if the parent has ended already. Then it has closed the standard input.
+    if poll(&mut [PollFd::new(io::stdin().as_fd(), PollFlags::empty())], PollTimeout::ZERO)? > 0 {
+        return Ok(());
+    }
     let mut died = SigSet::empty();
     died.add(Signal::SIGCHLD);
     pthread_sigmask(SigmaskHow::SIG_BLOCK, Some(&died), None)?;
