@@ -140,7 +140,9 @@ struct Sent {
 }
 
 /// How long the wire is listened to, in milliseconds.
-const LISTENED_MS: u64 = 3_000;
+const LISTENED_MS: u64 = 9_000;
+/// How long after a move a node still announces its virtual IPs, but for one last time.
+const ANNOUNCED_MS: u64 = 3_200;
 
 impl Stage {
     /// Returns the longest that a crash may take by `check`, for the first group.
@@ -159,7 +161,7 @@ impl Stage {
         // One frame for all nodes, and one for the quorum server.
         let copies = if self.shape == Shape::Pair { 2e3 } else { 1e3 };
         self.trial.lab().switch().set_asking(false);
-        pause(200);
+        pause(ANNOUNCED_MS);
         let begun_us = self.trial.lab().now_us();
         let before = self.sent_by_all();
         pause(LISTENED_MS);
@@ -171,7 +173,7 @@ impl Stage {
             let bytes = (after.bytes - before.bytes) as f64;
             let rate = Ratio { found: packets / seconds, bound: copies / heartbeat_ms };
             let size = Ratio { found: bytes / packets.max(1.0), bound: LONGEST_ON_WIRE };
-            // Besides the heartbeats a node answers its neighbours' questions now and then.
+            // Besides the heartbeats a node sends notes, and answers its neighbours' questions.
             if !(0.5..1.5).contains(&rate.of()) || size.of() > 1.0 {
                 return Err(format!("a node sends {rate} packets a second, each {size} bytes"));
             }

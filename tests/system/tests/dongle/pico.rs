@@ -55,6 +55,13 @@ fn info(trial: &Trial) -> Value {
     serde_json::from_str(&trial.ask("beta", &["dongle", "info", "--json"])).unwrap_or_default()
 }
 
+/// Returns the last start of the dongle that `node` knows.
+fn dongle_start(trial: &Trial, node: &str) -> Value {
+    let status = trial.status(node);
+    let mut peers = status["peers"].as_array().expect("a status").iter();
+    peers.find(|peer| peer["name"] == DONGLE).expect("the dongle")["boot"].clone()
+}
+
 fn await_vote(trial: &Trial) {
     trial.await_that("the dongle votes", |trial| info(trial)["promises"] == true);
     trial.await_ready();
@@ -265,7 +272,12 @@ fn a_worn_flash_is_told_in_one_line_and_it_still_relays() {
         let refused = provision(trial);
         let said = String::from_utf8_lossy(&refused.stderr);
         assert!(said.lines().count() == 1 && said.contains("flash"), "{refused:?}");
+        let before = NODES.map(|name| dongle_start(trial, name));
         pico.order("power-cycle");
+        // Until `dead` is over, the nodes still show the start that has ended.
+        trial.await_that("both hear its next start", |trial| {
+            NODES.iter().all(|name| !before.contains(&dongle_start(trial, name)))
+        });
         trial.await_that("the status tells", |trial| {
             let status = trial.ask("alpha", &["status"]);
             !status.starts_with("GOOD") && status.contains("flash")
