@@ -112,4 +112,13 @@ pub enum Alert {
     /// Frames of two machines arrive in the name of a member.
     #[cfg(feature = "__internal")]
     Doubled(NodeId),
+    /// The monitor of a service says that it is degraded.
+    #[cfg(feature = "__internal")]
+    ServiceDegraded(GroupId, usize),
+    /// Something is wrong with this program of a service that runs on every node.
+    #[cfg(feature = "__internal")]
+    Everywhere(crate::config::Fingerprint, crate::everywhere::Trouble),
+    /// A group waits for the other node of a fenced pair, which this start has not heard.
+    #[cfg(feature = "__internal")]
+    Unmet(GroupId, NodeId),
 }

@@ -9,7 +9,7 @@ use alloc::vec::Vec;
 use lifesign_core::group::GroupId;
 use lifesign_core::time::{Duration, Instant};
 
-use crate::config::CheckConfig;
+use crate::config::{CheckConfig, Fingerprint};
 use crate::damping::{Damper, Health};
 use crate::effect::{Effects, Job, JobId};
 use crate::input::Outcome;
@@ -74,7 +74,7 @@ impl Check {
 
     fn next(&self) -> Option<Instant> {
         let next = self.running.map_or(self.due, |(_, overdue)| overdue.max(self.due));
-        self.config.replica.is_none().then_some(next)
+        (self.config.replica.is_none() && self.config.service.is_none()).then_some(next)
     }
 }
 
@@ -133,6 +133,24 @@ impl Checks {
     pub(crate) fn handle_result(&mut self, at: usize, is_good: bool, now: Instant) {
         self.all.get_mut(at).into_iter().for_each(|check| check.judge(is_good, now));
         self.sum_up(now);
+    }
+
+    /// Takes in how the service of a check is.
+    pub(crate) fn set_verdict(&mut self, at: usize, verdict: Option<bool>, now: Instant) {
+        if let Some(check) = self.all.get_mut(at).filter(|it| it.verdict != verdict) {
+            (check.verdict, check.since) = (verdict, now);
+            self.sum_up(now);
+        }
+    }
+
+    /// Returns the checks of the services without which the group does not run.
+    pub(crate) fn of_needed_services(&self) -> impl Iterator<Item = &Check> {
+        self.all.iter().filter(|it| it.config.service.is_some() && it.config.weight.is_none())
+    }
+
+    /// Returns whether the service with this name is one of those.
+    pub(crate) fn needs(&self, name: Fingerprint) -> bool {
+        self.of_needed_services().any(|it| it.config.service.is_some_and(|it| it.1 == name))
     }
 
     pub(crate) fn poll_timeout(&self) -> Option<Instant> {

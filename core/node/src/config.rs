@@ -37,6 +37,16 @@ pub struct Config {
     pub outranked: NodeSet,
     /// Whether the configuration has a file that can be read again or replaced.
     pub has_file: bool,
+    /// How long a fencing may take in a fenced pair.
+    pub(crate) fence_delay: Option<Duration>,
+}
+
+#[cfg(feature = "__internal")]
+impl Config {
+    /// Makes the cluster a fenced pair, in which a fencing may take so long.
+    pub const fn set_fence_delay(&mut self, delay: Option<Duration>) {
+        self.fence_delay = delay;
+    }
 }
 
 /// One group.
@@ -78,6 +88,8 @@ pub struct GroupConfig {
     pub(crate) avoid: GroupSet,
     /// The nodes of its second site.
     pub(crate) remote: NodeSet,
+    /// Its services that run on every node. No two have the same `program`.
+    pub(crate) everywhere: Vec<ServiceConfig>,
 }
 
 impl GroupConfig {
@@ -102,6 +114,11 @@ impl GroupConfig {
     /// Says whether the services of the group have data, whatever its guard says.
     pub const fn set_data(&mut self, has_data: bool) {
         self.has_data = has_data;
+    }
+
+    /// Sets its services that run on every node.
+    pub fn set_everywhere(&mut self, services: Vec<ServiceConfig>) {
+        self.everywhere = services;
     }
 
     /// Sets the groups that it avoids.
@@ -136,6 +153,7 @@ impl Default for GroupConfig {
             has_data: false,
             avoid: GroupSet::EMPTY,
             remote: NodeSet::EMPTY,
+            everywhere: Vec::new(),
         }
     }
 }
@@ -195,6 +213,8 @@ pub struct CheckConfig {
     pub can_watch: bool,
     /// The group whose replica it is about, and the lag at which it fails. Then it runs no job.
     pub(crate) replica: Option<(Option<GroupId>, Duration)>,
+    /// The group and the name of the service on every node that it is about. Then it runs no job.
+    pub(crate) service: Option<(Option<GroupId>, Fingerprint)>,
     /// Whether it is about a shared disk, so that its failure may be that of all nodes.
     pub(crate) is_shared: bool,
 }
@@ -204,6 +224,11 @@ impl CheckConfig {
     /// Makes it a check of this node's replica of a group. Without the group it fails.
     pub const fn set_replica(&mut self, group: Option<GroupId>, max_lag: Duration) {
         self.replica = Some((group, max_lag));
+    }
+
+    /// Makes it a check of a service that runs on every node. Without the group it fails.
+    pub const fn set_service(&mut self, group: Option<GroupId>, name: Fingerprint) {
+        self.service = Some((group, name));
     }
 
     /// Sets whether it is about a shared disk.

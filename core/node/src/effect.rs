@@ -246,6 +246,9 @@ pub enum Job {
     /// Have the primary of a group, on whichever node, write its buffers to its disk.
     #[cfg(feature = "__internal")]
     Checkpoint(GroupId),
+    /// A command of a service that runs on every node.
+    #[cfg(feature = "__internal")]
+    Everywhere(crate::everywhere::Command),
 }
 
 /// What must outlive the process.

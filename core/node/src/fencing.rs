@@ -8,6 +8,7 @@
 //! servers that make such requests against each other, one survives.
 
 pub(crate) mod attempt;
+mod pair;
 
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -19,6 +20,7 @@ use lifesign_core::node::{BootId, LinkSet, NodeId, NodeSet};
 use lifesign_core::reset::{self, Arm, ResetAnswer};
 use lifesign_core::time::{Duration, Instant};
 
+use self::pair::Pair;
 use crate::alert::Alert;
 use crate::config::{Config, DongleConfig};
 use crate::effect::{Effect, Effects, Job, News};
@@ -26,6 +28,8 @@ use crate::input::Outcome;
 use crate::reset_line::{Reset, ResetLines, Status};
 
 pub use self::attempt::{Attempt, Means};
+#[cfg(feature = "__internal")]
+pub use self::pair::{PAIR_DISPUTE, last_turn};
 
 /// How many times a step is repeated before the dongle counts as silent.
 const SILENT_AFTER: u64 = 5;
@@ -42,6 +46,7 @@ pub struct Fencing {
     targets: Vec<Target>,
     lines: ResetLines,
     pub(crate) links_up: LinkSet,
+    pub(crate) pair: Pair,
     /// Whether no agent begins now, because this server is being unfenced.
     pub(crate) is_held_up: bool,
     /// The starts of servers that a dongle was believed to have reset.
@@ -132,11 +137,12 @@ impl Target {
 
 impl Fencing {
     /// Begins with no server to fence. The reset lines of the servers `tested` were seen to work.
-    pub(crate) const fn new(boot: BootId, tested: NodeSet) -> Self {
+    pub(crate) fn new(boot: BootId, tested: NodeSet) -> Self {
         Self {
             targets: Vec::new(),
             lines: ResetLines::new(boot, tested),
             links_up: LinkSet::EMPTY,
+            pair: Pair::default(),
             is_held_up: false,
             believed: Vec::new(),
             survivors: NodeSet::EMPTY,
@@ -149,6 +155,14 @@ impl Fencing {
     #[must_use]
     pub fn targets(&self) -> &[Target] {
         &self.targets
+    }
+
+    /// Returns until when this node lets the other one of a fenced pair act first, and whether it
+    /// has not heard `target` since its own start.
+    #[cfg(feature = "__internal")]
+    #[must_use]
+    pub fn restraint(&self, target: &Target) -> (Option<Instant>, bool) {
+        (self.pair.turn(), self.pair.is_unmet(target.start()))
     }
 
     /// Returns the resets whose turn has come.
@@ -169,6 +183,7 @@ impl Fencing {
 
     /// Forgets the failures of devices that are called in another way now.
     pub(crate) fn configure(&mut self, before: &Config, config: &Config) {
+        self.pair.delay = config.fence_delay;
         for target in &mut self.targets {
             let at = target.operation.target().index();
             if before.fences.get(at) != config.fences.get(at) {
@@ -246,6 +261,9 @@ impl Fencing {
         out: &mut Effects,
         now: Instant,
     ) {
+        if let Some((start, group)) = self.pair.rival() {
+            self.target(start, group, config, now);
+        }
         self.forget_needless(engine, out);
         for at in 0..self.targets.len() {
             self.run_agent(at, engine, out, now);
@@ -283,7 +301,8 @@ impl Fencing {
                 target.is_cancelled = out.cancel(is_it);
             }
             let is_claimed = target.is_meant(engine) && !target.claims.is_empty();
-            target.is_running || is_claimed || target.request.is_some()
+            let is_rival = self.pair.rival().is_some_and(|it| it.0 == start);
+            target.is_running || is_claimed || is_rival || target.request.is_some()
         });
     }
 
@@ -295,7 +314,9 @@ impl Fencing {
                 && other.start().0 == target.start().0
                 && other.start() != target.start()
         };
-        (target.is_meant(engine) && target.is_waited_for(engine) || target.is_requested(engine))
+        let is_lost_peer = self.pair.rival().is_some_and(|it| it.0 == target.start());
+        (target.is_meant(engine) && (target.is_waited_for(engine) || is_lost_peer)
+            || target.is_requested(engine))
             && !self.targets.iter().any(is_rival)
     }
 
@@ -303,6 +324,9 @@ impl Fencing {
         let is_wanted = self.targets.get(at).is_some_and(|target| self.is_wanted(target, engine))
             && !self.is_held_up;
         let Some(target) = self.targets.get_mut(at) else { return };
+        if self.pair.is_unmet(target.start()) || self.pair.turn().is_some() {
+            return;
+        }
         let mut order = target.operation.poll_order(is_wanted, now);
         // A dongle resets a server only for a claim.
         if target.claims.is_empty() && matches!(target.operation.stage(), Stage::Line(_)) {
@@ -462,14 +486,20 @@ impl Fencing {
 
     pub(crate) fn poll_timeout(&self) -> Option<Instant> {
         let agents = self.targets.iter().filter_map(|target| target.operation.poll_timeout());
-        agents.chain(self.lines.poll_timeout()).min()
+        self.pair.turn().or_else(|| agents.chain(self.lines.poll_timeout()).min())
     }
 
     /// Adds the alerts on fencing. A group needs the reset lines of the servers `needed`.
     pub(crate) fn alerts<'a>(&'a self, needed: NodeSet, all: &mut Vec<(Alert, &'a str)>) {
         for target in &self.targets {
             let server = target.operation.target();
-            let is_asked_for = !target.claims.is_empty() || target.request.is_some();
+            let is_asked_for = !target.claims.is_empty()
+                || target.request.is_some()
+                || self.pair.rival().is_some();
+            #[cfg(feature = "__internal")]
+            if self.pair.is_unmet(target.start()) {
+                all.extend(target.claims.iter().map(|it| (Alert::Unmet(it.0, server), "")));
+            }
             if !target.operation.has_devices() {
                 all.extend(target.claims.iter().map(|it| (Alert::Unfenceable(it.0, server), "")));
             }

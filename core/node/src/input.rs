@@ -134,6 +134,30 @@ pub enum Outcome {
         /// How far the replica has replayed.
         replayed: u64,
     },
+    /// A monitor has found its service running, but not as well as it should.
+    #[cfg(feature = "__internal")]
+    Degraded,
+    /// A monitor has found an error that a restart on this node would not mend.
+    #[cfg(feature = "__internal")]
+    HardError,
+}
+
+impl Outcome {
+    pub(crate) const fn is_good(self) -> bool {
+        match self {
+            #[cfg(feature = "__internal")]
+            Self::Degraded => true,
+            _ => matches!(self, Self::Good),
+        }
+    }
+
+    pub(crate) const fn is_hard(self) -> bool {
+        match self {
+            #[cfg(feature = "__internal")]
+            Self::HardError => true,
+            _ => false,
+        }
+    }
 }
 
 /// What people are told of the end of a job.

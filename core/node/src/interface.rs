@@ -107,12 +107,18 @@ impl Interfaces {
     pub(crate) fn observe(&mut self, at: usize, is_answered: bool, engine: &Engine, now: Instant) {
         let Some((config, condition)) = self.all.get_mut(at) else { return };
         let has_peer = servers(engine).next().is_some() || self.wanted_on_disk.is_some();
+        condition.is_answered = is_answered;
         let observation = match (has_peer, is_answered) {
             (false, _) => Observation::Alone,
             (true, true) => Observation::Answer,
             (true, false) => Observation::Silence,
         };
         condition.observe(observation, timeouts(config, engine), now);
+    }
+
+    /// Returns whether nobody answers on an interface that has ping targets.
+    pub(crate) fn is_cut_off(&self) -> bool {
+        self.all.iter().any(|(config, it)| config.ping_timeout > Duration::ZERO && !it.is_answered)
     }
 
     /// Returns whether a peer has recovered since this was last asked: it may take what nobody took
@@ -227,12 +233,14 @@ struct Condition {
     since: Instant,
     /// Whether the outage was so long that a peer which noticed it earlier may have made an offer.
     needs_recovery: bool,
+    /// Whether somebody has answered at the last look, also while no peer is alive.
+    is_answered: bool,
 }
 
 impl Condition {
     /// Begins at `start`, the moment from which silence counts.
     const fn new(start: Instant) -> Self {
-        Self { state: State::Works, since: start, needs_recovery: false }
+        Self { state: State::Works, since: start, needs_recovery: false, is_answered: true }
     }
 
     const fn state(&self) -> State {

@@ -24,6 +24,7 @@
 //! | [`lifecycle`] | in which order a group starts and stops |
 //! | [`failures`] | whether a dead service is restarted, and when a server leaves a group alone |
 //! | [`sweep`], [`first_sweep`] | which services are stopped because they run without their group |
+//! | `everywhere` | when the services start and stop that run on every node |
 //! | [`checks`], [`damping`] | what health checks say, and when they flap too much to move a group |
 //! | [`actions`] | which command runs next when the state of a group has changed |
 //! | [`interface`] | whether clients can reach this server |
@@ -62,6 +63,8 @@ pub mod damping;
 pub mod effect;
 pub mod election;
 pub mod engine;
+#[cfg(feature = "__internal")]
+pub mod everywhere;
 pub mod failures;
 pub mod fencing;
 mod fingerprint;

@@ -10,6 +10,8 @@ mod applying;
 pub(crate) mod checkpoint;
 mod conditions;
 mod connections;
+#[cfg(feature = "__internal")]
+mod everywhere;
 mod executor_loss;
 mod failed_stop;
 mod fitness;
@@ -441,6 +443,8 @@ impl<E: Driven> Node<E> {
             Job::Service(command, _) => self.handle_service_ended(command, outcome, said),
             #[cfg(feature = "__internal")]
             Job::Checkpoint(group) => self.handle_checkpointed(group),
+            #[cfg(feature = "__internal")]
+            Job::Everywhere(command) => self.handle_everywhere_ended(command, (outcome, said)),
             Job::Sweep(command) => self.handle_swept(command.group, outcome),
             Job::Check(group, ..) => {
                 if let Some(group) = self.groups.get_mut(group.index()) {
@@ -473,8 +477,19 @@ impl<E: Driven> Node<E> {
         }
     }
 
+    fn look_at_pair(&mut self) {
+        // Nothing moves of a group whose services all run on every node.
+        let moves = |it: &Group| it.config.has_addresses || !it.config.services.is_empty();
+        let all = || self.groups().filter(|(id, it)| moves(it) && !self.engine.is_disabled(*id));
+        let serves = |it: &Group| it.is_able && it.lifecycle.is_up() && !it.lifecycle.is_stopping();
+        let served = all().filter(|it| serves(it.1)).map(|it| it.0).collect();
+        let all = all().map(|it| it.0).collect();
+        self.fencing.pair.look(&self.engine, served, all, self.interfaces.is_cut_off());
+    }
+
     fn tell_fenced(&mut self, fenced: Option<crate::fencing::Start>) {
         if let Some((server, boot)) = fenced {
+            self.fencing.pair.handle_fenced((server, boot));
             self.unfencing.fenced.insert(server);
             self.call(Call::Fenced(server, boot));
         }

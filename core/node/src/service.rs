@@ -49,6 +49,8 @@ impl Transition {
 pub(crate) enum Fault {
     Failed(Action),
     Unanswered,
+    #[cfg(feature = "__internal")]
+    Degraded,
 }
 
 /// What follows from the end of a command.
@@ -173,7 +175,7 @@ impl Service {
     /// Takes in an answer of a monitor that has yet to succeed, and returns whether it is to be
     /// ignored: the service has until its regular monitor to get ready.
     pub(crate) fn handle_unready(&mut self, outcome: Outcome, said: &Said, again: Instant) -> bool {
-        if outcome == Outcome::Good {
+        if outcome.is_good() {
             return false;
         }
         // A script that knows no `status` never confirms anything.
@@ -229,17 +231,21 @@ impl Service {
             }
             // It never ran here, so there is nothing that could still run.
             (Action::Stop | Action::Verify, Outcome::Missing) => self.is_missing,
-            _ => is_changing || outcome == Outcome::Good,
+            _ => is_changing || outcome.is_good(),
         };
         match action {
-            Action::Monitor if outcome == Outcome::Good => self.unconfirmed = None,
+            Action::Monitor if outcome.is_good() => self.unconfirmed = None,
             Action::Start => self.is_missing = outcome == Outcome::Missing,
             Action::Stop => self.stop_words.clone_from(&said.rest),
             Action::Verify if said.rest.is_empty() => said.rest.clone_from(&self.stop_words),
             _ => {}
         }
         if is_good {
-            self.handle_good(action, said.brief);
+            self.handle_good(action, said.brief.clone());
+            #[cfg(feature = "__internal")]
+            if outcome == Outcome::Degraded {
+                self.set_fault(Fault::Degraded, said.whole());
+            }
             return Judged::Good;
         } else if action == Action::Look {
             // That something does not run before it is started is no news.

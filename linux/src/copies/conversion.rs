@@ -255,7 +255,9 @@ impl Probe {
             health_check::Probe::Http(address) => Self::Http(Address(address)),
             health_check::Probe::File(path) => Self::File(path),
             health_check::Probe::Adapter(names) => Self::Adapter(names),
-            health_check::Probe::Replica { .. } => return None,
+            health_check::Probe::Replica { .. } | health_check::Probe::Service { .. } => {
+                return None;
+            }
         })
     }
 }
@@ -386,6 +388,7 @@ impl Settings {
         };
         let witnesses = (0..).map_while(NodeId::witness).zip(it.witnesses);
         Config {
+            fence_delay: None,
             witnesses: witnesses.map(|(id, name)| Witness::on_links(name, id, &it.links)).collect(),
             cluster: it.cluster,
             key_file: it.key_file,

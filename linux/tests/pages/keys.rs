@@ -24,7 +24,8 @@ const SHARED: [(&str, &str); 3] =
 const OTHERS: &str = include_str!("others.txt");
 
 /// Keys that cannot have another value while all others stay as they are.
-const BOUND: [&str; 3] = ["Top level.quorum", "link.kind", "Serial links.witness"];
+const BOUND: [&str; 4] =
+    ["Top level.quorum", "Top level.fence_delay", "link.kind", "Serial links.witness"];
 
 fn page() -> Page {
     read(&top().join("linux/docs/settings.md"))

@@ -20,6 +20,7 @@ mod attack;
 mod cable;
 mod clock;
 pub mod dongle;
+mod everywhere;
 mod executor;
 mod host;
 mod kernel;
@@ -38,6 +39,7 @@ mod start;
 mod status;
 mod word;
 
+pub use everywhere::Instance;
 pub use line::Line as SerialLine;
 pub use network::Network;
 pub use observe::{Counts, Line};
@@ -120,6 +122,10 @@ pub struct World {
     pub actions: Vec<(u8, lifesign_node::actions::State, bool)>,
     /// The server of each order to end the connections of clients.
     pub disconnections: Vec<u8>,
+    /// The starts and stops that broke the order of services on every node.
+    pub disorder: Vec<(Micros, lifesign_node::service::Action)>,
+    /// Which server has begun a fence agent, and when.
+    pub fencings: Vec<(u8, Micros)>,
 }
 
 impl World {
@@ -156,6 +162,8 @@ impl World {
             outage: vec![0; groups],
             actions: Vec::new(),
             disconnections: Vec::new(),
+            disorder: Vec::new(),
+            fencings: Vec::new(),
             random,
             setup,
         };

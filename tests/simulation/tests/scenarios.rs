@@ -1,6 +1,8 @@
 //! Named stories in virtual time, one test each.
 
 mod agents;
+mod everywhere;
+mod fenced_pair;
 mod liveness;
 mod rehearsal;
 mod status;

@@ -32,6 +32,7 @@ mod metrics;
 mod names;
 mod network_changes;
 mod notify;
+mod ocf;
 mod outages;
 mod overview;
 mod place;

@@ -73,6 +73,8 @@ impl<E: Driven> Node<E> {
             all.extend(service.faults.iter().map(|(fault, said)| match *fault {
                 Fault::Failed(action) => (Alert::ServiceFailed(id, at, action), said.as_str()),
                 Fault::Unanswered => (Alert::ServiceUnanswered(id, at), said.as_str()),
+                #[cfg(feature = "__internal")]
+                Fault::Degraded => (Alert::ServiceDegraded(id, at), said.as_str()),
             }));
             if service.is_unmonitored() {
                 all.push((Alert::ServiceUnmonitored(id, at), ""));
@@ -80,6 +82,10 @@ impl<E: Driven> Node<E> {
             if group.failures.restarts(at, self.now).0 > 0 {
                 all.push((Alert::ServiceRestarted(id, at), ""));
             }
+        }
+        #[cfg(feature = "__internal")]
+        for (program, trouble, said) in group.everywhere.troubles() {
+            all.push((Alert::Everywhere(program, trouble), said));
         }
         if group.failures.count(self.now) > 0 {
             all.push((Alert::GroupFailed(id), ""));

@@ -246,13 +246,16 @@ impl<E: Driven> Node<E> {
     pub(super) fn weigh(&mut self, id: GroupId) {
         if self.group(id).is_some_and(Group::has_standing) {
             self.check_replicas(id);
+            #[cfg(feature = "__internal")]
+            self.check_services(id);
             self.note_shared_failure(id);
             self.tell_ready(id);
             self.tend_replica(id);
         } else if self.engine.is_unready(id) || self.stranded_follower(id).is_some() {
             self.tell_ready(id);
         }
-        if self.group(id).is_some_and(|group| group.config.requires_ready) {
+        let needs_service = |group: &Group| group.checks.of_needed_services().next().is_some();
+        if self.group(id).is_some_and(|it| it.config.requires_ready || needs_service(it)) {
             self.tell_able(id);
             self.stop_if_unready(id);
         }
@@ -284,6 +287,10 @@ impl<E: Driven> Node<E> {
         let is_able = (group.is_equipped || group.fallback.does_without_carrier(role, self.now))
             && !lacks_watchdog
             && (!group.config.requires_ready || group.checks.is_ready())
+            && group
+                .checks
+                .of_needed_services()
+                .all(|it| it.verdict.unwrap_or_else(|| role.is_up()))
             && group.failures.penalised_until(self.now).is_none()
             && !group.failures.is_pausing()
             && is_promotable

@@ -30,6 +30,8 @@ pub struct Group {
     pub(super) is_ours: bool,
     pub(super) lifecycle: Lifecycle,
     pub(super) services: Vec<Service>,
+    #[cfg(feature = "__internal")]
+    pub(super) everywhere: crate::everywhere::Everywhere,
     pub(super) failures: Failures,
     pub(super) checks: Checks,
     pub(super) actions: Actions,
@@ -75,6 +77,8 @@ impl Default for Group {
             is_ours: false,
             lifecycle: Lifecycle::new(&[], false),
             services: Vec::new(),
+            #[cfg(feature = "__internal")]
+            everywhere: Default::default(),
             checks: Checks::default(),
             actions: Actions::default(),
             replica: None,
@@ -139,7 +143,8 @@ impl Group {
 
     /// Returns whether a failed health check forbids this server to hold it.
     pub(super) fn is_forbidden_by_check(&self) -> bool {
-        self.config.requires_ready && self.checks.has_failed()
+        (self.config.requires_ready && self.checks.has_failed())
+            || self.checks.of_needed_services().any(|it| it.verdict == Some(false))
     }
 
     pub(super) fn stamp(&self) -> Option<Stamp> {
@@ -242,6 +247,8 @@ impl Group {
             self.failures.poll_timeout(),
             self.checks.poll_timeout(),
             self.strays.due,
+            #[cfg(feature = "__internal")]
+            self.everywhere.poll_timeout(),
             self.replica.as_ref().and_then(|replica| replica.wake),
         ];
         own.into_iter().chain(self.services.iter().map(|it| it.monitor_due)).flatten().min()

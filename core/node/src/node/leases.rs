@@ -24,6 +24,10 @@ impl<E: Driven> Node<E> {
         self.feed_watchdog();
         let sweep_wait = self.sweep_wait(id);
         let group = self.groups.get_mut(id.index())?;
+        if group.checks.of_needed_services().any(|it| it.verdict != Some(true)) {
+            // The claim was made while the service ran.
+            return group.lifecycle.acquired(false);
+        }
         if sweep_wait.is_some() {
             group.retry = sweep_wait;
             return None;

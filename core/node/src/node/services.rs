@@ -110,15 +110,15 @@ impl<E: Driven> Node<E> {
                 self.advance(id, |group| group.lifecycle.done(at, action, judged == Judged::Good));
             }
             _ if regular_due.is_some() => service.monitor_due = regular_due,
-            Judged::Failed(_) if !is_left_alone => self.handle_dead(id, at),
+            Judged::Failed(_) if !is_left_alone => self.handle_dead(id, at, outcome),
             _ => service.arm_monitor(self.now),
         }
     }
 
     /// Begins to restart a service in place that its monitor has found dead, or gives its group up.
-    fn handle_dead(&mut self, id: GroupId, at: usize) {
+    fn handle_dead(&mut self, id: GroupId, at: usize, outcome: Outcome) {
         let Some(group) = self.groups.get_mut(id.index()) else { return };
-        if group.failures.handle_dead(at, self.now) == Remedy::Move {
+        if outcome.is_hard() || group.failures.handle_dead(at, self.now) == Remedy::Move {
             if at == 0 && group.replica.is_some() {
                 group.failures.handle_primary_ended(self.now);
             }

@@ -197,6 +197,7 @@ impl<E: Driven> Node<E> {
             }
             Phase::Fence => {
                 self.tend_unfencing();
+                self.look_at_pair();
                 self.fencing.is_held_up = self.unfencing.is_running();
                 self.fencing.handle_timeout((&self.engine, &self.config), &mut self.out, self.now);
                 (Phase::Leases, None)
@@ -316,6 +317,8 @@ impl<E: Driven> Node<E> {
         self.ids().for_each(|id| self.tell_report(id));
         self.tell_standings();
         for id in self.ids() {
+            #[cfg(feature = "__internal")]
+            self.tend_everywhere(id);
             self.sweep(id);
             self.forget_causes(id);
             self.run_actions(id);

@@ -305,9 +305,10 @@ pub(super) fn unpromotable(what: String) -> Explanation {
     Explanation { what, would_change: vec![runs] }
 }
 
-/// Returns the explanation for a node that is not ready for a group with `require_ready`.
-pub(super) fn unready(why: String) -> Explanation {
-    let what = format!("{UNREADY}, and the group has `require_ready`: ") + &why;
+/// Returns the explanation for a node that is not ready for a group that runs only where it is.
+pub(super) fn unready(why: &str, has_key: bool) -> Explanation {
+    let key = if has_key { ", and the group has `require_ready`" } else { "" };
+    let what = format!("{UNREADY}{key}: {why}");
     Explanation { what, would_change: vec!["its health checks pass on this node".to_owned()] }
 }
 

@@ -269,18 +269,19 @@ impl View<'_> {
         let failed = penalty.map(|penalty| explain::penalised(&penalty, &name, now));
         let unguarded = self.around.unguarded(group).map(explain::unguarded);
         let replica = self.around.unpromotable(group).map(explain::unpromotable);
-        let unready = self.failed_requirement(group).map(explain::unready);
+        let unready = self.failed_requirement(group);
         let others = [failed, unguarded, side, replica, unready];
         let others = others.into_iter().flatten().reduce(explain::both);
         others.or_else(|| self.around.unplaced(group).map(explain::unplaced))
     }
 
-    /// Returns why this node is not ready for a group that has `require_ready`.
-    fn failed_requirement(&self, group: GroupId) -> Option<String> {
-        let is_required = self.settings.groups.get(group.index())?.require_ready;
+    /// Returns why this node is not ready for a group that runs only where it is.
+    fn failed_requirement(&self, group: GroupId) -> Option<explain::Explanation> {
+        let known = self.settings.groups.get(group.index()).filter(|it| it.has_binding_check())?;
         let me = self.settings.name_of(self.me());
         let is_ready = self.around.standings(group).iter().any(|it| it.node == me && it.ready);
-        self.around.unready(group).filter(|_| is_required && !is_ready)
+        let why = self.around.unready(group).filter(|_| !is_ready)?;
+        Some(explain::unready(&why, known.require_ready))
     }
 
     /// Returns the engine's reason for the role of this node for `group` as a sentence.
@@ -296,9 +297,9 @@ impl View<'_> {
             return format!("this node is not ready: {why}");
         }
         let is_failure = matches!(reason, Reason::Failed | Reason::StartFailed);
-        let unready = self.failed_requirement(group).filter(|_| is_failure);
+        let unready = self.failed_requirement(group).filter(|_| is_failure || unable.is_some());
         side.or(unguarded)
-            .or_else(|| unready.map(|why| explain::unready(why).what))
+            .or_else(|| unready.map(|it| it.what))
             .or(unplaced)
             .unwrap_or_else(|| self.named(|names| explain::reason(reason, names)))
     }

@@ -11,7 +11,7 @@ use lifesign_host::config::model::built_in::Operation;
 use lifesign_host::config::{self, Service, reservation};
 use lifesign_host::process::agent::convention::Convention;
 use lifesign_host::process::agent::fence::{self, fences_of};
-use lifesign_host::process::agent::{self, Action, Call, database_protocol, promotable, unit};
+use lifesign_host::process::agent::{self, Action, Call, database_protocol, ocf, promotable, unit};
 use lifesign_host::process::executor::GRACE;
 use lifesign_host::process::executor::message::{self, Command, Run, invocation, last_words};
 use lifesign_host::process::http_helper;
@@ -48,6 +48,7 @@ pub(super) fn work(job: Job, service: Option<&Service>, node: &Node) -> Option<W
     let mut run = match job {
         Job::Service(command, token) => of_service(service?, command, token, &names(command.group)),
         Job::Sweep(command) => of_service(service?, command, Token(0), &names(command.group)),
+        Job::Everywhere(command) => node.everywhere.run(command, &node.name()),
         Job::Check(group, at, watch) => {
             return Some(of_check(check(group, at, node)?, watch, node, names(group)));
         }
@@ -154,6 +155,7 @@ pub(super) fn judge(
     }
     let (outcome, brief) = match (job, service) {
         (Job::Service(command, _), Some(service)) => judge_service(service, command.action, end),
+        (Job::Everywhere(command), Some(service)) => judge_service(service, command.action, end),
         (Job::Sweep(command), Some(service)) => {
             (Outcome::Shown(finding(service, command.action, end)), String::new())
         }
@@ -235,8 +237,14 @@ fn judge_service(service: &Service, action: Action, end: End<'_>) -> (Outcome, S
         return (Outcome::Unanswered, end.0.to_string());
     }
     let judgement = agent::judge(service, action, end);
-    let outcome = match judgement {
-        _ if *end.0 == message::Outcome::Cancelled => Outcome::Cancelled,
+    let is_ocf_monitor = (service.convention, action) == (Convention::Ocf, Action::Monitor)
+        && service.replica.is_none();
+    let outcome = match *end.0 {
+        message::Outcome::Cancelled => Outcome::Cancelled,
+        message::Outcome::Exited(ocf::DEGRADED) if is_ocf_monitor => Outcome::Degraded,
+        message::Outcome::Exited(code) if is_ocf_monitor && ocf::is_hard_error(code) => {
+            Outcome::HardError
+        }
         _ if judgement.is_changing => Outcome::Changing,
         _ if judgement.is_good => Outcome::Good,
         _ if judgement.is_missing => Outcome::Missing,
@@ -287,13 +295,14 @@ fn of_check(check: &Check, watch: Duration, node: &Node, names: (String, String)
         | Probe::Tcp(_)
         | Probe::File(_)
         | Probe::Adapter(_)
+        | Probe::Service { .. }
         | Probe::Replica { .. } => {
             let attempt = Try { probe: probe.clone(), me: node.id, limit: *limit, watch };
             return Work::Order(Order::Try(attempt).to_bytes());
         }
     };
     let (limit_us, grace_us) = (limit.as_micros(), CHECK_GRACE.as_micros());
-    let mut command = Command { limit_us, grace_us, ends_all: true, ..of_group(&own, names) };
+    let mut command = Command { limit_us, grace_us, ..of_group(&own, names) };
     if let Probe::Http(address) = probe {
         let call = http_helper::Call { address: address.clone(), timeout: *limit };
         call.put_into(&mut command, http_helper::Method::Get);

@@ -79,6 +79,7 @@ impl Daemon {
             Effect::Release(group) => {
                 let is_gone = self.groups.release(group, node);
                 node.handle(Input::Released(group, is_gone));
+                self.look_at_created_interface(group);
             }
             Effect::EndConnections(group) => Connections::end(group, node, &mut self.jobs),
             Effect::Supervise(group, what) => self.groups.supervise(group, what, node),
@@ -308,6 +309,7 @@ impl Daemon {
         if now.has_reached((self.last_look + LOOK.scaled(1, 2)).next_tick(LOOK)) {
             self.last_look = now;
             self.look(now);
+            self.groups.ids().iter().for_each(|group| self.look_at_created_interface(group));
             self.node.journal.progress.look(&mut self.jobs, &self.node.settings, now);
         }
         self.companions.clients.handle_timeout(&mut self.node, &mut self.jobs, now);

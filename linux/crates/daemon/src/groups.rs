@@ -12,6 +12,7 @@ mod timeline;
 use lifesign_core::frame::MAX_FRAME_LEN;
 use lifesign_core::group::{GroupId, GroupSet};
 use lifesign_core::node::LinkId;
+use lifesign_core::time::Instant;
 use lifesign_host::config::{Config, Service};
 use lifesign_host::process::supervisor::Supervisor;
 use lifesign_net::gateway::Gateway;
@@ -19,6 +20,7 @@ use lifesign_net::virtual_ip::{Addresses, GroupInterfaces};
 use lifesign_node::effect::Supervision;
 use lifesign_node::witness_keys::Room;
 
+pub(crate) use self::interfaces::creates_interface;
 use self::moves::Moves;
 use self::routing::RoutingState;
 use self::timeline::Timeline;
@@ -52,6 +54,8 @@ struct Group {
     moves: Moves,
     /// The adapters of its addresses that have no carrier.
     without_carrier: Vec<String>,
+    /// Since when its start waits for an interface that it has created.
+    awaiting_since: Option<Instant>,
     routing: RoutingState,
 }
 
@@ -111,6 +115,7 @@ impl Groups {
         let Some(group) = self.all.get_mut(id.index()) else { return };
         group.supervision = supervision;
         if supervision.token.is_none() {
+            group.awaiting_since = None;
             self.supervisor.set_end(id, None);
         }
         let is_told = self.supervisor.set_missing(id, supervision.missing)
@@ -156,8 +161,8 @@ impl Groups {
     }
 
     /// Returns whether this machine has the interfaces and routes that a group needs.
-    pub(super) fn can_serve(&self, id: GroupId) -> bool {
-        self.has_adapters(id) && self.routing_obstacle(id).is_none()
+    pub(super) fn can_serve(&self, id: GroupId, node: &Node) -> bool {
+        self.has_adapters(id, node) && self.routing_obstacle(id).is_none()
     }
 
     /// Returns whether a group could be started, and reached at one of its addresses at least.

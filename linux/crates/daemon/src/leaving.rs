@@ -8,7 +8,9 @@ use lifesign_os::log::Level;
 
 use super::Daemon;
 use super::jobs::Job;
-use super::stop_time::{LAST_ACTIONS, LAST_DELIVERIES, longest_end_of_clients};
+use super::stop_time::{
+    LAST_ACTIONS, LAST_DELIVERIES, longest_end_everywhere, longest_end_of_clients,
+};
 
 impl Daemon {
     /// Ends without a word to the peers, so that the supervisor cleans up with an executor of its
@@ -48,12 +50,14 @@ impl Daemon {
         self.node.journal.log(Level::Info, format_args!("has left gracefully"));
     }
 
-    /// Runs the actions that are left, of which those for STOP are the last.
+    /// Runs the actions that are left, of which those for STOP are the last, and stops the
+    /// services that run on every node.
     fn finish_actions(&mut self) {
+        let timeout = LAST_ACTIONS + longest_end_everywhere(&self.node.settings);
         if !self.node.core.are_actions_done() {
-            self.companions.manager.extend(LAST_ACTIONS);
+            self.companions.manager.extend(timeout);
         }
-        self.await_jobs(LAST_ACTIONS, |daemon| {
+        self.await_jobs(timeout, |daemon| {
             while let Some((id, job)) = daemon.node.core.poll_last_action() {
                 daemon.run_program(id, job);
             }

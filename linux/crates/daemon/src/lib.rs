@@ -41,6 +41,7 @@ mod companions;
 mod config_transfer;
 mod disk;
 mod event_loop;
+mod everywhere;
 mod exchange;
 mod files;
 mod first_sweep;

@@ -142,7 +142,9 @@ fn load(
     if *intent != Intent::Follow {
         LinkTrial { settings, me, running }.own_addresses().map_err(refused)?;
     }
-    *advice = preflight::inspect_agents(settings, me, (&path, source), Lack::Refused)?;
+    // A person waits for a reload or an `apply`, and can correct a parameter.
+    let misfit = if *intent == Intent::Follow { Lack::Noted } else { Lack::Refused };
+    *advice = preflight::inspect_agents(settings, me, (&path, source), (Lack::Refused, misfit))?;
     settings.engine_config(me, overshoot).map_err(refused)?;
     *users = find_users(settings, me);
     if let Intent::Judge(place, known) = intent {

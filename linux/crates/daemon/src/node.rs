@@ -9,12 +9,14 @@ use lifesign_host::state::recording::Recorded;
 use lifesign_node::config::Fingerprint;
 use lifesign_node::input::Input;
 use lifesign_node::lifecycle::Lifecycle;
+use lifesign_node::service::State;
 use lifesign_node::witness_keys::WitnessKeys;
 use lifesign_os::realtime::Obtained;
 
 use super::alert::Alert;
+use super::everywhere::Everywhere;
 use super::journal::Journal;
-use super::node_config::action_fingerprint;
+use super::node_config::{action_fingerprint, everywhere_fingerprint, fingerprint};
 use super::quorum_disk::QuorumDisk;
 
 /// What every part works with: what decides, the settings that have the names for its numbers, and
@@ -27,6 +29,7 @@ pub(super) struct Node {
     pub(super) core: Box<lifesign_node::Node<Recorded>>,
     pub(super) witness_keys: WitnessKeys,
     pub(super) quorum_disk: QuorumDisk,
+    pub(super) everywhere: Everywhere,
     pub(super) journal: Journal,
     /// When the daemon has started.
     pub(super) started: Instant,
@@ -37,6 +40,12 @@ pub(super) struct Node {
 }
 
 impl Node {
+    /// Returns the state of a service that runs on every node, if it may be running here.
+    pub(super) fn everywhere_state(&self, group: &str, name: &str) -> Option<&State> {
+        let owner = self.core.group(self.settings.group(group)?)?;
+        owner.everywhere().state(fingerprint(&(group, name)))
+    }
+
     pub(super) fn engine(&self) -> &Recorded {
         self.core.engine()
     }
@@ -108,4 +117,12 @@ impl Node {
             self.journal.raise(alert, text, self.now);
         }
     }
+}
+
+/// Returns `GROUP/NAME` of the service on every node that has this `program`.
+pub(super) fn everywhere_subject(program: Fingerprint, settings: &Config) -> Option<String> {
+    settings.groups().find_map(|(_, group)| {
+        let is_it = |it: &&_| everywhere_fingerprint(it, &group.name) == program;
+        Some(format!("{}/{}", group.name, group.everywhere.iter().find(is_it)?.name))
+    })
 }

@@ -12,7 +12,6 @@ use lifesign_host::config::model::fence::KindExt;
 use lifesign_host::config::model::service::floor_name;
 use lifesign_host::config::{Config, Group, Service};
 use lifesign_host::process::agent::built_in::route::RoutePlan;
-use lifesign_host::process::agent::convention::ConventionExt;
 use lifesign_host::process::agent::fence::means_against;
 use lifesign_net::link::serial::line_time;
 use lifesign_node::config::{
@@ -20,6 +19,7 @@ use lifesign_node::config::{
     GroupConfig, ReplicaConfig, ServiceConfig, Site,
 };
 use lifesign_node::failures::Budget;
+use lifesign_node::service::Probes;
 use serde::Serialize;
 use sha2::{Digest, Sha256};
 
@@ -77,6 +77,7 @@ pub(super) fn config(
     config.outranked = later.map(|(server, _)| server).collect();
     config.quorum_disk = settings.quorum_disk().map(|_| fingerprint(&disk));
     config.has_file = has_file;
+    config.set_fence_delay(settings.fence_delay);
     config
 }
 
@@ -108,7 +109,10 @@ fn group(
     config.hold_off = if let Failback::After(span) = group.failback { Some(span) } else { None };
     config.budget = Budget::new(group.failure_window, group.moves, group.prefer.len());
     config.has_addresses = !group.addresses.is_empty();
-    config.conflict_probe = group.conflict_probe;
+    // The probe comes before the service that creates its interface.
+    if !group.creates_interface() {
+        config.conflict_probe = group.conflict_probe;
+    }
     config.watchdog = group.watchdog.then(|| group.stop_time());
     config.services = group.services.iter().map(|it| service(it, &group.name)).collect();
     config.early = group.early_services();
@@ -121,6 +125,12 @@ fn group(
     config.set_data(unguarded_service(group).is_some() || database.is_some());
     config.set_avoid(group.avoid);
     config.set_remote(group.remote);
+    let everywhere = group.everywhere.iter().map(|it| {
+        let mut config = service(it, &group.name);
+        config.program = everywhere_fingerprint(it, &group.name);
+        config
+    });
+    config.set_everywhere(everywhere.collect());
     config
 }
 
@@ -143,7 +153,7 @@ fn service(service: &Service, group: &str) -> ServiceConfig {
     let mut config = ServiceConfig::default();
     config.name = fingerprint(&(group, &service.name));
     config.program = fingerprint(&service.program());
-    config.probes = service.convention.probes();
+    config.probes = Probes::new(service.convention.is_asked_first(), service.is_verified());
     if RoutePlan::of(service).is_some() {
         config.site = Site::Route;
     } else if service.leads_clients() {
@@ -154,6 +164,11 @@ fn service(service: &Service, group: &str) -> ServiceConfig {
     config.start_limit = service.start_limit;
     config.restarts = service.restarts;
     config
+}
+
+/// Returns what the node knows a service of `group` by that runs on every node.
+pub(crate) fn everywhere_fingerprint(service: &Service, group: &str) -> Fingerprint {
+    fingerprint(&(group, &service.name, service.program()))
 }
 
 /// Returns what the node knows an action of `group` by. Another timeout makes no other action.
@@ -178,6 +193,8 @@ fn check(check: &Check, settings: &Config) -> CheckConfig {
     config.set_shared(matches!(check.probe, Probe::Disk(_)));
     if let Probe::Replica { group, max_lag } = &check.probe {
         config.set_replica(settings.group(group), *max_lag);
+    } else if let Probe::Service { group, name } = &check.probe {
+        config.set_service(settings.group(group), fingerprint(&(group, name)));
     }
     config
 }

@@ -6,7 +6,7 @@ use std::path::Path;
 use lifesign_core::node::NodeId;
 use lifesign_core::time::Duration;
 use lifesign_host::config::{Config, LoadError};
-use lifesign_host::process::agent::inspect::{Lack, inspect, longest_inspection};
+use lifesign_host::process::agent::inspect::{Lack, inspect_with, longest_inspection};
 use lifesign_host::process::agent::{Places, unit};
 use lifesign_os::log::{self, Level};
 use lifesign_os::service_manager::Notifier;
@@ -20,7 +20,7 @@ use super::stop_time::longest_end;
 /// them. The `settings` are those of a file: its path and its text.
 ///
 /// # Errors
-/// An agent is not here or does not know its parameters, or agents could not keep their state.
+/// An agent is not here, or agents could not keep their state.
 pub(super) fn prepare_agents(
     settings: &mut Config,
     me: NodeId,
@@ -30,7 +30,7 @@ pub(super) fn prepare_agents(
     if let Some(manager) = manager {
         manager.extend(longest_inspection(settings));
     }
-    let advice = inspect_agents(settings, me, file, Lack::Refused)?;
+    let advice = inspect_agents(settings, me, file, (Lack::Refused, Lack::Noted))?;
     Places::here().prepare(settings, me).map_err(StartError::Refused)?;
     Ok(advice)
 }
@@ -40,10 +40,10 @@ pub(super) fn inspect_agents(
     settings: &mut Config,
     me: NodeId,
     file: (&str, &str),
-    lack: Lack,
+    lack: (Lack, Lack),
 ) -> Result<Vec<String>, StartError> {
     Places::here().settle(settings);
-    inspect(settings, me, file, lack)
+    inspect_with(settings, me, file, lack)
         .map_err(|mistakes| StartError::Settings(LoadError::Wrong(mistakes)))
 }
 

@@ -18,12 +18,20 @@ impl Daemon {
     /// Tells the node whether this machine has the interfaces and routes that a group needs.
     pub(super) fn tell_equipped(&mut self, group: GroupId) {
         let has_networks = self.reachability.networks.can_serve(group, &self.node.settings);
-        let is_equipped = has_networks && self.groups.can_serve(group);
+        let is_equipped = has_networks && self.groups.can_serve(group, &self.node);
         let is_partly = has_networks && !is_equipped && self.groups.can_serve_in_part(group);
         self.node.handle(match is_partly {
             true => Input::PartlyEquipped(group),
             false => Input::Equipped(group, is_equipped),
         });
+    }
+
+    /// Looks again at an interface that a group needs only while all of it is up.
+    pub(super) fn look_at_created_interface(&mut self, group: GroupId) {
+        if super::groups::creates_interface(group, &self.node) {
+            self.groups.update_alerts(&mut self.node);
+            self.tell_equipped(group);
+        }
     }
 
     /// Tells people and the node what has become of routes and rules.
@@ -116,7 +124,7 @@ impl Surroundings for Daemon {
 
     fn penalty(&self, group: GroupId) -> Option<Penalty> {
         let mut penalty = wording::failures::penalty(group, &self.node)?;
-        if !self.groups.has_adapters(group) {
+        if !self.groups.has_adapters(group, &self.node) {
             penalty.what +=
                 "; an interface that the group needs here is also missing or has no carrier";
         }
@@ -130,7 +138,7 @@ impl Surroundings for Daemon {
     }
 
     fn unplaced(&self, group: GroupId) -> Option<String> {
-        let lacking = self.groups.lacking(group, &self.node.settings);
+        let lacking = self.groups.lacking(group, &self.node);
         lacking.or_else(|| self.reachability.ip_side.text_of_group(group, &self.node))
     }
 

@@ -164,6 +164,7 @@ impl Daemon {
             effect::Job::Service(it, _) | effect::Job::Sweep(it) => {
                 self.groups.service(it.group, it.service, settings)
             }
+            effect::Job::Everywhere(it) => self.node.everywhere.service(it.program),
             effect::Job::Replica(group, ..) | effect::Job::Checkpoint(group) => {
                 settings.groups.get(group.index())?.promotable()
             }

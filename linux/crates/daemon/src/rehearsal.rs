@@ -139,9 +139,19 @@ impl Daemon {
             let had_loss =
                 self.rehearsal.answers.iter().any(|it| it.group == question.group && it.has_loss());
             let is_suspected = question.is_suspected || (had_loss && holder.is_some());
-            for (address, interface) in self.groups.addresses.interfaces_of(question.group.index())
+            let placed = self.groups.addresses.interfaces_of(question.group.index());
+            // A standby cannot ask on an interface that only the holder has.
+            let created =
+                settings.groups.get(question.group.index()).into_iter().flat_map(|group| {
+                    group
+                        .addresses
+                        .iter()
+                        .filter(|it| group.creates(&it.adapter) && holder.is_some())
+                });
+            for (address, index) in
+                placed.map(|it| (it.0, it.1.index)).chain(created.map(|it| (it, 0)))
             {
-                let (group, address, index) = (question.group, address.clone(), interface.index);
+                let (group, address) = (question.group, address.clone());
                 targets.push(Target {
                     group,
                     address,

@@ -156,6 +156,8 @@ impl Daemon {
         let (node, has_file) = (&mut self.node, self.reload.options.text.is_none());
         let config =
             node_config::config(&node.settings, node.id, has_file, node.quorum_disk.path());
+        let may_run = |program| node.core.groups().any(|it| it.1.everywhere().has(program));
+        node.everywhere.configure(&node.settings, may_run);
         node.handle(Input::Config(config));
         self.name_tests();
     }

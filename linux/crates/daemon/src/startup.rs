@@ -109,7 +109,8 @@ fn remembered(text: &str, name: &str) -> Result<Loaded, StartError> {
     let place = "the active configuration";
     let mut settings = Config::parse(place, text).map_err(wrong)?;
     if let Some(me) = settings.node(name) {
-        let _mistakes = preflight::inspect_agents(&mut settings, me, (place, text), Lack::Noted);
+        let _mistakes =
+            preflight::inspect_agents(&mut settings, me, (place, text), (Lack::Noted, Lack::Noted));
         Places::here().prepare(&settings, me).map_err(StartError::Refused)?;
     }
     settings.look_up_tables(place, text).map_err(wrong)?;
@@ -217,7 +218,20 @@ fn run_node(
 ) -> Node {
     let scheduling = enter_real_time(core.engine(), &logger);
     let journal = Journal::new(logger, settings.name_of(id), settings.cluster.clone());
-    Node { journal, settings, id, core, witness_keys, quorum_disk, started: now, now, scheduling }
+    let mut everywhere = crate::everywhere::Everywhere::default();
+    everywhere.configure(&settings, |_| false);
+    Node {
+        journal,
+        settings,
+        everywhere,
+        id,
+        core,
+        witness_keys,
+        quorum_disk,
+        started: now,
+        now,
+        scheduling,
+    }
 }
 
 /// Takes real-time priority, and locks the memory that is in use.

@@ -28,7 +28,16 @@ pub(super) fn longest_end(settings: &Config) -> Duration {
     let ticket = settings.quorum_disk().map(|_| timing.longest_promise + timing.dead.times(2));
     let rest = timing.offer + longest_end_of_clients(settings) + ALL_ELSE;
     let actions = settings.groups.iter().any(|it| !it.actions.is_empty()).then_some(LAST_ACTIONS);
-    limits.chain(ticket).chain(actions).fold(rest, |sum, limit| sum + limit)
+    limits
+        .chain(ticket)
+        .chain(actions)
+        .fold(rest + longest_end_everywhere(settings), |sum, limit| sum + limit)
+}
+
+/// Returns the same of the services that run on every node. A start is waited for.
+pub(super) fn longest_end_everywhere(settings: &Config) -> Duration {
+    let services = settings.groups.iter().flat_map(|group| &group.everywhere);
+    services.fold(Duration::ZERO, |sum, it| sum + it.start_limit + it.stop_limit + GRACE.times(4))
 }
 
 pub(super) fn longest_end_of_clients(settings: &Config) -> Duration {

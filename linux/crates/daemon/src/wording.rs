@@ -13,6 +13,7 @@ pub(super) mod replication;
 use lifesign_core::group::GroupId;
 use lifesign_node::alert::Alert as Kind;
 use lifesign_node::effect::{Job, News};
+use lifesign_node::everywhere::Trouble;
 use lifesign_node::reload::Restart;
 use lifesign_node::service::{Action, State};
 use lifesign_node::sweep::Fate;
@@ -37,18 +38,34 @@ fn conflict(group: GroupId, said: &str, node: &Node) -> String {
     format!("{}: {said}{advice}", node.group_name(group.index()))
 }
 
-const UNMONITORED: &str = ": its script does not report running: it is not monitored";
+/// Returns what is wrong with the service `name`, whose agent has `said` this.
+fn trouble(name: &str, trouble: Trouble, said: &str) -> String {
+    match trouble {
+        Trouble::Failed(Action::Verify) => {
+            format!(
+                "{name}: after stop {said}; if its stop only leaves a record, see `verify_stop`"
+            )
+        }
+        Trouble::Failed(action) => format!("{name}: {action} {said}"),
+        Trouble::Unanswered => format!("{name}: systemd does not answer: {said}"),
+        Trouble::Degraded => format!("{name}: it runs, but is {said}"),
+        Trouble::Unmonitored => {
+            format!("{name}: its script does not report running: it is not monitored")
+        }
+        Trouble::Restarted => format!("failing: {name} was lately restarted here"),
+    }
+}
 
 /// Returns the text of an alert, of which a program has `said` this.
 #[deny(clippy::wildcard_enum_match_arm, reason = "no alert may be dropped")]
 fn alert(alert: Kind, said: &str, node: &Node) -> Option<String> {
     let service = |group, at| node.settings.service_name(group, at);
     Some(match alert {
-        Kind::ServiceFailed(id, at, action) => format!("{}: {action} {said}", service(id, at)),
-        Kind::ServiceUnanswered(group, at) => {
-            format!("{}: systemd does not answer: {said}", service(group, at))
-        }
-        Kind::ServiceUnmonitored(group, at) => service(group, at) + UNMONITORED,
+        Kind::ServiceFailed(id, at, it) => trouble(&service(id, at), Trouble::Failed(it), said),
+        Kind::ServiceUnanswered(id, at) => trouble(&service(id, at), Trouble::Unanswered, said),
+        Kind::ServiceUnmonitored(id, at) => trouble(&service(id, at), Trouble::Unmonitored, said),
+        Kind::ServiceDegraded(id, at) => trouble(&service(id, at), Trouble::Degraded, said),
+        Kind::Everywhere(program, it) => trouble(&node.everywhere.name(program), it, said),
         Kind::Stray(group, at) => {
             format!("may run here without its group, and cannot be stopped: {}", service(group, at))
         }
@@ -76,6 +93,7 @@ fn alert(alert: Kind, said: &str, node: &Node) -> Option<String> {
         | Kind::NoFloor(..)
         | Kind::FloorMissing(..) => replication::alert(alert, node)?,
         Kind::Unfenceable(..)
+        | Kind::Unmet(..)
         | Kind::FenceFailed(..)
         | Kind::ResetFailed(..)
         | Kind::LeftOff(..)
@@ -159,6 +177,11 @@ pub(super) fn tell_begun(job: Job, node: &mut Node) {
         Job::Replica(group, task, servers) => {
             replicas::begun(group, task, servers.iter().next(), node)
         }
+        Job::Everywhere(it) if it.action.is_change() => Some(format!(
+            "{}s {}, which runs on every node",
+            it.action,
+            node.everywhere.name(it.program)
+        )),
         Job::Action(..) => actions::begun(job, node),
         Job::Fence(group, server, _, order) => fencing::begun(group, server, order, node),
         _ => None,
@@ -196,6 +219,17 @@ pub(super) fn service_states(id: GroupId, node: &Node) -> Vec<String> {
     };
     let words = group.services().iter().enumerate().map(|(at, service)| match service.state() {
         State::Stopped if group.is_stray(at) => "stop failed: it may still run".to_owned(),
+        state => service_state(state),
+    });
+    let replica = group.replica().map(|replica| replica.role(state.role()).word().to_owned());
+    let progress =
+        node.journal.progress.line(id).map(|line| format!(" ({line})")).unwrap_or_default();
+    let replica = replica.map(|role| role + &progress);
+    replica.clone().into_iter().chain(words.skip(usize::from(replica.is_some()))).collect()
+}
+
+fn service_state(state: &State) -> String {
+    match state {
         State::Busy(action) => format!("{action} is running"),
         State::Started(said) if said.is_empty() => "started".to_owned(),
         State::Started(said) => format!("started, {said}"),
@@ -203,10 +237,5 @@ pub(super) fn service_states(id: GroupId, node: &Node) -> Vec<String> {
         State::Failed(Action::Verify, said) => format!("stop failed: {said}"),
         State::Failed(action, said) => format!("{action} failed: {said}"),
         _ => "stopped".to_owned(),
-    });
-    let replica = group.replica().map(|replica| replica.role(state.role()).word().to_owned());
-    let progress =
-        node.journal.progress.line(id).map(|line| format!(" ({line})")).unwrap_or_default();
-    let replica = replica.map(|role| role + &progress);
-    replica.clone().into_iter().chain(words.skip(usize::from(replica.is_some()))).collect()
+    }
 }

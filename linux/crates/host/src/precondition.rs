@@ -135,6 +135,7 @@ impl Resource for Group {
             mac,
             routes,
             services,
+            everywhere,
             ready,
             actions,
             // The daemon reads these back without a test.
@@ -162,7 +163,8 @@ impl Resource for Group {
         let addresses = network::Addresses::new(addresses, *mac, !routes.is_empty());
         let mut all = addresses.preconditions(site);
         all.extend(network::Routes::new(self, addresses, site).preconditions(site));
-        all.extend(services.iter().flat_map(|service| (self, service).preconditions(site)));
+        let services = everywhere.iter().chain(services);
+        all.extend(services.flat_map(|service| (self, service).preconditions(site)));
         let checks = ready.iter().map(|check| Program::Check(self, check));
         let others = checks.chain(actions.iter().map(|action| Program::Action(self, action)));
         all.extend(others.flat_map(|program| program.preconditions(site)));

@@ -9,6 +9,7 @@ mod arp;
 pub mod bounds;
 pub(super) mod lateness;
 pub mod line;
+mod ownership;
 pub mod page;
 pub mod watchdog;
 pub mod witness;
@@ -50,7 +51,7 @@ pub struct Check {
     pub cluster: String,
     /// Whether lifesign runs with these settings.
     pub accepted: bool,
-    /// Whether no two nodes can answer for one address; never with `two-nodes` in `quorum`, nor
+    /// Whether no two nodes can answer for one address; never with `accept_split_brain`, nor
     /// where `lifesign check` finds a service that can damage data or its node.
     pub safe: bool,
     /// The enforcer of the kernel lease that the check assumes.
@@ -84,6 +85,8 @@ pub struct Check {
     hazards: Vec<Hazard>,
     #[serde(skip)]
     heading: String,
+    #[serde(skip)]
+    is_fenced_pair: bool,
 }
 
 /// The result of a check for one group.
@@ -156,7 +159,8 @@ impl Check {
         }
         let (hazards, mut warnings) = (hazards(settings), advice::warnings(settings));
         warnings.extend(hazards.iter().map(ToString::to_string));
-        let may_split = settings.quorum.modules().contains(&Module::TwoNodes);
+        let may_split =
+            settings.quorum.modules().contains(&Module::TwoNodes) && settings.fence_delay.is_none();
         let lack = |it: &Group| Some((it.name.clone(), settings.lack_of_failover(it, None)?));
         let routed = settings.groups.iter().filter(|group| !group.routes.is_empty());
         let routes =
@@ -180,6 +184,7 @@ impl Check {
             no_failover: settings.groups.iter().filter_map(lack).collect(),
             hazards,
             heading: heading(settings),
+            is_fenced_pair: settings.fence_delay.is_some(),
         }
     }
 
@@ -225,6 +230,7 @@ impl Check {
     ) -> Result<Self, Mistakes> {
         Places::here().settle(&mut settings);
         self.warnings.extend(inspect(&mut settings, me, file, Lack::Noted)?);
+        self.warnings.extend(ownership::warnings(&settings, me));
         self.test_preconditions(&settings, me, false);
         Ok(self)
     }
@@ -255,7 +261,10 @@ impl Check {
 #[must_use]
 pub fn missing_adapters(settings: &Config, me: NodeId) -> Vec<&str> {
     let of_links = settings.links.iter().filter_map(|link| link.adapter(me));
-    let addresses = settings.groups.iter().flat_map(|group| &group.addresses);
+    let addresses = settings
+        .groups
+        .iter()
+        .flat_map(|group| group.addresses.iter().filter(|it| !group.creates(&it.adapter)));
     let of_groups = addresses.map(|address| address.adapter.as_str());
     let mut names: Vec<&str> = of_links.chain(of_groups.filter(|name| !name.is_empty())).collect();
     names.sort_unstable();

@@ -14,7 +14,7 @@ use lifesign_control::client::{ask, give_order};
 use lifesign_control::protocol::{Command, Order, Picture, Request, Response};
 use lifesign_control::report::evidence::{ConditionReport, State};
 use lifesign_control::report::replication::Failover;
-use lifesign_control::report::{GroupReport, GroupRole, PeerState, Status};
+use lifesign_control::report::{CheckReport, GroupReport, GroupRole, PeerState, Status};
 use lifesign_core::time::{Duration, Instant};
 use lifesign_node::rehearsal::condition::Kind;
 use lifesign_os::clock;
@@ -26,8 +26,9 @@ pub const LIMIT: Duration = Duration::from_millis(5000);
 const EACH: Duration = Duration::from_millis(10);
 
 /// What is said if the daemon has taken a command, and then does not answer.
-const ENDED: &str = "the command was taken, and its result is unknown; the daemon may have exited, \
-    as after a failed stop with `fence_if_stuck`: see its log, and `lifesign status` on another node";
+const ENDED: &str = "the command was taken, and its result is unknown; the daemon may have \
+    exited, as after a failed stop with `fence_if_stuck`: see its log, and `lifesign status` on \
+    another node";
 
 /// The target of groups.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -179,6 +180,13 @@ fn report_after_joins(control: &Path, group: Option<&str>) -> Result<Status, Str
         }
         std::thread::sleep(std::time::Duration::from_micros(EACH.as_micros()));
     }
+}
+
+/// Returns the health checks of a group's own services that run on every node.
+fn checks_of_own_services(group: &GroupReport) -> Vec<&CheckReport> {
+    let prefix = format!("service {}/", group.name);
+    let checks = group.readiness.iter().flat_map(|it| &it.checks);
+    checks.filter(|it| it.name.starts_with(&prefix)).collect()
 }
 
 /// Returns whether a group has a holder on which its services have started.

@@ -20,6 +20,8 @@ pub(super) const ROUNDING: Micros = 3;
 pub(super) struct Terms {
     pub(super) nodes: u8,
     pub(super) witnesses: u8,
+    /// Whether half of the servers is enough, because they fence the other half.
+    pub(super) is_fenced_pair: bool,
     pub(super) groups: u8,
     pub(super) guard: Guard,
     /// R: the heartbeat.
@@ -67,6 +69,7 @@ impl Terms {
         Self {
             nodes: setup.nodes,
             witnesses: setup.witnesses,
+            is_fenced_pair: setup.fence_delay_ms.is_some(),
             groups: setup.groups,
             guard: setup.guard,
             heartbeat: setup.heartbeat_ms * 1000,
@@ -126,7 +129,7 @@ impl Terms {
         let servers = (1 << self.nodes) - 1;
         let (have, all) = (2 * (voters & servers).count_ones(), u32::from(self.nodes));
         let consent = 2 * (voters >> self.nodes).count_ones() > u32::from(self.witnesses);
-        have > all || (have == all && self.witnesses > 0 && consent)
+        have > all || (have == all && (self.is_fenced_pair || (self.witnesses > 0 && consent)))
     }
 
     /// Returns what is assumed of the rate of this host's clock, in millionths.

@@ -42,6 +42,7 @@ enum What {
     Replica(JobId, GroupId, replica::Task, bool),
     /// A fence agent that reboots a start of a server.
     Fence(JobId, NodeId, Option<BootId>),
+    Everywhere(JobId, lifesign_node::everywhere::Command),
     Cancelled(JobId),
     Write(Save, bool),
 }
@@ -75,7 +76,13 @@ impl World {
                 self.begin_task(place, boot, span, What::Replica(id, group, task, is_good));
             }
             Job::Fence(_, server, start, _) => {
-                self.begin_task(place, boot, self.setup.start_us, What::Fence(id, server, start));
+                self.fencings.push((self.hosts.at(place).number, self.now));
+                let span = self.setup.fence_us.unwrap_or(self.setup.start_us);
+                self.begin_task(place, boot, span, What::Fence(id, server, start));
+            }
+            Job::Everywhere(command) => {
+                let span = if command.action.is_change() { self.setup.start_us } else { 0 };
+                self.begin_task(place, boot, span, What::Everywhere(id, command));
             }
             _ => {}
         }
@@ -91,6 +98,9 @@ impl World {
         let (span, is_good) = self.agent_result(place, command.group, command.action);
         let site = &mut self.hosts.at(place).sites[command.group.index()];
         let (manner, is_start) = (site.manner, command.action == Action::Start);
+        if is_start && self.setup.has_everywhere && !site.instances.iter().all(|it| it.is_started) {
+            self.disorder.push((self.now, Action::Start));
+        }
         // From the first moment of its start a service may do its work.
         if is_start && manner != Manner::FailStart && (is_good || manner != Manner::Honest) {
             site.is_said_to_run = true;
@@ -215,6 +225,7 @@ impl World {
                 What::Fence(id, server, start) => {
                     ended(id, Outcome::Fence(self.end_fence(place, server.number(), start)))
                 }
+                What::Everywhere(id, command) => ended(id, self.run_everywhere(place, command)),
                 What::Cancelled(id) => ended(id, Outcome::Cancelled),
                 What::Write(save, is_good) => Some(self.end_write(place, save, is_good)),
             };
@@ -227,6 +238,17 @@ impl World {
                 host.wake = host.wake.min(now);
             }
         }
+    }
+
+    /// Removes the running commands of services on every node, and returns them.
+    pub(super) fn take_everywhere_jobs(&mut self, place: usize) -> Vec<(JobId, Job)> {
+        let mut jobs = Vec::new();
+        self.hosts.at(place).tasks.retain(|task| {
+            let What::Everywhere(id, command) = task.what else { return true };
+            jobs.push((id, Job::Everywhere(command)));
+            false
+        });
+        jobs
     }
 
     fn begin_task(&mut self, place: usize, boot: u64, span: Micros, what: What) {

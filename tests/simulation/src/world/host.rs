@@ -40,6 +40,7 @@ pub(super) struct Site {
     pub(super) runs: bool,
     pub(super) is_said_to_run: bool,
     pub(super) manner: Manner,
+    pub(super) instances: [super::Instance; 2],
     /// Whether its replica is started. The service runs while that is promoted.
     pub(super) has_replica: bool,
     /// How advanced the replica is.
@@ -63,6 +64,7 @@ impl Default for Site {
             runs: false,
             is_said_to_run: false,
             manner: Manner::Honest,
+            instances: Default::default(),
             has_replica: false,
             score: 0,
             is_ready: true,

@@ -104,6 +104,7 @@ impl World {
         for group in GroupId::all().take(self.setup.groups.into()) {
             let site = &mut self.hosts.at(place).sites[group.index()];
             (site.lease, site.is_said_to_run, site.has_replica) = (None, false, false);
+            site.instances.iter_mut().for_each(|it| (it.runs, it.is_started) = (false, false));
             self.set_running(place, group, false);
         }
         self.feed_watchdog(place, None, false);

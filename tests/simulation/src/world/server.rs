@@ -41,7 +41,7 @@ pub(super) struct Process {
     /// How many turns in a row have ended without a sleep.
     restless: u16,
     /// Whether it has left gracefully. Its node stays, to be looked at.
-    has_exited: bool,
+    pub(super) has_exited: bool,
 }
 
 impl Process {
@@ -131,7 +131,7 @@ impl World {
                 groups.for_each(|id| self.stop_by_supervisor(place, id));
                 return Err(Ended::ByItself);
             }
-            Effect::Exit(_) => process.has_exited = true,
+            Effect::Exit(_) => self.exit_after_stops(place, process),
             Effect::Send { link, len, is_for_witnesses } => {
                 let to = if is_for_witnesses { Audience::Everybody } else { Audience::Servers };
                 self.send_frame(place, process, (link, to), len)?;

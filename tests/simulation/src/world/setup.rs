@@ -13,6 +13,7 @@ use lifesign_node::config::{
     self as node, CheckConfig, DongleConfig, FenceConfig, ReplicaConfig, ServiceConfig,
 };
 use lifesign_node::failures::Budget;
+use lifesign_node::fencing::PAIR_DISPUTE;
 use serde::{Deserialize, Serialize};
 
 use super::cable::Cable;
@@ -126,6 +127,15 @@ pub struct Setup {
     /// How long the action takes that each group has for every state, if it has one.
     #[serde(default)]
     pub action_us: Option<Micros>,
+    /// Whether each group has two services on every node, before its own.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_everywhere: bool,
+    /// The `fence_delay` of a fenced pair, in milliseconds.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub fence_delay_ms: Option<u64>,
+    /// How long a fence agent takes, if not as long as a start.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub fence_us: Option<Micros>,
 }
 
 impl Setup {
@@ -166,6 +176,9 @@ impl Setup {
             has_fence_agents: false,
             requires_ready: false,
             action_us: None,
+            has_everywhere: false,
+            fence_delay_ms: None,
+            fence_us: None,
         }
     }
 
@@ -285,11 +298,20 @@ impl Setup {
             (group.checks, group.requires_ready) = (vec![check], self.requires_ready);
             group.actions = self.action_us.iter().map(|_| action.clone()).collect();
             group.replica = self.has_replicas.then_some(replica);
+            if self.has_everywhere {
+                super::everywhere::configure(&mut group, number, service);
+            }
             group
         };
         let mut node = node::Config::default();
         (node.retry, node.requires_watchdog) = (heartbeat.times(5), true);
         node.groups = (0..).zip(&config.groups).map(group).collect();
+        self.configure_fences(&mut node, config);
+        node
+    }
+
+    fn configure_fences(&self, node: &mut node::Config, config: &ServerConfig) {
+        node.set_fence_delay(self.fence_delay_ms.map(Duration::from_millis));
         let mut fence = FenceConfig::default();
         if let Some(link) = LinkId::new(self.links).filter(|_| self.wiring == Some(Wiring::Dongle))
         {
@@ -304,17 +326,18 @@ impl Setup {
             fence.devices.push(FenceDevice { manner, level: 1, limit, tells: false });
         }
         node.fences = vec![fence; self.nodes.into()];
-        node
     }
 
     pub(super) fn config(&self, me: NodeId) -> ServerConfig {
         let modules: &[Module] = if self.witnesses > 0 {
             &[Module::Majority, Module::Witness]
+        } else if self.fence_delay_ms.is_some() {
+            &[Module::Majority, Module::TwoNodes]
         } else {
             &[Module::Majority]
         };
         let votes = vec![1; self.nodes.into()];
-        let quorum = Quorum::new(&votes, self.witnesses, modules, false).expect("a safe chain");
+        let quorum = Quorum::new(&votes, self.witnesses, modules, true).expect("a chain");
         let nodes: Vec<NodeId> = quorum.nodes().iter().collect();
         let of = |number| move |relation: &&(u8, u8)| relation.0 == number;
         let group = |number: u8| {
@@ -350,7 +373,7 @@ impl Setup {
             dead: Duration::from_millis(self.dead_ms),
             longest_promise: Duration::from_millis(self.promise_ms),
             settle: heartbeat.times(40),
-            dispute: heartbeat.times(15),
+            dispute: self.fence_delay_ms.map_or_else(|| heartbeat.times(15), |_| PAIR_DISPUTE),
             offer: heartbeat.times(200),
         };
         let networks = (0..self.links).map(|_| LinkClass::Udp);

@@ -321,19 +321,18 @@ fn the_dummy_of_fence_agents_switches_off_and_tells() {
 }
 
 #[test]
-fn a_parameter_that_an_agent_does_not_know_is_refused_before_anything_starts() {
+fn a_parameter_that_an_agent_does_not_know_fails_the_check_and_not_the_daemon() {
     let lines = fence("fence_one", "parameters = { pi = \"10.0.0.1\" }");
     prepared(&lines, |trial| {
         let file = trial.settings().display().to_string();
         let output = trial.run_program(&["check", "--node", "beta", &file]);
         assert_eq!(output.status.code(), Some(2), "{output:?}");
         trial.start("beta");
-        trial.await_that("the daemon ends", |trial| !trial.cluster().is_running("beta"));
-        let journal = trial.cluster().journal("beta");
-        for said in [String::from_utf8(output.stderr).unwrap(), journal] {
-            for expected in ["unknown parameter `pi`", "lifesign.toml:", "did you mean \"ip\"?"] {
-                assert!(said.contains(expected), "{expected} is not in\n{said}");
-            }
+        trial.await_running("beta");
+        trial.await_that("it warns", |trial| trial.cluster().journal("beta").contains("`pi`"));
+        let said = String::from_utf8(output.stderr).unwrap();
+        for expected in ["unknown parameter `pi`", "lifesign.toml:", "did you mean \"ip\"?"] {
+            assert!(said.contains(expected), "{expected} is not in\n{said}");
         }
     });
 }

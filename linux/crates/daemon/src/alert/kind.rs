@@ -6,6 +6,8 @@ use lifesign_core::group::GroupId;
 use lifesign_core::node::LinkId;
 use lifesign_host::config::Config;
 use lifesign_node::alert::Alert as N;
+use lifesign_node::config::Fingerprint;
+use lifesign_node::everywhere::Trouble;
 use lifesign_node::rehearsal::condition::Condition;
 
 use super::Alert;
@@ -91,6 +93,8 @@ fn of_node(alert: N, settings: &Config) -> (Kind, String) {
         N::ServiceUnanswered(id, at) => (Kind::ServiceUnanswered, service(id, at)),
         N::ServiceUnmonitored(id, at) => (Kind::ServiceUnmonitored, service(id, at)),
         N::ServiceRestarted(id, at) => (Kind::ServiceRestarted, service(id, at)),
+        N::ServiceDegraded(id, at) => (Kind::ServiceDegraded, service(id, at)),
+        N::Everywhere(program, trouble) => of_everywhere(program, trouble, settings),
         N::Stray(id, at) => (Kind::ServiceStray, service(id, at)),
         N::GroupFailed(id) => (Kind::GroupFailed, group(id)),
         N::ActionBlocked(id) => (Kind::ActionBlocked, group(id)),
@@ -109,6 +113,7 @@ fn of_node(alert: N, settings: &Config) -> (Kind, String) {
         N::Objection(id, _) => (Kind::PromotionWaits, group(id)),
         N::NoFloor(id, node) => (Kind::FloorUnsupported, pair(id, node)),
         N::FloorMissing(id, node) => (Kind::FloorMissing, pair(id, node)),
+        N::Unmet(id, node) => (Kind::PeerUnmet, pair(id, node)),
         N::Unfenceable(id, node) => (Kind::NoFence, pair(id, node)),
         N::FenceFailed(id, node, _) => (Kind::FenceFailed, pair(id, node)),
         N::ResetFailed(id, node, ..) => (Kind::ResetFailed, pair(id, node)),
@@ -135,4 +140,15 @@ fn of_node(alert: N, settings: &Config) -> (Kind, String) {
         N::StampsUnsaved => (Kind::StateUnsaved, "stamps".to_owned()),
         _ => (Kind::Unknown, String::new()),
     }
+}
+
+fn of_everywhere(program: Fingerprint, trouble: Trouble, settings: &Config) -> (Kind, String) {
+    let kind = match trouble {
+        Trouble::Failed(_) => Kind::ServiceFailed,
+        Trouble::Unanswered => Kind::ServiceUnanswered,
+        Trouble::Degraded => Kind::ServiceDegraded,
+        Trouble::Unmonitored => Kind::ServiceUnmonitored,
+        Trouble::Restarted => Kind::ServiceRestarted,
+    };
+    (kind, crate::node::everywhere_subject(program, settings).unwrap_or_default())
 }

@@ -6,14 +6,14 @@ use std::net::IpAddr;
 
 use lifesign_core::group::{GroupId, GroupSet};
 use lifesign_core::time::{Duration, Instant};
-use lifesign_host::config::Config;
 use lifesign_net::virtual_ip::counters::ServiceAdapter;
 use lifesign_net::virtual_ip::event::AddressEvent;
 use lifesign_net::virtual_ip::mac::written;
 use lifesign_net::virtual_ip::{AbsentTables, Learned, ServiceAddress};
 use lifesign_node::input::Input;
+use lifesign_node::lifecycle::Progress;
 
-use super::{Group, Groups};
+use super::Groups;
 use crate::alert::Alert;
 use crate::node::Node;
 
@@ -94,28 +94,21 @@ impl Groups {
         self.lost.extend(said.map(|said| (adapter.to_owned(), said)));
     }
 
-    fn update_alerts(&self, node: &mut Node) {
+    pub(crate) fn update_alerts(&self, node: &mut Node) {
         let own = || node.settings.groups().filter(|(_, it)| it.prefer.contains(&node.id));
-        let idle =
-            own().filter_map(|(id, _)| self.all.get(id.index())).flat_map(|it| &it.without_carrier);
+        let idle = own().flat_map(|(id, _)| self.without_carrier(id, node));
         let idle = idle
             .map(|it| (Alert::NoCarrier(it.clone()), format!("interface {it} passes no traffic")));
-        let lost = self.lost.iter();
+        let lost = self.lost.iter().filter(|it| !own().any(|(id, _)| is_to_come(&it.0, id, node)));
         let lost = lost
             .map(|(it, said)| (Alert::InterfaceLost(it.clone()), format!("interface {it} {said}")));
         let groups = own().filter(|_| self.lost.is_empty());
-        let missing =
-            groups.filter(|(id, _)| !self.addresses.is_placed(id.index())).map(|(id, known)| {
-                let absent = known
-                    .addresses
-                    .iter()
-                    .filter(|it| self.addresses.adapter_of_service(it).is_none());
-                let mut absent: Vec<String> = absent.map(wanted).collect();
-                absent.dedup();
-                let text =
-                    format!("interface missing: {} waits for {}", known.name, absent.join(", "));
-                (Alert::InterfaceMissing(id), text)
-            });
+        let missing = groups.filter(|(id, _)| !self.is_placed(*id, node)).map(|(id, known)| {
+            let mut absent: Vec<String> = self.unplaced(id, node).map(wanted).collect();
+            absent.dedup();
+            let text = format!("interface missing: {} waits for {}", known.name, absent.join(", "));
+            (Alert::InterfaceMissing(id), text)
+        });
         let is_of_kind = |it: &Alert| {
             matches!(it, Alert::NoCarrier(_) | Alert::InterfaceLost(_) | Alert::InterfaceMissing(_))
         };
@@ -123,17 +116,13 @@ impl Groups {
     }
 
     /// Returns which adapter this machine lacks for a group, as a sentence, if it lacks one.
-    pub(crate) fn lacking(&self, id: GroupId, settings: &Config) -> Option<String> {
-        let known = settings.groups.get(id.index())?;
-        let mut addresses = known.addresses.iter();
-        let absent = addresses.find(|it| self.addresses.adapter_of_service(it).is_none());
-        let idle = || self.all.get(id.index())?.without_carrier.first();
-        match absent {
+    pub(crate) fn lacking(&self, id: GroupId, node: &Node) -> Option<String> {
+        match self.unplaced(id, node).next() {
             Some(ServiceAddress { ip, prefix, adapter }) if adapter.is_empty() => {
                 Some(format!("no interface of this node is in the subnet of {ip}/{prefix}"))
             }
             Some(address) => Some(format!("this node has no interface {}", address.adapter)),
-            None => match idle() {
+            None => match self.without_carrier(id, node).next() {
                 Some(adapter) => Some(format!("interface {adapter} has no carrier")),
                 None => self.routing_obstacle(id).map(ToString::to_string),
             },
@@ -166,7 +155,7 @@ impl Groups {
     /// Takes the addresses of a group again that is up, if its adapters are there and have
     /// carriers.
     pub(crate) fn recover(&self, id: GroupId, node: &mut Node) {
-        if self.has_adapters(id) {
+        if self.are_adapters_up(id) {
             node.handle(Input::Displaced(id));
         }
     }
@@ -183,10 +172,62 @@ impl Groups {
     }
 
     /// Returns whether each address of a group has an adapter, and each of those a carrier.
-    pub(crate) fn has_adapters(&self, id: GroupId) -> bool {
-        let has_carriers = |group: &Group| group.without_carrier.is_empty();
-        self.all.get(id.index()).is_some_and(has_carriers) && self.addresses.is_placed(id.index())
+    fn are_adapters_up(&self, id: GroupId) -> bool {
+        self.all.get(id.index()).is_some_and(|group| group.without_carrier.is_empty())
+            && self.addresses.is_placed(id.index())
     }
+
+    /// Returns the same for those that the group is not about to create.
+    pub(crate) fn has_adapters(&self, id: GroupId, node: &Node) -> bool {
+        self.ids().contains(id)
+            && self.without_carrier(id, node).next().is_none()
+            && self.is_placed(id, node)
+    }
+
+    fn is_placed(&self, id: GroupId, node: &Node) -> bool {
+        self.addresses.is_placed(id.index())
+            || (creates_interface(id, node) && self.unplaced(id, node).next().is_none())
+    }
+
+    /// Returns the addresses of a group whose interfaces are missing.
+    fn unplaced<'n>(
+        &self,
+        id: GroupId,
+        node: &'n Node,
+    ) -> impl Iterator<Item = &'n ServiceAddress> {
+        let all = node.settings.groups.get(id.index()).into_iter().flat_map(|it| &it.addresses);
+        all.filter(move |it| {
+            self.addresses.adapter_of_service(it).is_none() && !is_to_come(&it.adapter, id, node)
+        })
+    }
+
+    fn without_carrier(&self, id: GroupId, node: &Node) -> impl Iterator<Item = &String> {
+        let all = self.all.get(id.index()).into_iter().flat_map(|it| &it.without_carrier);
+        all.filter(move |it| !is_to_come(it, id, node))
+    }
+
+    /// Returns whether the addresses of a group wait for an interface that it has just created.
+    pub(super) fn awaits_interface(&mut self, id: GroupId, node: &Node) -> bool {
+        /// How long the kernel may take to report it, with a carrier.
+        const PATIENCE: Duration = Duration::from_millis(5000);
+        let is_there = self.are_adapters_up(id);
+        let Some(group) = self.all.get_mut(id.index()) else { return false };
+        !is_there
+            && creates_interface(id, node)
+            && node.now.since(*group.awaiting_since.get_or_insert(node.now)) < PATIENCE
+    }
+}
+
+/// Returns whether a group creates the interface of one of its addresses.
+pub(crate) fn creates_interface(id: GroupId, node: &Node) -> bool {
+    node.settings.groups.get(id.index()).is_some_and(|group| group.creates_interface())
+}
+
+/// Returns whether an interface need not exist, because a start or restart of a group creates it.
+fn is_to_come(interface: &str, id: GroupId, node: &Node) -> bool {
+    let group = node.settings.groups.get(id.index());
+    group.is_some_and(|it| it.creates(interface))
+        && !node.core.groups_that(|it| it.progress() == Progress::Up).contains(id)
 }
 
 /// Tells the node and people what has happened to addresses.

@@ -26,7 +26,7 @@ impl Groups {
     /// routes and rules.
     pub(crate) fn lease(&mut self, lease: Lease, node: &mut Node, now: Instant) -> Leased {
         let Lease { group: id, until, step, .. } = lease;
-        if now.has_reached(until) {
+        if now.has_reached(until) || (step == LeaseStep::Take && self.awaits_interface(id, node)) {
             return Leased::TooShort;
         }
         // By then this thread has looked at its authority anew, or it does not get on.

@@ -74,7 +74,8 @@ impl Groups {
     pub(super) fn remove_routing(&mut self, id: GroupId, node: &mut Node) -> bool {
         let now = node.engine().now();
         // An interface tells when it is back, so its absence need not be remembered.
-        let has_interfaces = self.has_adapters(id) && self.gateway.interface_fault(id).is_none();
+        let has_interfaces =
+            self.has_adapters(id, node) && self.gateway.interface_fault(id).is_none();
         if let Some(fault) = self.lost_for(id, GIVE_UP, now).filter(|_| has_interfaces) {
             self.set_routing_failure(id, Some(fault), node);
         }

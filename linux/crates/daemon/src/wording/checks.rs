@@ -7,6 +7,7 @@ use lifesign_host::config::health_check::Probe;
 use lifesign_node::Readable;
 use lifesign_node::alert::Alert;
 use lifesign_node::checks::Check;
+use lifesign_node::service::State;
 use lifesign_node::standing::{Standing, Unready};
 use lifesign_os::text::span;
 
@@ -95,10 +96,15 @@ fn name(id: GroupId, at: usize, node: &Node) -> String {
 
 fn said((id, at): (GroupId, usize), check: &Check, node: &Node) -> String {
     let checks = node.settings.groups.get(id.index()).map(|group| group.checks_on(&node.name()));
-    let Some(Probe::Replica { group, max_lag }) =
-        checks.iter().flatten().nth(at).map(|it| &it.probe)
-    else {
-        return check.said.as_deref().unwrap_or("does not end").to_owned();
+    let (group, max_lag) = match checks.iter().flatten().nth(at).map(|it| &it.probe) {
+        Some(Probe::Replica { group, max_lag }) => (group, max_lag),
+        Some(Probe::Service { group, name }) => {
+            return match node.everywhere_state(group, name) {
+                Some(State::Started(_)) if check.verdict == Some(false) => "restarting".to_owned(),
+                state => super::service_state(state.unwrap_or(&State::Stopped)),
+            };
+        }
+        _ => return check.said.as_deref().unwrap_or("does not end").to_owned(),
     };
     let max_lag = span(max_lag.as_millis());
     match node.settings.group(group).map_or(Readable::Down, |it| node.core.readable(it)) {

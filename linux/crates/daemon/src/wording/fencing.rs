@@ -26,6 +26,7 @@ pub(super) fn alert(alert: Alert, said: &str, node: &Node) -> Option<String> {
             claim(group, server),
             unfenceable(&name(server))
         ),
+        Alert::Unmet(group, server) => format!("{} {}", claim(group, server), unmet(&name(server))),
         Alert::FenceFailed(group, server, device) => {
             format!(
                 "{} is not fenced by {}: {said}",
@@ -272,7 +273,15 @@ fn target_text(target: &Target, node: &Node) -> String {
     let name = node.settings.name_of(server);
     let last = target.failures.last().map(|it| format!("; last, {}", attempt_text(it, node)));
     let last = last.unwrap_or_default();
+    let (turn, is_unmet) = node.core.fencing().restraint(target);
+    if let Some(turn) = turn {
+        return format!(
+            "{name} will be fenced in {}: see `fence_delay`",
+            span(turn.since(now).as_millis())
+        );
+    }
     match target.operation.stage() {
+        _ if is_unmet => format!("{name} {}", unmet(&name)),
         _ if !target.operation.has_devices() => unfenceable(&name),
         Stage::Running(Order { means: device, deed: action, limit }, since) => {
             let does = match action {
@@ -295,7 +304,9 @@ fn target_text(target: &Target, node: &Node) -> String {
 fn target_report(target: &Target, node: &Node) -> FenceReport {
     let server = target.operation.target();
     let (by, state) = match target.operation.stage() {
-        _ if !target.operation.has_devices() => ("a person".to_owned(), "asked"),
+        _ if !target.operation.has_devices() || node.core.fencing().restraint(target).1 => {
+            ("a person".to_owned(), "asked")
+        }
         Stage::Running(order, _) => (agent(server, order.means, node), "running"),
         Stage::Resting(_) => (String::new(), "pausing"),
         Stage::Ready | Stage::Line(_) | Stage::Done => (String::new(), "waiting"),
@@ -309,4 +320,11 @@ fn target_report(target: &Target, node: &Node) -> FenceReport {
         text: target_text(target, node),
         since_ms: node.now.since(target.since).as_millis(),
     }
+}
+
+fn unmet(name: &str) -> String {
+    format!(
+        "has not been heard since this node started, and may be serving: start it, or make sure \
+         that it is off and run `lifesign fence confirm {name}`"
+    )
 }

@@ -3,13 +3,14 @@
 use core::ops::Range;
 
 use toml::Spanned;
+use toml::de::DeValue;
 
 use super::members::Members;
 use super::mistake::{Mistakes, did_you_mean};
 use super::model::agent::{Agent, Kind, Parameter};
 use super::model::built_in::UnknownWord;
-use super::table::{Misfit, Table, printable};
-use super::{built_in, value};
+use super::table::{Misfit, Table, plain_of, printable};
+use super::{Service, built_in, value};
 use crate::config::table::unknown_word;
 use crate::config::value::is_file_name;
 
@@ -24,11 +25,12 @@ const COMMANDS: [&str; 3] = ["start", "stop", "monitor"];
 /// Nothing comes of an agent that is wrong; then there is a mistake.
 pub(super) fn read(
     table: &mut Table<'_>,
+    service: &mut Service,
     members: &Members,
     mistakes: &mut Mistakes,
 ) -> Option<Agent> {
     if !table.has("agent") {
-        for key in ["parameters", "arguments"] {
+        for key in ["parameters", "arguments", "verify_stop"] {
             let what = "a service with commands";
             table.refuse(key, what, "add `agent`, or write it into the commands", mistakes);
         }
@@ -39,10 +41,14 @@ pub(super) fn read(
         table.refuse(key, what, "the agent replaces this command: remove one of the two", mistakes);
     }
     let kind = table.parsed("agent", mistakes, kind_of);
+    service.is_unit_or_script = table.peek("agent").is_some_and(|it| it.starts_with("service:"));
+    service.verifies_stop = table.boolean("verify_stop", true, mistakes);
     let takes_arguments =
         kind.as_ref().is_none_or(|kind| matches!(kind.get_ref(), Kind::Heartbeat { .. }));
     let parameters = match kind.as_ref().map(Spanned::get_ref) {
-        None | Some(Kind::Ocf { .. }) => read_parameters(table, mistakes),
+        None | Some(Kind::Ocf { .. }) => {
+            read_parameters(table, &mut service.node_parameters, members, mistakes)
+        }
         Some(Kind::BuiltIn(agent)) => built_in::read_parameters(table, *agent, members, mistakes),
         Some(Kind::Systemd { .. } | Kind::Lsb { .. } | Kind::Heartbeat { .. }) => {
             let hint = "only agents of kind `ocf` and `lifesign` take parameters";
@@ -84,34 +90,62 @@ pub(super) fn read_check_level(
 /// The deepest level that an agent is asked for; those of today know 0, 10, 20 and 30.
 const MOST_DEPTH: u64 = 100;
 
-fn read_parameters(table: &mut Table<'_>, mistakes: &mut Mistakes) -> Vec<Parameter> {
+/// Returns the parameters of all nodes, and adds those `of_nodes` that have a value for each.
+fn read_parameters(
+    table: &mut Table<'_>,
+    of_nodes: &mut Vec<(String, Parameter)>,
+    members: &Members,
+    mistakes: &mut Mistakes,
+) -> Vec<Parameter> {
     let Some(table) = table.table("parameters", mistakes) else { return Vec::new() };
     let mut parameters = Vec::new();
-    for (name, text) in table.named_texts(mistakes) {
-        let (span, name) = (name.span(), *name.get_ref());
-        if !is_parameter(name) {
-            mistakes
-                .add(span, format!("no parameter is called `{}`", printable(name)))
-                .label("its name has letters, digits and `_` only");
-        } else if name.starts_with("CRM_meta_") {
-            mistakes
-                .add(span, format!("`{name}` is not a parameter"))
-                .label("lifesign sets this itself")
-                .hint("write start_timeout, stop_timeout, monitor_timeout or monitor_interval");
-        } else if name == "OCF_CHECK_LEVEL" {
-            mistakes
-                .add(span, format!("`{name}` is not a parameter"))
-                .label("this is a key of `[[group.service]]`")
-                .hint(format!("write check_level = {} beside `parameters`", text.get_ref()));
-        } else if text.get_ref().contains('\0') {
-            mistakes.add(text.span(), format!("`{name}` has a NUL"));
-        } else {
-            let value = (*text.get_ref()).to_owned();
-            parameters.push(Parameter { name: name.to_owned(), value, span });
+    for (name, value) in table.named_values() {
+        let DeValue::Table(each) = value.get_ref() else {
+            parameters.extend(parameter(&name, value, mistakes));
+            continue;
+        };
+        for (node, value) in each {
+            let node = Spanned::new(node.span(), &**node.get_ref());
+            let own = members.node(&node, mistakes).and_then(|_| parameter(&name, value, mistakes));
+            of_nodes.extend(own.map(|it| (node.into_inner().to_owned(), it)));
         }
     }
-    check_length(&parameters, table.span(), MOST_BYTES, mistakes);
+    let all: Vec<_> = of_nodes.iter().map(|it| &it.1).chain(&parameters).cloned().collect();
+    check_length(&all, table.span(), MOST_BYTES, mistakes);
     parameters
+}
+
+fn parameter<'t>(
+    name: &Spanned<&str>,
+    value: &'t Spanned<DeValue<'t>>,
+    mistakes: &mut Mistakes,
+) -> Option<Parameter> {
+    let (span, name) = (name.span(), *name.get_ref());
+    let text = plain_of(value, name, mistakes)?;
+    if !is_parameter(name) {
+        mistakes
+            .add(span, format!("no parameter is called `{}`", printable(name)))
+            .label("its name has letters, digits and `_` only");
+    } else if name.starts_with("CRM_meta_") {
+        mistakes
+            .add(span, format!("`{name}` is not a parameter"))
+            .label("lifesign sets this itself")
+            .hint("write start_timeout, stop_timeout, monitor_timeout or monitor_interval");
+    } else if name == "OCF_CHECK_LEVEL" {
+        mistakes
+            .add(span, format!("`{name}` is not a parameter"))
+            .label("this is a key of `[[group.service]]`")
+            .hint(format!("write check_level = {} beside `parameters`", text.get_ref()));
+    } else if text.get_ref().contains('\0') {
+        mistakes.add(text.span(), format!("`{name}` has a NUL"));
+    } else {
+        return Some(Parameter {
+            name: name.to_owned(),
+            value: text.into_inner().to_owned(),
+            span,
+        });
+    }
+    None
 }
 
 /// Notes if what stands at `span` is too long.
@@ -172,9 +206,10 @@ pub(super) fn check_instance(
 }
 
 /// The kinds of agents, as they are written.
-const KINDS: [(&str, &str); 5] = [
+const KINDS: [(&str, &str); 6] = [
     ("ocf", "\"ocf:PROVIDER:TYPE\""),
     ("systemd", "\"systemd:UNIT\""),
+    ("service", "\"service:NAME\""),
     ("lsb", "\"lsb:SCRIPT\""),
     ("heartbeat", "\"heartbeat:SCRIPT\""),
     ("lifesign", "\"lifesign:NAME\""),
@@ -199,8 +234,8 @@ fn kind_of(text: &str) -> Result<Kind, Misfit> {
             }
             Kind::Ocf { provider: provider.to_owned(), name: name.to_owned() }
         }
-        "systemd" if is_unit(rest) => Kind::Systemd { unit: rest.to_owned() },
-        "systemd" => return Err(misfit("this is not a valid unit name")),
+        "systemd" | "service" if is_unit(rest) => Kind::Systemd { unit: rest.to_owned() },
+        "systemd" | "service" => return Err(misfit("this is not a valid unit name")),
         "lifesign" => Kind::BuiltIn(
             rest.parse().map_err(|UnknownWord(known)| unknown_word("agent", rest, &known))?,
         ),

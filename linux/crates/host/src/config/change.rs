@@ -123,7 +123,8 @@ impl Merge<'_> {
     fn take_members(&mut self) {
         let (file, is_same) = (self.file, self.has_same_members());
         self.wait_if(!is_same, "nodes and witnesses", Needs::ClusterStop);
-        let is_counted_alike = self.settings.quorum.modules() == file.quorum.modules();
+        let is_counted_alike = self.settings.quorum.modules() == file.quorum.modules()
+            && self.settings.fence_delay == file.fence_delay;
         self.wait_if(!is_counted_alike, "quorum", Needs::ClusterStop);
         for at in 0..self.settings.nodes.len() {
             let Some(own) = self.settings.nodes.get_mut(at) else { continue };

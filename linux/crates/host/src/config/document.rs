@@ -14,7 +14,9 @@ use super::mistake::Mistakes;
 use super::profile::Preset;
 use super::routing::{GroupRoute, Reader};
 use super::table::{Misfit, Table};
-use super::{Config, Group, client, group, network, node, notify, quorum_disk, value, watchdog};
+use super::{
+    Config, Group, client, fenced_pair, group, network, node, notify, quorum_disk, value, watchdog,
+};
 use crate::config::table::unknown_word;
 use crate::config::timing::RawTiming;
 
@@ -55,6 +57,7 @@ fn read_top(mut top: Table<'_>, mistakes: &mut Mistakes) -> Option<Config> {
     let enforcer = top.parsed("enforcer", mistakes, enforcer_of);
     let chain = Chain::read(&mut top, mistakes);
     let members = node::read(&mut top, mistakes);
+    let pair = chain.fenced_pair();
     let quorum = chain.count(&members, mistakes);
     let preset @ Preset { base, .. } = profile.map_or(Preset::STANDARD, Spanned::into_inner);
     let table = top.table("timing", mistakes);
@@ -76,6 +79,7 @@ fn read_top(mut top: Table<'_>, mistakes: &mut Mistakes) -> Option<Config> {
     let ping = read_ping(&mut top, &members, &groups, mistakes);
     let notify = notify::read(&mut top, mistakes);
     let clients = client::read(&mut top, &members, mistakes);
+    let fence_delay = fenced_pair::read(&mut top, pair, (&members.nodes, &groups), mistakes);
     top.finish(mistakes);
     Some(Config {
         cluster: cluster?.into_inner(),
@@ -86,6 +90,7 @@ fn read_top(mut top: Table<'_>, mistakes: &mut Mistakes) -> Option<Config> {
         profile: base,
         enforcer: enforcer.map_or(EnforcerChoice::Auto, Spanned::into_inner),
         quorum: quorum?,
+        fence_delay,
         clock_error: timing.clock_error,
         timing: complete,
         witnesses: members.whole_witnesses(),
@@ -210,6 +215,12 @@ impl Chain {
         Self { span, modules: is_whole.then_some(modules), accepts_split_brain }
     }
 
+    /// Returns where it stands, if it leaves a split to fencing.
+    fn fenced_pair(&self) -> Option<Range<usize>> {
+        let has_two = self.modules.as_ref()? == &[Module::Majority, Module::TwoNodes];
+        (has_two && !self.accepts_split_brain).then(|| self.span.clone())
+    }
+
     /// Counts the votes of `members` with this chain, or notes why that cannot be.
     fn count(self, members: &Members, mistakes: &mut Mistakes) -> Option<Quorum> {
         let modules = self.modules?;
@@ -218,7 +229,7 @@ impl Chain {
         if votes.is_empty() {
             return None; // a missing node has been noted
         }
-        match Quorum::new(&votes, witnesses, &modules, self.accepts_split_brain) {
+        match Quorum::new(&votes, witnesses, &modules, true) {
             Ok(quorum) => Some(quorum),
             Err(error) => {
                 let hint = match error {
@@ -228,9 +239,6 @@ impl Chain {
                     QuorumError::NoWitness => Some(
                         "add a `[[witness]]` with a name, or take \"witness\" out of the chain",
                     ),
-                    QuorumError::SplitBrainNotAccepted => {
-                        Some("safer, with a third host: quorum = [\"majority\", \"witness\"]")
-                    }
                     QuorumError::NoVotes => Some("give a node `votes = 1`"),
                     _ => None,
                 };

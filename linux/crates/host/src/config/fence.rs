@@ -13,7 +13,7 @@ use super::command::check_secret_file;
 use super::mistake::Mistakes;
 use super::model::agent::Parameter;
 use super::model::fence::{Fence, Kind, LINE_LIMIT};
-use super::table::{Misfit, Table, printable};
+use super::table::{Misfit, Table, plain_of, printable};
 use super::{Link, Node, value};
 use crate::config::model::fence::KindExt;
 use crate::config::table::unknown_word;
@@ -141,8 +141,9 @@ fn read_pairs(
 ) -> Vec<Parameter> {
     let Some(table) = table.table(key, mistakes) else { return Vec::new() };
     let mut pairs = Vec::new();
-    for (name, text) in table.named_texts(mistakes) {
+    for (name, value) in table.named_values() {
         let (span, name) = (name.span(), *name.get_ref());
+        let Some(text) = plain_of(value, name, mistakes) else { continue };
         let hint = match name {
             "action" | "option" | "method_action" => Some("write action = \"off\" or \"reboot\""),
             "nodename" if !is_plug_in => Some("lifesign sets it to the node to be fenced"),

@@ -30,6 +30,7 @@ impl Config {
         let Self {
             cluster,
             quorum,
+            fence_delay,
             timing,
             clock_error,
             nodes,
@@ -64,6 +65,7 @@ impl Config {
         let spans =
             [heartbeat, dead, longest_promise, settle, dispute, offer].map(Duration::as_micros);
         let _ = writeln!(text, "quorum {:?}\ntiming {spans:?} {clock_error}", quorum.modules());
+        text.extend(fence_delay.map(|it| format!("fenced pair {}\n", it.as_micros())));
         for link in links.iter().filter(|link| !link.name.is_empty()) {
             write_link(&mut text, link);
         }
@@ -94,6 +96,7 @@ impl Config {
             control: _,
             enforcer: _,
             quorum: _,
+            fence_delay: _,
             timing,
             clock_error,
             nodes: _,
@@ -137,6 +140,7 @@ impl Config {
             profile: _,
             enforcer: _,
             quorum: _,
+            fence_delay: _,
             timing: _,
             clock_error: _,
             witnesses: _,
@@ -182,6 +186,7 @@ impl Config {
             profile: _,
             enforcer: _,
             quorum: _,
+            fence_delay: _,
             timing: _,
             clock_error: _,
             ping: _,

@@ -17,8 +17,8 @@ use super::profile::Profile;
 use super::table::{Misfit, Table, parsed_of};
 use super::watchdog::{self, Watchdog};
 use super::{
-    Group, Network, Service, action, built_in, health_check, network, replica, reservation,
-    routing, safety, service, value,
+    Group, Network, Service, action, built_in, everywhere, health_check, network, replica,
+    reservation, routing, safety, service, value,
 };
 use crate::config::table::unknown_word;
 use crate::config::timing::{RawTiming, check_promise};
@@ -95,32 +95,30 @@ impl Reader {
         network::seat(&mut table, &addresses, members, networks, mistakes);
         let routes = self.routing.read(&mut table, mistakes);
         let mut place = Place::read(&mut table, mistakes);
-        let follows = place.follows();
         let (prefer, home, failback) = read_order(&mut table, &place, members, mistakes);
         let [promise, probe, window] = SPANS.map(|key| table.parsed(key, mistakes, span(key)));
         let moves = read_moves(&mut table, &place, prefer.len(), mistakes);
         let addresses_last = table.boolean("addresses_last", false, mistakes);
-        let services =
+        let [everywhere, services] =
             service::read(&mut table, (cluster, &name), members, &mut self.instances, mistakes);
         let remote = replica::read_group(&mut table, &services, (members, &prefer), mistakes);
         let guard = guard.map_or_else(|| default_guard(&services), Spanned::into_inner);
+        let follows = place.follows();
         reservation::check_group(&table, (&services, guard, follows), &self.groups, mistakes);
         let (ready, require_ready) = health_check::read(&mut table, &mut place, members, mistakes);
         let actions = action::read(&mut table, members, mistakes);
         built_in::check(&services, &addresses, members, &prefer, mistakes);
-        check_content(&mut table, guard, mistakes);
+        check_content(&mut table, guard, [&everywhere, &services], mistakes);
         let is_guarded = watchdog::read_guarded(&mut table, guard, watchdog, mistakes);
         let overshoot = watchdog.filter(|_| is_guarded).map(Watchdog::overshoot);
         let promise = own_promise(&table, promise, (guard, &services, overshoot), timing, mistakes);
-        let fence_if_stuck = read_fence_if_stuck(&mut table, guard, mistakes);
-        let is_guard_written = table.has("guard");
-        table.finish(mistakes);
+        let ready = [everywhere::checks(&name, &everywhere), ready].concat();
         self.groups.push(Group {
             name,
             guard,
-            is_guard_written,
+            is_guard_written: table.has("guard"),
             watchdog: is_guarded,
-            fence_if_stuck,
+            fence_if_stuck: read_fence_if_stuck(&mut table, guard, mistakes),
             addresses,
             addresses_last,
             routes,
@@ -134,10 +132,12 @@ impl Reader {
             require_ready,
             actions,
             services,
+            everywhere,
             callers,
             remote,
             ..Group::vacant(promise)
         });
+        table.finish(mistakes);
         self.places.push(place);
     }
 }
@@ -191,14 +191,20 @@ fn is_empty(value: &Spanned<DeValue<'_>>) -> bool {
 }
 
 /// Notes if a group has nothing to move, or a guard that guards nothing.
-fn check_content(table: &mut Table<'_>, guard: Guard, mistakes: &mut Mistakes) {
+fn check_content(
+    table: &mut Table<'_>,
+    guard: Guard,
+    [everywhere, services]: [&[Service]; 2],
+    mistakes: &mut Mistakes,
+) {
+    let runs_only_everywhere = services.is_empty() && !everywhere.is_empty();
     let has_address = table.value("addresses").is_some_and(|value| !is_empty(value));
     let has_service = table.has("service");
     if !has_address && !has_service {
         mistakes
             .add(table.span(), "this group is empty")
             .hint("add addresses = [\"10.0.0.100/24\"] or a `[[group.service]]`");
-    } else if guard == Guard::Address && !has_address {
+    } else if guard == Guard::Address && !has_address && !runs_only_everywhere {
         mistakes.add(table.span(), "guard = \"address\" needs a virtual IP, and this group has \
             none").hint(
             "write guard = \"stop\": the services must have stopped before they start elsewhere",

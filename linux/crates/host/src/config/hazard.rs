@@ -157,7 +157,7 @@ fn file_name(path: &str) -> &str {
 
 /// Returns whether this is a mount unit or one of [`WITH_DATA`], also with an instance or a
 /// version as in `postgresql@15-main.service` and `postgresql-16`.
-fn has_data(name: &str) -> bool {
+pub fn has_data(name: &str) -> bool {
     let name = name.to_ascii_lowercase();
     let is_suffix = |rest: &str| {
         let rest = rest.strip_prefix('-').unwrap_or(rest);

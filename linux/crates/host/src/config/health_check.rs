@@ -67,6 +67,8 @@ pub enum Probe {
     Adapter(Vec<String>),
     /// This node's replica of the group with this name is the primary, or lags less than that.
     Replica { group: String, max_lag: Duration },
+    /// This service of that group, which runs on every node, is well on this one.
+    Service { group: String, name: String },
 }
 
 impl Probe {
@@ -87,6 +89,7 @@ impl Probe {
                 format!("interface {}", names.get(me.index()).map_or("", String::as_str))
             }
             Self::Replica { group, .. } => format!("replica {group}"),
+            Self::Service { group, name } => format!("service {group}/{name}"),
         }
     }
 
@@ -99,14 +102,15 @@ impl Probe {
             | Self::Unit(_)
             | Self::File(_)
             | Self::Adapter(_)
+            | Self::Service { .. }
             | Self::Replica { .. } => 1,
         }
     }
 }
 
 /// The keys that say what is looked at, of which a check has one.
-const SUBJECTS: [&str; 8] =
-    ["command", "process", "unit", "tcp", "http", "file", "adapter", "replica"];
+const SUBJECTS: [&str; 9] =
+    ["command", "process", "unit", "tcp", "http", "file", "adapter", "replica", "service"];
 /// The most checks of one group.
 pub(super) const MOST: usize = 16;
 /// How the names of units end that are whole.
@@ -159,6 +163,7 @@ pub(super) fn read(
         }
         let probe = read_probe(&mut table, members, mistakes);
         let probe = read_replica(&mut table, place, mistakes).or(probe);
+        let probe = read_service(&mut table, place, mistakes).or(probe);
         let interval = read_span(&mut table, "interval", INTERVALS, mistakes);
         let limit = read_span(&mut table, "limit", LIMITS, mistakes);
         let [rise, fall] = ["rise", "fall"].map(|key| {
@@ -196,12 +201,29 @@ fn read_replica(
     };
     let group = (*name.get_ref()).to_owned();
     place.replicas.push(Spanned::new(name.span(), group.clone()));
-    for key in ["interval", "limit", "rise", "fall"] {
-        let hint = "leave it out: the result follows the replica at once";
-        table.refuse(key, "a health check of a replica", hint, mistakes);
-    }
+    refuse_pace(table, "replica", mistakes);
     let max_lag = read_span(table, "max_lag", MAX_LAGS, mistakes).unwrap_or(MAX_LAG);
     Some(Probe::Replica { group, max_lag })
+}
+
+fn read_service(
+    table: &mut Table<'_>,
+    place: &mut Place,
+    mistakes: &mut Mistakes,
+) -> Option<Probe> {
+    let text = table.text("service", mistakes)?;
+    place.services.push(Spanned::new(text.span(), (*text.get_ref()).to_owned()));
+    refuse_pace(table, "service", mistakes);
+    let (group, name) = text.get_ref().split_once('/')?;
+    Some(Probe::Service { group: group.to_owned(), name: name.to_owned() })
+}
+
+/// Refuses the keys that mean nothing to a check which follows its `subject` without a test.
+fn refuse_pace(table: &mut Table<'_>, subject: &str, mistakes: &mut Mistakes) {
+    let hint = format!("leave it out: the result follows the {subject} at once");
+    for key in ["interval", "limit", "rise", "fall"] {
+        table.refuse(key, &format!("a health check of a {subject}"), &hint, mistakes);
+    }
 }
 
 fn read_span(

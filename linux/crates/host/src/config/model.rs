@@ -26,6 +26,7 @@ use lifesign_core::config::Timing;
 use lifesign_core::group::GroupId;
 use lifesign_core::node::{LinkId, NodeId};
 use lifesign_core::quorum::Quorum;
+use lifesign_core::time::Duration;
 use lifesign_net::link::LinkSpec;
 use lifesign_net::virtual_ip::lease::EnforcerChoice;
 use lifesign_net::virtual_ip::mac::MacPlan;
@@ -59,6 +60,8 @@ pub struct Config {
     pub enforcer: EnforcerChoice,
     /// Votes, witnesses and the chain that counts them.
     pub quorum: Quorum,
+    /// How long a fencing may take, if the cluster is a fenced pair.
+    pub fence_delay: Option<Duration>,
     /// The spans of the protocol.
     pub timing: Timing,
     /// The rate error that every clock is credited with, in millionths.

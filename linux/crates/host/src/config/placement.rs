@@ -17,6 +17,8 @@ pub(super) struct Place {
     avoid: Vec<Spanned<String>>,
     /// The groups that its health checks name by `replica`.
     pub(super) replicas: Vec<Spanned<String>>,
+    /// The services that they name by `service`.
+    pub(super) services: Vec<Spanned<String>>,
 }
 
 impl Place {
@@ -34,7 +36,7 @@ impl Place {
                 table.refuse(key, "a group that follows another", hint, mistakes);
             }
         }
-        Self { with, apart, avoid, replicas: Vec::new() }
+        Self { with, apart, avoid, replicas: Vec::new(), services: Vec::new() }
     }
 
     /// Returns whether the group follows another.
@@ -52,6 +54,9 @@ pub(super) fn resolve(groups: &mut [Group], places: &[Place], mistakes: &mut Mis
         (groups[at].with, groups[at].apart, groups[at].avoid) = (with, apart, avoid);
         for name in &places[at].replicas {
             check_replica(groups, at, name, mistakes);
+        }
+        for name in &places[at].services {
+            super::everywhere::check_name(groups, &groups[at], name, mistakes);
         }
     }
     let all = All { groups, places };

@@ -12,7 +12,7 @@ use lifesign_core::node::NodeId;
 use super::action::Action;
 use super::health_check::{Check, Probe};
 use super::model::agent::Parameter;
-use super::model::fence::{Fence, Kind};
+use super::model::fence::{Fence, Kind, NO_TIMEOUT};
 use super::webhook::Address;
 use super::{Client, Config, Group, Link, Node, Service, Target, Way};
 use crate::config::model::command::Command;
@@ -179,7 +179,8 @@ fn is_same(one: &Fence, other: &Fence) -> bool {
 
 /// Returns what parameters say, wherever they stand in their file.
 fn values(parameters: &[Parameter]) -> Vec<(&str, &str)> {
-    parameters.iter().map(|parameter| (&*parameter.name, &*parameter.value)).collect()
+    let all = parameters.iter().map(|parameter| (&*parameter.name, &*parameter.value));
+    all.filter(|it| *it != NO_TIMEOUT).collect()
 }
 
 #[cfg(test)]

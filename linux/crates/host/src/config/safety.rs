@@ -179,7 +179,12 @@ impl Config {
             me,
             quorum: self.quorum.clone(),
             links: self.links.iter().take(links).map(Link::class).collect(),
-            timing: self.timing,
+            timing: lifesign_core::config::Timing {
+                dispute: self
+                    .fence_delay
+                    .map_or(self.timing.dispute, |_| lifesign_node::fencing::PAIR_DISPUTE),
+                ..self.timing
+            },
             groups,
             digest: self.digest(),
         };

@@ -6,26 +6,30 @@ use toml::Spanned;
 use super::command::{self, read_command};
 use super::members::{Members, Names};
 use super::mistake::Mistakes;
-use super::model::agent::{Agent, Places, instance};
+use super::model::agent::{Agent, Kind, Places, instance};
 use super::model::built_in::{BuiltIn, LIMITS_MS, Role};
+use super::model::ocf;
 use super::table::Table;
-use super::{Service, agent, built_in, database, replica, reservation, value};
+use super::{
+    Service, agent, built_in, created_interface, database, everywhere, replica, reservation, value,
+};
 use crate::config::model::command::Command;
 use crate::config::model::service::LeftOut;
 
 /// The most services of one group.
-pub(super) const MOST_SERVICES: usize = 64;
-/// Reads the services of a group.
+pub const MOST_SERVICES: usize = 64;
+/// Reads the services of a group: those that run on every node, and those of its holder.
 pub(super) fn read(
     table: &mut Table<'_>,
     (cluster, group): (&str, &str),
     members: &Members,
     instances: &mut Vec<Spanned<String>>,
     mistakes: &mut Mistakes,
-) -> Vec<Service> {
+) -> [Vec<Service>; 2] {
     let mut names = Names::new("service of this group");
-    let mut services = Vec::new();
-    for mut table in table.tables("service", MOST_SERVICES, mistakes) {
+    let (mut everywhere, mut services) = (Vec::new(), Vec::new());
+    let group_table = table;
+    for mut table in group_table.tables("service", MOST_SERVICES, mistakes) {
         let name = names.read(&mut table, mistakes);
         let word = table.peek("agent").and_then(|agent| agent.strip_prefix("lifesign:"));
         let built_in = word.and_then(|word| word.parse::<BuiltIn>().ok());
@@ -54,10 +58,16 @@ pub(super) fn read(
             service.agent = Some(agent);
         }
         read_secrets(&mut table, &mut service, mistakes);
-        services.push(service);
+        service.creates = created_interface::read(&mut table, group_table, &service, mistakes);
+        let earlier = (&*everywhere, &*services);
+        if everywhere::read(&mut table, group_table, &service, earlier, mistakes) {
+            everywhere.push(service);
+        } else {
+            services.push(service);
+        }
         table.finish(mistakes);
     }
-    services
+    [everywhere, services]
 }
 
 /// Returns a service with the limits of `table`, and no commands yet.
@@ -92,7 +102,7 @@ fn read_programs(
     members: &Members,
     mistakes: &mut Mistakes,
 ) -> Option<Agent> {
-    let agent = agent::read(table, members, mistakes);
+    let agent = agent::read(table, service, members, mistakes);
     let [start, stop, monitor] = read_commands(table, mistakes);
     service.start = start.unwrap_or_default();
     service.stop = stop.unwrap_or_default();
@@ -102,6 +112,10 @@ fn read_programs(
     }
     service.check_level = agent::read_check_level(table, agent.as_ref(), mistakes);
     replica::read(table, agent.as_ref(), service, mistakes);
+    if service.replica.is_some() && !service.verifies_stop {
+        let hint = "leave it out: a demotion is always read back";
+        table.refuse("verify_stop", "a promotable service", hint, mistakes);
+    }
     agent
 }
 
@@ -126,9 +140,15 @@ fn read_commands(table: &mut Table<'_>, mistakes: &mut Mistakes) -> [Option<Comm
 
 /// Gives the `secrets` of a service to each of its commands.
 fn read_secrets(table: &mut Table<'_>, service: &mut Service, mistakes: &mut Mistakes) {
-    if table.has("agent") && service.database().is_none() {
-        let hint = "use `parameters`, which an `ocf` agent gets in its environment";
-        return table.refuse("secrets", "a service with an `agent`", hint, mistakes);
-    }
-    service.set_secrets(&command::read_secrets(table, mistakes));
+    let prefix = match service.agent.as_ref().map(|agent| &agent.kind) {
+        Some(Kind::Ocf { .. }) => ocf::PARAMETER,
+        Some(Kind::Systemd { .. } | Kind::BuiltIn(_)) if service.database().is_none() => {
+            let hint = "leave it out: it would not reach the service";
+            return table.refuse("secrets", "a service with such an `agent`", hint, mistakes);
+        }
+        _ => "",
+    };
+    let mut secrets = command::read_secrets(table, mistakes);
+    secrets.iter_mut().for_each(|secret| secret.name.insert_str(0, prefix));
+    service.set_secrets(&secrets);
 }

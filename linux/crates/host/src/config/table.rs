@@ -144,13 +144,8 @@ impl<'t> Table<'t> {
         parse: impl Fn(&str) -> Result<T, Misfit>,
     ) -> Option<Spanned<T>> {
         let value = self.value(key)?;
-        let text = match value.get_ref() {
-            DeValue::Integer(number) if number.radix() == 10 => number.as_str(),
-            DeValue::Boolean(true) => "true",
-            DeValue::Boolean(false) => "false",
-            _ => return self.parsed(key, mistakes, parse),
-        };
-        parsed_of(&Spanned::new(value.span(), text), key, mistakes, parse)
+        let key = self.spelling(key);
+        parsed_of(&plain_of(value, key, mistakes)?, key, mistakes, parse)
     }
 
     /// Like [`parsed`](Self::parsed), and the key must be there; `example` shows what could stand
@@ -376,6 +371,21 @@ pub(super) fn parsed_of<T>(
     }
 }
 
+/// Like [`text_of`], and a whole number or a boolean counts as its text.
+pub(super) fn plain_of<'t>(
+    value: &'t Spanned<DeValue<'t>>,
+    key: &str,
+    mistakes: &mut Mistakes,
+) -> Option<Spanned<&'t str>> {
+    let text = match value.get_ref() {
+        DeValue::Integer(number) if number.radix() == 10 => number.as_str(),
+        DeValue::Boolean(true) => "true",
+        DeValue::Boolean(false) => "false",
+        _ => return text_of(value, key, mistakes),
+    };
+    Some(Spanned::new(value.span(), text))
+}
+
 /// Returns the text that `value` is, or notes that it is none.
 pub(super) fn text_of<'t>(
     value: &'t Spanned<DeValue<'t>>,
@@ -398,7 +408,8 @@ pub(super) fn text_of<'t>(
 }
 
 /// The keys whose texts are spans of time.
-const SPANS: [&str; 18] = [
+const SPANS: [&str; 19] = [
+    "fence_delay",
     "interval",
     "heartbeat",
     "dead",

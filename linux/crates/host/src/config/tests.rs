@@ -30,7 +30,7 @@ fn each_wrong_file_is_answered_to_the_letter() {
         said.push_str(&format!("=== {head}\n{mistakes}\n\n"));
     }
     if std::env::var_os("LIFESIGN_BLESS").is_some() {
-        std::fs::write("src/settings/tests/wrong.txt", &said).unwrap();
+        std::fs::write("src/config/tests/wrong.txt", &said).unwrap();
     }
     for (line, (said, expected)) in said.lines().zip(WRONG.lines()).enumerate() {
         assert_eq!(said, expected, "line {} of the table", line + 1);

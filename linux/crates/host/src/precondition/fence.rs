@@ -15,7 +15,7 @@ use serde::{Deserialize, Serialize};
 use super::{Precondition, Probe, Resource, Site};
 use crate::config::Node;
 use crate::config::model::fence::{Fence, Kind, KindExt};
-use crate::process::agent::fence::judge;
+use crate::process::agent::fence::{disable_timeouts, judge};
 use crate::process::agent::metadata::Metadata;
 use crate::process::executor::message::{self, last_words};
 use crate::process::executor::run_unless;
@@ -94,7 +94,15 @@ impl Device {
 
     /// Asks whether the device answers, and for the node.
     pub fn ask(&self, is_cancelled: &dyn Fn() -> bool) -> Result<Answer, Error> {
-        let fence = Fence { program: self.fence.kind.program(), ..self.fence.clone() };
+        let mut fence = Fence { program: self.fence.kind.program(), ..self.fence.clone() };
+        let metadata = match fence.kind {
+            Kind::External(_) => Metadata::default(),
+            _ if is_cancelled() => {
+                return Err(Error::Action("metadata", message::Outcome::Cancelled, String::new()));
+            }
+            _ => metadata(&fence)?,
+        };
+        disable_timeouts(&mut fence, &metadata);
         let call = |word| run_unless(&fence.call(word, &self.node, fence.limit), is_cancelled);
         let good = |word| match call(word) {
             (message::Outcome::Exited(0), output) => Ok(output),
@@ -108,11 +116,7 @@ impl Device {
                 .then_some(Answer::Known)
                 .ok_or_else(|| Error::UnknownNode(self.node.clone(), hosts));
         }
-        if is_cancelled() {
-            return Err(Error::Action("metadata", message::Outcome::Cancelled, String::new()));
-        }
-        let actions = actions(&fence)?;
-        let can = |word: &str| actions.iter().any(|action| action == word);
+        let can = |word: &str| metadata.actions.iter().any(|action| action == word);
         // That of a storage fence only looks for what an unfencing has left on this machine.
         let is_monitored = can("monitor") && !fence.kind.is_storage();
         if is_monitored {
@@ -130,22 +134,22 @@ impl Device {
     }
 }
 
-/// Returns the actions of an agent. It is asked again only if its file has changed: fencing needs
+/// Returns the metadata of an agent. It is asked again only if its file has changed: fencing needs
 /// no metadata, so a busy host must not fail the test by their timeout.
-fn actions(fence: &Fence) -> Result<Vec<String>, Error> {
+fn metadata(fence: &Fence) -> Result<Metadata, Error> {
     type Version = (PathBuf, Option<SystemTime>);
-    static KNOWN: Mutex<BTreeMap<Version, Vec<String>>> = Mutex::new(BTreeMap::new());
+    static KNOWN: Mutex<BTreeMap<Version, Metadata>> = Mutex::new(BTreeMap::new());
     let known = || KNOWN.lock().unwrap_or_else(PoisonError::into_inner);
     let version =
         (fence.program.clone(), fence.program.metadata().and_then(|it| it.modified()).ok());
     let remembered = known().get(&version).cloned();
-    if let Some(actions) = remembered {
-        return Ok(actions);
+    if let Some(metadata) = remembered {
+        return Ok(metadata);
     }
     let metadata = Metadata::ask_fence(&fence.kind, &fence.program.to_string_lossy());
-    let actions = metadata.map_err(Error::Metadata)?.actions;
-    known().insert(version, actions.clone());
-    Ok(actions)
+    let metadata = metadata.map_err(Error::Metadata)?;
+    known().insert(version, metadata.clone());
+    Ok(metadata)
 }
 
 impl Answer {

@@ -47,7 +47,8 @@ impl Resource for Program<'_> {
     fn preconditions(&self, site: Site<'_>) -> Vec<Precondition> {
         let (impact, subject, come_late) = match self {
             Self::Service(group, it) => {
-                let is_first = group.services.first().is_some_and(|first| first.name == it.name);
+                let is_first =
+                    group.all_services().next().is_some_and(|first| first.name == it.name);
                 (Impact::Start, it.name.as_str(), !is_first || group.with.is_some())
             }
             Self::Action(group, _) => (Impact::Verdict, "action", !group.services.is_empty()),

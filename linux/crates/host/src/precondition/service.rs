@@ -70,7 +70,7 @@ impl Validation {
             set(&mut command, ocf::CHECK_LEVEL, HOST_LEVEL);
             false
         };
-        let is_first = group.services.first().is_some_and(|first| first.name == service.name);
+        let is_first = group.all_services().next().is_some_and(|first| first.name == service.name);
         // What is mounted has a guard.
         let may_need_disk = group.with.is_some() || (!is_first && group.guard != Guard::Address);
         let mut words = agent.parameters.iter().flat_map(|it| it.value.split(['/', ' ', ',']));
@@ -95,12 +95,10 @@ impl Validation {
             set(&mut command, "LIFESIGN_TOKEN", "1");
         }
         let (ended, output) = run_unless(&command, is_cancelled);
-        let reason =
-            output.lines().filter_map(|it| it.strip_prefix("ocf-exit-reason:")).next_back();
         let said = match (&ended, output.lines().last().filter(|_| self.is_built_in)) {
             (message::Outcome::Exited(_), Some(line)) => line.to_owned(),
             (message::Outcome::Exited(code), None) => {
-                format!("{ACTION}: {}{}", ocf::name(*code), last_words(reason.unwrap_or(&output)))
+                format!("{ACTION}: {}{}", ocf::name(*code), last_words(&output))
             }
             (message::Outcome::NotStarted(_) | message::Outcome::Signalled(_), _) => {
                 format!("{ACTION}: {ended}")
@@ -135,7 +133,7 @@ impl Validation {
 
 /// Returns whether a service before `service` is seen to mount something.
 fn mounts_before(group: &Group, service: &Service) -> bool {
-    let earlier = group.services.iter().take_while(|it| it.name != service.name);
+    let earlier = group.all_services().take_while(|it| it.name != service.name);
     earlier
         .flat_map(|it| &it.start.words)
         .any(|it| it.contains("mount") || it.ends_with("/Filesystem"))

@@ -35,7 +35,7 @@ pub mod fence;
 pub mod inspect;
 pub mod metadata;
 pub mod ocf;
-mod pacemaker;
+pub mod pacemaker;
 pub mod promotable;
 pub mod unit;
 
@@ -79,8 +79,16 @@ impl Places {
     /// keeps its best place.
     pub fn settle(&self, settings: &mut Config) {
         for group in &mut settings.groups {
-            for service in &mut group.services {
-                let Some(agent) = service.agent.take() else { continue };
+            for service in group.everywhere.iter_mut().chain(&mut group.services) {
+                let Some(mut agent) = service.agent.take() else { continue };
+                if let (true, Kind::Systemd { unit }) = (service.is_unit_or_script, &agent.kind) {
+                    let script = Kind::Lsb { script: unit.clone() };
+                    if !unit::is_installed(unit)
+                        && script.programs(self).iter().any(|it| it.is_file())
+                    {
+                        agent.kind = script;
+                    }
+                }
                 let programs = agent.kind.programs(self);
                 let there = programs.iter().find(|program| program.is_file());
                 if let Some(program) = there.or_else(|| programs.first()) {
@@ -107,7 +115,7 @@ impl Places {
         if own.clone().filter_map(Group::promotable).any(promotable::has_ocf_agent) {
             pacemaker::install(&settings.state_dir, &settings.name_of(me))?;
         }
-        if self.temporary.is_dir() || !own.any(|group| group.services.iter().any(wants_folder)) {
+        if self.temporary.is_dir() || !own.any(|group| group.all_services().any(wants_folder)) {
             return Ok(());
         }
         // As its package makes it: everybody may write there, and remove nothing of others.
@@ -146,6 +154,8 @@ pub fn command(service: &Service, action: Action, call: &Call<'_>) -> Option<Com
     let mut environment = service.environment.clone();
     if service.convention == Convention::Ocf {
         environment.extend(ocf::call(action, call.limit, service.monitor_interval));
+        let own = service.parameters_on(call.node);
+        environment.extend(own.map(|it| ([ocf::PARAMETER, &it.name].concat(), it.value.clone())));
         if action == Action::Monitor {
             environment.retain(|(name, _)| name != ocf::CHECK_LEVEL);
             environment.push((ocf::CHECK_LEVEL.to_owned(), service.check_level.to_string()));
@@ -291,7 +301,7 @@ mod tests {
         for (name, value) in [
             ("OCF_ROOT", "/usr/lib/ocf"),
             ("OCF_RA_VERSION_MAJOR", "1"),
-            ("OCF_RA_VERSION_MINOR", "0"),
+            ("OCF_RA_VERSION_MINOR", "1"),
             ("OCF_RESOURCE_INSTANCE", "www_nginx"),
             ("OCF_RESOURCE_TYPE", "nginx"),
             ("OCF_RESOURCE_PROVIDER", "heartbeat"),

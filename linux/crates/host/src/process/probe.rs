@@ -44,7 +44,9 @@ impl Try {
             Probe::Command(_) | Probe::Disk(_) | Probe::Unit(_) | Probe::Http(_) => {
                 Err("this health check needs a program".to_owned())
             }
-            Probe::Replica { .. } => Err("this health check needs the daemon".to_owned()),
+            Probe::Replica { .. } | Probe::Service { .. } => {
+                Err("this health check needs the daemon".to_owned())
+            }
         }
     }
 }

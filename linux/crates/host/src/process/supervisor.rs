@@ -413,7 +413,7 @@ impl Stopping<'_> {
                 judgement.is_good || (was_missing && judgement.is_missing)
             })
         };
-        is_done(Action::Stop) && (!service.convention.is_verified() || is_done(Action::Verify))
+        is_done(Action::Stop) && (!service.is_verified() || is_done(Action::Verify))
     }
 
     /// Runs a command and returns how it ended, if that comes to be known in time.

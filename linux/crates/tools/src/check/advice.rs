@@ -27,7 +27,12 @@ pub(super) fn warnings(settings: &Config) -> Vec<String> {
     let mut warnings = Vec::new();
     let mut warn = |text: &str| warnings.push(text.to_owned());
     let (modules, votes) = (settings.quorum.modules(), settings.quorum.total());
-    if modules.contains(&Module::TwoNodes) {
+    if settings.fence_delay.is_some() {
+        warn(
+            "fenced pair: when the nodes lose contact, one switches the other off; a node that \
+             starts alone serves only after `lifesign fence confirm`",
+        );
+    } else if modules.contains(&Module::TwoNodes) {
         warn(
             "two-nodes: two nodes that lose contact both hold every virtual IP until they are in \
              contact again",
@@ -55,15 +60,13 @@ pub(super) fn warnings(settings: &Config) -> Vec<String> {
     for group in settings.groups.iter().filter(|group| group.prefer.len() == 1) {
         warn(&format!("group {} can run on only one node", group.name));
     }
-    for group in settings.groups.iter() {
-        if group.mac.is_some_and(|mac| mac.on == MacOn::Adapter) {
-            warn(&format!(
-                "group {}: with mac_on = \"interface\" the interface of a holder sends nothing at \
-                 all while lifesign is frozen there, or after all its processes were killed; \
-                 macvlan keeps the interface's own traffic",
-                group.name
-            ));
-        }
+    for it in settings.groups.iter().filter(|it| it.mac.map(|it| it.on) == Some(MacOn::Adapter)) {
+        warn(&format!(
+            "group {}: with mac_on = \"interface\" the interface of a holder sends nothing at \
+             all while lifesign is frozen there, or after all its processes were killed; \
+             macvlan keeps the interface's own traffic",
+            it.name
+        ));
     }
     warnings.extend(stand_ins(settings));
     warnings.extend(shared_firewall(settings));
@@ -194,6 +197,7 @@ fn named_addresses(probe: &Probe) -> Vec<IpAddr> {
         | Probe::Unit(_)
         | Probe::File(_)
         | Probe::Adapter(_)
+        | Probe::Service { .. }
         | Probe::Replica { .. } => Vec::new(),
     }
 }
@@ -360,5 +364,15 @@ pub(super) fn assumptions(settings: &Config) -> Vec<String> {
              that can split; it has no vote on configuration changes, which need both nodes"
         )
     });
-    said.chain(disk).chain(multicast(settings)).chain(watchdog::assumption(settings)).collect()
+    let pair = settings.fence_delay.map(|delay| {
+        format!(
+            "a node is off within fence_delay, {delay}, of the start of its fence agent: with a \
+             slower device, both nodes can be switched off in a split"
+        )
+    });
+    said.chain(pair)
+        .chain(disk)
+        .chain(multicast(settings))
+        .chain(watchdog::assumption(settings))
+        .collect()
 }

@@ -5,6 +5,7 @@ use lifesign_core::node::NodeId;
 use lifesign_core::time::Duration;
 use lifesign_host::config::{Config, Group};
 use lifesign_host::process::agent::fence::means_against;
+use lifesign_node::fencing::last_turn;
 use serde::Serialize;
 
 use super::millis;
@@ -77,23 +78,27 @@ impl Bounds {
             ("start", START),
         ];
         terms.extend(ticket.map(|ticket| ("quorum disk", ticket)));
+        let turns = settings
+            .fence_delay
+            .map(|delay| longest(last_turn(delay, dead, !settings.ping.is_empty())));
+        terms.extend(turns.map(|turns| ("fence delay", turns)));
         // A reservation fences as one of the services.
         if group.disks().next().is_none() {
             terms.push(("fence", longest_fence(settings, group).unwrap_or_default()));
         }
         let crash = terms.iter().fold(Duration::ZERO, |sum, (_, term)| sum + *term);
         let services = &group.services;
+        let isolated = lease.authority().unwrap_or_default()
+            + lease.granularity
+            + lease.overshoot
+            + lease.stop;
         Self {
             crash_ms: millis(crash),
             crash_terms: terms.iter().map(|(name, term)| (*name, millis(*term))).collect(),
             daemon_killed_ms: millis(CLEANUP + claim + ticket.unwrap_or_default()),
             switchover_ms: millis(longest_switchover(heartbeat)),
-            isolated_silent_ms: millis(
-                lease.authority().unwrap_or_default()
-                    + lease.granularity
-                    + lease.overshoot
-                    + lease.stop,
-            ),
+            // In a fenced pair, only fencing silences it.
+            isolated_silent_ms: millis(if turns.is_some() { crash } else { isolated }),
             swap: Swap::new(settings, group),
             services_start_ms: millis(
                 services.iter().fold(Duration::ZERO, |sum, service| sum + service.start_limit),

@@ -13,6 +13,15 @@ impl fmt::Display for Check {
             group.write(formatter, &self.enforcer, routing)?;
             if let Some(bounds) = &group.bounds {
                 group.write_bounds(formatter, bounds, self.no_failover.get(&group.name))?;
+                match (self.is_fenced_pair, bounds.isolated_silent_ms) {
+                    (true, _) => {
+                        writeln!(formatter, "  an isolated holder serves until it is fenced")?;
+                    }
+                    (false, ms) => writeln!(
+                        formatter,
+                        "  an isolated holder is silent {ms:.1} ms after its last answered heartbeat"
+                    )?,
+                }
             }
         }
         for line in &self.lines {
@@ -148,11 +157,7 @@ impl GroupCheck {
             let start = bounds.services_start_ms;
             writeln!(formatter, "    plus up to {start} ms until its services have started")?;
         }
-        writeln!(
-            formatter,
-            "  an isolated holder is silent {:.1} ms after its last answered heartbeat",
-            bounds.isolated_silent_ms
-        )
+        Ok(())
     }
 }
 

@@ -173,6 +173,12 @@ fn group_text(
     let failure = failure(report, group);
     let why = failure.or(group.obstacle.as_ref()).unwrap_or(&group.reason);
     match (command, is_done(command, Some(name), report)) {
+        (AdminCommand::Disable, true) if !super::checks_of_own_services(group).is_empty() => {
+            format!(
+                "{name} is disabled, after {took}. Each node now stops its services with \
+                 `everywhere`; `lifesign status` has an alert if that fails"
+            )
+        }
         (AdminCommand::Disable, true) => {
             format!("{name} is disabled: stopped on all nodes, after {took}")
         }

@@ -3,8 +3,9 @@
 use std::path::Path;
 
 use lifesign_control::protocol::Order;
+use lifesign_control::report::alert::AlertKind;
 use lifesign_control::report::evidence::EvidenceReport;
-use lifesign_control::report::{GroupReport, GroupRole, Status};
+use lifesign_control::report::{CheckReport, GroupReport, GroupRole, ServiceReportExt, Status};
 use lifesign_node::rehearsal::condition::Kind;
 use lifesign_os::clock;
 use lifesign_os::text::span;
@@ -20,6 +21,20 @@ pub fn restart(control: &Path, what: &str) -> Result<Outcome, String> {
     await_outcome(control, until, |report, now| {
         let group = chosen(report, Some(name)).next();
         let group = group.ok_or_else(|| format!("{name} was removed meanwhile"))?;
+        if let Some(checks) = everywhere(group, service) {
+            let unwell = checks.iter().find(|it| it.ready != Some(true));
+            let mut alerts =
+                report.alerts.iter().filter(|it| it.since_ms < now.since(start).as_millis());
+            let failure = alerts
+                .find(|it| it.kind == AlertKind::ServiceFailed && it.subject.starts_with(what));
+            let why = failure.map(|it| &it.text).or_else(|| Some(&unwell?.said));
+            let text = match why {
+                None => format!("{what} has restarted on {}", report.node),
+                Some(_) if failure.is_none() && !now.has_reached(until) => return Ok(None),
+                Some(why) => format!("{what} has not restarted: {why}"),
+            };
+            return Ok(Some(Outcome { has_moved: why.is_none(), text }));
+        }
         let stays = matches!(group.role, GroupRole::Holding | GroupRole::Offering)
             && chosen(&before, Some(name)).all(|it| it.token == group.token);
         let failure = new_failure(&before, group);
@@ -42,6 +57,16 @@ pub fn restart(control: &Path, what: &str) -> Result<Outcome, String> {
         };
         Ok(Some(Outcome { has_moved, text }))
     })
+}
+
+/// Returns the health checks of a group's services on every node, if one of those is meant.
+fn everywhere<'r>(group: &'r GroupReport, service: Option<&str>) -> Option<Vec<&'r CheckReport>> {
+    let checks = super::checks_of_own_services(group);
+    let is_meant = |check: &&CheckReport| match service {
+        Some(_) => check.name.rsplit('/').next() == service,
+        None => group.services.iter().all(|it| it.as_routing().is_some()),
+    };
+    checks.iter().any(is_meant).then_some(checks)
 }
 
 fn waits(report: &Status, group: &str) -> bool {

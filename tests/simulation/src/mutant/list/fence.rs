@@ -14,7 +14,8 @@ pub(super) const MUTANTS: &[Mutant] = &[
     ),
     caught(
         "agent-unverified",
-        "A server that was switched off is fenced when its agent, asked again, says that it is off.",
+        "A server that was switched off is fenced when its agent, asked again, says that it is \
+         off.",
         &[Change {
             file: "core/src/fence.rs",
             find: "FenceAction::Status => answer == AgentAnswer::IsOff,",
@@ -26,7 +27,8 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "Of agents that act together, all must have worked.",
         &[Change {
             file: "core/src/fence.rs",
-            find: "self.stage = if self.next_step().is_some() { Stage::Ready } else { Stage::Done };",
+            find: "self.stage = if self.next_step().is_some() { Stage::Ready } else { \
+                   Stage::Done };",
             replace: "self.stage = Stage::Done;",
         }],
     ),
@@ -50,11 +52,48 @@ pub(super) const MUTANTS: &[Mutant] = &[
     ),
     caught(
         "fence-at-once",
-        "Whoever has just heard somebody anew fences nobody until others have had time to be heard.",
+        "Whoever has just heard somebody anew fences nobody until others have had time to be \
+         heard.",
         &[Change {
             file: "core/src/engine/obstacle.rs",
             find: "newest.map_or(Instant::ZERO, |since| since + self.config.timing.dead)",
             replace: "newest.map_or(Instant::ZERO, |_| Instant::ZERO)",
+        }],
+    ),
+    caught(
+        "pair-fences-back",
+        "A node of a fenced pair fences no peer that it has not heard since its start.",
+        &[Change {
+            file: "core/node/src/fencing/pair.rs",
+            find: "self.delay.is_some() && boot.is_none()",
+            replace: "self.delay.is_some() && boot.is_none() && false",
+        }],
+    ),
+    caught(
+        "pair-shares-a-turn",
+        "The nodes of a fenced pair never begin to fence in the same turn.",
+        &[Change {
+            file: "core/node/src/fencing/pair.rs",
+            find: "const ROUND: u64 = 2;",
+            replace: "const ROUND: u64 = 1;",
+        }],
+    ),
+    caught(
+        "pair-overrules",
+        "No claim in a fenced pair outlasts the objection of a live peer.",
+        &[Change {
+            file: "core/node/src/fencing/pair.rs",
+            find: "100 * 365 * 86_400_000",
+            replace: "1500",
+        }],
+    ),
+    caught(
+        "pair-with-replicas",
+        "A fenced pair has no replicated data.",
+        &[Change {
+            file: "linux/crates/host/src/config/fenced_pair.rs",
+            find: "it.has_data()",
+            replace: "it.has_data() && false",
         }],
     ),
 ];

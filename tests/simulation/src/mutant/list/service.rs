@@ -26,8 +26,10 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "What does not say after its stop that nothing runs has not stopped.",
         &[Change {
             file: "linux/crates/host/src/process/agent/convention.rs",
-            find: "State::Degraded | State::Changing | State::Failed => Judgement::new(false, said),",
-            replace: "State::Degraded | State::Changing | State::Failed => Judgement::new(true, said),",
+            find: "State::Degraded | State::Changing | State::Failed => Judgement::new(false, \
+                   said),",
+            replace: "State::Degraded | State::Changing | State::Failed => Judgement::new(true, \
+                      said),",
         }],
     ),
     caught(
@@ -217,6 +219,15 @@ pub(super) const MUTANTS: &[Mutant] = &[
             file: "linux/crates/host/src/config/hazard.rs",
             find: "names(service).contains(&\"IPsrcaddr\")",
             replace: "names(service).contains(&\"\")",
+        }],
+    ),
+    caught(
+        "needed-service-stops",
+        "A service that runs on every node stops only after the groups that need it.",
+        &[Change {
+            file: "core/node/src/node/everywhere.rs",
+            find: "id, !is_needed,",
+            replace: "id, !is_needed || true,",
         }],
     ),
 ];

@@ -51,7 +51,24 @@ pub fn effects(in_force: &Config, next: &Config) -> Vec<String> {
     let moved = replaced_witnesses(in_force, next).iter().map(|it| next.name_of(it));
     effects.extend(moved.map(|name| format!("{name} moves to {place}")));
     effects.extend(service_effects(in_force, next));
+    effects.extend(everywhere_effects(in_force, next));
     effects.extend(route_effects(in_force, next));
+    effects
+}
+
+fn everywhere_effects(in_force: &Config, next: &Config) -> Vec<String> {
+    let mut effects = Vec::new();
+    for (_, new) in next.groups() {
+        let Some(old) = in_force.groups.iter().find(|it| it.name == new.name) else { continue };
+        let pairs = old.everywhere.iter().zip(&new.everywhere);
+        let kept =
+            pairs.take_while(|it| it.0.name == it.1.name && it.0.program() == it.1.program());
+        let kept = kept.count();
+        for (group, what) in [(old, "stops on all nodes, after what needs it"), (new, "starts")] {
+            let changed = group.everywhere.iter().skip(kept);
+            effects.extend(changed.map(|it| format!("{}: service {} {what}", new.name, it.name)));
+        }
+    }
     effects
 }
 

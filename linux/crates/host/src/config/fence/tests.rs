@@ -96,7 +96,7 @@ fn wrong_fences_are_said_where_they_stand() {
         ),
         (&format!("{fence}parameters = {{ \"a b\" = \"1\" }}"), "no parameter is called"),
         (&format!("{fence}parameters = {{ a = \"1\\n2\" }}"), "more than one line"),
-        (&format!("{fence}parameters = {{ a = 1 }}"), "`a` must be a string in quotes"),
+        (&format!("{fence}parameters = {{ a = 1.5 }}"), "`a` must be a string in quotes"),
         (
             &format!("{fence}parameters = {{ a = \"{}\" }}", "x".repeat(2100)),
             "the parameters are too long",

@@ -30,6 +30,7 @@ impl Group {
             // `Config::digest` adds these.
             routes: _,
             // Each node has its own.
+            everywhere: _,
             is_guard_written: _,
             addresses_last: _,
             home: _,
@@ -77,6 +78,7 @@ impl Group {
             ready,
             require_ready,
             fence_if_stuck,
+            everywhere,
             // `Change` takes these as far as the group's state allows.
             addresses: _,
             addresses_last: _,
@@ -108,6 +110,7 @@ impl Group {
         // Some checks are about the disks.
         if self.disks().eq(new.disks()) {
             self.ready.clone_from(ready);
+            self.everywhere.clone_from(everywhere);
             self.require_ready = *require_ready;
         }
     }
@@ -124,6 +127,7 @@ impl Group {
             remote,
             ready,
             // These have no numbers.
+            everywhere: _,
             name: _,
             guard: _,
             is_guard_written: _,
@@ -162,6 +166,7 @@ impl Group {
             services,
             ready,
             actions,
+            everywhere,
             // Names, numbers and addresses.
             name: _,
             guard: _,
@@ -186,7 +191,7 @@ impl Group {
             avoid: _,
             remote: _,
         } = self;
-        services.iter_mut().for_each(Service::redact);
+        services.iter_mut().chain(everywhere).for_each(Service::redact);
         for Check { probe, interval: _, limit: _, rise: _, fall: _, weight: _ } in ready {
             match probe {
                 Probe::Command(command) => command.redact(),
@@ -197,6 +202,7 @@ impl Group {
                 | Probe::Tcp(_)
                 | Probe::File(_)
                 | Probe::Adapter(_)
+                | Probe::Service { .. }
                 | Probe::Replica { .. } => {}
             }
         }
@@ -210,6 +216,7 @@ impl Group {
             services,
             ready,
             actions,
+            everywhere,
             // Nothing is run.
             name: _,
             guard: _,
@@ -234,7 +241,7 @@ impl Group {
             avoid: _,
             remote: _,
         } = self;
-        let services = services.iter().map(|it| Program::Service(self, it));
+        let services = everywhere.iter().chain(services).map(|it| Program::Service(self, it));
         let checks = ready.iter().map(|it| Program::Check(self, it));
         services.chain(checks).chain(actions.iter().map(|it| Program::Action(self, it)))
     }

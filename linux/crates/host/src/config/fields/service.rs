@@ -12,6 +12,7 @@ use crate::config::model::service::{Replica, Service};
 pub struct Start<'s> {
     words: Vec<&'s [String]>,
     environment: &'s [(String, String)],
+    node_parameters: Vec<[&'s str; 3]>,
     convention: Convention,
 }
 
@@ -35,6 +36,7 @@ impl Service {
             agent: _,
             convention: _,
             environment: _,
+            node_parameters: _,
             // Nothing is run.
             name: _,
             start_limit: _,
@@ -44,6 +46,9 @@ impl Service {
             monitor_interval: _,
             check_level: _,
             restarts: _,
+            is_unit_or_script: _,
+            verifies_stop: _,
+            creates: _,
         } = self;
         let mut all: Vec<_> = [start, stop].into_iter().chain(monitor).collect();
         if let Some(Replica {
@@ -74,7 +79,14 @@ impl Service {
     pub fn program(&self) -> Start<'_> {
         let tests = self.replica.iter().flat_map(|it| [&it.copy, &it.wait_for, &it.caught_up]);
         let words = [&self.start].into_iter().chain(tests.flatten()).map(|it| &*it.words).collect();
-        Start { words, environment: &self.environment, convention: self.convention }
+        let each = self.node_parameters.iter();
+        let node_parameters = each.map(|(node, it)| [&**node, &it.name, &it.value]).collect();
+        Start {
+            words,
+            node_parameters,
+            environment: &self.environment,
+            convention: self.convention,
+        }
     }
 
     pub(super) fn redact(&mut self) {
@@ -82,6 +94,7 @@ impl Service {
         let Self {
             agent,
             environment,
+            node_parameters,
             // Commands.
             start: _,
             stop: _,
@@ -97,8 +110,12 @@ impl Service {
             monitor_interval: _,
             check_level: _,
             restarts: _,
+            is_unit_or_script: _,
+            verifies_stop: _,
+            creates: _,
         } = self;
         environment.clear();
+        node_parameters.clear();
         // Built-in agents take only names, addresses and paths.
         if let Some(Agent { kind, parameters, arguments, span: _ }) = agent
             && !matches!(kind, Kind::BuiltIn(_))

@@ -148,3 +148,6 @@ pub fn has_line(settings: &Config, node: NodeId) -> bool {
 
 /// How long a dongle is asked before the next level, where nobody says.
 pub const LINE_LIMIT: Duration = Duration::from_millis(15_000);
+
+/// The parameter that lifesign adds where an agent knows it.
+pub(crate) const NO_TIMEOUT: (&str, &str) = ("disable_timeout", "1");

@@ -11,7 +11,7 @@ use super::agent::Kind;
 use super::service::Service;
 use crate::config::Callers;
 use crate::config::action::Action;
-use crate::config::health_check::Check;
+use crate::config::health_check::{Check, Probe};
 use crate::config::routing::GroupRoute;
 
 /// Resources that move together: the addresses first, then the services, in order.
@@ -51,6 +51,8 @@ pub struct Group {
     pub moves: u32,
     /// Its services, in the order of their start.
     pub services: Vec<Service>,
+    /// Those before them that run on each of its nodes, whoever holds it.
+    pub everywhere: Vec<Service>,
     /// What has to work on a server so that it has the group rather than another one.
     pub ready: Vec<Check>,
     /// Whether only a node that is ready may hold it.
@@ -91,6 +93,7 @@ impl Group {
             failure_window: Duration::ZERO,
             moves: 0,
             services: Vec::new(),
+            everywhere: Vec::new(),
             ready: Vec::new(),
             require_ready: false,
             actions: Vec::new(),
@@ -100,6 +103,29 @@ impl Group {
             avoid: GroupSet::EMPTY,
             remote: NodeSet::EMPTY,
         }
+    }
+
+    /// Returns its services of both kinds, in the order of the file.
+    pub fn all_services(&self) -> impl Iterator<Item = &Service> + Clone {
+        self.everywhere.iter().chain(&self.services)
+    }
+
+    /// Returns whether one of its services creates this interface before its addresses start.
+    pub fn creates(&self, interface: &str) -> bool {
+        let mut early = self.services.iter().take(self.early_services());
+        early.any(|service| service.creates.iter().any(|it| it == interface))
+    }
+
+    /// Returns whether a failed health check can keep it from running anywhere.
+    pub fn has_binding_check(&self) -> bool {
+        let is_needed =
+            |it: &Check| matches!(it.probe, Probe::Service { .. }) && it.weight.is_none();
+        self.require_ready || self.ready.iter().any(is_needed)
+    }
+
+    /// Returns whether it creates the interface of one of its addresses.
+    pub fn creates_interface(&self) -> bool {
+        self.addresses.iter().any(|address| self.creates(&address.adapter))
     }
 
     /// Returns its promotable service, which is the first, if it has one.

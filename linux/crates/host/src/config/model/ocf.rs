@@ -1,4 +1,4 @@
-//! The environment of the Open Cluster Framework's resource agents, version 1.0, as far as it does
+//! The environment of the Open Cluster Framework's resource agents, version 1.1, as far as it does
 //! not change from one call to the next.
 //!
 //! Without `OCF_ROOT` an agent ends with code 2.
@@ -8,6 +8,11 @@ use crate::config::model::parameter::Parameter;
 
 /// In which an agent finds how deeply it is to look.
 pub(crate) const CHECK_LEVEL: &str = "OCF_CHECK_LEVEL";
+
+/// Begins the line in which an agent says why it has failed.
+pub(crate) const EXIT_REASON: &str = "ocf-exit-reason:";
+/// Begins the variable of a parameter.
+pub(crate) const PARAMETER: &str = "OCF_RESKEY_";
 
 /// Returns the environment of an agent, whatever it is asked.
 #[must_use]
@@ -20,7 +25,8 @@ pub fn environment(
 ) -> Vec<(String, String)> {
     let own = [
         ("OCF_RA_VERSION_MAJOR", "1"),
-        ("OCF_RA_VERSION_MINOR", "0"),
+        ("OCF_RA_VERSION_MINOR", "1"),
+        ("OCF_EXIT_REASON_PREFIX", EXIT_REASON),
         ("OCF_RESOURCE_INSTANCE", instance),
         ("OCF_RESOURCE_TYPE", name),
         ("OCF_RESOURCE_PROVIDER", provider),
@@ -28,7 +34,7 @@ pub fn environment(
     ];
     let told = parameters
         .iter()
-        .map(|parameter| (format!("OCF_RESKEY_{}", parameter.name), parameter.value.clone()));
+        .map(|parameter| (format!("{PARAMETER}{}", parameter.name), parameter.value.clone()));
     let own = own.map(|(name, value)| (name.to_owned(), value.to_owned()));
     surroundings(places).into_iter().chain(own).chain(told).collect()
 }

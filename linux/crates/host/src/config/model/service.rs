@@ -6,7 +6,7 @@ use lifesign_core::floor::GroupName;
 use lifesign_core::time::Duration;
 use serde::{Deserialize, Serialize};
 
-use super::agent::{Agent, Convention, Kind};
+use super::agent::{Agent, Convention, Kind, Parameter};
 use super::built_in::{BuiltIn, DISK, Role, parameter};
 use crate::config::model::command::Command;
 use crate::config::safety::first_word;
@@ -22,6 +22,14 @@ pub struct Service {
     pub convention: Convention,
     /// What its commands find in their environment, besides what every command does.
     pub environment: Vec<(String, String)>,
+    /// The parameters of its OCF agent that differ between nodes, each with the name of its node.
+    pub node_parameters: Vec<(String, Parameter)>,
+    /// Whether its agent is `service:NAME`: a unit or an init script, whichever the host has.
+    pub is_unit_or_script: bool,
+    /// Whether its agent is asked after a stop.
+    pub verifies_stop: bool,
+    /// The interfaces that its start creates.
+    pub creates: Vec<String>,
     /// The command that starts it.
     pub start: Command,
     /// The command that stops it.
@@ -107,6 +115,10 @@ impl Service {
             agent: None,
             convention: Convention::Command,
             environment: Vec::new(),
+            node_parameters: Vec::new(),
+            is_unit_or_script: false,
+            verifies_stop: true,
+            creates: Vec::new(),
             start: Command::default(),
             stop: Command::default(),
             monitor: None,
@@ -119,6 +131,16 @@ impl Service {
             restarts: 2,
             replica: None,
         }
+    }
+
+    /// Returns the parameters that only this node's agent gets.
+    pub fn parameters_on(&self, node: &str) -> impl Iterator<Item = &Parameter> {
+        self.node_parameters.iter().filter(move |it| it.0 == node).map(|it| &it.1)
+    }
+
+    /// Returns whether its stop counts only if its agent then says that nothing runs.
+    pub const fn is_verified(&self) -> bool {
+        self.verifies_stop && self.convention.is_verified()
     }
 
     /// Returns its agent, if that is a built-in one.

@@ -16,7 +16,7 @@
 //! is [no answer](Judgement::is_no_answer), and what is known of the change before it counts.
 
 use lifesign_core::time::{Duration, Instant};
-use lifesign_node::service::{Probes, Transition};
+use lifesign_node::service::Transition;
 
 use super::{Action, ocf};
 use crate::process::executor::message::Outcome;
@@ -44,17 +44,6 @@ impl Convention {
             Action::Start => !self.is_asked_first(),
             Action::Verify | Action::Monitor => false,
         }
-    }
-}
-
-/// What [`Convention`] offers to the inner crates alone.
-pub trait ConventionExt {
-    fn probes(self) -> Probes;
-}
-
-impl ConventionExt for Convention {
-    fn probes(self) -> Probes {
-        Probes::new(self.is_asked_first(), self.is_verified())
     }
 }
 

@@ -13,7 +13,9 @@
 use lifesign_core::fence::{AgentAnswer, FenceAction};
 use lifesign_core::time::Duration;
 
+use super::metadata::Metadata;
 use super::{GRACE, Parameter};
+use crate::config::model::fence::NO_TIMEOUT;
 use crate::process::executor::PATH;
 use crate::process::executor::message::{Command, Outcome, Place, Secret};
 
@@ -83,6 +85,20 @@ impl Fence {
     }
 }
 
+/// Has an agent drop its own timeouts of a few seconds, as it does under Pacemaker, so that only
+/// `timeout` counts. Timeouts among its parameters stay.
+pub(crate) fn disable_timeouts(fence: &mut Fence, metadata: &Metadata) {
+    const CHOICES: [&str; 4] =
+        ["disable_timeout", "power_timeout", "shell_timeout", "login_timeout"];
+    let (name, value) = NO_TIMEOUT;
+    if metadata.parameters.iter().any(|known| known.name == name)
+        && !fence.parameters.iter().any(|it| CHOICES.contains(&&*it.name))
+    {
+        let span = fence.span.clone();
+        fence.parameters.push(Parameter { name: name.to_owned(), value: value.to_owned(), span });
+    }
+}
+
 /// Returns what the end of `deed` says, and the same in a few words.
 #[must_use]
 pub fn judge(deed: FenceAction, outcome: &Outcome) -> (AgentAnswer, String) {
@@ -136,6 +152,21 @@ mod tests {
             secrets: vec![parameter("password", "/etc/lifesign/alpha.password")],
             limit: Duration::from_millis(60_000),
             tells: true,
+        }
+    }
+
+    #[test]
+    fn timeouts_are_disabled_where_the_agent_can_and_the_user_has_chosen_none() {
+        for (known, given, count) in
+            [("disable_timeout", "ip", 2), ("disable_timeout", "power_timeout", 1), ("ip", "ip", 1)]
+        {
+            let parameters = format!("<parameters><parameter name='{known}'/></parameters>");
+            let metadata =
+                Metadata::parse(&format!("<resource-agent>{parameters}</resource-agent>"));
+            let mut fence = fence(Kind::Rhcs("fence_none".into()));
+            given.clone_into(&mut fence.parameters[0].name);
+            disable_timeouts(&mut fence, &metadata.unwrap());
+            assert_eq!(fence.parameters.len(), count, "{known} {given}");
         }
     }
 

@@ -22,7 +22,7 @@ use self::units::PATIENCE;
 pub(crate) use self::units::test_unit;
 use super::built_in;
 use super::metadata::Metadata;
-use super::{Agent, Kind, Parameter, pacemaker};
+use super::{Agent, Kind, Parameter, ocf, pacemaker};
 use crate::config::fence::is_secret;
 use crate::config::health_check::Probe;
 use crate::config::mistake::{Mistakes, did_you_mean};
@@ -48,20 +48,38 @@ pub enum Lack {
 pub fn inspect(
     settings: &mut Config,
     me: NodeId,
-    (path, source): (&str, &str),
+    file: (&str, &str),
     lack: Lack,
 ) -> Result<Vec<String>, Mistakes> {
+    inspect_with(settings, me, file, (lack, Lack::Refused))
+}
+
+/// Does the same, and `misfit` says what it means that an agent wants other parameters. An update
+/// of its package can bring that about, which must not keep the daemon from starting.
+///
+/// # Errors
+/// Likewise.
+pub fn inspect_with(
+    settings: &mut Config,
+    me: NodeId,
+    (path, source): (&str, &str),
+    (lack, misfit): (Lack, Lack),
+) -> Result<Vec<String>, Mistakes> {
     let mut inspector = Inspector {
+        node: settings.name_of(me),
+        misfit,
         mistakes: Mistakes::new(path, source),
         advice: Vec::new(),
         lack,
         known: BTreeMap::new(),
     };
     for group in settings.groups.iter_mut().filter(|group| group.prefer.contains(&me)) {
-        for service in &mut group.services {
-            let Some(agent) = service.agent.take() else { continue };
+        for service in group.services.iter_mut().filter(|it| it.agent.is_some()) {
             // On the time for a stop all nodes must agree where it guards the group.
             service.left_out.stop &= group.guard != Guard::Stop;
+        }
+        for service in group.everywhere.iter_mut().chain(&mut group.services) {
+            let Some(agent) = service.agent.take() else { continue };
             let name = format!("{}/{}", group.name, service.name);
             inspector.look_at(&agent, service, &name);
             service.agent = Some(agent);
@@ -76,7 +94,7 @@ pub fn inspect(
 
 /// Returns how long [`inspect`] may take where no agent answers.
 pub fn longest_inspection(settings: &Config) -> Duration {
-    let services = settings.groups.iter().flat_map(|group| &group.services);
+    let services = settings.groups.iter().flat_map(|group| group.all_services());
     let agents = services.filter(|it| it.agent.is_some()).count();
     let checks = settings.groups.iter().flat_map(|group| &group.ready);
     let units = checks.filter(|check| matches!(check.probe, Probe::Unit(_))).count();
@@ -116,6 +134,9 @@ struct Inspector {
     mistakes: Mistakes,
     advice: Vec<String>,
     lack: Lack,
+    misfit: Lack,
+    /// The name of this node.
+    node: String,
     /// What each agent says of itself; many services may have the same.
     known: BTreeMap<String, Result<Metadata, String>>,
 }
@@ -125,7 +146,16 @@ impl Inspector {
         let Some(program) = &service.start.words.first().cloned() else { return };
         match &agent.kind {
             Kind::Systemd { unit } => self.ask_systemd(agent, unit, name),
-            Kind::Ocf { .. } => {
+            Kind::Ocf { name: kind, .. } => {
+                if let Some(instead) = pacemaker::replacement(kind) {
+                    self.advice.push(format!("{name}: {} needs Pacemaker: {instead}", agent.kind));
+                } else if service.replica.is_none() && pacemaker::calls_tools(kind, program) {
+                    self.advice.push(format!(
+                        "{name}: {} seems to call Pacemaker's tools, which fails; if it reports on \
+                         its node, write a health check in its place",
+                        agent.kind
+                    ));
+                }
                 if self.is_there(&agent.subject(), program) {
                     self.ask_agent(agent, service, program, name);
                     if service.replica.is_some() && pacemaker::shares_attributes(program) {
@@ -182,7 +212,7 @@ impl Inspector {
         let ask = || Metadata::ask(program, &service.environment);
         let known = self.known.entry(program.to_owned()).or_insert_with(ask);
         let metadata = match known {
-            Ok(metadata) => metadata,
+            Ok(metadata) => &metadata.clone(),
             Err(why) => {
                 self.advice.push(format!(
                     "{name}: the parameters are not checked, for {} meta-data: {why}",
@@ -191,8 +221,9 @@ impl Inspector {
                 return;
             }
         };
-        let told: Vec<&Parameter> = agent.parameters.iter().collect();
-        check_parameters(&agent.subject(), &told, metadata, &mut self.mistakes);
+        let told = told_to(agent, service, &self.node);
+        let told: Vec<&Parameter> = told.iter().collect();
+        self.check_parameters((&agent.subject(), name), &told, metadata);
         self.advice.extend(deprecated(&agent.subject(), &told, metadata, name));
         if let Some(replica) = &mut service.replica {
             let knows = |action: &str| metadata.actions.iter().any(|known| known == action);
@@ -246,38 +277,46 @@ fn source_of(kind: &Kind) -> Option<String> {
     Some(format!("install the package {package}"))
 }
 
-/// Notes those of `told` that the agent does not know, and what it must be told besides.
-pub(super) fn check_parameters(
-    subject: &Subject<'_>,
-    told: &[&Parameter],
-    metadata: &Metadata,
-    mistakes: &mut Mistakes,
-) {
-    let name = &subject.name;
-    let names = || metadata.parameters.iter().map(|known| known.name.as_str());
-    for parameter in told {
-        if names().any(|known| known == parameter.name) {
-            continue;
+/// Returns the parameters of an OCF agent on `node` that its meta-data should list.
+fn told_to(agent: &Agent, service: &Service, node: &str) -> Vec<Parameter> {
+    /// The shell library of all agents reads these.
+    const OF_LIBRARY: [&str; 3] = ["trace_ra", "trace_file", "trace_dir"];
+    let secrets = service.start.secrets.iter().filter_map(|secret| {
+        let name = secret.name.strip_prefix(ocf::PARAMETER)?.to_owned();
+        Some(Parameter { name, value: String::new(), span: agent.span.clone() })
+    });
+    let open = agent.parameters.iter().chain(service.parameters_on(node)).cloned();
+    open.chain(secrets).filter(|it| !OF_LIBRARY.contains(&&*it.name)).collect()
+}
+
+impl Inspector {
+    /// Notes those of `told` that the agent of `owner` does not know, and what it needs besides.
+    fn check_parameters(
+        &mut self,
+        (subject, owner): (&Subject<'_>, &str),
+        told: &[&Parameter],
+        metadata: &Metadata,
+    ) {
+        let mut note =
+            |span: &Range<usize>, title: String, label: &str, hint: String| match self.misfit {
+                Lack::Noted => self.advice.push(format!("{owner}: {title}: {label}; {hint}")),
+                Lack::Refused => _ = self.mistakes.add(span.clone(), title).label(label).hint(hint),
+            };
+        let known: Vec<&str> = metadata.parameters.iter().map(|it| it.name.as_str()).collect();
+        for Parameter { name, span, .. } in told.iter().filter(|it| !known.contains(&&*it.name)) {
+            let hint = match did_you_mean(name, known.iter().copied()) {
+                Some(meant) => meant,
+                None if known.is_empty() => "it has none".to_owned(),
+                None => format!("known: {}", known.join(", ")),
+            };
+            let label = format!("{} has no such parameter", subject.name);
+            note(span, format!("unknown parameter `{name}`"), &label, hint);
         }
-        let hint = did_you_mean(&parameter.name, names()).unwrap_or_else(|| {
-            let known: Vec<&str> = names().collect();
-            if known.is_empty() {
-                "it has none".to_owned()
-            } else {
-                format!("known: {}", known.join(", "))
-            }
-        });
-        mistakes
-            .add(parameter.span.clone(), format!("unknown parameter `{}`", parameter.name))
-            .label(format!("{name} has no such parameter"))
-            .hint(hint);
-    }
-    let given: Vec<&str> = told.iter().map(|parameter| parameter.name.as_str()).collect();
-    for missing in metadata.missing(&given) {
-        mistakes
-            .add(subject.span.clone(), format!("the parameter `{missing}` is missing"))
-            .label("this agent must have it")
-            .hint(subject.example(missing));
+        let given: Vec<&str> = told.iter().map(|parameter| parameter.name.as_str()).collect();
+        for missing in metadata.missing(&given) {
+            let title = format!("the parameter `{missing}` is missing");
+            note(subject.span, title, "this agent must have it", subject.example(missing));
+        }
     }
 }
 

@@ -1,4 +1,4 @@
-//! The environment and the exit codes of the Open Cluster Framework's resource agents, version 1.0.
+//! The environment and the exit codes of the Open Cluster Framework's resource agents, version 1.1.
 //!
 //! Without `OCF_ROOT` an agent ends with code 2. Spans are in milliseconds, as agents expect them.
 
@@ -6,7 +6,7 @@ use lifesign_core::time::Duration;
 
 use super::Action;
 
-pub(crate) use crate::config::model::ocf::CHECK_LEVEL;
+pub(crate) use crate::config::model::ocf::{CHECK_LEVEL, PARAMETER};
 pub use crate::config::model::ocf::{environment, surroundings};
 
 /// Returns what an agent is told of one call.
@@ -39,6 +39,24 @@ pub const PROMOTED: i32 = 8;
 pub const DEGRADED_PROMOTED: i32 = 191;
 /// The service has failed, and may still be promoted.
 pub const FAILED_PROMOTED: i32 = 9;
+
+/// Returns whether an exit code blames the parameters or the host, which no restart mends.
+pub const fn is_hard_error(code: i32) -> bool {
+    matches!(code, 2..=6)
+}
+
+/// Returns what an agent is told that runs on so many `nodes`, of which this one has that `number`.
+/// `Filesystem` then refuses a file system that only one node may mount.
+pub fn clone_environment(number: usize, nodes: usize) -> [(String, String); 4] {
+    let (number, nodes) = (number.to_string(), nodes.to_string());
+    [
+        ("clone", &*number),
+        ("clone_max", &nodes),
+        ("clone_node_max", "1"),
+        ("globally_unique", "false"),
+    ]
+    .map(super::pacemaker::meta)
+}
 
 /// Returns the name of an exit code, with its number.
 #[must_use]

@@ -49,10 +49,46 @@ pub(super) fn obey_veto(copy: &mut Option<Command>, state_dir: &Path) {
 
 /// Returns whether the script at `path` names tools by which its instances talk to each other.
 pub(super) fn shares_attributes(path: &str) -> bool {
+    names_any(path, &["attrd_updater", "crm_resource", "crm_node"])
+}
+
+/// Returns whether the agent `name` at `path` seems to need Pacemaker even if it is not promoted.
+pub(super) fn calls_tools(name: &str, path: &str) -> bool {
+    // These record utilisation or a hint with the tools, and go on if that fails.
+    !["VirtualDomain", "Xen"].contains(&name)
+        && !names_any(path, &["\"promote\""])
+        && (shares_attributes(path) || names_any(path, &TOOLS))
+}
+
+fn names_any(path: &str, words: &[&str]) -> bool {
     let text = fs::read_to_string(path).unwrap_or_default();
     let mut code = text.lines().filter(|line| !line.trim_start().starts_with('#'));
-    code.any(|line| {
-        ["attrd_updater", "crm_resource", "crm_node"].iter().any(|it| line.contains(it))
+    code.any(|line| words.iter().any(|it| line.contains(it)))
+}
+
+/// Returns what to do in place of the OCF agent `name`, if that works only under Pacemaker.
+pub fn replacement(name: &str) -> Option<&'static str> {
+    Some(match name {
+        "ping" | "pingd" => "write ping = [\"ROUTER\"] at the top of the file",
+        "ethmonitor" | "ovsmonitor" | "ifspeed" => "write a `[[group.ready]]` with `interface`",
+        "HealthCPU" | "HealthIOWait" | "HealthSMART" | "SysInfo" | "SystemHealth"
+        | "storage-mon" | "azure-events" | "azure-events-az" => {
+            "write a `[[group.ready]]` with a `command`"
+        }
+        "ClusterMon" => "write a `[[notify]]`, or use lifesign-web",
+        "attribute" | "NodeUtilization" | "lxd-info" | "machine-info" => {
+            "place the groups by `prefer`, `with`, `apart` and `avoid`"
+        }
+        "controld" | "o2cb" => "let systemd run the lock manager, as gfs2.md says",
+        "openstack-info"
+        | "openstack-floating-ip"
+        | "openstack-virtual-ip"
+        | "openstack-cinder-volume" => "write a service whose commands call `openstack`",
+        "rabbitmq-cluster" | "rabbitmq-server-ha" | "galera" => {
+            "let systemd run it on every node, and give the virtual IP a health check"
+        }
+        "remote" => "make that host a `[[node]]` with votes = 0",
+        _ => return None,
     })
 }
 

@@ -42,7 +42,7 @@ const LONGEST: usize = 4096;
 /// Why it does not, in one line.
 pub fn claim(settings: &Config, me: NodeId, longest: Duration) -> Result<(), String> {
     let groups = settings.groups.iter().filter(|group| group.prefer.contains(&me));
-    let agents = groups.flat_map(|group| &group.services).filter_map(|it| it.agent.as_ref());
+    let agents = groups.flat_map(|group| group.all_services()).filter_map(|it| it.agent.as_ref());
     let units = agents.filter_map(|agent| match &agent.kind {
         Kind::Systemd { unit } => Some(unit.as_str()),
         _ => None,
@@ -59,6 +59,13 @@ pub fn claim(settings: &Config, me: NodeId, longest: Duration) -> Result<(), Str
     } else {
         Ok(())
     }
+}
+
+/// Returns whether systemd runs this host, and has a unit file for a service.
+pub(super) fn is_installed(name: &str) -> bool {
+    let has = |root| Path::new(root).join(format!("systemd/system/{name}.service")).exists();
+    Path::new(FOLDER).is_dir()
+        && ["/etc", "/run", "/usr/local/lib", "/usr/lib", "/lib"].into_iter().any(has)
 }
 
 /// Stops a unit, and becomes the program that does: returns only why that cannot be run.

@@ -226,11 +226,13 @@ impl std::fmt::Display for Outcome {
     }
 }
 
-/// Returns the last line of what a command has written, in quotes and brackets after a space, or
-/// nothing if there is none.
+/// Returns the last exit reason that a command has written, or else its last line, in quotes and
+/// brackets after a space; nothing if there is none.
 #[must_use]
 pub fn last_words(output: &str) -> String {
-    match output.lines().last().unwrap_or("").trim() {
+    let reason =
+        output.lines().rev().find_map(|it| it.strip_prefix(config::model::ocf::EXIT_REASON));
+    match reason.or_else(|| output.lines().last()).unwrap_or("").trim() {
         "" => String::new(),
         said => format!(" (\"{said}\")"),
     }

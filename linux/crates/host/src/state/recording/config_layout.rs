@@ -163,6 +163,7 @@ impl Layout {
             profile: self.profile,
             enforcer: self.enforcer,
             quorum: self.quorum,
+            fence_delay: None,
             timing: self.timing,
             clock_error: self.clock_error,
             nodes: self.nodes,

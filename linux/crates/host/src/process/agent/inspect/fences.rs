@@ -9,11 +9,11 @@ use std::path::Path;
 use lifesign_core::fence::{FenceAction, FenceMethod};
 use lifesign_core::node::NodeId;
 
-use super::{Inspector, Subject, check_parameters, deprecated};
+use super::{Inspector, Subject, deprecated};
 use crate::config::Config;
 use crate::config::model::fence::KindExt;
 use crate::config::model::parameter::Parameter;
-use crate::process::agent::fence::{Fence, Kind};
+use crate::process::agent::fence::{Fence, Kind, disable_timeouts};
 use crate::process::agent::metadata::Metadata;
 use crate::process::executor::secret::first_line;
 
@@ -33,6 +33,9 @@ impl Inspector {
                 let is_together = levels.iter().filter(|level| **level == fence.level).count() > 1;
                 fence.program = fence.kind.program();
                 fence.tells = self.look_at_fence(fence, is_together, &name);
+                if let Some(Ok(metadata)) = self.known.get(&*fence.program.to_string_lossy()) {
+                    disable_timeouts(fence, metadata);
+                }
             }
         }
     }
@@ -64,7 +67,7 @@ impl Inspector {
             // `fence_scsi` calls its `plug` required, and takes the node's name and `key` for it.
             metadata.parameters.iter_mut().for_each(|known| known.is_required = false);
         }
-        check_parameters(&subject, &told, &metadata, &mut self.mistakes);
+        self.check_parameters((&subject, name), &told, &metadata);
         self.advice.extend(deprecated(&subject, &told, &metadata, name));
         self.check_deeds(fence, is_together, &metadata);
         if let Some((_, why)) = TRIALS.iter().find(|(kind, _)| *kind == fence.kind.to_string()) {

@@ -1,0 +1,79 @@
+//! Where the [services on every node](crate::everywhere) meet the groups that need them.
+
+use alloc::vec::Vec;
+
+use lifesign_core::group::GroupId;
+use lifesign_core::time::Instant;
+
+use super::{Group, Node};
+use crate::engine::Driven;
+use crate::everywhere::{Command, Everywhere};
+use crate::input::{Outcome, Said};
+use crate::service::Action;
+
+impl Group {
+    /// Returns its services that run on every node.
+    #[must_use]
+    pub const fn everywhere(&self) -> &Everywhere {
+        &self.everywhere
+    }
+}
+
+impl<E: Driven> Node<E> {
+    /// Restarts such a service on this node, with those after it. That counts as no failure.
+    pub fn order_restart_everywhere(&mut self, (id, at): (GroupId, usize), now: Instant) {
+        self.begin_input(now);
+        if let Some(group) = self.groups.get_mut(id.index()) {
+            group.everywhere.forgive();
+            group.everywhere.condemn(at);
+        }
+        self.ids().for_each(|id| self.check_services(id));
+    }
+
+    /// Starts, monitors and stops those services of a group.
+    pub(super) fn tend_everywhere(&mut self, id: GroupId) {
+        self.want_everywhere(id);
+        let Some(group) = self.group(id) else { return };
+        let up = || self.groups.iter().filter(|it| it.lifecycle.is_up());
+        let is_needed =
+            group.everywhere.condemned().any(|name| up().any(|it| it.checks.needs(name)));
+        if let Some(group) = self.groups.get_mut(id.index()) {
+            group.everywhere.tend(id, !is_needed, &mut self.out, self.now);
+        }
+    }
+
+    fn want_everywhere(&mut self, id: GroupId) {
+        let is_off = self.engine.is_disabled(id) || self.engine.has_said_farewell();
+        if let Some(group) = self.groups.get_mut(id.index()) {
+            let wanted = if group.is_ours && !is_off { &*group.config.everywhere } else { &[] };
+            group.everywhere.want(wanted, self.now);
+        }
+    }
+
+    /// Judges those health checks of a group that are about such a service.
+    pub(super) fn check_services(&mut self, id: GroupId) {
+        let checks = self.group(id).into_iter().flat_map(|group| group.checks.all()).enumerate();
+        let checks: Vec<_> = checks.filter_map(|(at, it)| Some((at, it.config.service?))).collect();
+        for (at, (owner, name)) in checks {
+            owner.into_iter().for_each(|owner| self.want_everywhere(owner));
+            let owner = owner.and_then(|it| self.group(it));
+            let health = owner.map_or(Some(false), |it| it.everywhere.health(name));
+            // A group that is disabled misses nothing.
+            let health = health.filter(|is_well| *is_well || !self.engine.is_disabled(id));
+            if let Some(group) = self.groups.get_mut(id.index()) {
+                group.checks.set_verdict(at, health, self.now);
+            }
+        }
+    }
+
+    pub(super) fn handle_everywhere_ended(&mut self, command: Command, end: (Outcome, Said)) {
+        let is_managed = self.engine.maintenance_end(command.group).is_none();
+        let Some(group) = self.groups.get_mut(command.group.index()) else { return };
+        if command.action == Action::Monitor {
+            let window = is_managed.then(|| group.failures.window());
+            group.everywhere.handle_monitored(command.program, end, window, self.now);
+        } else {
+            group.everywhere.handle_changed(command, end, &mut self.out, self.now);
+        }
+    }
+}
