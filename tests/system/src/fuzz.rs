@@ -9,6 +9,7 @@
 //! | [`control`](fn@control) | requests at the control socket |
 //! | [`note`](fn@note) | a note about connections, as it comes or with a right tag |
 //! | [`import`](fn@import) | the files of Linux-HA heartbeat |
+//! | [`cib`] | Pacemaker's configuration |
 
 mod control;
 mod import;
@@ -19,18 +20,19 @@ mod settings;
 use lifesign_tests::fuzz::Target;
 
 pub use control::control;
-pub use import::import;
+pub use import::{cib, import};
 pub use keyfile::keyfile;
 pub use note::note;
 pub use settings::settings;
 
 /// The targets that need the daemon.
-pub const TARGETS: [Target; 5] = [
+pub const TARGETS: [Target; 6] = [
     Target { name: "settings", run: settings },
     Target { name: "keyfile", run: keyfile },
     Target { name: "control", run: control },
     Target { name: "note", run: note },
     Target { name: "import", run: import },
+    Target { name: "cib", run: cib },
 ];
 
 /// Returns every target there is.

@@ -41,6 +41,11 @@ fn import() {
 }
 
 #[test]
+fn cib() {
+    try_target("cib");
+}
+
+#[test]
 fn every_target_has_a_corpus_a_test_and_a_shell() {
     let tests = lifesign_tests::sources().join("tests");
     let read = |path: &str| fs::read_to_string(tests.join(path)).unwrap();

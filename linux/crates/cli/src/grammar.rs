@@ -294,8 +294,7 @@ pub(super) enum Command {
     /// To encrypt what the members send each other, rotate to a key that was added with --encrypt.
     #[command(after_help = KEYGEN_EXAMPLES)]
     Keygen(KeygenArgs),
-    /// Convert a configuration of keepalived, or of Linux-HA heartbeat (ha.cf, authkeys,
-    /// haresources)
+    /// Convert a configuration of Pacemaker, keepalived or Linux-HA heartbeat
     ///
     /// Prints a complete configuration that lifesign accepts, with a comment wherever the
     /// conversion had to choose.

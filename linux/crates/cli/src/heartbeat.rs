@@ -7,11 +7,11 @@ use std::process::ExitCode;
 
 use lifesign_os::error_text;
 use lifesign_os::text::Page;
-use lifesign_tools::keepalived;
 use lifesign_tools::linux_ha::fault::File;
 use lifesign_tools::linux_ha::surroundings::Machine;
 use lifesign_tools::linux_ha::{self, Choices, Imported, directive, tool};
 use lifesign_tools::operate::{self, Move};
+use lifesign_tools::{keepalived, pacemaker};
 
 use super::grammar::heartbeat::{ChoiceArgs, ClStatusArgs, ImportArgs, SetArgs};
 use super::{BAD_SETTINGS, fail, print_text};
@@ -23,9 +23,10 @@ pub(super) fn import(args: ImportArgs) -> ExitCode {
         print_text(&directive::table());
         return ExitCode::SUCCESS;
     }
-    if !others.is_empty() || directory.is_file() {
+    let is_xml = directory.extension().is_some_and(|it| it == "xml");
+    if !others.is_empty() || directory.metadata().map_or(is_xml, |it| !it.is_dir()) {
         let paths: Vec<PathBuf> = [vec![directory], others].concat();
-        return import_keepalived(&paths, key.is_some(), &choices.choices(node));
+        return import_files(&paths, key.is_some(), &choices.choices(node));
     }
     let choices = Choices { keys_into: key.clone(), ..choices.choices(node) };
     let Ok(imported) = imported(&directory, &choices) else { return ExitCode::from(BAD_SETTINGS) };
@@ -45,14 +46,15 @@ pub(super) fn import(args: ImportArgs) -> ExitCode {
     ExitCode::SUCCESS
 }
 
-/// Prints the settings that are converted from files of keepalived.
-fn import_keepalived(paths: &[PathBuf], has_key: bool, choices: &Choices) -> ExitCode {
+/// Prints the settings that are converted from files of keepalived or Pacemaker.
+fn import_files(paths: &[PathBuf], has_key: bool, choices: &Choices) -> ExitCode {
     if has_key {
         return fail(
-            "keepalived has no keys to convert: leave --key out, and run `lifesign keygen`",
+            "only Linux-HA has keys to convert: leave --key out, and run `lifesign keygen`",
         );
     }
-    match keepalived::import(paths, choices, &Machine) {
+    let imported = pacemaker::import(paths, choices, &Machine);
+    match imported.unwrap_or_else(|| keepalived::import(paths, choices, &Machine)) {
         Ok(text) => {
             print_text(text.trim_end());
             ExitCode::SUCCESS

@@ -4,22 +4,23 @@
 //! first, which addresses the nodes have, and what differs between them. What no file says is
 //! marked in the result.
 //!
-//! No word is lost in silence: whatever converts a word takes it from its statement, and `account`
+//! No word is lost in silence: whatever converts a word takes it from its statement, and `unread`
 //! reports every word that is left.
 //!
 //! | file | what it is |
 //! |---|---|
 //! | `node`, `instance` | what a file says to one node |
 //! | `address`, `route` | virtual IPs; routes and policy rules |
-//! | `command` | a script's words and user |
+//! | `command`, `script` | a script's words and user; what it does to keepalived |
+//! | `balancer` | `virtual_server` |
 //! | `check`, `notify` | what is tracked, as health checks; notify scripts, as actions |
 //! | `servers`, `groups` | the nodes of all files as one cluster, and their instances as groups |
 //! | `election` | priorities and preemption as `prefer` and `failback` |
 //! | `write`, `write_group` | the text of the settings |
-//! | `account`, `keywords` | remarks and errors by file and line, and what is said of each keyword |
+//! | `unread`, `keywords` | the words that nothing has taken, and what is said of each keyword |
 
-mod account;
 mod address;
+mod balancer;
 mod check;
 mod command;
 mod election;
@@ -29,53 +30,26 @@ mod keywords;
 mod node;
 mod notify;
 mod route;
+mod script;
 mod servers;
+mod unread;
 mod write;
 mod write_group;
 
-use core::fmt;
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
-pub(crate) use self::servers::is_stand_in;
+pub use crate::import::account::ImportError;
 pub use lifesign_host::config::keepalived::Fault;
 
-use lifesign_host::config::Config;
 use lifesign_host::config::keepalived::{FaultExt, Place, Reading};
-use lifesign_host::config::mistake::Mistakes;
 
-use self::account::Account;
 use self::node::Node;
-use self::write::{Cluster, Output};
+use self::write::Cluster;
+use crate::import::account::{Account, open};
+use crate::import::output::Output;
 use crate::linux_ha::Choices;
 use crate::linux_ha::surroundings::Surroundings;
-
-/// Why files cannot be converted. Nothing was changed.
-#[derive(Debug)]
-pub enum ImportError {
-    /// The lines that cannot be, in order.
-    Faults(Vec<Fault>),
-    /// The settings that were made from the files are wrong.
-    Settings(Mistakes),
-}
-
-impl fmt::Display for ImportError {
-    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Faults(faults) => {
-                let lines: Vec<String> = faults.iter().map(|it| format!("error: {it}")).collect();
-                formatter.write_str(&lines.join("\n"))
-            }
-            Self::Settings(mistakes) => {
-                write!(
-                    formatter,
-                    "{mistakes}\n\nthis configuration was converted from keepalived's"
-                )
-            }
-        }
-    }
-}
-
-impl std::error::Error for ImportError {}
 
 /// Converts the files of one or several nodes, and returns the text of settings which lifesign
 /// accepts.
@@ -89,6 +63,7 @@ pub fn import(
 ) -> Result<String, ImportError> {
     let files = read(paths).map_err(|fault| ImportError::Faults(vec![fault]))?;
     let mut account = Account::default();
+    note_shared_includes(&files, &mut account);
     let nodes: Vec<Node<'_>> =
         files.iter().map(|file| Node::read(file, surroundings, &mut account)).collect();
     account.check()?;
@@ -101,7 +76,7 @@ pub fn import(
     files.iter().for_each(|file| account.add_rest(&file.reading));
     account.check()?;
     account.write(&mut output.text);
-    output.finish(|text| Config::parse("settings.toml", text).err())
+    output.finish()
 }
 
 /// A file, as one node reads it.
@@ -112,6 +87,20 @@ struct File {
     /// The name by which its lines with `@NAME` mean this node.
     id: Option<String>,
     reading: Reading,
+}
+
+/// Remarks on a file of this host that was read for several nodes, which have files of their own.
+fn note_shared_includes(files: &[File], account: &mut Account) {
+    let remark = "This `include` has read the same file as for an earlier node. If this node's \
+                  copy differs, put its files into a folder of their own, and import again.";
+    for (at, file) in files.iter().enumerate() {
+        let earlier = files[..at].iter().filter(|it| it.place != file.place);
+        let read: BTreeSet<_> =
+            earlier.flat_map(|it| &it.reading.included).map(|it| &it.1).collect();
+        for (place, path) in file.reading.included.iter().filter(|it| read.contains(&it.1)) {
+            account.note(place, &path.to_string_lossy(), open(remark));
+        }
+    }
 }
 
 /// Reads each file for each node that it is meant for.

@@ -17,6 +17,8 @@
 //! | `quorum_disk` | `quorum-disk prepare`: labels an empty disk as the witness |
 //! | [`linux_ha`] | `import`, and the tools of Linux-HA |
 //! | [`keepalived`] | `import` for the files of keepalived |
+//! | [`pacemaker`] | `import` for Pacemaker's CIB |
+//! | `import` | how all three report and write |
 #![cfg(any(test, feature = "__internal"))]
 #![allow(
     missing_docs,
@@ -32,6 +34,7 @@ pub mod advise;
 pub mod check;
 pub mod dongle;
 pub mod drill;
+mod import;
 pub mod init;
 pub mod keepalived;
 pub mod keygen;
@@ -39,6 +42,7 @@ pub mod layers;
 pub mod linux_ha;
 pub mod notify;
 pub mod operate;
+pub mod pacemaker;
 pub mod quorum_disk;
 pub mod recover;
 pub mod rehearse;

@@ -18,7 +18,7 @@
 //! | [`haresources`] | groups of resources, and their addresses |
 //! | [`surroundings`] | facts that the files leave out, looked up on this machine |
 //! | `links`, `groups` | the links and groups of the settings |
-//! | `text`, `translate` | the text of the settings, with comments |
+//! | `translate` | the text of the settings, with comments |
 //! | [`tool`] | `cl_status`, `hb_standby`, `hb_takeover` |
 
 pub mod directive;
@@ -32,7 +32,6 @@ pub mod respawn;
 pub mod span;
 pub mod stonith;
 pub mod surroundings;
-pub(crate) mod text;
 pub mod tool;
 mod translate;
 

@@ -1,4 +1,4 @@
-//! Settings out of any files of Linux-HA heartbeat.
+//! Settings out of any files of Linux-HA heartbeat, or any CIB.
 
 use std::cell::LazyCell;
 use std::fs;
@@ -14,6 +14,25 @@ use lifesign::settings::Settings;
 use lifesign::settings::key::KeyFile;
 
 use super::settings::demand_plain;
+
+/// Imports any text as Pacemaker's CIB.
+///
+/// # Panics
+/// If the result is not accepted, an error names no line, or either could steer a terminal.
+pub fn cib(input: &[u8]) {
+    let text = String::from_utf8_lossy(input);
+    match lifesign_tools::pacemaker::convert(&text, "cib.xml", &Choices::default(), &Two) {
+        Ok(text) => {
+            demand_plain(&text);
+            assert!(Settings::parse("settings.toml", &text).is_ok(), "{text}");
+        }
+        Err(error) => {
+            let said = error.to_string();
+            demand_plain(&said);
+            assert!(said.lines().all(|line| line.starts_with("error: cib.xml:")), "{said}");
+        }
+    }
+}
 
 /// Makes settings of any ha.cf, authkeys and haresources, which follow each other with a zero byte
 /// between them; the first byte says whether there is a witness.

@@ -15,11 +15,12 @@ Examples:
   lifesign import --key /etc/lifesign/key > /etc/lifesign.toml
   lifesign import --witness tiebreak=10.0.0.9 --address beta=10.0.0.2 /etc/ha.d
   lifesign import --witness tiebreak=10.0.0.9 /etc/keepalived/keepalived.conf backup.conf
+  cibadmin --query > cib.xml; lifesign import cib.xml
   lifesign import --directives                      what becomes of every directive of ha.cf";
 
 #[derive(Debug, Args)]
 pub(crate) struct ImportArgs {
-    /// Directory with ha.cf, authkeys and haresources, or the keepalived.conf of this host
+    /// Directory with ha.cf, authkeys and haresources; keepalived.conf; or Pacemaker's CIB as XML
     #[arg(value_name = "PATH", default_value = "/etc/ha.d")]
     pub(crate) directory: PathBuf,
     /// The keepalived.conf of each other node; the priorities give the order of the nodes

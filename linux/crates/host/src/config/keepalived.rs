@@ -15,7 +15,7 @@ mod source;
 pub mod words;
 
 use core::fmt;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::rc::Rc;
 
 pub use self::block::Statement;
@@ -64,15 +64,22 @@ pub struct Reading {
     pub named: Vec<(Place, String)>,
     /// The `include` lines that match no file, with their patterns.
     pub unmatched: Vec<(Place, String)>,
+    /// The files that were included, with the line that does so.
+    pub included: Vec<(Place, PathBuf)>,
 }
 
 impl Reading {
     /// Reads `path` for the node `id`. An absolute `include` is looked for below `root`.
     pub fn of(path: &Path, id: Option<&str>, root: &Path) -> Result<Self, Fault> {
-        let mut reader = Reader::new(id, root);
+        let mut reader = Reader::new(id, root, path.parent().unwrap_or(path));
         reader.read(path, None, 0)?;
         let statements = block::read(&reader.lines)?;
-        Ok(Self { statements, named: reader.named, unmatched: reader.unmatched })
+        Ok(Self {
+            statements,
+            named: reader.named,
+            unmatched: reader.unmatched,
+            included: reader.included,
+        })
     }
 }
 

@@ -16,7 +16,7 @@ use lifesign_os::text::list;
 
 use super::line::LineCheck;
 use super::watchdog;
-use crate::keepalived::is_stand_in;
+use crate::import::cluster::is_stand_in;
 
 /// No clock is more exact than this, in millionths: NTP can slew a clock by 500 (adjtimex(2)), and
 /// the error of a quartz is 100.

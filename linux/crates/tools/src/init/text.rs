@@ -5,7 +5,7 @@ use std::path::Path;
 use lifesign_net::virtual_ip::same_subnet;
 
 use super::plan::{End, Plan, Witness};
-use crate::linux_ha::text::{Text, listed, quoted};
+use crate::import::text::{Text, listed, quoted};
 
 /// The port of heartbeats.
 pub(super) const PORT: u16 = 6940;

@@ -5,8 +5,7 @@ use core::net::IpAddr;
 use lifesign_host::config::keepalived::{Place, Statement};
 use lifesign_host::config::value::adapter_said;
 
-use super::account::Account;
-use super::keywords::settled;
+use crate::import::account::{Account, settled};
 
 /// A virtual IP.
 #[derive(Clone, Debug)]

@@ -7,13 +7,13 @@ use lifesign_core::time::Duration;
 use lifesign_host::config::keepalived::{Fault, FaultExt, Place, Statement};
 use lifesign_host::config::written_span;
 
-use super::account::Account;
 use super::address::interface_of;
 use super::command::Command;
 use super::instance::{number, seconds};
-use super::keywords::{self, REPEATED, Scope, open, settled};
+use super::keywords::{self, REPEATED, Scope};
 use super::node::Context;
-use crate::linux_ha::text::{Text, listed, quoted};
+use crate::import::account::{Account, open, settled};
+use crate::import::text::{Text, listed, quoted};
 
 /// A health check.
 #[derive(Clone, Debug)]
@@ -80,7 +80,8 @@ impl<'f> Check<'f> {
         }
         let mut checks = Vec::new();
         for (list, line) in lines {
-            let Some(mut check) = Self::read(list.keyword(), line, context, account) else {
+            let Some(mut check) = Self::read((block, list.keyword()), line, context, account)
+            else {
                 continue;
             };
             if line.peek(1) == "weight" {
@@ -105,9 +106,9 @@ impl<'f> Check<'f> {
         Self { place, subject: Subject::Interface(name), weight, keys: Vec::new() }
     }
 
-    /// Reads a `line` in the block of the keyword `list`.
+    /// Reads a `line` in the block of the keyword `list`, which stands in `owner`.
     fn read(
-        list: &str,
+        (owner, list): (&Statement, &str),
         line: &'f Statement,
         context: &Context<'f, '_>,
         account: &mut Account,
@@ -121,6 +122,16 @@ impl<'f> Check<'f> {
             }
         };
         let definition = context.definitions.0.get(&(kind, name));
+        // Both are statements at the top of one file, which lie in its order.
+        if let Some(late) =
+            definition.filter(|it| core::ptr::from_ref(**it) > core::ptr::from_ref(owner))
+        {
+            let remark = "keepalived ignores what is defined only after the block that tracks it, \
+                          and so it is left out. To have it checked, move its definition up.";
+            late.take_whole();
+            account.set_aside(line, open(remark));
+            return None;
+        }
         let check = definition.and_then(|it| Self::define(it, context, account));
         if check.is_none() {
             let remark = "These files do not define this, or give it nothing to run. Nothing \
@@ -151,6 +162,9 @@ impl<'f> Check<'f> {
                 account.note(&line.place, &line.take_words()[2..].join(" "), remark);
             }
             let name = line.take_value().rsplit('/').next()?;
+            if name == "keepalived" {
+                account.note(&line.place, name, super::script::SPEAKS);
+            }
             (Subject::Process(name), vec![("rise", "1".to_owned())])
         } else {
             let command = Command::of_check(last("script")?, account)?;

@@ -6,10 +6,9 @@
 use lifesign_host::config::client::is_user;
 use lifesign_host::config::keepalived::{Fault, FaultExt, Statement, words};
 
-use super::account::Account;
-use super::keywords::{Remark, open};
+use crate::import::account::{Account, Remark, open, settled};
+use crate::import::text::{Text, listed, quoted};
 use crate::linux_ha::surroundings::Surroundings;
-use crate::linux_ha::text::{Text, listed, quoted};
 
 /// As whom keepalived runs scripts if there is such a user and the file names none.
 const USUAL_USER: &str = "keepalived_script";
@@ -29,6 +28,10 @@ const USER: Remark<'_> = open(
 const SECURITY: Remark<'_> = open(
     "With this, keepalived runs scripts as the user keepalived_script, and not at all without that \
      user. This host has none: create it on the nodes, or remove `user` to run them as root.",
+);
+const UNGUARDED: Remark<'_> = settled(
+    "keepalived does not run a script as root that another user can change. lifesign does, and \
+     `lifesign check` warns of each such script.",
 );
 const GROUP: Remark<'_> =
     open("A script runs with the groups of its user here, not with this one.");
@@ -56,10 +59,11 @@ impl<'f, 's> Users<'f, 's> {
     }
 
     /// Takes `script_user` or `enable_script_security`.
-    pub(super) fn read(&mut self, line: &'f Statement) {
+    pub(super) fn read(&mut self, line: &'f Statement, account: &mut Account) {
         if line.take_words().first() == Some(&"script_user") {
             self.named = Some(line);
         } else {
+            account.note(&line.place, line.keyword(), UNGUARDED);
             self.security = Some(line);
         }
     }
@@ -158,5 +162,6 @@ fn split(line: &Statement, account: &mut Account) -> Option<(Vec<String>, Vec<St
             }
         }
     }
+    super::script::inspect(&line.place, &command, account);
     Some((command, outer[2..].to_vec()))
 }

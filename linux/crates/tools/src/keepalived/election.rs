@@ -10,11 +10,10 @@ use core::cmp::Reverse;
 use lifesign_core::time::Duration;
 use lifesign_host::config::written_span;
 
-use super::account::{Account, OPEN};
 use super::check::Check;
 use super::groups::Part;
-use super::keywords::{open, settled};
-use crate::linux_ha::text::{Text, listed, quoted};
+use crate::import::account::{Account, GUESS, OPEN, open, settled};
+use crate::import::text::{Text, listed, quoted};
 
 /// A server that can hold a group.
 #[derive(Debug)]
@@ -74,8 +73,8 @@ pub(super) fn write(text: &mut Text, candidates: &[Candidate<'_, '_, '_>], accou
     ranked.sort_by_key(|it| Reverse((it.priority(&[]), it.is_known && it.part.lead.is_master)));
     if candidates.iter().any(|it| !it.is_known) {
         text.remark(&format!(
-            "{OPEN} put the best node first. The priorities of the others are in their files, \
-             which `lifesign import` takes as well."
+            "{OPEN} {GUESS} put the best node first. The priorities of the others are in their \
+             files, which `lifesign import` takes as well."
         ));
     }
     let weighted = candidates.iter().filter(|it| !it.is_known).flat_map(|it| it.part.checks());

@@ -8,11 +8,10 @@ use lifesign_core::group::MAX_GROUPS;
 use lifesign_host::config::keepalived::{Fault, FaultExt, Place};
 use lifesign_net::virtual_ip::MAX_ADDRESSES;
 
-use super::account::Account;
 use super::check::Check;
 use super::instance::{Instance, OWNER};
-use super::keywords::open;
 use super::node::{Node, SyncGroup};
+use crate::import::account::{Account, open};
 
 /// Instances that are one group.
 #[derive(Debug)]

@@ -5,13 +5,12 @@ use core::net::IpAddr;
 use lifesign_core::time::Duration;
 use lifesign_host::config::keepalived::{Place, Statement};
 
-use super::account::Account;
 use super::address::{Address, interface_of, ip_of};
 use super::check::{Check, Tracking};
-use super::keywords::{open, settled};
 use super::node::Context;
 use super::notify::{Action, Owner};
 use super::route::Route;
+use crate::import::account::{Account, open, settled};
 
 /// The priority of a node that owns the addresses; weights do not change it.
 pub(super) const OWNER: u16 = 255;
@@ -123,7 +122,12 @@ impl<'f> Instance<'f> {
                     |line: &'f Statement| Some((&line.place, ip_of(line, line.take(0), account)?));
                 self.peers.extend(lines().filter_map(peer));
             }
-            "virtual_ipaddress" | "virtual_ipaddress_excluded" => {
+            "virtual_ipaddress" => {
+                let all: Vec<_> = lines().filter_map(|line| Address::read(line, account)).collect();
+                note_other_family(&all, account);
+                self.addresses.extend(all);
+            }
+            "virtual_ipaddress_excluded" => {
                 self.addresses.extend(lines().filter_map(|line| Address::read(line, account)));
             }
             keyword @ ("virtual_routes" | "virtual_rules") => {
@@ -154,6 +158,14 @@ impl<'f> Instance<'f> {
             None if has_address || self.addresses.is_empty() => {}
             None => self.checks.push(Check::of_interface(self.place, own, 0)),
         }
+    }
+}
+
+fn note_other_family(all: &[Address<'_>], account: &mut Account) {
+    let remark = "keepalived ignores an address of another family than its instance, and lifesign \
+                  brings it up. Remove it from `addresses` if it is not meant to answer.";
+    for other in all.iter().filter(|it| it.ip.is_ipv4() != all[0].ip.is_ipv4()) {
+        account.note(other.place, &other.ip.to_string(), open(remark));
     }
 }
 

@@ -1,22 +1,6 @@
 //! What is said of the keywords of keepalived 2.2.7 that are not converted.
 
-/// A remark on some lines.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct Remark<'t> {
-    pub(super) text: &'t str,
-    /// Whether something may be lost that the user relies on.
-    pub(super) is_open: bool,
-}
-
-/// Returns a remark that needs a decision.
-pub(super) const fn open(text: &str) -> Remark<'_> {
-    Remark { text, is_open: true }
-}
-
-/// Returns a remark that needs none.
-pub(super) const fn settled(text: &str) -> Remark<'_> {
-    Remark { text, is_open: false }
-}
+use crate::import::account::{Remark, open, settled};
 
 /// In which kind of block a statement stands.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

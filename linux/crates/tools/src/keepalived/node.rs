@@ -5,13 +5,13 @@ use std::collections::BTreeMap;
 use lifesign_host::config::keepalived::{Fault, FaultExt, Place, Statement};
 use lifesign_net::virtual_ip::MAX_ADDRESSES;
 
-use super::File;
-use super::account::Account;
 use super::check::{Check, Definitions, Tracking};
 use super::command::Users;
 use super::instance::{Instance, switch};
-use super::keywords::{REPEATED, open, settled};
+use super::keywords::REPEATED;
 use super::notify::{Action, Owner};
+use super::{File, balancer};
+use crate::import::account::{Account, open, settled};
 use crate::linux_ha::surroundings::Surroundings;
 
 /// The part of a file that lifesign has counterparts for.
@@ -56,9 +56,10 @@ impl<'f> Node<'f> {
         let mut node = Self { file, router_id: None, instances, sync_groups, mails, balancers };
         let definitions = Definitions::of(statements, account);
         let mut context = Context { definitions, users: Users::new(here), alerts: false };
-        all("global_defs").for_each(|it| node.read_global(it, &mut context));
+        all("global_defs").for_each(|it| node.read_global(it, &mut context, account));
         for it in all("virtual_server") {
             it.take_whole();
+            balancer::note_scripts(it, account);
             node.balancers.push(&it.place);
         }
         if let Some(it) = all("vrrp_instance").nth(MAX_ADDRESSES) {
@@ -80,11 +81,18 @@ impl<'f> Node<'f> {
                 }
             }
         }
+        let globals = all("global_defs").flat_map(Statement::inside);
+        for it in globals.filter(|it| it.keyword() == "lvs_sync_daemon") {
+            balancer::note_sync_daemon(it, &node.instances, account);
+        }
         if node.instances.is_empty() {
             account.fault(match file.reading.unmatched.first() {
                 Some((place, _)) => {
                     let what = "this matches no file, and there is no vrrp_instance without it";
                     Fault::new(place, what, "copy what keepalived.conf includes beside it")
+                }
+                None if !node.balancers.is_empty() => {
+                    Fault::new(&file.place, "it only balances", "keep keepalived; see lvs.md")
                 }
                 None => Fault::new(
                     &file.place,
@@ -96,7 +104,12 @@ impl<'f> Node<'f> {
         node
     }
 
-    fn read_global(&mut self, global: &'f Statement, context: &mut Context<'f, '_>) {
+    fn read_global(
+        &mut self,
+        global: &'f Statement,
+        context: &mut Context<'f, '_>,
+        account: &mut Account,
+    ) {
         global.take(0);
         for it in global.inside() {
             match it.keyword() {
@@ -105,7 +118,7 @@ impl<'f> Node<'f> {
                     let bare = |(place, word): (_, &'f str)| (place, word.trim_matches(['[', ']']));
                     self.mails.extend(values(it).map(bare).filter(|it| !it.1.is_empty()));
                 }
-                "script_user" | "enable_script_security" => context.users.read(it),
+                "script_user" | "enable_script_security" => context.users.read(it, account),
                 "smtp_alert" | "smtp_alert_vrrp" => context.alerts = switch(it),
                 _ => {}
             }
@@ -157,7 +170,7 @@ impl<'f> Node<'f> {
     }
 }
 
-const NO_MEMBER: super::keywords::Remark<'_> =
+const NO_MEMBER: crate::import::account::Remark<'_> =
     open("This is no instance, or one of another sync group. keepalived ignores it, too.");
 
 /// Takes a statement whose block is a list of words, and returns them with their lines.

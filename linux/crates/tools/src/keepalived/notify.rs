@@ -4,10 +4,10 @@ use lifesign_host::config::action::{PRIORITY, STATE};
 use lifesign_host::config::keepalived::{Place, Statement};
 use lifesign_node::actions::State;
 
-use super::account::Account;
 use super::command::{Command, Users};
 use super::keywords::REPEATED;
-use crate::linux_ha::text::{Text, listed, quoted};
+use crate::import::account::Account;
+use crate::import::text::{Text, listed, quoted};
 
 /// The keywords in the order in which keepalived calls their scripts, each with its state.
 const KEYWORDS: [(&str, Option<State>); 5] = [

@@ -3,12 +3,13 @@
 use lifesign_host::config::keepalived::{Fault, FaultExt, Place, Statement};
 use lifesign_host::config::routing::Candidates;
 
-use super::account::{Account, shown};
-use super::keywords::open;
-use crate::linux_ha::text::{Text, listed, quoted};
+use crate::import::account::{Account, open, shown};
+use crate::import::text::{Text, listed, quoted};
 
 /// The protocol number of keepalived's routes. With it, no route of the host is ever deleted.
 const PROTOCOL: u8 = 18;
+/// Linux passes no longer argument to a program (`MAX_ARG_STRLEN`).
+const LONGEST_ARGUMENT: usize = (128 << 10) - 1;
 
 /// A route or a policy rule.
 #[derive(Clone, Debug)]
@@ -126,7 +127,7 @@ impl Routing<'_, '_> {
     }
 
     /// Writes a service that has `ip` add and delete them.
-    pub(super) fn write_service(&self, text: &mut Text) {
+    pub(super) fn write_service(&self, text: &mut Text, account: &mut Account) {
         let Some(first) = self.0.iter().find_map(|(_, all)| all.first()) else { return };
         text.table("[[group.service]]");
         text.remark(&format!(
@@ -148,6 +149,13 @@ impl Routing<'_, '_> {
                     )
                 }
             };
+            if is_start && script.len() > LONGEST_ARGUMENT {
+                let what =
+                    format!("these routes need a command of more than {LONGEST_ARGUMENT} bytes");
+                let remedy =
+                    "take them out of a copy of the file, and write a service with `ip -batch`";
+                account.fault(Fault::new(first.place, what, remedy));
+            }
             text.key(key, &listed(&["/bin/sh", "-c", &script]));
         }
     }

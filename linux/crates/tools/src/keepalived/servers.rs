@@ -1,17 +1,16 @@
 //! The servers of the cluster: those whose files there are, and those that the files and the
 //! options name.
 
-use core::net::{IpAddr, Ipv4Addr, Ipv6Addr};
+use core::net::IpAddr;
 
 use lifesign_core::node::MAX_NODES;
 use lifesign_host::config::keepalived::{Fault, FaultExt, Place};
 use lifesign_host::config::value::name_said;
 use lifesign_net::virtual_ip::is_link_local;
 
-use super::account::Account;
 use super::instance::Instance;
-use super::keywords::open;
 use super::node::Node;
+use crate::import::account::{Account, open};
 use crate::linux_ha::surroundings::Surroundings;
 use crate::linux_ha::{Choices, NodeAddress};
 
@@ -211,18 +210,4 @@ fn assign(servers: &mut Vec<Server>, address: &NodeAddress) {
     (server.name, server.naming, server.ip) =
         (address.node.clone(), Naming::Given, Some(address.ip));
     server.interface = address.adapter.clone().or_else(|| server.interface.take());
-}
-
-/// Returns the address that stands for that of the server number `at`, of a range for examples.
-pub(super) fn stand_in(is_ipv4: bool, at: u8) -> IpAddr {
-    if is_ipv4 {
-        Ipv4Addr::new(198, 51, 100, at).into()
-    } else {
-        Ipv6Addr::new(0x2001, 0xdb8, 0xffff, 0, 0, 0, 0, at.into()).into()
-    }
-}
-
-/// Returns whether the import writes `ip` for an address that it does not know.
-pub(crate) fn is_stand_in(ip: IpAddr) -> bool {
-    (1..).take(MAX_NODES).any(|at| stand_in(ip.is_ipv4(), at) == ip)
 }

@@ -75,7 +75,7 @@ fn one_file_becomes_settings_with_what_is_missing_marked() {
         "members = { \"alpha\" = \"10.1.0.1\", \"server2\" = \"10.1.0.2\" }",
         "TO DO: write the host name",
         "TO DO: name a witness",
-        "TO DO: put the best node first",
+        "TO DO: GUESS: ",
         "prefer = [\"alpha\", \"server2\"]",
         "addresses = [\"10.1.0.100/24@eth0\", \"10.1.0.101/32@eth0\"]",
         "0.conf:9: label eth0:1",
@@ -196,8 +196,8 @@ fn routes_rules_and_virtual_servers_are_carried_over() {
     let inside = "virtual_routes {\n0.0.0.0/0 gw 10.1.0.7 table 7\n\
                   src 10.1.0.100 10.1.0.0/24 dev eth0\n}\n\
                   virtual_rules { from 10.1.0.100 table 7 }";
-    let routes = "routes = [\"0.0.0.0/0 via 10.1.0.7 table 7\", \"10.1.0.0/24 dev eth0 src 10.1.0.100 \
-                  scope global prepend\"]\nrules = [\"from 10.1.0.100 table 7\"]";
+    let routes = "routes = [\"0.0.0.0/0 via 10.1.0.7 table 7\", \"10.1.0.0/24 dev eth0 src \
+                  10.1.0.100 scope global prepend\"]\nrules = [\"from 10.1.0.100 table 7\"]";
     assert_parts(&[&file("virtual_server 10.1.0.100 80 { }", inside)], &[routes, "\"--check\""]);
     let scripts = file("", "notify_master /up").replace("10.1.0.100/24", "");
     assert_parts(&[&scripts], &["guard = \"stop\"", "command = [\"/up\"]"]);
@@ -288,4 +288,33 @@ fn any_file_ends_in_settings_or_in_errors_by_its_lines() {
         }
     }
     assert!(accepted > 100, "{accepted}");
+}
+
+/// Returns the lines of the input that are listed for a decision.
+fn open_lines(text: &str) -> String {
+    let text = imported_with(&[text], &Choices::default()).unwrap();
+    let open = text.split("\n\n").filter(|it| it.starts_with("# TO DO:"));
+    open.flat_map(str::lines).filter(|line| line.starts_with("# - ")).collect()
+}
+
+#[test]
+fn what_only_worked_within_keepalived_needs_a_decision() {
+    let (folder, tracked) = (Folder::new("scripts"), "track_script { it }");
+    let script = folder.path.join("watch");
+    fs::write(&script, "# Watches.\npidof db || systemctl stop keepalived\n").unwrap();
+    let check = |command: &str| format!("vrrp_script it {{ script \"{command}\" }}");
+    let balancer =
+        "virtual_server 10.1.0.100 80 {\nreal_server 10.1.0.5 80 {\nnotify_down /x\n}\n}";
+    for (text, named) in [
+        (file(&check(&script.to_string_lossy()), tracked), "watch:2"),
+        (file(&check("killall -0 keepalived"), tracked), "0.conf:1: killall"),
+        (file("", tracked) + &check("/bin/false"), "0.conf:7: it"),
+        (file(balancer, ""), "0.conf:3: notify_down"),
+        (file("global_defs { lvs_sync_daemon eth0 web }", ""), "lvs_sync_daemon"),
+        (file("", "").replace("/24", "/24\nfd00::5/64"), "fd00::5"),
+    ] {
+        assert!(open_lines(&text).contains(named), "{named}: {}", open_lines(&text));
+    }
+    assert_eq!(open_lines(&file(&check("/bin/false"), tracked)), "");
+    assert_parts(&[&file(balancer, "")], &["process = \"keepalived\""]);
 }

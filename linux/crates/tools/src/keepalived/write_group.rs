@@ -3,18 +3,18 @@
 use lifesign_host::config::routing::Candidates;
 use lifesign_net::virtual_ip::is_link_local;
 
-use super::account::{Account, OPEN};
 use super::address::Address;
 use super::check::Check;
 use super::election::{self, Candidate};
 use super::groups::Group;
 use super::instance::Instance;
-use super::keywords::{open, settled};
 use super::notify::Action;
 use super::route::Routing;
-use super::write::{Cluster, Output};
+use super::write::Cluster;
+use crate::import::account::{Account, OPEN, open, settled};
+use crate::import::output::Output;
+use crate::import::text::{Text, listed, quoted};
 use crate::linux_ha::surroundings::Network;
-use crate::linux_ha::text::{Text, listed, quoted};
 
 type Holders<'h, 'c, 'f> = [Candidate<'h, 'c, 'f>];
 
@@ -56,8 +56,9 @@ impl<'c, 'f> Cluster<'c, 'f> {
             check.write(text, nodes.as_deref());
         }
         let text = output.from(first.part.lead.place);
+        self.write_balancer_check(text);
         if !is_native {
-            routing.write_service(text);
+            routing.write_service(text, account);
         }
         if !has_addresses && routing.0.iter().all(|(_, routes)| routes.is_empty()) {
             write_placeholder(text);
@@ -127,8 +128,8 @@ impl<'c, 'f> Cluster<'c, 'f> {
         let has_it = |it: &Network| it.contains(address.ip) && (1..alone).contains(&it.prefix);
         let known = || self.surroundings.networks().into_iter().find(has_it).map(|it| it.prefix);
         let prefix = Some(address.prefix).filter(|it| *it != alone).or_else(known).unwrap_or(usual);
-        let remark = "The files name no interface for this virtual IP, or different ones. Each \
-                      node takes the one that is in its subnet, so check the prefix.";
+        let remark = "GUESS: The files name no interface for this virtual IP, or different ones. \
+                      Each node takes the one that is in its subnet, so check the prefix.";
         account.note(address.place, &format!("{}/{prefix}", address.ip), open(remark));
         prefix
     }

@@ -2,7 +2,10 @@
 
 use core::net::IpAddr;
 
+use lifesign_core::group::MAX_GROUPS;
+use lifesign_host::config::MOST_SERVICES;
 use lifesign_host::config::value::service_address_said;
+use lifesign_net::virtual_ip::MAX_ADDRESSES;
 
 use super::fault::{Faults, Place, shown};
 use super::ha_cf::HaCf;
@@ -10,6 +13,7 @@ use super::haresources::address::AddressText;
 use super::haresources::{Resource, ResourceGroup, ResourceKind};
 use super::links::is_plain;
 use super::surroundings::Network;
+use crate::import::account::GUESS;
 
 /// A group of the settings.
 #[derive(Clone, Debug)]
@@ -60,7 +64,11 @@ pub(super) fn plan<'a>(
     let mut taken: Vec<(IpAddr, Place)> = Vec::new();
     let mut names: Vec<String> = Vec::new();
     let mut groups = Vec::new();
-    for line in lines {
+    for (at, line) in lines.iter().enumerate() {
+        if let Some(what) = excess(at, line, taken.len()) {
+            faults.add(line.place, what, "join what moves together, or make a second cluster");
+            break;
+        }
         if !ha.nodes.iter().any(|node| node.value == line.home) {
             let known: Vec<&str> = ha.nodes.iter().map(|node| node.value.as_str()).collect();
             let what = format!("{} is not a node in ha.cf", shown(&line.home));
@@ -103,6 +111,19 @@ pub(super) fn plan<'a>(
     groups
 }
 
+/// Returns which limit the line with the index `at` exceeds, after so many `addresses`.
+fn excess(at: usize, line: &ResourceGroup, addresses: usize) -> Option<String> {
+    let own =
+        line.resources.iter().filter(|it| matches!(it.kind, ResourceKind::Address(_))).count();
+    let counts = [
+        (at + 1, MAX_GROUPS, "groups"),
+        (addresses + own, MAX_ADDRESSES, "virtual IPs"),
+        (line.resources.len() - own, MOST_SERVICES, "services in a group"),
+    ];
+    let (_, most, what) = counts.into_iter().find(|(count, most, _)| count > most)?;
+    Some(format!("there can be {most} {what}, and this line makes more"))
+}
+
 /// Records a fault if an address is already in the file.
 fn note_twice(
     resource: &Resource,
@@ -124,6 +145,13 @@ impl GroupPlan<'_> {
     /// Returns whether its services must have stopped before they start elsewhere.
     pub(super) const fn is_guarded_by_stop(&self) -> bool {
         self.storage.is_some() || self.addresses.is_empty()
+    }
+
+    /// Returns whether its line has scripts, and then only addresses.
+    pub(super) fn are_addresses_last(&self) -> bool {
+        let kinds =
+            || self.line.resources.iter().map(|it| matches!(it.kind, ResourceKind::Address(_)));
+        kinds().next() != kinds().next_back() && kinds().is_sorted()
     }
 
     fn add_address(
@@ -161,7 +189,7 @@ impl GroupPlan<'_> {
                  used"
             ));
         }
-        if !self.services.is_empty() {
+        if !self.services.is_empty() && !self.are_addresses_last() {
             self.remarks.push(format!(
                 "{place}: {} came after a service; lifesign adds virtual IPs first, so clients may \
                  be refused until the services are up",
@@ -182,7 +210,7 @@ impl GroupPlan<'_> {
         let found = networks.filter(|network| network.contains(address.ip));
         let network = found.max_by_key(|network| network.prefix)?;
         self.remarks.push(format!(
-            "{place}: the prefix length is missing; {} on this host has /{}",
+            "{GUESS} {place}: the prefix length is missing; {} on this host has /{}",
             network.adapter, network.prefix
         ));
         Some(network.prefix)

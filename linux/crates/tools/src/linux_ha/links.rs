@@ -241,7 +241,7 @@ impl Finder<'_> {
             [] => at == 0,
             own => own.iter().any(|network| network.contains(**ip)),
         };
-        names.iter().find(fits).map(|ip| (*ip, "from its host name"))
+        names.iter().find(fits).map(|ip| (*ip, "from its host name (GUESS: compare it)"))
     }
 
     /// Returns the usable addresses of the host name `node`.
@@ -277,7 +277,7 @@ impl Finder<'_> {
         free.dedup();
         let mut without = members.iter_mut().filter(|(_, found)| found.is_none());
         if let ([ip], Some((_, found)), None) = (free.as_slice(), without.next(), without.next()) {
-            *found = Some((*ip, "from the only ucast line left"));
+            *found = Some((*ip, "from the only ucast line left (GUESS: compare it)"));
         }
     }
 }

@@ -5,7 +5,7 @@ use lifesign_host::config::client::{MOST, is_user};
 use super::fault::{Faults, Place};
 use super::ha_cf::{HaCf, Located};
 use super::line::Line;
-use super::text::{Text, listed, quoted};
+use crate::import::text::{Text, listed, quoted};
 
 /// A program that is kept running.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -10,7 +10,7 @@ use lifesign_host::config::fence::is_secret;
 use super::fault::{Faults, Place, shown};
 use super::ha_cf::{HaCf, Located};
 use super::line::Line;
-use super::text::{Text, quoted};
+use crate::import::text::{Text, quoted};
 
 /// A fence device.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -99,15 +99,15 @@ fn ip_of(address: &nix::sys::socket::SockaddrStorage) -> Option<IpAddr> {
 }
 
 #[cfg(test)]
-pub(super) mod tests {
+pub(crate) mod tests {
     use super::*;
 
     /// A machine of the tests, with its name, the addresses of host names, and its networks.
     #[derive(Clone, Debug, Default)]
-    pub(in crate::linux_ha) struct Known {
-        pub(in crate::linux_ha) host: &'static str,
-        pub(in crate::linux_ha) names: Vec<(&'static str, &'static str)>,
-        pub(in crate::linux_ha) networks: Vec<(&'static str, &'static str, u8)>,
+    pub(crate) struct Known {
+        pub(crate) host: &'static str,
+        pub(crate) names: Vec<(&'static str, &'static str)>,
+        pub(crate) networks: Vec<(&'static str, &'static str, u8)>,
     }
 
     impl Surroundings for Known {

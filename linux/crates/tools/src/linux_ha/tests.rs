@@ -81,7 +81,7 @@ fn two_nodes_become_settings() {
     assert_eq!((first.guard, first.failback), (Guard::Address, Failback::Off));
     assert_eq!(imported.node, "one");
     assert!(imported.warnings[0].starts_with("two nodes and no witness"), "{imported:?}");
-    assert!(imported.text.contains("\n# two nodes and no witness"), "{}", imported.text);
+    assert!(imported.text.contains("TO DO: name a witness"), "{}", imported.text);
 }
 
 #[test]

@@ -5,14 +5,17 @@ use std::path::Path;
 
 use lifesign_core::time::Duration;
 use lifesign_host::config::authkeys::Authkeys;
+use lifesign_host::config::keepalived::Place;
 use lifesign_host::config::written_span;
 
 use super::groups::{GroupPlan, ServicePlan};
 use super::ha_cf::{AutoFailback, HaCf, Located};
 use super::links::{Links, SerialPlan, UdpPlan};
 use super::medium::Delivery;
-use super::text::{Text, listed, quoted};
 use super::{Choices, respawn, stonith};
+use crate::import::account::{Account, GUESS, OPEN, settled};
+use crate::import::cluster::{TieBreaker, write_head};
+use crate::import::text::{Text, listed, quoted};
 
 /// Everything that the settings are made from.
 #[derive(Debug)]
@@ -41,12 +44,7 @@ impl Translation<'_> {
     /// Returns the settings, with promises of this length.
     pub(super) fn text(&self, promise: Duration) -> String {
         let mut text = Text::default();
-        text.remark(&format!(
-            "Converted from {} by `lifesign import`. Comments name the old file and line wherever \
-             the conversion had to choose.",
-            self.directory.display()
-        ));
-        text.key("version", "1");
+        write_head(&mut text, &self.directory.to_string_lossy());
         self.write_top(&mut text);
         self.write_timing(&mut text, promise);
         self.write_members(&mut text);
@@ -61,13 +59,13 @@ impl Translation<'_> {
             self.write_group(&mut text, group, at == 0);
         }
         respawn::write(&mut text, &self.ha.clients);
-        if !self.ha.remarks.is_empty() {
-            text.gap();
-            text.remark("Lines that need no key in this configuration:");
-            for remark in &self.ha.remarks {
-                text.remark(&format!("{}: {}", remark.place, remark.text));
-            }
+        let mut account = Account::default();
+        for remark in &self.ha.remarks {
+            let (file, line) = (remark.place.file.name().into(), remark.place.line);
+            let (words, why) = remark.text.split_once(": ").unwrap_or(("", &remark.text));
+            account.note(&Place { file, line }, words, settled(why));
         }
+        account.write(&mut text);
         text.into_text()
     }
 
@@ -105,28 +103,15 @@ impl Translation<'_> {
     }
 
     fn write_quorum(&self, text: &mut Text) {
-        if let Some(witness) = &self.links.witness {
-            if witness.place.line > 0 {
-                text.remark(&format!(
-                    "{}: the quorum server becomes the witness, which decides only a tie",
-                    witness.place
-                ));
-            }
-            text.key("quorum", &listed(&["majority", "witness"]));
-        } else if self.choices.accept_split_brain {
-            text.remark(
-                "As in Linux-HA: two nodes that lose contact both serve until they are in contact \
-                 again.",
-            );
-            text.key("quorum", &listed(&["majority", "two-nodes"]));
-            text.key("accept_split_brain", "true");
-        } else {
-            if self.is_undecided() {
-                let said = if self.ha.nodes.len() == 2 { NO_WITNESS } else { NO_WITNESS_OF_MANY };
-                text.remark(said);
-            }
-            text.key("quorum", &listed(&["majority"]));
+        let witness = self.links.witness.as_ref();
+        if let Some(Located { place, .. }) = witness.filter(|it| it.place.line > 0) {
+            text.remark(&format!(
+                "{place}: the quorum server becomes the witness, which decides only a tie"
+            ));
         }
+        let chosen =
+            witness.map_or_else(|| TieBreaker::chosen(self.choices), |_| TieBreaker::Witness);
+        chosen.write(text, self.ha.nodes.len());
     }
 
     fn write_timing(&self, text: &mut Text, promise: Duration) {
@@ -206,6 +191,9 @@ impl Translation<'_> {
         if !group.addresses.is_empty() {
             text.key("addresses", &listed(&group.addresses));
         }
+        if group.are_addresses_last() {
+            text.key("addresses_last", "true");
+        }
         text.key("prefer", &listed(&group.prefer));
         self.write_failback(text, is_first);
         let is_fenced = !self.ha.devices.is_empty();
@@ -255,6 +243,10 @@ impl Translation<'_> {
                 text.key("arguments", &listed(&service.arguments));
             }
         }
+        text.remark(&format!(
+            "{OPEN} {GUESS} Linux-HA waited without a limit. If the stop can take longer, raise \
+             stop_timeout: a stop that is killed leaves the group down."
+        ));
         text.key("start_timeout", &quoted("60s"));
         text.key("stop_timeout", &quoted(stop_limit));
     }
@@ -308,10 +300,6 @@ fn ocf_parameters(script: &str, arguments: &[String]) -> Option<Vec<String>> {
     let pairs = names.iter().zip(arguments).filter(|(_, value)| !value.is_empty());
     is_whole.then(|| pairs.map(|(name, value)| format!("{name} = {}", quoted(value))).collect())
 }
-
-const NO_WITNESS_OF_MANY: &str = "an even number of nodes and no witness: if half of the nodes \
-    lose the other half, no node serves until they are in contact again; use --witness NAME=IP for \
-    a host that runs `lifesign witness`";
 
 /// Writes a comment with the source of a time.
 fn remark_span(

@@ -15,14 +15,14 @@ pub(super) fn pattern(line: &str) -> Option<&str> {
 }
 
 /// Returns the files that `pattern` matches in a file of `folder`, in keepalived's order.
-pub(super) fn matching(pattern: &str, folder: &Path, root: &Path) -> Vec<PathBuf> {
+///
+/// The folder of the first file, `home`, may be a copy of another host's /etc/keepalived. A
+/// keepalived that runs below another `root` knows no such thing.
+pub(super) fn matching(pattern: &str, folder: &Path, (root, home): (&Path, &Path)) -> Vec<PathBuf> {
     let Some(absolute) = pattern.strip_prefix('/') else { return below(folder, pattern) };
-    let found = below(root, absolute);
-    // A copy of /etc/keepalived may be anywhere.
-    match absolute.strip_prefix("etc/keepalived/") {
-        Some(beside) if found.is_empty() => below(folder, beside),
-        _ => found,
-    }
+    let beside = absolute.strip_prefix("etc/keepalived/").filter(|_| root == Path::new("/"));
+    let copies = beside.map(|it| below(home, it)).filter(|found| !found.is_empty());
+    copies.unwrap_or_else(|| below(root, absolute))
 }
 
 fn below(folder: &Path, pattern: &str) -> Vec<PathBuf> {

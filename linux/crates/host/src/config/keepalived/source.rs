@@ -2,7 +2,7 @@
 //! comments and the lines of other nodes.
 
 use std::fs;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::rc::Rc;
 
 use lifesign_core::node::MAX_NODES;
@@ -28,6 +28,9 @@ pub(super) struct Reader<'r> {
     /// The node for which lines with `@NAME` count, if there is one.
     id: Option<&'r str>,
     root: &'r Path,
+    /// The folder of the first file.
+    home: &'r Path,
+    pub(super) included: Vec<(Place, PathBuf)>,
     definitions: Definitions,
     /// The definition of several lines that is being read.
     begun: Option<(String, Vec<(Place, String)>)>,
@@ -39,14 +42,26 @@ pub(super) struct Reader<'r> {
 }
 
 impl<'r> Reader<'r> {
-    pub(super) fn new(id: Option<&'r str>, root: &'r Path) -> Self {
+    pub(super) fn new(id: Option<&'r str>, root: &'r Path, home: &'r Path) -> Self {
         let mut definitions = Definitions::default();
         let standard = [("_INSTANCE", id), ("_HASH", Some("#")), ("_BANG", Some("!"))];
         for (name, value) in standard {
             value.into_iter().for_each(|it| definitions.set(name, Value::Text(it.to_owned())));
         }
-        let (named, unmatched, lines) = Default::default();
-        Self { id, root, definitions, begun: None, files: 0, bytes: 0, named, unmatched, lines }
+        let (named, unmatched, included, lines) = Default::default();
+        Self {
+            id,
+            root,
+            home,
+            included,
+            definitions,
+            begun: None,
+            files: 0,
+            bytes: 0,
+            named,
+            unmatched,
+            lines,
+        }
     }
 
     /// Reads a file and what it includes. `from` is the line that includes it, if one does.
@@ -124,7 +139,10 @@ impl<'r> Reader<'r> {
         } else if filled != line {
             self.take(filled.trim(), place, folder, depth + 1)?;
         } else if let Some(pattern) = include::pattern(line) {
-            let found = include::matching(pattern, folder, self.root);
+            let found = include::matching(pattern, folder, (self.root, self.home));
+            self.included.extend(
+                found.iter().filter_map(|it| Some((place.clone(), it.canonicalize().ok()?))),
+            );
             self.unmatched.extend(found.is_empty().then(|| (place.clone(), pattern.to_owned())));
             found.iter().try_for_each(|file| self.read(file, Some(place), depth + 1))?;
         } else {
@@ -203,7 +221,10 @@ fn text_of(path: &Path, place: &Place) -> Result<String, Fault> {
         return Err(unread("it is not a regular file"));
     }
     let text = foreign_text(path).map_err(|error| unread(&error_text(&error)))?;
-    let text = text.ok_or_else(|| unread(&format!("it is longer than {LONGEST} bytes")))?;
+    let text = text.ok_or_else(|| {
+        let what = format!("cannot read {}: it is longer than {LONGEST} bytes", path.display());
+        Fault::new(place, what, "if it is keepalived's, split it with `include`")
+    })?;
     if text.contains('\0') {
         return Err(Fault::new(place, "the file has NUL bytes, as UTF-16 has", "save it as UTF-8"));
     }

@@ -26,6 +26,11 @@ impl Text {
         let _ = writeln!(self.text, "{line}");
     }
 
+    /// Writes a comment on what the input does not say.
+    pub(crate) fn guess(&mut self, remark: &str) {
+        self.remark(&format!("{} {remark}", super::account::GUESS));
+    }
+
     /// Writes a key and its value, which must be TOML.
     pub(crate) fn key(&mut self, key: &str, value: &str) {
         let _ = writeln!(self.text, "{key} = {value}");
@@ -80,6 +85,12 @@ pub(crate) fn quoted(text: &str) -> String {
 pub(crate) fn listed<T: AsRef<str>>(texts: &[T]) -> String {
     let quoted: Vec<String> = texts.iter().map(|text| quoted(text.as_ref())).collect();
     format!("[{}]", quoted.join(", "))
+}
+
+/// Returns keys and values, which must be TOML, as an inline table.
+pub(crate) fn inline(pairs: impl IntoIterator<Item = (String, String)>) -> String {
+    let pairs: Vec<_> = pairs.into_iter().map(|(key, value)| format!("{key} = {value}")).collect();
+    format!("{{ {} }}", pairs.join(", "))
 }
 
 #[cfg(test)]
