@@ -14,6 +14,7 @@ mod keepalived;
 mod laboratory;
 mod mac;
 mod names;
+mod pacemaker;
 mod postgres;
 mod rounds;
 
