@@ -312,7 +312,8 @@ fn idle_pings(settings: &Config) -> Option<String> {
     let mut addresses = settings.groups.iter().flat_map(|group| &group.addresses);
     let is_near = addresses.any(|address| settings.ping.iter().any(|ip| address.covers(*ip)));
     let has_other_way = settings.links.len() > 1 || settings.quorum_disk().is_some();
-    let is_idle = !settings.ping.is_empty() && !has_other_way && !is_near;
+    let is_idle =
+        !settings.ping.is_empty() && !has_other_way && !is_near && settings.fence_delay.is_none();
     let why = "there is one link, and no ping target is in the subnet of a virtual IP";
     is_idle.then(|| format!("ping is not used, because {why}"))
 }

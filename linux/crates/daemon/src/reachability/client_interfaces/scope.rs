@@ -107,7 +107,8 @@ impl Survey<'_> {
 
     /// Returns a scope if its silence means something. That takes another link or a quorum disk,
     /// on which a peer can still be alive, and a third party: two servers that only lose each other
-    /// cannot know whose side is down.
+    /// cannot know whose side is down. A fenced pair needs no other link: the silence decides who
+    /// fences first.
     fn scope(&self, subject: Subject, links: LinkSet, probes: Vec<Probe>) -> Option<Scope> {
         let has_other_link = !self.links_where(|id, _| !links.contains(id)).is_empty()
             || self.settings.quorum_disk().is_some();
@@ -116,7 +117,8 @@ impl Survey<'_> {
             *member != self.me && own.any(|(_, link)| link.reaches(*member))
         };
         let others = self.settings.members().map(|(member, _)| member).filter(is_reached).count();
-        let can_tell = has_other_link && (others > 1 || !probes.is_empty());
+        let is_of_use = has_other_link || self.settings.fence_delay.is_some();
+        let can_tell = is_of_use && (others > 1 || !probes.is_empty());
         can_tell.then_some(Scope { subject, links, probes, groups: GroupSet::EMPTY })
     }
 

@@ -20,7 +20,11 @@ const ETHER: &str = "[[link]]\nname = 'ether'\nkind = 'ether'\nadapter = 'eth0'\
 fn judged(parts: &[&str], address: &str) -> Option<(Subject, Vec<u8>, Vec<String>)> {
     let text =
         format!("{PAIR}{}[[group]]\nname = 'www'\naddresses = ['{address}']", parts.concat());
-    let settings = Config::parse("test.toml", &text).unwrap();
+    judged_in(&text)
+}
+
+fn judged_in(text: &str) -> Option<(Subject, Vec<u8>, Vec<String>)> {
+    let settings = Config::parse("test.toml", text).unwrap();
     let me = NodeId::new(0).unwrap();
     let open = |link| Link::open(&settings.spec_of(link, me).unwrap()).unwrap();
     let links: Vec<Link> = settings.links.iter().map(open).collect();
@@ -56,6 +60,10 @@ fn an_address_is_judged_by_what_can_answer_on_its_interface() {
     let all = ["10.77.0.254", "10.78.0.254", "10.79.0.254"];
     assert_eq!(judged(&[NO_WITNESS, ping, CABLE, ETHER], www), eth0(&[1], &all));
     assert_eq!(judged(&[NO_WITNESS, ping, CABLE], www), eth0(&[], &all[..1]));
+    let fenced = PAIR.replace("' }", "', fence = [{ agent = 'fence_x' }] }");
+    let group = format!("[[group]]\nname = 'www'\nguard = 'fence'\naddresses = ['{www}']");
+    let pair = format!("{fenced}quorum = ['majority', 'two-nodes']\n{ping}{LAN}{group}");
+    assert_eq!(judged_in(&pair), eth0(&[0], &all), "a fenced pair");
     let tagged = format!("{ETHER}vlan = 7\n");
     assert_eq!(judged(&[NO_WITNESS, ping, CABLE, &tagged], www), eth0(&[], &all[..1]));
     let on_eth2 = "10.79.0.100/24@eth2";
