@@ -48,7 +48,7 @@ impl Case {
         let configuration = lines.join("\n");
         let is_fenced = configuration.contains("stonith:");
         let configuration =
-            format!("{configuration}\nproperty fencing: stonith-enabled={is_fenced}\n");
+            format!("{configuration}\nproperty further: stonith-enabled={is_fenced}\n");
         with_pacemaker(self.nodes, &configuration, |site| {
             let text = site.import();
             let (mut story, mut node) = (Vec::new(), "alpha");
