@@ -155,7 +155,7 @@ fn file_name(path: &str) -> &str {
     path.rsplit('/').next().unwrap_or(path)
 }
 
-/// Returns whether this is a mount unit or one of [`WITH_DATA`], also with an instance or a
+/// Returns whether this is a mount unit or one of `WITH_DATA`, also with an instance or a
 /// version as in `postgresql@15-main.service` and `postgresql-16`.
 pub fn has_data(name: &str) -> bool {
     let name = name.to_ascii_lowercase();
