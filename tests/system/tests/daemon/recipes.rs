@@ -11,7 +11,7 @@ use super::agreement::{apply, await_good, epoch, file_of, path, start_apart};
 use crate::PROGRAM;
 
 const RECOVERY: &str = include_str!("../../../../linux/docs/recovery.md");
-const OPERATIONS: &str = include_str!("../../../../linux/docs/operations.md");
+const KEYS: &str = include_str!("../../../../linux/docs/keys.md");
 
 /// Returns the blocks of commands from a heading on.
 pub(crate) fn blocks<'p>(page: &'p str, heading: &str) -> Vec<&'p str> {
@@ -238,7 +238,7 @@ fn one_rotation_leaves_the_witness_a_key_that_no_server_takes() {
             String::from_utf8_lossy(&said.stdout).contains("can command the nodes")
         };
         assert!(is_warned(trial));
-        let (recipe, since) = (blocks(OPERATIONS, "Key rotation"), trial.lab().now_us());
+        let (recipe, since) = (blocks(KEYS, "Key rotation"), trial.lab().now_us());
         for step in recipe[0].lines() {
             play(trial, &format!("{step}\n{}", recipe[1]));
             trial::pause(700);
