@@ -396,6 +396,7 @@ Examples:
 const STATUS_EXAMPLES: &str = "\
 Examples:
   lifesign status
+  lifesign status --verbose
   lifesign status --watch
   lifesign status --check
   lifesign status --json | jq .groups
@@ -471,6 +472,9 @@ pub(super) struct StatusArgs {
     /// Print JSON, for scripts
     #[arg(long)]
     pub(super) json: bool,
+    /// Also print what is in order: links and their counters, quorum, lease and recent decisions
+    #[arg(long, conflicts_with_all = ["json", "check"])]
+    pub(super) verbose: bool,
     /// Refresh the display every second, until interrupted
     #[arg(long, conflicts_with = "json")]
     pub(super) watch: bool,

@@ -34,6 +34,7 @@ pub(super) fn main(args: &TopArgs) -> ExitCode {
         return status(&StatusArgs {
             at: args.at.clone(),
             json: false,
+            verbose: false,
             watch: false,
             check: false,
         });
