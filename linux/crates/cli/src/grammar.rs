@@ -84,18 +84,18 @@ pub(super) enum Command {
     /// decides when the nodes lose contact. Writes the configuration and a key, checks them, and
     /// says what comes next. Each option answers one question in advance.
     ///
-    /// Then shows a code and waits, if you agree. On each other member, `--join` fetches the
-    /// configuration and the key with that code, encrypted. Three wrong codes end the offer.
+    /// If you agree, it then shows a code and offers the files over the network, encrypted. Fetch
+    /// them on each other member with `--join` and that code. Three wrong codes end the offer.
     #[command(after_help = INIT_EXAMPLES)]
     Init(InitArgs),
     /// Run the daemon on this node
     ///
-    /// Checks the configuration and the host first. If something is wrong, prints one line that
-    /// says what, and exits with a non-zero exit status before it changes anything.
+    /// Checks the configuration and the host first. If something is wrong, prints the error and
+    /// exits with a non-zero status before it has changed anything.
     ///
-    /// SIGTERM and SIGINT hand all groups over to other nodes and then stop the daemon. SIGHUP
-    /// reads the configuration and the key file again; what all nodes must agree on becomes active
-    /// once all have read the same file.
+    /// On SIGTERM or SIGINT, the daemon hands all its groups over to other nodes and exits. On
+    /// SIGHUP, it reloads the configuration and the key file. Changes on which the nodes must agree
+    /// become active once all nodes have read the same file.
     #[command(after_help = RUN_EXAMPLES)]
     Run(RunArgs),
     /// Remove what a daemon has left in the kernel after all its processes were killed
@@ -107,10 +107,10 @@ pub(super) enum Command {
         /// Configuration file
         file: PathBuf,
     },
-    /// Run a witness node, which breaks a tie between equal halves of a cluster
+    /// Run a witness server, which breaks a tie between equal halves of a cluster
     ///
-    /// One witness server can serve many clusters. It needs to know neither their nodes nor their
-    /// groups. SIGHUP reads the key files again.
+    /// One witness server can serve many clusters. Its configuration does not list their nodes or
+    /// groups. On SIGHUP, it reloads the key files.
     #[command(after_help = WITNESS_EXAMPLE)]
     Witness {
         /// Configuration file of the witness server
@@ -127,19 +127,18 @@ pub(super) enum Command {
     ///
     /// Reads the file and changes nothing. Shows every error with its line and a hint.
     ///
-    /// For each group, prints the safety inequality term by term: the condition under which two
-    /// nodes never answer for the group at the same time. Also prints the longest time without an
-    /// answer after a crash, after a killed daemon, and in a planned switchover. A configuration
-    /// that does not satisfy the inequality is refused with exit status 2.
+    /// For each group, prints the safety inequality, which shows that two nodes never answer for
+    /// the group at the same time. A configuration that does not satisfy it is refused with exit
+    /// status 2. Also prints the longest outage after a crash, after a killed daemon, and in a
+    /// graceful move. Exit status 1 means that lifesign would run, but a service is not safe.
     ///
-    /// The configuration file of a witness server can be checked too; it is recognised by its
-    /// content.
+    /// Also recognises and checks the configuration file of a witness server.
     #[command(after_help = CHECK_EXAMPLES)]
     Check(CheckArgs),
     /// Recommend timing for this host, its network and the other nodes
     ///
-    /// Asks the daemon how late heartbeats were since it started. Without a daemon, measures this
-    /// host's scheduling delays for a minute.
+    /// Asks the daemon how late heartbeats have arrived since its start. If no daemon is running,
+    /// measures this host's scheduling delays for a minute.
     ///
     /// Prints for each profile how many false failovers a day those delays would cause, and which
     /// timing to use. Changes nothing.
@@ -150,18 +149,17 @@ pub(super) enum Command {
     Explain(ExplainCommand),
     /// Show the state of the cluster, as this node sees it
     ///
-    /// The first line is GOOD (every group is served, and its failover has been rehearsed),
-    /// DEGRADED (something is missing or unknown on a node) or DOWN (a group is not served), with
-    /// the reason.
+    /// The first line gives the verdict (GOOD, DEGRADED or DOWN) and the reason for it. The page
+    /// verdict.md of the manual defines the verdicts.
     #[command(after_help = STATUS_EXAMPLES)]
     Status(StatusArgs),
-    /// Explain why a group is where it is, why not elsewhere, and what would change that
+    /// Explain why a group runs where it does, and what would make it move
     #[command(after_help = WHY_EXAMPLES)]
     Why(WhyArgs),
-    /// Show the state of the cluster full-screen, with keys for common actions
+    /// Show the state of the cluster full-screen, with keys for common commands
     ///
-    /// The screen follows the cluster: who holds what, since when and why, what the next failure
-    /// would do, members and links, and the last moves. Each action asks first.
+    /// The live view shows the holder of each group, the members and links, the last moves, and
+    /// what the next failure would do. Keys that change anything ask for confirmation first.
     #[command(after_help = TOP_EXAMPLES)]
     Top(TopArgs),
     /// Show the state of the cluster, then every event as it happens
@@ -187,30 +185,30 @@ pub(super) enum Command {
     Replay(ReplayArgs),
     /// Move a group, or all groups, away from this node, in a graceful switchover
     ///
-    /// This node offers the group, and hands it over as soon as another node can take it.
-    /// Afterwards this node takes the group again only if no other node can, until `lifesign
-    /// takeover`, also after a reboot. Without a group, this applies to all groups; the node still
-    /// votes. To keep a group stopped on all nodes, use `lifesign disable`.
+    /// Hands the group over as soon as another node can take it, and puts this node into standby
+    /// mode for the group. In standby mode, the node still votes, but holds the group only if no
+    /// other node can. Standby mode lasts until `lifesign takeover`, even through a reboot. To keep
+    /// a group stopped on all nodes, use `lifesign disable`.
     ///
-    /// Waits for the result, then prints where the groups are and how long it took. Exit status 1
-    /// means that they have not moved.
+    /// Waits for the result, then prints where the groups are and how long the move took. Exit
+    /// status 1 means that a group has not moved.
     #[command(after_help = STANDBY_EXAMPLES)]
     Standby(MoveArgs),
-    /// Move a group, or all groups, to this node, in a graceful switchover; ends standby
+    /// Move a group, or all groups, to this node, in a graceful switchover; ends standby mode
     ///
     /// If another node holds the group, that node gives it up first.
     ///
-    /// Waits for the result, then prints where the groups are and how long it took. Exit status 1
-    /// means that they have not moved.
+    /// Waits for the result, then prints where the groups are and how long the move took. Exit
+    /// status 1 means that a group has not moved.
     #[command(after_help = TAKEOVER_EXAMPLES)]
     Takeover(MoveArgs),
-    /// Restart the services of a group on this node, which holds it; activates changed services
+    /// Restart the services of a group that this node holds, and activate changes to them
     ///
-    /// The virtual IPs stay up. With a service, restarts that one and those after it. A promotable
-    /// service and a reservation keep running.
+    /// The virtual IPs stay up. If you name a service, only that service and the later services of
+    /// the group are restarted. A promotable service and a disk reservation keep running.
     ///
-    /// Waits until the services have started. Exit status 1 means that they have not; if a stop or
-    /// a start has failed, the group moves to another node.
+    /// Waits until the services have started, and exits with status 1 if they do not start. If a
+    /// service fails to stop or to start, the group moves to another node.
     #[command(after_help = "Examples:\n  lifesign restart www\n  lifesign restart www/nginx")]
     Restart {
         #[command(flatten)]
@@ -219,10 +217,10 @@ pub(super) enum Command {
         #[arg(value_name = "GROUP[/SERVICE]")]
         what: String,
     },
-    /// Replace the PostgreSQL standby on this node by a new copy of the primary
+    /// Replace the PostgreSQL replica on this node with a new copy of the primary
     ///
-    /// The old data is set aside when the new copy has arrived. Refused unless another node serves
-    /// the group. Does not wait for the copy: `lifesign status` shows its progress.
+    /// Another node must be serving the group. The old data is set aside when the new copy has
+    /// arrived. The command does not wait for the copy: `lifesign status` shows its progress.
     #[command(after_help = "Examples:\n  lifesign reinit db")]
     Reinit {
         #[command(flatten)]
@@ -234,49 +232,50 @@ pub(super) enum Command {
     Cluster(ClusterCommand),
     /// Move a group to another node and back, and measure what its clients notice
     ///
-    /// Runs only if the cluster is healthy. Pings the virtual IPs of the group each millisecond
-    /// from this host, and prints the longest time without an answer for each move.
+    /// Runs only if the verdict is GOOD. Pings up to four virtual IPs of the group every
+    /// millisecond from this host, and prints the longest outage during each move.
     ///
-    /// Exit status 1 means that the group did not move, that a move took longer than promised, or
-    /// that something is wrong afterwards.
+    /// Exit status 1 means that the group did not move, that an outage was longer than the
+    /// configuration allows, or that the verdict is not GOOD afterwards.
     #[command(after_help = DRILL_EXAMPLES)]
     Drill(DrillArgs),
     /// Test now, on all nodes, whether groups are served and could fail over; move nothing
     ///
-    /// The holder of each group reads back what serves. Each standby tests what a takeover needs,
-    /// and asks for the virtual IPs as a client would. The daemons do all that by themselves at
-    /// least once a minute; this command waits for fresh results, and prints every condition.
+    /// Each holder verifies that it serves its groups. Each standby tests what a takeover needs,
+    /// and probes the virtual IPs as a client would. The daemons run these tests by themselves at
+    /// least once a minute. This command waits for fresh results, and prints every condition.
     ///
     /// Exit status 1 means that the verdict is not GOOD.
     #[command(after_help = "Examples:\n  lifesign rehearse\n  lifesign rehearse --json")]
     Rehearse(RehearseArgs),
     /// Apply a new configuration file on all nodes, while the cluster runs
     ///
-    /// Every live node validates the file. If one refuses it, nothing changes anywhere. Otherwise
-    /// each installs the file in place of its own, keeps the old one beside it, and the nodes agree
-    /// on it. What does not change is not touched.
+    /// Every live node validates the file. If any node refuses it, nothing changes anywhere.
+    /// Otherwise each node installs the file and keeps its old file as a backup. The nodes then
+    /// vote to activate the new configuration. Groups that are not affected keep running.
     ///
-    /// Programs are run only if a node's own file names them: copy a file with new programs to
-    /// every node, and reload lifesign there.
+    /// For security, a file is refused if it adds or changes programs that the nodes run. Copy such
+    /// a file to every node yourself, and reload lifesign there.
     ///
     /// Waits for the result, and prints it for each node. Exit status 1 means that the file is not
-    /// active. A file that has been waiting on this node for three seconds is cancelled first.
+    /// active. If an earlier `apply` on this node has been waiting for three seconds or more, that
+    /// change is cancelled first.
     #[command(after_help = APPLY_EXAMPLES)]
     Apply(ApplyArgs),
     /// Show the active configuration
     ///
-    /// It can be newer than the configuration file of this node, for example after it was off while
-    /// the others agreed on a new file.
+    /// The active configuration is the one on which the nodes have agreed. It can be newer than
+    /// this node's file, for example if this node was off during a change.
     #[command(after_help = SETTINGS_EXAMPLES)]
     Settings(SettingsArgs),
-    /// Declare members gone for good, so that the survivors serve without a quorum
+    /// Declare members permanently lost, so that the remaining nodes can serve without their votes
     ///
-    /// Run this on one survivor after a disaster. The members that you name lose their votes. If
-    /// they still run and cannot hear this node, there are two holders (split brain): switch them
-    /// off first.
+    /// After a disaster, run this on one surviving node. The members that you name lose their
+    /// votes. Switch them off first: if they are still running and cannot hear this node, a group
+    /// can have two holders (split brain).
     ///
-    /// Without names, this node's configuration becomes active although the other members have lost
-    /// their disks, or know of a configuration that no node has any more.
+    /// Without names, activates this node's configuration without a vote. Use this if the other
+    /// members have lost their disks, or remember a configuration that no node has any more.
     ///
     /// The command is refused while a named member sends heartbeats, or the cluster has a quorum.
     #[command(after_help = RECOVER_EXAMPLES)]
@@ -284,12 +283,12 @@ pub(super) enum Command {
     /// Create a key file, or rotate its keys
     ///
     /// Without an option, writes a new file with one random key. Only the owner can read the file,
-    /// and an existing file is not replaced. Every node of a cluster needs the same file; a witness
-    /// gets the one that --for-witness derives from it.
+    /// and an existing file is not replaced. Every node of a cluster needs the same file. A witness
+    /// server needs a file of its own, which --for-witness derives from the nodes' file.
     ///
-    /// To rotate keys, finish each step on all members before the next: --add a key, --sign with
-    /// it, --remove the old key. After each step, copy the file and reload lifesign (SIGHUP). The
-    /// cluster keeps working meanwhile: members that are one step apart accept each other.
+    /// Rotate keys in three steps: --add a key, --sign with it, and --remove the old key. After
+    /// each step, distribute the key files and reload lifesign (SIGHUP) on all members. The cluster
+    /// keeps working, because members that are one step apart accept each other's frames.
     ///
     /// To encrypt what the members send each other, rotate to a key that was added with --encrypt.
     #[command(after_help = KEYGEN_EXAMPLES)]
@@ -299,8 +298,8 @@ pub(super) enum Command {
     /// Prints a complete configuration that lifesign accepts, with a comment wherever the
     /// conversion had to choose.
     ///
-    /// If anything cannot be converted, prints every such line with what to do about it, and exits
-    /// with exit status 2. Then no configuration is printed and no file is written.
+    /// If the input has errors that prevent a conversion, prints each with what to do about it, and
+    /// exits with status 2. In that case no configuration is printed and no file is written.
     #[command(after_help = IMPORT_EXAMPLES)]
     Import(ImportArgs),
     /// Answer like the tool `cl_status` of Linux-HA heartbeat
@@ -320,7 +319,7 @@ pub(super) enum Command {
     /// them, votes as their witness, and can reset a node that does not answer.
     #[command(subcommand, after_help = dongle::AFTER_HELP)]
     Dongle(DongleCommand),
-    /// Test fence agents, or confirm that a node is off
+    /// Test fence agents, fence a node, or confirm that a node is off
     #[command(subcommand, after_help = fence::AFTER_HELP)]
     Fence(FenceCommand),
     /// Prepare a shared disk as the witness of two nodes
@@ -330,7 +329,7 @@ pub(super) enum Command {
     ///
     /// Builds two nodes, a witness, a switch and a client in network namespaces, runs the real
     /// daemons there, and makes them fail in several ways. Needs neither root nor a configuration,
-    /// and leaves nothing behind. Exit status 0 means that every promised time limit was kept.
+    /// and leaves nothing behind. A split brain or too long an outage gives exit status 1.
     #[command(after_help = DEMO_EXAMPLES)]
     Demo(DemoArgs),
     /// Test the hooks, mail addresses and webhooks of the configuration
@@ -367,7 +366,7 @@ pub(super) enum Command {
     /// Run a program as another user, as the daemon does for health checks and hooks with `user`
     #[command(hide = true, after_help = agent::RUN_AS_EXAMPLE)]
     RunAs(agent::RunAsArgs),
-    /// Run a command of a replica after the one before it has ended, as the daemon does
+    /// Run a replica's command once its previous command has ended, as the daemon does
     #[command(hide = true, after_help = agent::IN_TURN_EXAMPLE)]
     InTurn(agent::InTurnArgs),
     /// Print a completion script for a shell
@@ -442,8 +441,8 @@ pub(super) struct CheckArgs {
     /// Print JSON, for scripts
     #[arg(long)]
     pub(super) json: bool,
-    /// Also check this host as this node: interfaces, keys, devices, agents [default: the node with
-    /// this host's host name, if there is one]
+    /// Also check that this host has the interfaces, keys, devices and agents of the named node
+    /// [default: the node whose name is the host name, if there is one]
     #[arg(long, value_name = "NAME")]
     pub(super) node: Option<String>,
 }
@@ -472,7 +471,7 @@ pub(super) struct StatusArgs {
     /// Print JSON, for scripts
     #[arg(long)]
     pub(super) json: bool,
-    /// Also print what is in order: links and their counters, quorum, lease and recent decisions
+    /// Also show details when they are healthy: links, counters, quorum, lease, recent decisions
     #[arg(long, conflicts_with_all = ["json", "check"])]
     pub(super) verbose: bool,
     /// Refresh the display every second, until interrupted
@@ -497,8 +496,8 @@ pub(super) struct MoveArgs {
     pub(super) at: ControlArgs,
     /// Name of the group [default: all groups]
     pub(super) group: Option<String>,
-    /// Discard acknowledged writes: `takeover` promotes a stale replica, and `standby` then lets
-    /// the replica that was passed over be overwritten
+    /// Accept the loss of acknowledged writes. With `takeover`, promote this node's stale replica.
+    /// With `standby` on the former primary, let the new primary overwrite this node's data
     #[arg(long, requires = "group")]
     pub(super) lose_data: bool,
 }

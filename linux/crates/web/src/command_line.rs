@@ -24,9 +24,10 @@ use super::token::Token;
 /// The port of the page.
 pub const PORT: u16 = 6941;
 
-/// Web page with the state of a cluster: who holds what, and what the next failure would do
+/// Serve a web page that shows which node holds each group, and what the next failure would do
 ///
-/// Asks the daemon or quorum server on this machine. Changes nothing without --token-file.
+/// Gets the state from the daemon or witness server on this machine. The page is read-only unless
+/// you give --token-file.
 #[derive(Debug, Parser)]
 #[command(name = "lifesign-web", version, max_term_width = 100, after_help = EXAMPLES)]
 struct Arguments {
@@ -36,16 +37,19 @@ struct Arguments {
     /// Where to listen; may be repeated [default: port 6941 of localhost]
     #[arg(long, value_name = "ADDRESS:PORT")]
     listen: Vec<SocketAddr>,
-    /// Let everybody who reaches an address of --listen see the state
+    /// Allow --listen on addresses other than localhost; everybody who can reach them sees the
+    /// state
     #[arg(long)]
     read_only_to_all: bool,
-    /// Let whoever knows the token in this file move groups and start maintenance
+    /// Enable the buttons that move groups and start maintenance, for users who know the access
+    /// token in this file
     ///
-    /// The file is created if it is missing; only its owner can read it. Browsers on other hosts
-    /// need a tunnel or a proxy, because the token must not cross a network in the clear.
+    /// If the file is missing, it is created so that only its owner can read it. Browsers on other
+    /// hosts need a tunnel or a proxy, because the access token must not cross a network
+    /// unencrypted.
     #[arg(long, value_name = "FILE", conflicts_with = "read_only_to_all")]
     token_file: Option<PathBuf>,
-    /// Name by which browsers may call this page, such as that of a proxy; may be repeated
+    /// Host name under which browsers may open the page, such as a proxy's name; may be repeated
     ///
     /// `localhost` and IP addresses always work.
     #[arg(long, value_name = "HOST")]
@@ -59,7 +63,7 @@ Examples:
   lifesign-web --token-file /var/lib/lifesign/web-token
   lifesign-web --listen 10.77.0.1:6941 --read-only-to-all
 
-Started by root, it runs as the user that the environment variable LIFESIGN_USER names.
+If root starts lifesign-web, it switches to the user in the environment variable LIFESIGN_USER.
 
 Exit status: 1 failure, 2 wrong usage.";
 

@@ -26,7 +26,7 @@ pub(crate) struct UnitArgs {
 pub(crate) struct AgentArgs {
     /// The agent, without `lifesign:`
     pub(crate) agent: BuiltIn,
-    /// The action, such as start, stop, monitor or validate-all
+    /// The operation, such as start, stop, monitor or validate-all
     pub(crate) action: Operation,
     /// Parameters of the agent, as in the configuration
     #[arg(value_name = "NAME=VALUE")]
@@ -58,7 +58,7 @@ Example:
 
 #[derive(Debug, Args)]
 pub(crate) struct ReservationArgs {
-    /// The action
+    /// The operation
     pub(crate) action: Operation,
     /// Name of the cluster
     pub(crate) cluster: String,

@@ -12,27 +12,28 @@ use super::ControlArgs;
 pub(crate) enum ClusterCommand {
     /// Move a group to the node that you name, in a graceful switchover
     ///
-    /// Works on any node that is in contact with the target node. Waits for the result, then prints
-    /// where the group is and how long it took. Exit status 1 means that the group is not there.
+    /// Run this on any node that is in contact with the target node. The command waits for the
+    /// result, then prints where the group is and how long the move took. Exit status 1 means that
+    /// the group is not on the target node.
     ///
-    /// The group stays there, even with `failback = "on"`, until a node that it prefers has been
-    /// away and is back.
+    /// The group stays on the target node, even with `failback = "on"`. Failback applies again
+    /// after a more preferred node has left the cluster and returned.
     #[command(after_help = MOVE_EXAMPLES)]
     Move(MoveToArgs),
-    /// Suspend automatic actions on all nodes for a while, for all groups or one
+    /// Suspend automatic restarts and moves for a limited time, for one group or all groups
     ///
-    /// During maintenance no service is restarted, and a group stays on a holder that serves it.
-    /// Maintenance ends by itself when its time is over, even if the node where it was started is
-    /// dead. It can be ended earlier on any node.
+    /// Maintenance applies to all nodes. During maintenance, lifesign restarts no service, and does
+    /// not move a group as long as its holder serves it. Maintenance ends by itself when its time
+    /// is over, even if the node on which you started it is dead. You can end it earlier on any
+    /// node.
     ///
-    /// Maintenance never makes the cluster less safe. A node that loses its authority over a group
-    /// (the promises of a quorum) still stops the group. A daemon that exits still stops its
-    /// groups. A group without a holder starts again, on whichever node can serve it. So does one
-    /// that its holder has not served for 10 s.
+    /// Maintenance never makes the cluster less safe. A holder still stops its groups when it loses
+    /// the quorum, or when its daemon exits. A group without a holder still starts on a node that
+    /// can serve it. A group also moves if its holder has not served it for 10 s.
     ///
-    /// Services with `guard = "stop"` or `"fence"` are left to you: while they are stopped on a
-    /// holder that clients can reach, their group does not move. To keep any group stopped
-    /// everywhere, use `lifesign disable`.
+    /// In a group with `guard = "stop"` or `"fence"`, you can stop the services by hand for longer
+    /// than that. Such a group stays on its holder as long as clients can reach that node. To keep
+    /// a group stopped on all nodes, use `lifesign disable`.
     #[command(subcommand, after_help = MAINTENANCE_EXAMPLES)]
     Maintenance(MaintenanceCommand),
     /// Stop a group on all nodes, and keep it stopped until `lifesign enable`
@@ -45,8 +46,8 @@ pub(crate) enum ClusterCommand {
     Disable(GroupArgs),
     /// Allow a disabled group to start again
     ///
-    /// Waits until its services have started. Exit status 0 means that every live node knows that
-    /// the group is enabled, even if none could start it yet.
+    /// Waits until the group's services have started. Exit status 0 means that every live node
+    /// knows that the group is enabled, even if no node has been able to start it yet.
     #[command(after_help = DISABLE_EXAMPLES)]
     Enable(GroupArgs),
 }
@@ -56,8 +57,8 @@ pub(crate) enum ClusterCommand {
 pub(crate) enum MaintenanceCommand {
     /// Start maintenance: restart no service, and move no group that is served
     ///
-    /// Maintenance ends by itself, on every node. To change the remaining time, give the command
-    /// again for everything that is in maintenance.
+    /// Maintenance ends by itself, on every node. All groups in maintenance share one end time. To
+    /// change that time, run the command again for all of these groups.
     #[command(after_help = MAINTENANCE_EXAMPLES)]
     On {
         #[command(flatten)]

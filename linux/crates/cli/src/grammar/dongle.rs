@@ -11,9 +11,9 @@ use lifesign_net::link::serial::SPEED;
 pub(crate) enum DongleCommand {
     /// Copy the firmware to a Raspberry Pi Pico
     ///
-    /// Hold the BOOTSEL button of the Pico while you plug it in. This command finds its drive,
-    /// mounts that if necessary, copies the firmware, and waits until it runs. A Pico that was a
-    /// dongle before keeps its configuration.
+    /// Hold the BOOTSEL button of the Pico while you plug it in. This command finds the Pico's USB
+    /// drive, mounts it if necessary, and copies the firmware. It then waits until the firmware
+    /// runs. A Pico that was a dongle before keeps its configuration.
     #[command(after_help = FLASH_EXAMPLES)]
     Flash(FlashArgs),
     /// Show the state of a dongle: its cluster, the nodes that it hears, its ports and its capacity
@@ -26,9 +26,9 @@ pub(crate) enum DongleCommand {
     Info(QueryArgs),
     /// Store the cluster, timing, keys and port names in a dongle
     ///
-    /// Takes them from the configuration and the key file, and shows them before it asks for
-    /// confirmation. The dongle stores everything in one step: if that fails, it keeps what it had
-    /// before, and this command says so.
+    /// Reads these values from the configuration and the key file, shows them, and asks for
+    /// confirmation. The dongle stores everything in one step. If that step fails, the dongle keeps
+    /// its previous configuration, and this command reports the failure.
     ///
     /// The keys go over the cable in clear text. Use a host and a cable that you trust.
     ///
@@ -47,17 +47,18 @@ pub(crate) enum DongleCommand {
     ///
     /// Measures round-trip times, throughput, losses and errors. Needs no key and changes nothing.
     /// Recognises a loopback plug, a wrong speed, and a line without a dongle. Exit status 0 means
-    /// that nothing was lost and that the dongle's clock keeps the `clock_error` of the
-    /// configuration.
+    /// that nothing was lost, and that the dongle's clock is accurate to within the `clock_error`
+    /// of the configuration.
     #[command(after_help = TEST_EXAMPLES, mut_arg("settings", |settings| settings.help(
-        "Configuration file whose `clock_error` the dongle's clock must keep",
+        "Configuration file whose `clock_error` is the limit for the dongle's clock",
     )))]
     Test(TestArgs),
-    /// Test a reset line: reset a node that runs, and see whether it restarts
+    /// Test a reset line: reset a running node, and see whether it restarts
     ///
-    /// A dongle cannot see what its reset lines lead to. Only a tested line is used for groups with
-    /// guard = "fence". The result is stored in `state_dir` of this node, so run the test on each
-    /// node for each other node, and again when a cable has changed.
+    /// A dongle cannot tell which node a reset line is connected to. Groups with guard = "fence"
+    /// therefore rely on a line only after it has passed this test. The result is stored only on
+    /// this node, in `state_dir`. So on every node, test the lines to all other nodes. Repeat the
+    /// tests whenever you change a cable.
     ///
     /// The node is reset at once, without a shutdown. If cables are swapped, another node is reset
     /// instead, perhaps this one. Exit status 0 means that the line works.
@@ -74,13 +75,13 @@ pub(crate) enum DongleCommand {
 
 pub(super) const AFTER_HELP: &str = "\
 First steps:
-  lifesign dongle flash                 make a dongle of a Raspberry Pi Pico
+  lifesign dongle flash                 turn a Raspberry Pi Pico into a dongle
   lifesign dongle test /dev/ttyUSB0     test the serial line
   lifesign dongle info /dev/ttyUSB0     show the state of the dongle
   lifesign dongle try-reset /dev/ttyUSB0 beta     test the reset line of beta
-  lifesign dongle emulate               without hardware
+  lifesign dongle emulate               try a dongle without hardware
 
-Commands go through the daemon if it uses the port. Only `test` needs a port for itself.
+If the daemon is using the serial port, commands go through it. Only `test` needs a free port.
 
 Exit status: 0 success, 1 failure, 2 wrong usage or invalid configuration, 3 the device cannot be
 used, 4 no dongle answers, 5 the dongle belongs to another cluster or has another protocol
@@ -144,10 +145,10 @@ pub(crate) struct DaemonArgs {
 
 #[derive(Debug, Args)]
 pub(crate) struct FlashArgs {
-    /// Drive of the board: where it is mounted, or its partition [default: the only one]
+    /// Mount point or partition of the board's USB drive [default: the only such drive]
     #[arg(long, value_name = "PATH")]
     pub(crate) drive: Option<PathBuf>,
-    /// Firmware as a UF2 file [default: that of the package]
+    /// Firmware as a UF2 file [default: the firmware in the lifesign package]
     #[arg(long, value_name = "FILE")]
     pub(crate) image: Option<PathBuf>,
 }
@@ -194,8 +195,8 @@ pub(crate) struct ProvisionArgs {
     /// Node that is connected to a port of the dongle, such as 1=alpha; repeat for each port
     #[arg(long = "port", value_name = "PORT=NODE", required = true, value_parser = port)]
     pub(crate) ports: Vec<(u8, String)>,
-    /// Witness in the configuration that this dongle is [default: the only witness, if there is
-    /// one]
+    /// Name of this dongle among the witnesses of the configuration [default: the only witness, if
+    /// there is exactly one]
     #[arg(long, value_name = "NAME")]
     pub(crate) witness: Option<String>,
     /// Nodes that the dongle can reset by its reset lines, such as alpha,beta
@@ -204,7 +205,8 @@ pub(crate) struct ProvisionArgs {
     /// How long a reset pulse lasts
     #[arg(long, value_name = "DURATION", default_value = "500ms", value_parser = value::span_said)]
     pub(crate) pulse: Duration,
-    /// Store the cluster's own key and no derived one, while a node runs an earlier release
+    /// Store the cluster's own key, instead of a key derived for the witness; see upgrading.md in
+    /// the manual
     #[arg(long)]
     pub(crate) cluster_key: bool,
     /// Do not ask for confirmation
@@ -236,7 +238,7 @@ pub(crate) struct TryResetArgs {
     /// Configuration file of the cluster
     #[arg(long, value_name = "FILE", default_value = "/etc/lifesign.toml")]
     pub(crate) settings: PathBuf,
-    /// Name of this node [default: the one with its host name]
+    /// Name of this node in the configuration [default: the host name]
     #[arg(long, value_name = "NAME")]
     pub(crate) node: Option<String>,
     /// Directory for the result [default: `state_dir` of the configuration]
@@ -259,7 +261,7 @@ pub(crate) struct EmulateArgs {
     /// Directory for the devices port1, port2 and so on; created if it does not exist
     #[arg(long, value_name = "DIR", default_value = "lifesign-dongle")]
     pub(crate) dir: PathBuf,
-    /// File for what the dongle stores in its flash memory [default: `flash` in --dir]
+    /// File that stands in for the dongle's flash memory [default: `flash` in --dir]
     #[arg(long, value_name = "FILE")]
     pub(crate) state: Option<PathBuf>,
     /// Accept only this speed, as a real dongle does [default: the speed that the program at the
@@ -267,14 +269,14 @@ pub(crate) struct EmulateArgs {
     #[arg(long, value_name = "BAUD",
           value_parser = clap::value_parser!(u32).range(300..=4_000_000))]
     pub(crate) speed: Option<u32>,
-    /// Emulate a held unlock pin
+    /// Behave as if the unlock pin were held
     #[arg(long)]
     pub(crate) unlock: bool,
     /// Shell command to run when a reset line fires; it finds `LIFESIGN_PORT` and
     /// `LIFESIGN_NAME` in its environment
     #[arg(long, value_name = "COMMAND")]
     pub(crate) on_reset: Option<String>,
-    /// Print JSON, for scripts: one event a line
+    /// Print JSON, for scripts: one event per line
     #[arg(long)]
     pub(crate) json: bool,
 }

@@ -10,7 +10,7 @@ pub(super) const DRILL_EXAMPLES: &str = "\
 Examples:
   lifesign drill www
   lifesign drill www --to gamma --json
-  lifesign drill www --schedule | sh                    repeat it on the first Sunday of a month
+  lifesign drill www --schedule | sh                    repeat on the first Sunday of each month
   lifesign drill www --schedule 'Mon *-*-* 05:00' | sh";
 
 #[derive(Debug, Args)]
@@ -20,7 +20,8 @@ pub(crate) struct DrillArgs {
     /// Name of the group
     #[arg(value_parser = name_said)]
     pub(crate) group: String,
-    /// The node that takes the group for a moment [default: the next that can hold it]
+    /// The node that takes the group during the drill [default: the first node in the group's
+    /// `prefer` that is not the holder]
     #[arg(long, value_name = "NODE")]
     pub(crate) to: Option<String>,
     /// Print JSON, for scripts

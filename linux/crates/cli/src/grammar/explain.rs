@@ -9,19 +9,20 @@ use lifesign_host::config::value::span_said;
 pub(super) const LAYERS_EXAMPLES: &str = "\
 Examples:
   lifesign explain layers /etc/lifesign.toml
-  lifesign explain layers --neighbours 4h /etc/lifesign.toml     for a router with a slow cache
+  lifesign explain layers --neighbours 4h /etc/lifesign.toml     if a router caches ARP for 4 h
   lifesign explain layers --json /etc/lifesign.toml | jq .groups";
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum ExplainCommand {
-    /// Show how clients find the new node after a failover, and how long that takes at most
+    /// Show how clients find the new holder after a failover, and how long that takes at most
     ///
-    /// For each group, lists the network layers that redirect clients (interfaces, MAC addresses,
-    /// neighbour caches, routes, DNS names, TCP connections), and how long each of them can keep
-    /// the old answer.
+    /// For each group, lists the network layers that direct clients to the holder: interfaces, MAC
+    /// addresses, neighbour caches, routes, DNS names and TCP connections. Shows how long each
+    /// layer can keep pointing to the old holder.
     ///
-    /// Then adds the longest outage that `lifesign check` prints, which gives the longest time
-    /// without an answer for clients in the same subnet, in another subnet, and behind a router.
+    /// Then adds these delays to the longest outage that `lifesign check` prints. The result is the
+    /// longest time that a client goes without an answer. It is shown for clients in the same
+    /// subnet, in another subnet, and behind a router.
     #[command(after_help = LAYERS_EXAMPLES)]
     Layers(LayersArgs),
 }

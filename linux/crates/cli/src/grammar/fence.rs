@@ -8,30 +8,33 @@ use super::ControlArgs;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum FenceCommand {
-    /// Test the fence agents and shared disks of a node, without switching anything
+    /// Test the fence agents and shared disks of a node, without switching anything off
     ///
     /// Runs each agent on this host with the parameters in the configuration. Asks the agent
-    /// whether its device answers and, if the agent can tell, whether the node has power. Tests
-    /// from this host whether each disk of `lifesign:reservation` can fence. Exit status 0 means
-    /// that all of them work.
+    /// whether its device answers and, if the agent can tell, whether the node has power. Also
+    /// tests, from this host, whether each disk of a `lifesign:reservation` service can be used for
+    /// fencing. Exit status 0 means that all agents and disks work.
     #[command(after_help = TEST_EXAMPLES)]
     Test(TestArgs),
     /// Confirm that a node is off, after you have switched it off yourself
     ///
     /// A group with `guard = "fence"` starts only when it is certain that no other node can still
-    /// hold it. If no fence agent and no dongle can switch the node off, do it by hand: pull the
-    /// plug, then run this command on the node that waits. If the node still runs, both nodes write
-    /// to the same storage and destroy its data.
+    /// hold it. If no fence agent and no dongle can switch a silent node off, pull its plug
+    /// yourself. Then run this command on the node that is waiting to start the group.
     ///
-    /// The confirmation does not cover later boots of the node. It is refused if no group waits for
-    /// the node.
+    /// If you confirm while the node is still running, both nodes write to the same storage and
+    /// destroy its data.
+    ///
+    /// The confirmation no longer counts once the node has started again. The command is refused if
+    /// no group is waiting for the node to be fenced.
     #[command(after_help = CONFIRM_EXAMPLES)]
     Confirm(ConfirmArgs),
     /// Fence a node now, even if it is alive, for a lock manager such as that of GFS2
     ///
-    /// Runs the fence agents of the node as soon as this node holds the named group, and waits
-    /// until one has succeeded. So if two nodes request each other's fencing, only one is fenced.
-    /// Ending the command withdraws the request.
+    /// Waits until this node holds the group named by --holding. Then runs the fence agents of the
+    /// target node, and waits until fencing has succeeded. A group has only one holder, so if two
+    /// nodes ask to fence each other, only one is fenced. Interrupting the command withdraws the
+    /// request.
     #[command(after_help = NOW_EXAMPLES)]
     Now(NowArgs),
 }
@@ -61,7 +64,7 @@ pub(crate) struct NowArgs {
     pub(crate) at: ControlArgs,
     /// Name of the node to fence
     pub(crate) node: String,
-    /// The group whose holder may fence; it has guard = "fence"
+    /// The group that this node must hold before it fences; the group must have guard = "fence"
     #[arg(long, value_name = "GROUP")]
     pub(crate) holding: String,
     /// Do not ask for confirmation

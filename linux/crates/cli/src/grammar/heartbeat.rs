@@ -16,14 +16,16 @@ Examples:
   lifesign import --witness tiebreak=10.0.0.9 --address beta=10.0.0.2 /etc/ha.d
   lifesign import --witness tiebreak=10.0.0.9 /etc/keepalived/keepalived.conf backup.conf
   cibadmin --query > cib.xml; lifesign import cib.xml
-  lifesign import --directives                      what becomes of every directive of ha.cf";
+  lifesign import --directives                      list how the directives of ha.cf are converted";
 
 #[derive(Debug, Args)]
 pub(crate) struct ImportArgs {
-    /// Directory with ha.cf, authkeys and haresources; keepalived.conf; or Pacemaker's CIB as XML
+    /// What to convert: heartbeat's directory (with ha.cf, authkeys and haresources), a
+    /// keepalived.conf, or Pacemaker's CIB as XML
     #[arg(value_name = "PATH", default_value = "/etc/ha.d")]
     pub(crate) directory: PathBuf,
-    /// The keepalived.conf of each other node; the priorities give the order of the nodes
+    /// The keepalived.conf of each other node; the priorities in the files decide which node is
+    /// preferred
     #[arg(value_name = "OTHER")]
     pub(crate) others: Vec<PathBuf>,
     /// Name of this host's node [default: as in PATH/nodeinfo, else the host name]
@@ -33,14 +35,14 @@ pub(crate) struct ImportArgs {
     pub(crate) choices: ChoiceArgs,
     /// Write the keys of authkeys to this new key file, and use it in the configuration
     ///
-    /// The same authkeys gives the same key file on every node. Without this option the
-    /// configuration use authkeys itself.
+    /// The same authkeys gives the same key file on every node. Without this option, the
+    /// configuration uses authkeys itself as its key file.
     #[arg(long, value_name = "FILE", conflicts_with = "key_file")]
     pub(crate) key: Option<PathBuf>,
     /// Replace an existing key file
     #[arg(long, requires = "key")]
     pub(crate) force: bool,
-    /// Only list every directive of ha.cf, with what becomes of it and why
+    /// Convert nothing; list how each directive of ha.cf is converted, and why
     #[arg(long)]
     pub(crate) directives: bool,
 }
@@ -51,8 +53,8 @@ pub(crate) struct ChoiceArgs {
     /// IP address of a node, on the first interface or on INTERFACE; can be given several times
     #[arg(long = "address", value_name = "NODE[@INTERFACE]=IP", value_parser = address)]
     addresses: Vec<NodeAddress>,
-    /// Witness that decides when the nodes lose contact: with IP a host that runs `lifesign
-    /// witness`, without IP a dongle on the serial line
+    /// Witness that decides when the nodes lose contact: NAME=IP for a witness server, or NAME
+    /// alone for a dongle on the serial line
     #[arg(long, value_name = "NAME[=IP]", value_parser = witness)]
     witness: Option<Witness>,
     /// Use no witness: two nodes that lose contact both hold all groups, as in Linux-HA

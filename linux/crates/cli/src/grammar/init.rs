@@ -9,8 +9,8 @@ use lifesign_tools::init::{Given, KEY_FILE, Places};
 
 pub(super) const INIT_EXAMPLES: &str = "\
 Examples:
-  lifesign init                                     on the first node: asks, then offers
-  lifesign init --join 10.77.0.1                    on the other one, and on a witness server
+  lifesign init                                     on the first node: asks three questions
+  lifesign init --join 10.77.0.1                    on the other node, and on the witness server
   lifesign init --peer beta=10.77.0.2 --address 10.77.0.100 --witness 10.77.0.9 --offer
   lifesign init --offer                             offer an existing configuration";
 
@@ -40,7 +40,7 @@ pub(crate) struct InitArgs {
     #[arg(long, value_name = "ADDRESS",
         conflicts_with_all = ["peer", "address", "witness", "offer", "wait"])]
     pub(crate) join: Option<String>,
-    /// The code that the first node shows
+    /// The code that `lifesign init` shows on the first node
     #[arg(long, value_name = "CODE", requires = "join")]
     pub(crate) code: Option<String>,
     /// Key file

@@ -12,23 +12,23 @@ pub(crate) struct KeygenArgs {
     /// Replace an existing file and all its keys
     #[arg(long)]
     pub(crate) force: bool,
-    /// Add a random key: it is accepted from now on, but does not sign yet
+    /// Add a random key, which is accepted from other members but not yet used for sending
     #[arg(long, conflicts_with = "force")]
     pub(crate) add: bool,
-    /// Make a key that encrypts what members send each other, instead of one that signs it
+    /// Create a key that encrypts the frames between members, instead of only signing them
     #[arg(long)]
     pub(crate) encrypt: bool,
-    /// Use the key that has this number: sign, or encrypt, with it
+    /// Use the key with this number to sign or encrypt outgoing frames
     #[arg(long, value_name = "ID", conflicts_with_all = ["force", "add", "encrypt"])]
     pub(crate) sign: Option<u8>,
     /// Remove the key that has this number
     #[arg(long, value_name = "ID", conflicts_with_all = ["force", "add", "encrypt", "sign"])]
     pub(crate) remove: Option<u8>,
-    /// Print the key file of this witness, 1 to 3, with which it can vote and do nothing else
+    /// Derive and print the key file for witness 1, 2 or 3; its keys only allow the witness to vote
     #[arg(long, value_name = "NUMBER", value_parser = clap::value_parser!(u8).range(1..=3))]
     #[arg(conflicts_with_all = ["force", "add", "encrypt", "sign", "remove"])]
     pub(crate) for_witness: Option<u8>,
-    /// Write the key file of the witness here, instead of printing it
+    /// Write the witness's key file to this path, instead of printing it
     #[arg(long, value_name = "FILE", requires = "for_witness")]
     pub(crate) output: Option<PathBuf>,
 }

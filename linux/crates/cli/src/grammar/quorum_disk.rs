@@ -7,16 +7,16 @@ use lifesign_tools::init::SETTINGS;
 
 pub(super) const EXAMPLES: &str = "\
 Examples:
-  lifesign quorum-disk prepare                  the disk of /etc/lifesign.toml
+  lifesign quorum-disk prepare                  the disk named in /etc/lifesign.toml
   lifesign quorum-disk prepare lifesign.toml";
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum QuorumDiskCommand {
-    /// Prepare the disk that the configuration names as witness; once, on one node
+    /// Prepare the disk that the configuration names as its witness
     ///
-    /// Writes a label with the cluster and its two nodes. A disk that holds anything else is
-    /// refused and not changed. A disk that is already prepared is not changed either, with exit
-    /// status 0.
+    /// Run this once, on one node. It writes a label that identifies the cluster and its two nodes.
+    /// A disk that contains other data is refused and left unchanged. If the disk is already
+    /// prepared, the command changes nothing and exits with status 0.
     #[command(after_help = EXAMPLES)]
     Prepare {
         /// Configuration file

@@ -15,8 +15,8 @@ Examples:
 pub(crate) struct ReplayArgs {
     /// The recording: its directory, or one segment file in it
     pub(crate) path: PathBuf,
-    /// Show only decisions from this time on: seconds since boot, such as 12345.678901, or UTC,
-    /// such as 2026-11-22T03:04:05Z; the log has both
+    /// Show only decisions from this time on. Give seconds since boot, such as 12345.678901, or
+    /// UTC, such as 2026-11-22T03:04:05Z. The log shows both forms
     #[arg(long, value_name = "TIME")]
     pub(crate) from: Option<Moment>,
     /// Show only decisions up to this time, written as for --from
@@ -25,10 +25,10 @@ pub(crate) struct ReplayArgs {
     /// Explain this group as `lifesign why` would have done, instead of showing decisions
     #[arg(long, value_name = "GROUP")]
     pub(crate) why: Option<String>,
-    /// Time of the explanation, written as for --from [default: the end of the recording]
+    /// The moment that --why explains, written as for --from [default: the end of the recording]
     #[arg(long, value_name = "TIME", requires = "why")]
     pub(crate) at: Option<Moment>,
-    /// Print JSON, for scripts: one decision a line
+    /// Print JSON, for scripts: one decision per line
     #[arg(long)]
     pub(crate) json: bool,
 }

@@ -21,8 +21,8 @@ pub(crate) struct RunArgs {
     pub(crate) file: Option<PathBuf>,
     /// Run from the files of Linux-HA heartbeat in this directory, instead of a configuration file
     ///
-    /// The files ha.cf, authkeys and haresources are read as by `lifesign import`. The file
-    /// authkeys is the key file.
+    /// Reads ha.cf, authkeys and haresources in the same way as `lifesign import`, and uses
+    /// authkeys as the key file.
     #[arg(long, value_name = "DIR")]
     pub(crate) ha_d: Option<PathBuf>,
     /// Name of this node in the configuration [default: the host name]
@@ -34,10 +34,10 @@ pub(crate) struct RunArgs {
     /// Control socket, instead of `control` in the configuration
     #[arg(long, value_name = "PATH")]
     pub(crate) control: Option<PathBuf>,
-    /// Record for `lifesign replay`, in at most this much space, such as 16MiB
+    /// Keep a recording for `lifesign replay` of at most this size, such as 16MiB
     ///
-    /// Replaces `record` in the configuration; 1MiB to 64GiB. The recording is the directory
-    /// `NODE.record` in `state_dir`. It contains no keys.
+    /// Overrides `record` in the configuration. The size can be 1MiB to 64GiB. The recording is
+    /// written to the directory `NODE.record` in `state_dir`. It contains no keys.
     #[arg(long, value_name = "SIZE", value_parser = record_bound_said)]
     pub(crate) record: Option<u64>,
     // Last, because the heading holds for all options after it.

@@ -21,8 +21,8 @@ Examples:
 pub(crate) const SETTINGS_EXAMPLES: &str = "\
 Examples:
   lifesign settings > copy.toml
-  lifesign settings --diff          how this node's file differs from it
-  lifesign settings --write         write it to this node's file";
+  lifesign settings --diff          compare this node's file with the active configuration
+  lifesign settings --write         write the active configuration to this node's file";
 
 #[derive(Debug, Args)]
 pub(crate) struct ApplyArgs {
@@ -43,7 +43,7 @@ pub(crate) struct ApplyArgs {
 pub(crate) struct RecoverArgs {
     #[command(flatten)]
     pub(crate) at: ControlArgs,
-    /// Names of the nodes and witnesses that are gone
+    /// Names of the nodes and witnesses that are permanently lost
     #[arg(value_name = "MEMBER")]
     pub(crate) gone: Vec<String>,
     /// Do not ask for confirmation
@@ -58,8 +58,8 @@ pub(crate) struct SettingsArgs {
     /// Compare this node's configuration file with the active configuration
     #[arg(long, conflicts_with = "write")]
     pub(crate) diff: bool,
-    /// Write the active configuration to this node's configuration file, and keep the old one
-    /// beside it
+    /// Write the active configuration to this node's configuration file, and reload the daemon; the
+    /// old file is kept beside the new one
     #[arg(long)]
     pub(crate) write: bool,
 }

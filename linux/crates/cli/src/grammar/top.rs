@@ -7,9 +7,9 @@ use super::ControlArgs;
 pub(super) const TOP_EXAMPLES: &str = "\
 Keys:
   up, down   choose a group, or all groups
-  s, t       standby, takeover
+  s, t       run standby or takeover for the chosen groups
   m          start maintenance for an hour, or end it
-  w          why the group is where it is
+  w          explain why the group runs where it does
   ?, q       help, quit
 
 Examples:

@@ -14,16 +14,18 @@ Examples:
 pub(crate) struct WatchArgs {
     #[command(flatten)]
     pub(crate) at: ControlArgs,
-    /// Print JSON, for scripts: one snapshot, event, gap or end a line
+    /// Print JSON, for scripts: each line is a snapshot of the state, an event, a notice of skipped
+    /// events, or the end of the stream
     #[arg(long)]
     pub(crate) json: bool,
-    /// Continue after the event with this number, if the daemon still has the events since then
+    /// Continue after the event with this number, if the daemon still stores the later events
     #[arg(long, value_name = "NUMBER")]
     pub(crate) since: Option<u64>,
-    /// The run of the daemon that --since refers to: field `start` of the JSON snapshot
+    /// The run of the daemon that --since refers to; copy it from the field `start` of the JSON
+    /// snapshot
     #[arg(long, value_name = "START", requires = "since")]
     pub(crate) start: Option<String>,
-    /// When the daemon exits, wait for the next one, until interrupted
+    /// When the daemon exits, wait for it to start again and continue
     #[arg(long)]
     pub(crate) reconnect: bool,
 }
