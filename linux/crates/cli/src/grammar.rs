@@ -109,8 +109,8 @@ pub(super) enum Command {
     },
     /// Run a witness server, which breaks a tie between equal halves of a cluster
     ///
-    /// One witness server can serve many clusters. Its configuration does not list their nodes or
-    /// groups. On SIGHUP, it reloads the key files.
+    /// One witness server can serve many clusters. You do not have to configure their nodes or
+    /// groups in its file. On SIGHUP, it reloads the key files.
     #[command(after_help = WITNESS_EXAMPLE)]
     Witness {
         /// Configuration file of the witness server
