@@ -1,4 +1,4 @@
-# An example of a play: every server and quorum server of one cluster.
+# An example of a play: every node and witness server of one cluster.
 #
 #   ansible-playbook --inventory hosts.ini site.yml
 #
@@ -6,8 +6,8 @@
 #   alpha
 #   beta
 #   [lifesign_witness]
-#   quorum
-- name: Keep service addresses on exactly one server
+#   tiebreak
+- name: Keep virtual IPs on exactly one node
   hosts: lifesign:lifesign_witness
   become: true
   roles:

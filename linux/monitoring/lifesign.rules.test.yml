@@ -7,7 +7,7 @@ rule_files:
 evaluation_interval: 15s
 
 tests:
-  # In "web" both servers hold a group. In "calm" it moves, and is seen on both for half a minute.
+  # In "web" both nodes hold a group. In "calm" it moves, and is seen on both for half a minute.
   - interval: 15s
     input_series:
       - series: lifesign_group_held{cluster="web",node="alpha",group="www"}
@@ -90,7 +90,7 @@ tests:
               summary: The next failure in web stops a group
               description: 'Repair what is missing. Run: lifesign status'
 
-  # In "web" each server takes the group twice within an hour. In "calm" it moves three times.
+  # In "web" each node takes the group twice within an hour. In "calm" it moves three times.
   - interval: 15s
     input_series:
       - series: lifesign_group_moves_total{cluster="web",node="alpha",group="www",reason="released"}
@@ -112,7 +112,7 @@ tests:
               summary: www of web has moved 4 times in an hour
               description: 'The log of each node says why: journalctl -u lifesign'
 
-  # In "web" beta keeps other settings. In "calm" they come into force one after the other.
+  # In "web" beta keeps another configuration. In "calm" one node after the other activates a new one.
   - interval: 15s
     input_series:
       - series: lifesign_settings_agree{cluster="web",node="alpha"}
@@ -130,7 +130,7 @@ tests:
               summary: The nodes of web have different configurations
               description: 'Bring one file to all of them: lifesign apply /etc/lifesign.toml'
 
-  # Alpha does not hear the witness, nor the other server, which is no witness.
+  # Alpha does not hear the witness, nor the other node, which is no witness.
   - interval: 15s
     input_series:
       - series: lifesign_peer_alive{cluster="web",node="alpha",peer="quorum",kind="witness"}
@@ -150,7 +150,7 @@ tests:
               summary: alpha of web does not hear quorum
               description: >-
                 Without a witness, two nodes that lose contact both stop. Check the witness
-                and at the network on the way to it.
+                and the network on the way to it.
 
   # Alpha is not reached. Beta is, and what another job does not reach is no matter of lifesign.
   - interval: 15s
@@ -174,7 +174,7 @@ tests:
                 The host, lifesign or lifesign-web does not run there, or a firewall is on the
                 way.
 
-  # In "web" the checks fail everywhere. In "half" they fail on one server. In "work" there is maintenance.
+  # In "web" the checks fail everywhere. In "half" they fail on one node. In "work" there is maintenance.
   - interval: 15s
     input_series:
       - series: lifesign_group_ready{cluster="web",node="alpha",group="www"}
@@ -200,7 +200,7 @@ tests:
               summary: The health checks of www fail on every node of web
               description: 'Run: lifesign why www'
 
-  # In "web" both servers go. In "half" one stays.
+  # In "web" both nodes go. In "half" one stays.
   - interval: 15s
     input_series:
       - series: lifesign_quorum{cluster="web",node="alpha"}
@@ -222,7 +222,7 @@ tests:
               summary: No node of web reports
               description: Its groups may be down. Check whether lifesign and lifesign-web run on the nodes.
 
-  # No server has ever reported.
+  # No node has ever reported.
   - interval: 15s
     input_series:
       - series: up{job="lifesign",instance="10.77.0.9:6941"}

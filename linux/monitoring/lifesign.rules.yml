@@ -6,7 +6,7 @@ groups:
     rules:
       - alert: LifesignGroupHeldTwice
         expr: sum by (cluster, group) (lifesign_group_held) > 1
-        # Servers are scraped one after the other: a group that moves is seen on both for a while.
+        # Nodes are scraped one after the other: a group that moves is seen on both for a while.
         for: 1m
         labels:
           severity: critical
@@ -40,7 +40,7 @@ groups:
           description: 'Run: lifesign why {{ $labels.group }}'
 
       - alert: LifesignNoServerReports
-        # The series of a cluster end with its last server, and so would the alerts above.
+        # The series of a cluster end with its last node, and so would the alerts above.
         expr: |
           (count by (cluster) (max_over_time(lifesign_quorum[1d])) unless count by (cluster) (lifesign_quorum))
             or on () absent(lifesign_quorum)
@@ -53,7 +53,7 @@ groups:
 
       - alert: LifesignNextFailureIsOutage
         expr: min by (cluster) (lifesign_failures_survivable) == 0
-        # A server that restarts is back by then.
+        # A node that restarts is back by then.
         for: 5m
         labels:
           severity: warning
@@ -90,7 +90,7 @@ groups:
           summary: '{{ $labels.node }} of {{ $labels.cluster }} does not hear {{ $labels.peer }}'
           description: >-
             Without a witness, two nodes that lose contact both stop. Check the witness and
-            at the network on the way to it.
+            the network on the way to it.
 
       - alert: LifesignNotScraped
         expr: up{job="lifesign"} == 0

@@ -4,13 +4,13 @@
 lifesign_package: ""
 # The key file, from `lifesign keygen`. Keep it in a vault.
 lifesign_key: key
-# What a quorum server gets. Name a file from `lifesign keygen --for-witness`, which can only vote.
+# What a witness server gets. Name a file from `lifesign keygen --for-witness`, which can only vote.
 lifesign_witness_key: "{{ lifesign_key }}"
-# The settings, the same on all servers; and those of quorum servers.
+# The configuration of all nodes, and the configuration of witness servers.
 lifesign_settings: lifesign.toml
 lifesign_witness_settings: lifesign-witness.toml
-# Whether this host is a quorum server.
+# Whether this host is a witness server.
 lifesign_is_witness: "{{ 'lifesign_witness' in group_names }}"
-# Servers run new programs only if their own file names them. Where the settings have new services,
-# agents, hooks or clients, say true: each server then gets the file and reads it again.
+# Nodes run new programs only if their own file names them. If the configuration has new services,
+# agents, hooks or companion programs, say true: each node then gets the file and reloads it.
 lifesign_has_new_programs: false

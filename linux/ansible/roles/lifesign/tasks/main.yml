@@ -1,5 +1,5 @@
 # Nothing here restarts the daemon: that would move its groups.
-# Keys and settings are written with `diff: false`, or --diff would print their secrets.
+# Keys and configurations are written with `diff: false`, or --diff would print their secrets.
 - name: Install the package
   ansible.builtin.include_tasks: install.yml
   when: lifesign_package | length > 0
@@ -20,18 +20,18 @@
     group: root
     mode: "0600"
   diff: false
-  notify: Read the key and the settings again
+  notify: Reload the key and the configuration
 
 - name: Look whether the daemon runs
   ansible.builtin.systemd_service:
     name: "{{ lifesign_unit }}"
   register: lifesign_before
 
-# Before the servers, which ask a new witness before they accept settings that name it.
-- name: Set up the quorum server
+# Before the nodes, which ask a new witness before they accept a configuration that names it.
+- name: Set up the witness server
   ansible.builtin.include_tasks: witness.yml
   when: lifesign_is_witness
 
-- name: Set up the server
+- name: Set up the node
   ansible.builtin.include_tasks: server.yml
   when: not lifesign_is_witness

@@ -1,4 +1,4 @@
-- name: Write the wanted settings, if they are right
+- name: Write the wanted configuration, if it is valid
   ansible.builtin.copy:
     src: "{{ lifesign_settings }}"
     dest: /etc/lifesign/wanted.toml
@@ -9,18 +9,18 @@
     validate: sh -c 'lifesign check "$1" || test $? = 1' sh %s
   diff: false
 
-- name: Look for present settings
+- name: Look for an existing configuration
   ansible.builtin.stat:
     path: /etc/lifesign.toml
   register: lifesign_present
 
-- name: Decide whether the daemon can apply the settings
+- name: Decide whether the daemon can apply the configuration
   ansible.builtin.set_fact:
     lifesign_applies: "{{ lifesign_was_running and lifesign_present.stat.exists and not lifesign_has_new_programs }}"
 
-# The first server that applies them gives them to the others. New and stopped servers come after
-# that, for the cluster has to know a server before it starts.
-- name: Bring changed settings into force
+# The first node that applies it sends it to the others. New and stopped nodes come after
+# that, for the cluster has to know a node before it starts.
+- name: Activate a changed configuration
   ansible.builtin.shell:
     cmd: cmp -s /etc/lifesign/wanted.toml /etc/lifesign.toml || lifesign apply /etc/lifesign/wanted.toml
   register: lifesign_applied
@@ -29,7 +29,7 @@
   throttle: 1
   when: lifesign_applies
 
-- name: Install the settings on a new or stopped server, or those with new programs
+- name: Install the configuration on a new or stopped node, or one that has new programs
   ansible.builtin.copy:
     src: "{{ lifesign_settings }}"
     dest: /etc/lifesign.toml
@@ -38,12 +38,12 @@
     mode: "0600"
   diff: false
   when: not lifesign_applies
-  notify: Read the key and the settings again
+  notify: Reload the key and the configuration
 
 - name: Start the daemon
   ansible.builtin.import_tasks: start.yml
 
-- name: Bring changed settings into force, if the stopped servers were needed for a quorum
+- name: Activate a changed configuration, if the stopped nodes were needed for a quorum
   ansible.builtin.shell:
     cmd: cmp -s /etc/lifesign/wanted.toml /etc/lifesign.toml || lifesign apply /etc/lifesign/wanted.toml
   register: lifesign_applied_later

@@ -1,4 +1,4 @@
-- name: Write the settings of the quorum server, if they are right
+- name: Write the configuration of the witness server, if it is valid
   ansible.builtin.copy:
     src: "{{ lifesign_witness_settings }}"
     dest: /etc/lifesign-witness.toml
@@ -12,7 +12,7 @@
 - name: Start the daemon
   ansible.builtin.import_tasks: start.yml
 
-- name: Say that changed settings wait for a restart
+- name: Say that a changed configuration waits for a restart
   ansible.builtin.debug:
-    msg: "The new settings count after: systemctl restart lifesign-witness. Do it while all servers are up."
+    msg: "The new configuration is active after: systemctl restart lifesign-witness. Do it while all nodes are up."
   when: lifesign_witness_written is changed and lifesign_was_running
