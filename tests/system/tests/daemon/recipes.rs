@@ -1,5 +1,5 @@
-//! The recipes for lost machines and for keys, played as the pages print them. The servers share
-//! one key file.
+//! The recipes for lost machines, for a new witness and for keys, played as the pages print them.
+//! The nodes share one key file.
 
 use std::fs;
 use std::path::PathBuf;
@@ -11,6 +11,7 @@ use super::agreement::{apply, await_good, epoch, file_of, path, start_apart};
 use crate::PROGRAM;
 
 const RECOVERY: &str = include_str!("../../../../linux/docs/recovery.md");
+const MEMBERS: &str = include_str!("../../../../linux/docs/members.md");
 const KEYS: &str = include_str!("../../../../linux/docs/keys.md");
 
 /// Returns the blocks of commands from a heading on.
@@ -43,6 +44,8 @@ fn play(trial: &mut Trial, block: &str) -> String {
                 trial.await_that("it has read the keys", |it| readings(it) > before);
             }
             ["systemctl", "start", _] | ["systemctl", "enable", "--now", _] => start(trial, on),
+            // The files of all machines are in the trial's folder.
+            ["mkdir", .., "/etc/lifesign"] => {}
             ["scp", "-rp", "/etc/lifesign.toml", "/etc/lifesign", "beta:/etc"] => {
                 trial.write("beta.toml", &file_of(trial, on));
             }
@@ -143,6 +146,42 @@ fn a_server_and_then_the_witness_are_replaced() {
         trial.await_that("the new witness has learned the configuration", |_| {
             fs::read_to_string(&known).is_ok_and(|text| text.contains("\"epoch\":2"))
         });
+        expect_failover(trial);
+    });
+}
+
+#[test]
+fn two_nodes_get_a_witness_later() {
+    trial::run(PROGRAM, Setup::pair(), |trial| {
+        let with_witness = fs::read_to_string(trial.settings()).unwrap();
+        let without = with_witness
+            .replace(", \"witness\"", "")
+            .replace("[[witness]]\nname = \"quorum\"\n", "")
+            .replace(", quorum = \"10.77.0.9\"", "");
+        for name in ["alpha", "beta"] {
+            trial.write(&format!("{name}.toml"), &without);
+            start(trial, name);
+        }
+        let survives = |it: &Trial| it.status("beta")["summary"]["next_failure"]["survived"].take();
+        await_good(trial);
+        assert_eq!(survives(trial), false);
+
+        let (_, section) = MEMBERS.split_once("# Add a witness later\n").unwrap();
+        let recipe: Vec<&str> = section.split("```").skip(1).step_by(2).collect();
+        let [key, state] = ["/etc/lifesign/key", WITNESS].map(|it| place(trial, WITNESS, it));
+        let file = recipe[0].strip_prefix("toml\n").unwrap().replace("\"web\"", "\"trial\"");
+        let file = file.replace("/etc/lifesign/key", key.to_str().unwrap());
+        trial.write("witness.toml", &format!("state_dir = '{}'\n{file}", state.display()));
+        trial.write("new.toml", &with_witness);
+        let since = trial.lab().now_us();
+        let said = play(trial, recipe[2].trim_start());
+        assert!(said.contains("active as configuration #1"), "{said}");
+        let known = state.join("witness-trial.settings");
+        trial.await_that("the witness has learned the configuration", |_| {
+            fs::read_to_string(&known).is_ok_and(|text| text.contains("\"epoch\":1"))
+        });
+        trial.await_that("a failure would be survived", |trial| survives(trial) == true);
+        assert_eq!(trial.seen_since(since).len(), 1, "the group has stayed");
         expect_failover(trial);
     });
 }
