@@ -29,7 +29,7 @@ impl CalmExt for Calm {
         let timing = report.timing;
         let limit = timing.dead_ms.saturating_sub(timing.heartbeat_ms);
         let links = || report.peers.iter().flat_map(|peer| &peer.links);
-        let usual = links().filter_map(usual_ms).max();
+        let usual = links().filter_map(|link| usual_ms(link, limit)).max();
         let Some(usual) = usual.filter(|_| limit > 0) else {
             return Self { is_calm: true, text: "no heartbeats have arrived yet".to_owned() };
         };
@@ -58,11 +58,13 @@ fn buckets(link: &PeerLinkReport) -> impl Iterator<Item = (u64, u64, u64)> {
     })
 }
 
-/// Returns how late 99.9 % of the heartbeats on a link are at most, in milliseconds.
-fn usual_ms(link: &PeerLinkReport) -> Option<u64> {
-    let total: u64 = buckets(link).map(|(_, _, count)| count).sum();
+/// Returns how late 99.9 % of the heartbeats on a link are at most, in milliseconds. A gap beyond
+/// `limit` was a failure of the member, such as a reboot, and does not count.
+fn usual_ms(link: &PeerLinkReport, limit: u64) -> Option<u64> {
+    let in_time = || buckets(link).filter(|(begin, _, _)| *begin < limit * 1000);
+    let total: u64 = in_time().map(|(_, _, count)| count).sum();
     let mut rest = total;
-    let end = buckets(link).find_map(|(_, end, count)| {
+    let end = in_time().find_map(|(_, end, count)| {
         rest -= count;
         (rest <= total / 1000).then_some(end)
     });
@@ -113,5 +115,13 @@ mod tests {
     #[test]
     fn who_has_heard_nobody_says_so() {
         assert_eq!(Calm::new(&good()).text, "no heartbeats have arrived yet");
+    }
+
+    #[test]
+    fn the_reboot_of_a_peer_is_no_usual_delay() {
+        let mut report = good();
+        report.peers[0].links[0].lateness.buckets =
+            vec![(Some(1_000), 300), (Some(200_000), 0), (Some(10_000_000), 1)];
+        assert_eq!(Calm::new(&report), day(0));
     }
 }
