@@ -8,6 +8,7 @@ use lifesign_core::group::{GroupId, Reason, Role};
 use lifesign_core::node::{BootId, LinkId, NodeId};
 use lifesign_core::peer::Session;
 use lifesign_core::time::{Duration, Instant};
+use lifesign_host::config::Config;
 use lifesign_host::state::history::Holder;
 use lifesign_node::outlook;
 
@@ -163,8 +164,22 @@ fn sentence(end: End, holder: &str) -> String {
 
 impl Groups {
     pub(crate) fn look_at_holders(&mut self, node: &Node) {
+        let is_after_gap = self.timeline.note_look();
         for (id, group) in GroupId::all().zip(&mut self.all) {
+            if is_after_gap {
+                (group.moves.noted, group.moves.is_watched) = (Seen::Unknown, false);
+            }
             group.moves.observe(id, &mut self.timeline, node);
+        }
+    }
+
+    /// Ends the history of each group that the configuration had `before`, and has no more.
+    pub(super) fn note_removed(&mut self, before: &Config, node: &Node) {
+        for (_, group) in before.groups() {
+            if node.settings.groups().all(|(_, it)| it.name != group.name) {
+                let holder = (Holder::Unknown, node.now);
+                self.timeline.note(group.name.clone(), holder, (String::new(), None), node);
+            }
         }
     }
 

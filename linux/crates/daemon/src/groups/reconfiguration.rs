@@ -94,6 +94,7 @@ impl Groups {
     }
 
     fn take_up_services(&mut self, before: &Config, node: &mut Node) {
+        self.note_removed(before, node);
         let known = before.groups.iter().zip(&node.settings.groups);
         for (id, (old, new)) in GroupId::all().zip(known).filter(|(_, (old, new))| old != new) {
             let Some(group) = self.all.get_mut(id.index()) else { continue };

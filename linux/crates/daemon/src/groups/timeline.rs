@@ -10,18 +10,34 @@ use crate::node::Node;
 const SAVE_DELAY: Duration = Duration::from_millis(2000);
 /// How often it is written otherwise, which bounds what a crash leaves unknown.
 const SAVE_INTERVAL: Duration = Duration::from_millis(3_600_000);
+/// The daemon looks at the holders every second. A pause longer than this is a gap in the history.
+const LONGEST_PAUSE_MS: u64 = 5000;
 
 #[derive(Debug)]
 pub(crate) struct Timeline {
     history: History,
     save_at: Instant,
+    /// When the daemon has last looked at the holders, by the wall clock.
+    looked_ms: u64,
 }
 
 impl Timeline {
     /// Reads what earlier daemons have written down.
     pub(super) fn load(node: &Node) -> Self {
         let path = history::path(&node.settings.state_dir, &node.name());
-        Self { history: History::load(&path, now_ms()), save_at: node.now + SAVE_INTERVAL }
+        let (save_at, looked_ms) = (node.now + SAVE_INTERVAL, now_ms());
+        Self { history: History::load(&path, looked_ms), save_at, looked_ms }
+    }
+
+    /// Notes that the daemon looks at the holders. Returns whether that ends a gap: the node has
+    /// stalled, or the wall clock was set forward.
+    pub(super) fn note_look(&mut self) -> bool {
+        let before_ms = std::mem::replace(&mut self.looked_ms, now_ms());
+        let is_gap = self.looked_ms.saturating_sub(before_ms) > LONGEST_PAUSE_MS;
+        if is_gap {
+            self.history.interrupt(before_ms);
+        }
+        is_gap
     }
 
     /// Notes that `group` has had `holder` since `at`.

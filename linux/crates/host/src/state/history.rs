@@ -65,14 +65,19 @@ impl History {
         let file = serde_json::from_str::<File>(&text).ok().filter(|it| it.version == VERSION);
         let Some(File { until_ms, entries, .. }) = file else { return Self::default() };
         let mut history = Self { revision: now_ms, entries };
-        let mut groups: Vec<String> = history.entries.iter().map(|it| it.group.clone()).collect();
+        history.interrupt(until_ms);
+        history
+    }
+
+    /// Notes that the holders of all groups are not known from `at_ms` on.
+    pub fn interrupt(&mut self, at_ms: u64) {
+        let mut groups: Vec<String> = self.entries.iter().map(|it| it.group.clone()).collect();
         groups.sort();
         groups.dedup();
         for group in groups {
             let (holder, why) = (Holder::Unknown, String::new());
-            history.add(Entry { group, at_ms: until_ms, holder, why, outage_ms: None });
+            self.add(Entry { group, at_ms, holder, why, outage_ms: None });
         }
-        history
     }
 
     /// Returns the contents of its file at `now_ms`.
@@ -108,17 +113,21 @@ impl History {
     /// Removes what was over at `begin_ms`, and makes room for one entry.
     fn forget(&mut self, begin_ms: u64) {
         let old = self.entries.iter().take_while(|it| it.at_ms < begin_ms).count();
-        let mut recent = self.entries.split_off(old);
+        let recent = self.entries.split_off(old);
         let mut lasting: Vec<Entry> = Vec::new();
         for entry in self.entries.drain(..).rev() {
             if !lasting.iter().any(|it| it.group == entry.group) {
                 lasting.insert(0, entry);
             }
         }
-        recent.drain(
-            ..(lasting.len() + recent.len() + 1).saturating_sub(MOST_ENTRIES).min(recent.len()),
-        );
         self.entries = [lasting, recent].concat();
+        while self.entries.len() >= MOST_ENTRIES {
+            // A group loses its first entry, or an earlier holder would seem to fill the gap. It
+            // keeps its last one, which names the present holder.
+            let all = &self.entries;
+            let is_over = |at: &usize| all[at + 1..].iter().any(|it| it.group == all[*at].group);
+            self.entries.remove((0..all.len()).find(is_over).unwrap_or(0));
+        }
     }
 }
 
@@ -163,5 +172,16 @@ mod tests {
         assert_eq!(history.entries.len(), MOST_ENTRIES);
         history.add(entry(KEPT_MS + 5000, node("c"), Some(1)));
         assert_eq!(holders(&history), [(2999, node("b")), (KEPT_MS + 5000, node("c"))]);
+    }
+
+    #[test]
+    fn a_full_history_has_no_gap_and_keeps_a_quiet_group() {
+        let mut history = History::default();
+        history.add(entry(0, node("a"), None));
+        history.add(Entry { group: "mail".to_owned(), ..entry(KEPT_MS, node("m"), None) });
+        for at in 1..=2000 {
+            history.add(entry(KEPT_MS + at, node("b"), Some(1)));
+        }
+        assert_eq!(holders(&history)[..2], [(KEPT_MS, node("m")), (KEPT_MS + 1002, node("b"))]);
     }
 }
