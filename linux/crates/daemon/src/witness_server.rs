@@ -20,10 +20,11 @@ use std::os::fd::AsFd;
 use std::path::PathBuf;
 use std::{fmt, fs};
 
+use lifesign_control::notice::Kind;
 use lifesign_control::server::Control;
 use lifesign_core::frame::{MAX_FRAME_LEN, peek};
 use lifesign_core::time::{Duration, Instant};
-use lifesign_host::config::witness::WitnessSettings;
+use lifesign_host::config::witness::{NodeNames, WitnessSettings};
 use lifesign_host::config::{LoadError, key};
 use lifesign_host::process::SET_BACK;
 use lifesign_host::process::executor::Executor;
@@ -89,7 +90,7 @@ pub fn run(options: Options) -> Result<(), WitnessError> {
     settings.state_dir = options.state_dir.unwrap_or(settings.state_dir);
     settings.control = options.control.unwrap_or(settings.control);
     let account = Account::wanted().map_err(refused)?;
-    let mut server = Server::prepare(&settings)?;
+    let mut server = Server::prepare(&settings, NodeNames::load(&options.file))?;
     if let Some(account) = account {
         // No frame has been read yet. From here on, only the executor can open files.
         account.enter().map_err(refused)?;
@@ -101,6 +102,7 @@ pub fn run(options: Options) -> Result<(), WitnessError> {
 struct Server {
     sockets: Vec<Listener>,
     clusters: Clusters,
+    names: NodeNames,
     /// Whether a frame has proved that this machine was set back to an earlier state.
     is_set_back: bool,
     /// Whether the executor has yet to be asked to read the keys again.
@@ -134,7 +136,7 @@ const CONTROL: u64 = 3;
 const FIRST_SOCKET: u64 = 4;
 
 impl Server {
-    fn prepare(settings: &WitnessSettings) -> Result<Self, WitnessError> {
+    fn prepare(settings: &WitnessSettings, names: NodeNames) -> Result<Self, WitnessError> {
         fs::create_dir_all(&settings.state_dir).map_err(|error| {
             refused(format!("open {}: {}", settings.state_dir.display(), error_text(&error)))
         })?;
@@ -159,6 +161,7 @@ impl Server {
         let server = Self {
             sockets,
             clusters,
+            names,
             is_set_back: false,
             wants_keys: false,
             executor,
@@ -282,7 +285,10 @@ impl Server {
                     let _sent = socket.send(&buffer[..answer.len], ends);
                 }
             }
-            for notice in served.changes(now) {
+            for notice in served.changes(&self.names, now) {
+                if notice.kind == Kind::Peer {
+                    self.logger.write(Level::Info, format_args!("{}", notice.text));
+                }
                 self.control.announce(notice);
             }
             self.clusters.agenda.set(place, served.due());

@@ -1,11 +1,13 @@
 //! The report of a quorum server.
 
 use std::collections::BTreeMap;
+use std::net::{IpAddr, SocketAddr};
 
+use lifesign_core::node::NodeId;
+use lifesign_host::config::witness::place_of_witness;
 use serde::{Deserialize, Serialize};
 
-/// The state of a quorum server at one moment. The server knows only the numbers of nodes and
-/// groups, not their names.
+/// The state of a witness server at one moment. It knows groups only by their numbers.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct WitnessReport {
     /// [`VERSION`](super::VERSION).
@@ -47,6 +49,9 @@ pub struct ClusterReport {
 pub struct WitnessedNode {
     /// Its number: its position in the settings of the cluster, from 0.
     pub number: u8,
+    /// Its name, if the file of the witness server lists it.
+    #[serde(default)]
+    pub name: Option<String>,
     /// The address from which its last heartbeat came.
     pub address: String,
     /// `alive`, `lost`, `left`, or `unproven` until its heartbeats are proved to be fresh.
@@ -55,6 +60,46 @@ pub struct WitnessedNode {
     pub is_favoured: bool,
     /// The nodes that it hears.
     pub hears: Vec<u8>,
+}
+
+impl WitnessedNode {
+    pub fn is_alive(&self) -> bool {
+        self.state == "alive"
+    }
+
+    fn ip(&self) -> Option<IpAddr> {
+        self.address.parse().ok().map(|it: SocketAddr| it.ip().to_canonical())
+    }
+}
+
+impl ClusterReport {
+    /// Returns what people call the member with this number: its name, or else its address.
+    pub fn label(&self, number: u8) -> String {
+        let Some(node) = self.nodes.iter().find(|it| it.number == number) else {
+            return match NodeId::new(number).map_or(0, place_of_witness) {
+                0 => format!("node {number}"),
+                place if place == self.witness => "this witness".to_owned(),
+                place => format!("witness {place}"),
+            };
+        };
+        // Behind NAT, only the port tells nodes apart.
+        let is_shared = self.nodes.iter().any(|it| it.number != number && it.ip() == node.ip());
+        match (&node.name, node.ip()) {
+            (Some(name), _) => name.clone(),
+            (None, Some(ip)) if !is_shared => ip.to_string(),
+            (None, _) => node.address.clone(),
+        }
+    }
+
+    /// Returns the members that `node` hears, as a list.
+    pub fn heard_by(&self, node: &WitnessedNode) -> String {
+        let all: Vec<String> = node.hears.iter().map(|it| self.label(*it)).collect();
+        match (node.is_alive(), all.is_empty()) {
+            (false, _) => "not known".to_owned(),
+            (true, true) => "nobody".to_owned(),
+            (true, false) => all.join(", "),
+        }
+    }
 }
 
 /// One promise that is in force.

@@ -7,6 +7,7 @@ use lifesign_control::protocol::Picture;
 use lifesign_core::group::{GroupId, GroupSet, Token};
 use lifesign_core::node::NodeId;
 use lifesign_core::time::Instant;
+use lifesign_host::config::witness::NodeNames;
 use lifesign_os::clock;
 use lifesign_os::log::WallTime;
 
@@ -33,12 +34,13 @@ impl Server {
 
 impl ServedCluster {
     /// Returns the changes since the last call.
-    pub(super) fn changes(&mut self, now: Instant) -> Vec<Notice> {
+    pub(super) fn changes(&mut self, names: &NodeNames, now: Instant) -> Vec<Notice> {
         let mut changes = Vec::new();
         for &node in self.paths.keys() {
             let Some(state) = self.state(node, now) else { continue };
             if self.announced.nodes.insert(node, state) != Some(state) {
-                let text = format!("node {} of {} is {state}", node.number(), self.settings.name);
+                let label = self.report(names, now).label(node.number());
+                let text = format!("{label} of {} is {state}", self.settings.name);
                 changes.push(self.notice((Kind::Peer, node.number()), state, text));
             }
         }
@@ -55,7 +57,8 @@ impl ServedCluster {
             let promised =
                 format!("group {} of {} is promised to", group.number(), self.settings.name);
             if let Some((node, token)) = promise {
-                let text = format!("{promised} node {} under token {}", node.number(), token.0);
+                let label = self.report(names, now).label(node.number());
+                let text = format!("{promised} {label} under token {}", token.0);
                 let notice = self.notice(subject, "promised", text);
                 changes.push(Notice { token: Some(token.0), ..notice });
                 self.announced.promises.insert(group, (node, token));

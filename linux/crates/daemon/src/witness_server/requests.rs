@@ -8,7 +8,7 @@ use lifesign_core::member::Rejected;
 use lifesign_core::node::{LinkId, NodeId};
 use lifesign_core::peer::Ending;
 use lifesign_core::time::Instant;
-use lifesign_host::config::witness::place_of_witness;
+use lifesign_host::config::witness::{NodeNames, place_of_witness};
 
 use super::Server;
 use super::served::ServedCluster;
@@ -51,7 +51,7 @@ impl Server {
 
     pub(super) fn report(&self, now: Instant) -> WitnessReport {
         let mut clusters: Vec<ClusterReport> =
-            self.clusters.all.iter().map(|served| served.report(now)).collect();
+            self.clusters.all.iter().map(|served| served.report(&self.names, now)).collect();
         clusters.sort_by(|one, other| one.name.cmp(&other.name));
         WitnessReport {
             version: VERSION,
@@ -66,7 +66,7 @@ impl Server {
 }
 
 impl ServedCluster {
-    pub(super) fn report(&self, now: Instant) -> ClusterReport {
+    pub(super) fn report(&self, names: &NodeNames, now: Instant) -> ClusterReport {
         let member = self.witness.member();
         let count = |kind: usize| {
             let links = LinkId::all().map(|link| u64::from(member.counters(link).rejected[kind]));
@@ -87,7 +87,7 @@ impl ServedCluster {
             name: self.settings.name.clone(),
             witness: place_of_witness(self.settings.witness),
             booting_ms: member.voter.ready().since(now).as_millis(),
-            nodes: member.others().iter().filter_map(|node| self.node(node, now)).collect(),
+            nodes: member.others().iter().filter_map(|node| self.node(node, names, now)).collect(),
             promises: GroupId::all().filter_map(live).collect(),
             rejected: rejected.map(|(name, count)| (name.to_owned(), count)).collect(),
         }
@@ -107,13 +107,15 @@ impl ServedCluster {
         })
     }
 
-    fn node(&self, node: NodeId, now: Instant) -> Option<WitnessedNode> {
+    fn node(&self, node: NodeId, names: &NodeNames, now: Instant) -> Option<WitnessedNode> {
         let (_, ends) = self.endpoints(node, now).next()?;
         let state = self.state(node, now)?;
         let peer = self.witness.member().peers.get(node)?;
         let hears = peer.session().map(|session| session.body.hears()).unwrap_or_default();
+        let hash = self.witness.member().names().name_of(node);
         Some(WitnessedNode {
             number: node.number(),
+            name: hash.and_then(|it| names.get(it)).map(str::to_owned),
             address: ends.remote.to_string(),
             state: state.to_owned(),
             is_favoured: self.witness.favoured().contains(node),

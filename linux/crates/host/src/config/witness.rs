@@ -4,6 +4,7 @@
 //! version = 1
 //! listen = ["0.0.0.0:6940"]
 //! [[cluster]]
+//! # nodes: alpha, beta
 //! name = "web"
 //! key_file = "/etc/lifesign/web.key"
 //! witness = 1              # which of that cluster's witnesses this is, from 1
@@ -14,7 +15,7 @@ use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
 use lifesign_core::config::MAX_PROMISE_MILLIS;
-use lifesign_core::node::NodeId;
+use lifesign_core::node::{MemberName, NodeId};
 use lifesign_core::time::Duration;
 use toml::Spanned;
 use toml::de::{DeTable, DeValue};
@@ -106,6 +107,37 @@ impl WitnessSettings {
             state_dir: state_dir.map_or_else(|| PathBuf::from(STATE_DIR), Spanned::into_inner),
             clusters,
         })
+    }
+}
+
+/// How a comment begins that lists names of nodes. It is no key, because earlier releases refuse a
+/// file with a key that they do not know.
+pub const NODES_COMMENT: &str = "nodes:";
+
+/// The names of nodes in the comments of a witness server's file, for display.
+///
+/// A frame has only a hash of its sender's name. So the order of the names does not matter, and an
+/// outdated one matches no node.
+#[derive(Debug, Default)]
+pub struct NodeNames(HashMap<MemberName, String>);
+
+impl NodeNames {
+    /// Reads those in the file at `path`. A file that cannot be read has none.
+    pub fn load(path: &Path) -> Self {
+        Self::parse(&read(path).unwrap_or_default())
+    }
+
+    pub fn parse(source: &str) -> Self {
+        let comments = source.lines().filter_map(|line| line.trim_start().strip_prefix('#'));
+        let lists = comments.filter_map(|it| it.trim_start().strip_prefix(NODES_COMMENT));
+        let names = lists.flat_map(|it| it.split([',', ' ', '\t'])).filter(|it| !it.is_empty());
+        // The hash of a node's name does not depend on its number.
+        let entry = |name: &str| Some((MemberName::of(NodeId::new(0)?, name), name.to_owned()));
+        Self(names.filter_map(entry).collect())
+    }
+
+    pub fn get(&self, hash: MemberName) -> Option<&str> {
+        self.0.get(&hash).map(String::as_str)
     }
 }
 

@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use lifesign_host::config::witness::NODES_COMMENT;
 use lifesign_net::virtual_ip::same_subnet;
 
 use super::plan::{End, Plan, Witness};
@@ -73,7 +74,11 @@ impl Plan {
         let all = if is_ipv4 { "0.0.0.0" } else { "[::]" };
         text.key("listen", &listed(&[format!("{all}:{PORT}")]));
         text.table("[[cluster]]");
-        text.remark("One for each cluster that it serves.");
+        text.remark("One for each cluster that it serves. Its status shows these names:");
+        // A line for each, because a long comment is wrapped.
+        for name in &self.names {
+            text.remark(&format!("{NODES_COMMENT} {name}"));
+        }
         text.key("name", &quoted(&self.cluster));
         text.key("key_file", &quoted(&self.key_file.display().to_string()));
         text.into_text()
@@ -187,8 +192,9 @@ pub(super) fn with_cluster(settings: &str, other: &str) -> String {
 
 #[cfg(test)]
 mod tests {
+    use lifesign_core::node::{MemberName, NodeId};
     use lifesign_host::config::Config;
-    use lifesign_host::config::witness::WitnessSettings;
+    use lifesign_host::config::witness::{NodeNames, WitnessSettings};
 
     use super::super::plan::tests::plan;
     use super::*;
@@ -266,5 +272,17 @@ mod tests {
             names.collect::<Vec<_>>(),
             [("alpha-beta", "/etc/lifesign/key"), ("mail", "/etc/lifesign/mail.key")]
         );
+    }
+
+    #[test]
+    fn the_witness_server_gets_the_names_of_the_nodes() {
+        let mut plan = plan(quorum_server("10.77.0.9"));
+        plan.names = ["a", "b"].map(|letter| letter.repeat(64));
+        let names = NodeNames::parse(&with_cluster("#nodes: one, two", &plan.witness_text()));
+        let found = |name| names.get(MemberName::of(NodeId::new(1).unwrap(), name));
+        for name in ["one", "two", &plan.names[0], &plan.names[1]] {
+            assert_eq!(found(name), Some(name));
+        }
+        assert_eq!(found("three"), None);
     }
 }

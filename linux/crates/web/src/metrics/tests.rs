@@ -33,6 +33,7 @@ fn report() -> Status {
 fn quorum_server() -> WitnessReport {
     let node = |number, state: &str| WitnessedNode {
         number,
+        name: None,
         address: "10.77.0.1:6940".to_owned(),
         state: state.to_owned(),
         is_favoured: true,
