@@ -202,7 +202,7 @@ pub mod status {
     pub use crate::control::verdict::{Health, judge};
 
     pub mod witness {
-        pub use lifesign_tools::status::witness::render;
+        pub use crate::copies::displays::render_witness as render;
     }
 }
 

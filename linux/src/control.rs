@@ -68,9 +68,8 @@ pub mod report {
     };
 
     pub mod witness {
-        pub use lifesign_control::report::witness::{
-            ClusterReport, LivePromise, WitnessReport, WitnessedNode,
-        };
+        pub use crate::copies::report::{ClusterReport, WitnessReport, WitnessedNode};
+        pub use lifesign_control::report::witness::LivePromise;
     }
 }
 

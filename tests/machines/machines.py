@@ -181,7 +181,8 @@ def pair(image, disks=lambda name: (), ports=1, of_beta=None):
     except SystemExit:
         for server in [it for it in servers if not it.command]:
             with contextlib.suppress(SystemExit):
-                said = server.run("lifesign status; journalctl -n 30 -u lifesign | cat", None)
+                said = server.run(
+                    "lifesign status --verbose; journalctl -n 30 -u lifesign | cat", None)
                 print(f"--- {server.name}\n{said}", flush=True)
         raise
     finally:
@@ -238,7 +239,7 @@ def add_settings(servers, text):
 
 
 def status(server):
-    return " ".join(server.run("lifesign status", None).split())
+    return " ".join(server.run("lifesign status --verbose", None).split())
 
 
 def tokens(servers):

@@ -15,7 +15,7 @@ use lifesign_web::metrics;
 use serde::Serialize;
 
 use super::control::Sight;
-use super::report::{GroupReport, Picture, Report, convert};
+use super::report::{GroupReport, Picture, Report, WitnessReport, convert};
 
 pub fn judge(report: &Report) -> (Health, String) {
     verdict::judge(&report.inner())
@@ -26,7 +26,12 @@ pub fn glance(report: &Report, page: Page) -> String {
 }
 
 pub fn render_status(report: &Report, page: Page) -> String {
-    status::render(&report.inner(), page)
+    status::render(&report.inner(), page, status::Detail::Verbose)
+}
+
+#[must_use]
+pub fn render_witness(report: &WitnessReport, page: Page) -> String {
+    status::witness::render(&convert(report), page, status::Detail::Verbose)
 }
 
 pub fn render_why(report: &Report, group: Option<&str>, page: Page) -> Result<String, String> {

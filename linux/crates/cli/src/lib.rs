@@ -322,6 +322,7 @@ fn status(args: &StatusArgs) -> ExitCode {
         return ExitCode::from(status);
     }
     let page = Page::of(&io::stdout());
+    let detail = if args.verbose { status::Detail::Verbose } else { status::Detail::Brief };
     loop {
         let report = match operate::status(&args.at.control) {
             Ok(report) => report,
@@ -342,8 +343,8 @@ fn status(args: &StatusArgs) -> ExitCode {
             return ExitCode::SUCCESS;
         }
         let text = match &report {
-            Picture::Report(report) => status::render(report, page),
-            Picture::Witness(report) => status::witness::render(report, page),
+            Picture::Report(report) => status::render(report, page, detail),
+            Picture::Witness(report) => status::witness::render(report, page, detail),
         };
         if !args.watch {
             print_text(text.trim_end());

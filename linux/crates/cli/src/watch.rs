@@ -108,7 +108,9 @@ impl Position {
                 *self = Self { sequence: Some(*sequence), start: Some(start.clone()) };
                 Some(match picture {
                     Picture::Report(report) => status::glance(report, page),
-                    Picture::Witness(report) => status::witness::render(report, page),
+                    Picture::Witness(report) => {
+                        status::witness::render(report, page, status::Detail::Verbose)
+                    }
                 })
             }
             Response::Event { fields } => {

@@ -266,7 +266,7 @@ pub fn unsaid(unsaid: &CommandRefusal, node: &str, now: Instant) -> String {
             format!("{node} is not alive, has just started, or has another configuration")
         }
         CommandRefusal::Standby => {
-            format!("{node} is on standby; run `lifesign takeover` there first")
+            format!("{node} is in standby mode; run `lifesign takeover` there first")
         }
         CommandRefusal::Disabled => "the group is disabled; run `lifesign enable` first".to_owned(),
         CommandRefusal::Maintenance(until) => maintenance(*until, now),

@@ -199,6 +199,23 @@ pub enum NodeState {
     Leaving,
 }
 
+/// What [`NodeState`] offers to the inner crates alone.
+pub trait NodeStateExt {
+    /// Returns the state for people.
+    fn words(self) -> &'static str;
+}
+
+impl NodeStateExt for NodeState {
+    fn words(self) -> &'static str {
+        match self {
+            Self::Booting => "booting",
+            Self::Online => "online",
+            Self::Standby => "standby mode",
+            Self::Leaving => "leaving",
+        }
+    }
+}
+
 /// The state of a group.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct GroupReport {
@@ -293,11 +310,44 @@ pub struct ServiceReport {
 pub trait ServiceReportExt {
     /// Returns `route` or `rule` and its words, if this is one; the name of a service is one word.
     fn as_routing(&self) -> Option<(&str, &str)>;
+
+    /// Returns what its state amounts to, on the holder of its group or on another node.
+    fn course(&self, is_on_holder: bool) -> Course;
 }
 
 impl ServiceReportExt for ServiceReport {
     fn as_routing(&self) -> Option<(&str, &str)> {
         self.name.split_once(' ').filter(|(noun, _)| ["route", "rule"].contains(noun))
+    }
+
+    fn course(&self, is_on_holder: bool) -> Course {
+        // Nodes of all releases send the state as text. An agent's own words follow a mark.
+        let head = self.state.split([':', ',', '(']).next().unwrap_or_default().trim_end();
+        match (self.state.as_str(), is_on_holder) {
+            ("started" | "started, not monitored" | "promoted", true) | ("unpromoted", false) => {
+                Course::Well
+            }
+            ("stopped", false) => Course::Resting,
+            _ if head.ends_with("failed") || head == "down" => Course::Failed,
+            _ => Course::Unsettled,
+        }
+    }
+}
+
+/// What the state of a service or a health check amounts to. The worst sorts first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Course {
+    Failed,
+    /// It is changing, has no result yet, or comes with a warning.
+    Unsettled,
+    Well,
+    /// It is stopped on a node that does not hold its group.
+    Resting,
+}
+
+impl Course {
+    pub const fn needs_attention(self) -> bool {
+        matches!(self, Self::Failed | Self::Unsettled)
     }
 }
 
@@ -390,5 +440,21 @@ mod tests {
         assert_eq!(lateness.buckets[5], (Some(50_000), 1));
         assert_eq!(lateness.buckets[11], (None, 0));
         assert!((lateness.longest_gap_ms - 39.5).abs() < 1e-9);
+    }
+
+    #[test]
+    fn the_words_of_an_agent_do_not_decide_whether_a_service_has_failed() {
+        for (state, is_on_holder, course) in [
+            ("started", true, Course::Well),
+            ("stopped", false, Course::Resting),
+            ("stopped", true, Course::Unsettled),
+            ("started, a backup failed", true, Course::Unsettled),
+            ("starting (copying from alpha, 3 %)", false, Course::Unsettled),
+            ("monitor failed: started", true, Course::Failed),
+            ("down", false, Course::Failed),
+        ] {
+            let service = ServiceReport { name: "db".to_owned(), state: state.to_owned() };
+            assert_eq!(service.course(is_on_holder), course, "{state}");
+        }
     }
 }

@@ -3,6 +3,7 @@
 
 pub mod holding;
 pub mod lateness;
+pub mod member;
 pub mod next_failure;
 mod under_way;
 

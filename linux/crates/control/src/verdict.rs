@@ -126,7 +126,7 @@ pub fn judge_witness(report: &WitnessReport) -> (Health, String) {
     let clusters = format!("{count} cluster{}", if count == 1 { "" } else { "s" });
     let left = report.clusters.iter().map(|it| it.booting_ms).max().unwrap_or(0);
     let gone = report.clusters.iter().filter(|cluster| {
-        !cluster.nodes.is_empty() && cluster.nodes.iter().all(|node| node.state != "alive")
+        !cluster.nodes.is_empty() && cluster.nodes.iter().all(|node| !node.is_alive())
     });
     let gone: Vec<&str> = gone.map(|cluster| cluster.name.as_str()).collect();
     if left > 0 {
@@ -246,7 +246,7 @@ fn sentence(problem: Problem, report: &Status) -> Option<String> {
         Problem::Disagrees(at) => format!("{} has another configuration", peer(at)?.name),
         Problem::Leaving => format!("{me} is leaving the cluster"),
         Problem::Booting => format!("{me} has just started"),
-        Problem::Standby => format!("{me} is on standby"),
+        Problem::Standby => format!("{me} is in standby mode"),
         _ => return None,
     })
 }

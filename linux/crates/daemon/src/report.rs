@@ -37,7 +37,13 @@ impl Daemon {
         let node = &self.node;
         self.groups.look_at_holders(node);
         let killed = node.settings.members().filter(|(member, _)| node.core.is_killed(*member));
+        let addresses = node.settings.members().map(|(member, name)| {
+            let all = node.settings.links.iter().filter_map(|link| link.udp()?.address(member));
+            // A witness with a DNS name has the unspecified address until that is looked up.
+            (name.to_owned(), all.filter(|ip| !ip.is_unspecified()).collect())
+        });
         Overview {
+            addresses: addresses.collect(),
             elsewhere: self.elsewhere.report(node),
             moves: self.groups.move_reports(node),
             killed: killed.map(|(member, _)| node.settings.name_of(member)).collect(),

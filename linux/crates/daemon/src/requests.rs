@@ -263,8 +263,8 @@ impl Daemon {
             }
             (Refusal::Maintenance(until), _) => explain::maintenance(until, self.node.now),
             (Refusal::Standby, _) => {
-                "this node is on standby for all groups; `lifesign takeover` without a group ends \
-                 that"
+                "this node is in standby mode for all groups; `lifesign takeover` without a group \
+                 ends that"
                     .to_owned()
             }
             _ => "this node is leaving".to_owned(),

@@ -240,7 +240,9 @@ fn lack_of_successor(report: &Status, group: &GroupReport) -> Option<&'static st
     } else if running.peek().is_none() {
         Some("no other node is running")
     } else {
-        running.all(|it| is_standby(&it.name)).then_some("all other running nodes are on standby")
+        running
+            .all(|it| is_standby(&it.name))
+            .then_some("all other running nodes are in standby mode")
     }
 }
 

@@ -1,23 +1,25 @@
 //! `lifesign status`: a report as text that is easy to understand.
 //!
 //! The first line says GOOD, DEGRADED or DOWN, and why. Then come the groups with their holders,
-//! the members with a mark for each link, the links, and everything that needs attention.
+//! the members, the forecast, and everything that needs attention. Links, counters and whatever
+//! else is in order come only with [`Detail::Verbose`].
 
 mod active_config;
 mod admin_state;
 pub(crate) mod evidence;
 mod links;
+pub(crate) mod members;
 pub mod witness;
 
 use core::fmt::Write;
 
 use lifesign_control::protocol::Picture;
 use lifesign_control::report::{
-    FailuresReport, GroupRole, IpSideReport, NodeState, PeerKind, PeerReport, PeerState,
-    RecordingReport, RestartsReport, ServiceReport, ServiceReportExt, Status,
+    Course, FailuresReport, GroupReport, GroupRole, IpSideReport, NodeStateExt, RecordingReport,
+    RestartsReport, ServiceReportExt, Status,
 };
 use lifesign_control::verdict::{HealthExt, judge_witness};
-use lifesign_os::text::{Page, Paint, WIDTH, span, times, wrap};
+use lifesign_os::text::{Page, Paint, WIDTH, span, times, wrap, wrap_to};
 
 use super::check::lateness;
 
@@ -34,20 +36,53 @@ pub fn for_monitoring(answer: Result<Picture, impl std::fmt::Display>) -> (u8, S
     (health.number(), format!("{}: {}", health.word(), why.replace('|', "/")))
 }
 
+/// How much a page says.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Detail {
+    /// Verdict, groups, members, forecast, and whatever is wrong or under way.
+    Brief,
+    Verbose,
+}
+
+impl Detail {
+    fn is_verbose(self) -> bool {
+        self == Self::Verbose
+    }
+
+    /// Returns whether a line is shown that the brief page has only if it `needs_attention`.
+    fn shows(self, needs_attention: bool) -> bool {
+        self.is_verbose() || needs_attention
+    }
+}
+
 /// Returns `report` as a page.
-pub fn render(report: &Status, page: Page) -> String {
-    let mut text = head(report, page);
-    text.push_str(&evidence::advice(report, page));
-    write_members(&mut text, report, page);
-    links::write(&mut text, report, page);
-    write_rest(&mut text, report, page);
+pub fn render(report: &Status, page: Page, detail: Detail) -> String {
+    let mut text = head(report, page, detail);
+    let advice = evidence::advice(report, page);
+    if !advice.is_empty() {
+        let _ = writeln!(text, "{}", advice.trim_start());
+    }
+    members::write(&mut text, report, page, detail);
+    if detail.is_verbose() {
+        links::write(&mut text, report, page);
+    }
+    text.push_str(&evidence::forecast(report));
+    if !detail.is_verbose() {
+        links::write_faults(&mut text, report);
+    }
+    write_node(&mut text, report, detail);
+    write_companions(&mut text, report, detail);
+    write_findings(&mut text, report, page);
+    if detail.is_verbose() {
+        write_decisions(&mut text, report, page);
+    }
     text
 }
 
 /// Returns the beginning of the page: the state of the cluster, and the holders of groups.
 #[must_use]
 pub fn glance(report: &Status, page: Page) -> String {
-    head(report, page)
+    head(report, page, Detail::Verbose)
 }
 
 /// Returns the verdict with its reason.
@@ -57,14 +92,9 @@ pub(crate) fn first_line(report: &Status, page: Page) -> String {
     head.replacen(health.word(), &page.paint(health.paint(), health.word()), 1)
 }
 
-fn head(report: &Status, page: Page) -> String {
+fn head(report: &Status, page: Page, detail: Detail) -> String {
     let mut text = first_line(report, page);
-    let state = match report.state {
-        NodeState::Booting => "booting",
-        NodeState::Online => "online",
-        NodeState::Standby => "standby",
-        NodeState::Leaving => "leaving",
-    };
+    let state = report.state.words();
     let seen = format!(
         "cluster {}, seen from {} ({state}, up {})",
         report.cluster,
@@ -74,7 +104,7 @@ fn head(report: &Status, page: Page) -> String {
     text.push_str(&wrap("", &seen));
     text.push_str(&admin_state::render(report, page));
     text.push('\n');
-    write_groups(&mut text, report, page);
+    write_groups(&mut text, report, page, detail);
     text
 }
 
@@ -87,7 +117,16 @@ pub(super) fn column<'a>(
     words.map(|word| word.chars().count()).fold(heading.len(), usize::max).min(most) + 2
 }
 
-fn write_groups(text: &mut String, report: &Status, page: Page) {
+/// Writes a row of a table: `cells` that take `width` columns, and a `last` one that is wrapped.
+fn write_row(text: &mut String, (cells, width): (&str, usize), last: &str) {
+    /// Long names and IPv6 addresses may widen the page, so that the last cell has this room.
+    const LEAST_ROOM: usize = 24;
+    let indent = " ".repeat(width);
+    let row = wrap_to(WIDTH.max(width + LEAST_ROOM), &indent, last).replacen(&indent, cells, 1);
+    let _ = writeln!(text, "{}", row.trim_end());
+}
+
+fn write_groups(text: &mut String, report: &Status, page: Page, detail: Detail) {
     if report.groups.is_empty() {
         return;
     }
@@ -116,106 +155,59 @@ fn write_groups(text: &mut String, report: &Status, page: Page) {
             let _ = write!(what, " ({} here)", group.role.word());
         }
         what.push_str(admin_state::mark(group));
-        let indent = " ".repeat(names + holders + 14);
-        let line =
-            wrap(&indent, &what).replacen(&indent, &format!("{name}  {holder}  {since:14}"), 1);
-        let _ = writeln!(text, "{}", line.trim_end());
-        text.extend(evidence::standbys(report, &group.name));
-        if let Some(failures) = &group.failures {
-            text.push_str(&wrap("    failures  ", &failures_text(&group.name, failures)));
-        }
-        if let Some(readiness) = &group.readiness {
-            text.push_str(&wrap("    ready     ", &readiness.sentence()));
-        }
-        if !group.standings.is_empty() {
-            let all: Vec<String> = group.standings.iter().map(|it| it.words()).collect();
-            text.push_str(&wrap("    nodes     ", &all.join("; ")));
-        }
-        text.extend(report.overview.replication(group).map(|it| wrap("    replica   ", &it)));
-        let is_elsewhere = group.holder.as_ref().is_some_and(|holder| *holder != report.node);
-        // That a service is stopped where its group is not goes without saying.
-        let told = group
-            .services
-            .iter()
-            .filter(|it| !is_elsewhere || it.state != "stopped" || it.as_routing().is_some());
-        told.for_each(|service| write_service(text, service));
-        for (server, states) in report.overview.others(group) {
-            text.push_str(&wrap(&format!("    on {server}: "), &states));
-        }
+        write_row(text, (&format!("{name}  {holder}  {since:14}"), names + holders + 14), &what);
+        write_below_group(text, report, group, detail);
     }
     text.push('\n');
 }
 
-/// Writes a route or a rule, and a service unless it runs.
-fn write_service(text: &mut String, service: &ServiceReport) {
-    if let Some((noun, words)) = service.as_routing() {
-        let failed = if service.state == "failed" { " (failed here)" } else { "" };
-        text.push_str(&wrap(&format!("    {noun:10}"), &format!("{words}{failed}")));
-    } else if service.state != "started" {
-        text.push_str(&wrap("    service ", &format!("{}: {}", service.name, service.state)));
+/// Writes the failures, health checks, replicas and services of a group.
+fn write_below_group(text: &mut String, report: &Status, group: &GroupReport, detail: Detail) {
+    text.extend(evidence::standbys(report, &group.name));
+    if let Some(failures) = &group.failures {
+        text.push_str(&wrap("    failures  ", &failures_text(&group.name, failures)));
     }
-}
-
-fn write_members(text: &mut String, report: &Status, page: Page) {
-    let names = report.peers.iter().map(|peer| peer.name.as_str()).chain([report.node.as_str()]);
-    let names = column("MEMBER", names, 16);
-    // The links share the rest of the page, less the word `witness`.
-    let share = WIDTH.saturating_sub(names + 11 + 8) / report.links.len().max(1);
-    let width = |link: &str| (link.chars().count() + 2).max(4).min(share.max(4));
-    let mut heading = format!("{:names$}{:11}", "MEMBER", "");
-    for link in &report.links {
-        heading.push_str(&page.fit(&link.name, width(&link.name) - 2));
-        heading.push_str("  ");
+    if let Some(own) = &group.readiness
+        && detail.shows(!own.ready || own.checks.iter().any(|it| it.ready != Some(true)))
+    {
+        text.push_str(&wrap("    ready     ", &own.sentence()));
     }
-    let _ = writeln!(text, "{}", page.paint(Paint::Heading, heading.trim_end()));
-    let _ = writeln!(text, "{}  this node", page.fit(&report.node, names - 2));
-    let mut is_whole = true;
-    for peer in &report.peers {
-        let word = format!("{:11}", report.overview.word(peer));
-        let paint = match peer.state {
-            PeerState::Alive => Paint::Good,
-            PeerState::Left => Paint::Warning,
-            PeerState::Lost | PeerState::Unmet | PeerState::OneWay => Paint::Bad,
-        };
-        let mut line = format!("{}  {}", page.fit(&peer.name, names - 2), page.paint(paint, &word));
-        for link in &report.links {
-            let mark = mark(peer, &link.name, page);
-            is_whole &= mark == mark_of(page).0 || mark == '-';
-            line.push(mark);
-            line.push_str(&" ".repeat(width(&link.name) - 1));
+    let is_impaired = group.standings.iter().any(|it| !it.ready || it.lost_weight > 0);
+    if !group.standings.is_empty() && detail.shows(is_impaired) {
+        let all: Vec<String> = group.standings.iter().map(|it| it.words()).collect();
+        text.push_str(&wrap("    nodes     ", &all.join("; ")));
+    }
+    text.extend(report.overview.replication(group).map(|it| wrap("    replica   ", &it)));
+    for service in &group.services {
+        let course = service.course(group.holder.as_ref() == Some(&report.node));
+        if let Some((noun, words)) = service.as_routing() {
+            let failed = if course == Course::Failed { " (failed here)" } else { "" };
+            if detail.shows(course == Course::Failed) {
+                text.push_str(&wrap(&format!("    {noun:10}"), &format!("{words}{failed}")));
+            }
+            continue;
         }
-        if peer.kind == PeerKind::Witness {
-            line.push_str(if peer.is_disk() { "quorum disk" } else { "witness" });
+        // That a service is stopped while another node holds its group goes without saying.
+        let is_obvious =
+            service.state == "started" || (course == Course::Resting && group.holder.is_some());
+        if !is_obvious && detail.shows(course.needs_attention()) {
+            text.push_str(&wrap("    service ", &format!("{}: {}", service.name, service.state)));
         }
-        let _ = writeln!(text, "{}", line.trim_end());
     }
-    if !is_whole {
-        let (both, one, none) = mark_of(page);
-        let legend = format!("{both} heard both ways, {one} one way, {none} silent");
-        let _ = writeln!(text, "{:names$}{}", "", page.paint(Paint::Heading, &legend));
-    }
-    text.push('\n');
-}
-
-/// Returns the marks for a link that works both ways, one way, and not at all.
-const fn mark_of(page: Page) -> (char, char, char) {
-    if page.is_ascii { ('*', '/', 'x') } else { ('●', '◐', '✗') }
-}
-
-pub(super) fn mark(peer: &PeerReport, link: &str, page: Page) -> char {
-    let (both, one, none) = mark_of(page);
-    match peer.links.iter().find(|other| other.link == link) {
-        None => '-',
-        Some(link) => match (link.heard, link.hears_us) {
-            (true, true) => both,
-            (true, false) | (false, true) => one,
-            (false, false) => none,
-        },
+    for mut other in report.overview.nodes(group, &report.node) {
+        other.parts.retain(|(course, _)| detail.shows(course.needs_attention()));
+        if other.node != report.node && !other.parts.is_empty() {
+            text.push_str(&wrap(&format!("    on {}: ", other.node), &other.sentence()));
+        }
     }
 }
 
 /// Writes how well the kernel, the daemon and the peers keep time.
-fn write_timekeeping(text: &mut String, report: &Status) {
+fn write_timekeeping(text: &mut String, report: &Status, detail: Detail) {
+    let warning = lateness::warning_in_force(report);
+    if !detail.shows(warning.is_some()) {
+        return;
+    }
     let enforcer = &report.enforcer;
     let micros = enforcer.overshoot_us;
     let lease =
@@ -225,12 +217,13 @@ fn write_timekeeping(text: &mut String, report: &Status) {
         text.push_str(&wrap("            without ", refused));
     }
     text.push_str(&wrap("scheduling  ", &report.scheduling));
-    if let Some(warning) = lateness::warning_in_force(report) {
+    if let Some(warning) = warning {
         text.push_str(&wrap("timing      ", &warning));
     }
 }
 
-fn write_rest(text: &mut String, report: &Status, page: Page) {
+/// Writes the quorum, the network, the timekeeping and the configuration of the reporting node.
+fn write_node(text: &mut String, report: &Status, detail: Detail) {
     let quorum = &report.quorum;
     let modules: Vec<String> =
         quorum.modules.iter().map(|module| format!("{} {}", module.name, module.answer)).collect();
@@ -241,30 +234,52 @@ fn write_rest(text: &mut String, report: &Status, page: Page) {
         quorum.total,
         modules.join(", ")
     );
-    text.push_str(&evidence::forecast(report));
-    text.push_str(&wrap("quorum      ", &quorum));
-    if let Some(side) = &report.ip_side {
-        text.push_str(&wrap("IP side     ", &ip_side_text(side)));
+    if detail.shows(!report.quorum.have) {
+        text.push_str(&wrap("quorum      ", &quorum));
     }
-    write_timekeeping(text, report);
-    text.push_str(&wrap("config      ", &active_config::settings_text(report)));
-    if let Some(recording) = &report.recording {
+    if let Some(side) = &report.ip_side {
+        let is_silent =
+            side.pings.iter().any(|it| it.failure.is_some() || it.answered_ms.is_none());
+        if detail.shows(!side.works || is_silent) {
+            text.push_str(&wrap("IP side     ", &ip_side_text(side)));
+        }
+    }
+    write_timekeeping(text, report, detail);
+    if detail.shows(active_config::is_unsettled(report)) {
+        text.push_str(&wrap("config      ", &active_config::settings_text(report)));
+    }
+}
+
+/// Writes the recording, the watchdog, past fencing and the companion programs.
+fn write_companions(text: &mut String, report: &Status, detail: Detail) {
+    // A past reset may explain what is wrong now.
+    let shows_past = detail.shows(judge(report).0 != Health::Good);
+    if let Some(recording) = &report.recording
+        && detail.shows(recording.lost > 0 || recording.error.is_some())
+    {
         text.push_str(&wrap("recording   ", &recording_text(recording)));
     }
     if let Some(watchdog) = &report.watchdog {
-        let said = format!("{}: {}", watchdog.device, watchdog.sentence());
-        text.push_str(&wrap("watchdog    ", &said));
-        let bite = watchdog.last_bite.as_ref().map(|bite| wrap("last reset  ", &bite.sentence()));
-        text.push_str(&bite.unwrap_or_default());
+        if detail.shows(watchdog.why.is_some() || watchdog.fed_for_ms == Some(0)) {
+            let said = format!("{}: {}", watchdog.device, watchdog.sentence());
+            text.push_str(&wrap("watchdog    ", &said));
+        }
+        let reset = watchdog.last_bite.as_ref().filter(|_| shows_past);
+        text.extend(reset.map(|it| wrap("last reset  ", &it.sentence())));
     }
-    for fenced in &report.fenced {
+    for fenced in report.fenced.iter().filter(|_| shows_past) {
         text.push_str(&wrap("last fence  ", &fenced.sentence()));
     }
-    for client in &report.clients {
+    for client in report.clients.iter().filter(|it| detail.shows(it.state != "running")) {
         text.push_str(&wrap("client      ", &client.sentence()));
     }
+}
+
+/// Writes fencing that is under way, alerts, and the conditions that do not hold.
+fn write_findings(text: &mut String, report: &Status, page: Page) {
     let conditions = evidence::conditions(report, page);
-    if !report.alerts.is_empty() || !report.fencing.is_empty() || !conditions.is_empty() {
+    let has_any = !report.alerts.is_empty() || !report.fencing.is_empty() || !conditions.is_empty();
+    if has_any && !text.ends_with("\n\n") {
         text.push('\n');
     }
     for fence in &report.fencing {
@@ -276,6 +291,9 @@ fn write_rest(text: &mut String, report: &Status, page: Page) {
         text.push_str(&line.replacen("ALERT", &page.paint(Paint::Warning, "ALERT"), 1));
     }
     text.push_str(&conditions);
+}
+
+fn write_decisions(text: &mut String, report: &Status, page: Page) {
     if !report.decisions.is_empty() {
         let _ = writeln!(text, "\n{}", page.paint(Paint::Heading, "LATELY"));
     }

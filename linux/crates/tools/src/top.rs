@@ -185,7 +185,8 @@ impl Top {
                 line::wrapped(Paint::Bad, "NO ANSWER", &why, width)
             }
             (Some(Sight::Picture(Picture::Witness(report))), _) => {
-                let text = status::witness::render(report, Page { is_coloured: false, ..page });
+                let plain = Page { is_coloured: false, ..page };
+                let text = status::witness::render(report, plain, status::Detail::Verbose);
                 text.lines().map(Line::from).collect()
             }
             (Some(Sight::Picture(Picture::Report(report))), View::Why) => {

@@ -5,6 +5,8 @@
 mod actions;
 mod cluster;
 mod history;
+mod list;
+mod rehearsal;
 mod text;
 mod witness;
 
@@ -14,6 +16,7 @@ use lifesign_control::follow::Sight;
 use lifesign_control::protocol::Picture;
 use lifesign_control::verdict::Health;
 
+use self::list::Mark;
 use self::text::Text;
 use super::response::{Kind, Response, Status};
 
@@ -71,7 +74,7 @@ pub(super) fn state(sight: &Sight) -> String {
         Sight::Picture(Picture::Report(report)) => cluster::write(&mut html, report),
         Sight::Picture(Picture::Witness(report)) => witness::write(&mut html, report),
         Sight::Gone(why) => {
-            let verdict = Verdict { class: "down", mark: "✗", word: "NO ANSWER", why };
+            let verdict = Verdict { mark: Mark::Bad, word: "NO ANSWER", why };
             verdict.write(&mut html, "The page resumes as soon as a daemon answers.");
         }
     }
@@ -93,28 +96,23 @@ fn title(sight: &Sight) -> String {
 
 /// The sentence that everybody reads first.
 struct Verdict<'v> {
-    class: &'v str,
-    mark: &'v str,
+    mark: Mark,
     word: &'v str,
     why: &'v str,
 }
 
 impl<'v> Verdict<'v> {
     const fn new(health: Health, why: &'v str) -> Self {
-        let (class, mark) = match health {
-            Health::Good => ("good", "✓"),
-            Health::Degraded => ("degraded", "!"),
-            Health::Down => ("down", "✗"),
-        };
-        Self { class, mark, word: health.word(), why }
+        Self { mark: Mark::of(health), word: health.word(), why }
     }
 
     fn write(&self, html: &mut String, below: &str) {
-        let Self { class, mark, word, why } = self;
+        let Self { mark, word, why } = self;
+        let class = mark.class();
         let _ = write!(
             html,
-            "<header class=\"{class}\"><h1 aria-live=\"polite\"><b><i aria-hidden=\"true\">{mark}\
-             </i> {}</b> <span>{}</span></h1><p>{}</p></header>",
+            "<header class=\"{class}\"><h1 aria-live=\"polite\"><b>{mark} {}</b> \
+             <span>{}</span></h1><p>{}</p></header>",
             Text(word),
             Text(why),
             Text(below)
@@ -128,15 +126,4 @@ fn heading(html: &mut String, id: &str, text: &str) {
 }
 
 #[cfg(test)]
-mod tests {
-    use lifesign_control::report::sample::good;
-
-    use super::*;
-
-    #[test]
-    fn the_page_shows_the_whole_cluster() {
-        let (picture, parts) = lifesign_control::report::sample::with_overview(good());
-        let html = state(&Sight::Picture(picture));
-        assert!(parts.iter().all(|part| html.contains(part)), "{html}");
-    }
-}
+mod tests;

@@ -52,7 +52,7 @@ impl Stage {
     pub(super) fn told(&self) -> String {
         let mut text = String::new();
         for name in self.shape.nodes() {
-            text += &format!("--- {name} says\n{}", self.trial.ask(name, &["status"]));
+            text += &format!("--- {name} says\n{}", self.trial.ask(name, &["status", "--verbose"]));
             for group in GROUPS {
                 text += &self.trial.ask(name, &["why", group]);
             }

@@ -82,7 +82,9 @@ fn clients_start_in_order_and_end_in_reverse_after_the_groups() {
         trial.await_that("both note their start", |trial| {
             (count(trial, "alpha.one start"), count(trial, "alpha.two start")) == (1, 1)
         });
-        assert!(trial.ask("alpha", &["status"]).contains("client      one running for "));
+        assert!(
+            trial.ask("alpha", &["status", "--verbose"]).contains("client      one running for ")
+        );
         assert_eq!(trial.status("beta")["clients"], Value::Array(Vec::new()), "not on beta");
         let runs = trial.cluster().ask("alpha", &["status", "--json"]).unwrap();
         assert!(runs.status.success());

@@ -109,7 +109,7 @@ fn routes_and_rules_move_with_their_group_and_leave_the_host_as_it_was() {
         trial.begin();
         await_routing(trial, "alpha", "all are there", has_all);
         assert_eq!(routing(trial, "beta"), before);
-        let status = trial.ask("beta", &["status"]);
+        let status = trial.ask("beta", &["status", "--verbose"]);
         assert!(status.contains("route     default via 192.0.2.1 dev wan\n"), "{status}");
         let checked = trial.run_program(&["check", trial.settings().to_str().unwrap()]);
         let checked = String::from_utf8(checked.stdout).unwrap();

@@ -1,6 +1,7 @@
 //! Each server shows the whole cluster.
 
 use lifesign_system_tests::trial::{self, Setup, Trial};
+use nix::sys::signal::Signal;
 
 use crate::PROGRAM;
 
@@ -14,7 +15,8 @@ const CHECK: &str =
 /// Waits until a command on `name` says all of `parts`, wherever its lines are broken.
 fn await_said(trial: &Trial, name: &str, command: &str, parts: &[&str]) {
     trial.await_that(&format!("{command} on {name} says {parts:?}"), |trial| {
-        let said = trial.ask(name, &[command]).split_whitespace().collect::<Vec<_>>().join(" ");
+        let words: Vec<&str> = command.split(' ').collect();
+        let said = trial.ask(name, &words).split_whitespace().collect::<Vec<_>>().join(" ");
         parts.iter().all(|part| said.contains(part))
     });
 }
@@ -24,8 +26,10 @@ fn a_server_shows_the_services_and_checks_of_its_peer() {
     trial::run(PROGRAM, Setup::pair().with_services(GROUP), |trial| {
         trial.write_script("check", CHECK);
         trial.begin();
-        await_said(trial, "beta", "status", &["GOOD", "on alpha: service db: started; check "]);
-        assert!(!trial.ask("beta", &["status"]).contains("stopped"));
+        let parts = ["GOOD", "on alpha: service db: started; check "];
+        await_said(trial, "beta", "status --verbose", &parts);
+        assert!(!trial.ask("beta", &["status"]).contains("service db"));
+        assert!(!trial.ask("beta", &["status", "--verbose"]).contains("stopped"));
         trial.write("bad.beta", "");
         let parts = ["DEGRADED: health checks of www fail on beta", "on beta: ", "no backend"];
         await_said(trial, "alpha", "status", &parts);
@@ -38,7 +42,7 @@ fn a_server_shows_the_services_and_checks_of_its_peer() {
         });
         trial.crash("beta");
         trial.await_that("what a lost server has said is not shown", |trial| {
-            !trial.ask("alpha", &["status"]).contains("on beta: ")
+            !trial.ask("alpha", &["status", "--verbose"]).contains("on beta: ")
         });
     });
 }
@@ -136,5 +140,66 @@ fn an_outage_without_a_quorum_has_no_length_in_the_history() {
         });
         let entries = history(trial, "alpha").split_off(before);
         assert!(entries.iter().all(|(.., outage_ms)| outage_ms.is_none()), "{entries:?}");
+    });
+}
+
+#[test]
+fn a_stall_is_a_gap_in_the_history() {
+    trial::run(PROGRAM, Setup::pair(), |trial| {
+        trial.begin();
+        let is_last = |trial: &Trial, holder: &str| {
+            history(trial, "alpha").last().is_some_and(|last| last.0["node"] == holder)
+        };
+        trial.await_that("alpha knows that it holds", |it| is_last(it, "alpha"));
+        let before = history(trial, "alpha").len();
+        trial.signal("alpha", Signal::SIGSTOP);
+        trial.await_holder("beta");
+        trial.expect_to_stay("beta", 5_500);
+        trial.signal("alpha", Signal::SIGCONT);
+        trial.await_that("alpha knows the new holder", |it| is_last(it, "beta"));
+        assert_eq!(history(trial, "alpha")[before].0, "unknown");
+    });
+}
+
+#[test]
+fn members_are_shown_with_address_role_and_rehearsal() {
+    trial::run(PROGRAM, Setup::pair(), |trial| {
+        trial.begin();
+        let has_passed = |trial: &Trial| trial.status("beta")["evidence"]["passed"][0] == "node";
+        await_said(trial, "alpha", "status", &["GOOD", "beta alive 10.77.0.2 standby for www"]);
+        trial.await_that("beta is online", has_passed);
+        trial.order("beta", &["standby"]);
+        await_said(trial, "alpha", "status", &["beta alive 10.77.0.2 standby mode"]);
+        assert!(!has_passed(trial));
+    });
+}
+
+#[test]
+fn the_witness_server_calls_a_node_by_its_name_or_else_by_its_address() {
+    trial::run(PROGRAM, Setup::pair(), |trial| {
+        trial.begin();
+        await_said(trial, trial::WITNESS, "status", &["promised to alpha", "10.77.0.2 alive"]);
+        trial.crash("alpha");
+        trial.await_that("its log has the name", |trial| {
+            let log = trial.cluster().journal(trial::WITNESS);
+            log.lines().any(|line| line.contains("alpha of ") && line.ends_with("is lost"))
+        });
+    });
+}
+
+#[test]
+fn the_history_of_a_removed_group_ends() {
+    trial::run(PROGRAM, Setup::pair().with_group("mail", &["alpha", "beta"]), |trial| {
+        trial.begin();
+        trial.await_holder_of(1, "alpha");
+        trial.await_that("all is well", |it| it.is_good("alpha") && it.is_good("beta"));
+        let before = history(trial, "alpha").len();
+        let text = std::fs::read_to_string(trial.settings()).unwrap();
+        trial.write("lifesign.toml", &text[..text.rfind("[[group]]").unwrap()]);
+        trial.reload("alpha");
+        trial.reload("beta");
+        trial.await_that("its holder is not known", |it| {
+            history(it, "alpha")[before..].iter().any(|entry| entry.0 == "unknown")
+        });
     });
 }

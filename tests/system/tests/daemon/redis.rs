@@ -230,7 +230,7 @@ fn is_done(stream: &mut TcpStream, command: &str) -> bool {
 fn crowd(trial: &mut Trial, all: &mut Vec<TcpStream>, mut condition: impl FnMut(&Trial) -> bool) {
     let end = Instant::now() + Duration::from_secs(60);
     while !condition(trial) {
-        assert!(Instant::now() < end, "{}", trial.ask("alpha", &["status"]));
+        assert!(Instant::now() < end, "{}", trial.ask("alpha", &["status", "--verbose"]));
         all.extend(std::iter::from_fn(|| connect(trial)).take(20));
         all.retain_mut(|stream| is_done(stream, "SELECT 0"));
     }

@@ -189,7 +189,7 @@ fn a_group_moves_to_the_node_that_is_named_from_any_node() {
         expect_said(trial, "alpha", &["move", "www", "delta"], "there is no node \"delta\"");
         trial.order("beta", &["standby"]);
         trial.await_that("alpha knows", |trial| {
-            said(trial, "alpha", &["move", "www", "beta"]).contains("beta is on standby")
+            said(trial, "alpha", &["move", "www", "beta"]).contains("beta is in standby mode")
         });
         trial.crash("gamma");
         trial.await_that("alpha knows", |trial| trial.peer("alpha", "gamma")["state"] == "lost");

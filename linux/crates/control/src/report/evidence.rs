@@ -1,9 +1,13 @@
 //! The part of a report on which the verdict rests: the conditions of all living nodes.
 
+use std::collections::BTreeSet;
+
 use lifesign_node::advice::Remedy;
-use lifesign_node::rehearsal::condition::Kind;
-pub use lifesign_node::rehearsal::condition::State;
+pub use lifesign_node::rehearsal::condition::{Kind, State};
 use serde::{Deserialize, Serialize};
+
+/// The most conditions in a report, so that it fits the control socket. The worst come first.
+pub const MOST_REPORTED: usize = 1000;
 
 /// What all nodes have found.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -11,11 +15,13 @@ use serde::{Deserialize, Serialize};
 pub struct EvidenceReport {
     /// The worst first. Those that hold are listed only for `lifesign rehearse`.
     pub conditions: Vec<ConditionReport>,
+    /// The kinds whose conditions all hold on the reporting node.
+    pub passed: BTreeSet<Kind>,
     /// One for each group.
     pub groups: Vec<GroupEvidence>,
     /// The nodes that have tests of the last requested rehearsal left.
     pub rehearsing: Vec<String>,
-    /// The nodes that are on standby for all groups.
+    /// The nodes that are in standby mode for all groups.
     pub standby: Vec<String>,
     /// What an operator should do, in that order.
     pub advice: Vec<AdviceReport>,
@@ -61,7 +67,7 @@ pub struct GroupEvidence {
     pub checkpointing: bool,
     /// The members besides its holder whose failure would stop it.
     pub needs: Vec<String>,
-    /// The nodes that are on standby for this group alone.
+    /// The nodes that are in standby mode for this group alone.
     pub standby: Vec<String>,
     /// Why the configuration does not let it survive every single failure.
     pub no_failover: Option<String>,
@@ -73,7 +79,7 @@ impl EvidenceReport {
         self.conditions.iter().filter(|it| it.state.is_finding())
     }
 
-    /// Returns the nodes that are on standby for a group, or for all.
+    /// Returns the nodes that are in standby mode for a group, or for all.
     pub fn standbys(&self, group: &str) -> Vec<&str> {
         let single = self.groups.iter().filter(|it| it.name == group).flat_map(|it| &it.standby);
         let single = single.filter(|node| !self.standby.contains(node));

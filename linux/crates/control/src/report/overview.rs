@@ -1,18 +1,23 @@
 //! What a server knows of the rest of the cluster besides its report: the services and checks of
 //! its peers, and how each group has come to its holder.
 
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+
 use lifesign_host::state::history::History;
 use lifesign_os::text::span;
 use serde::{Deserialize, Serialize};
 
 use super::replication::ReplicaReport;
-use super::{CheckReport, GroupReport, PeerReport, ServiceReport};
+use super::{CheckReport, Course, GroupReport, PeerReport, ServiceReport};
 use crate::report::ServiceReportExt;
 
 /// It goes with the answer to `status` and `why`. A daemon of an earlier release has none.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Overview {
+    /// The addresses of each member, in the order of the links.
+    pub addresses: BTreeMap<String, Vec<IpAddr>>,
     /// The groups with services or checks on the other living servers.
     pub elsewhere: Vec<GroupElsewhere>,
     /// The last move of each group that is held.
@@ -111,25 +116,49 @@ impl Overview {
         if self.killed.contains(&peer.name) { "killed" } else { peer.state.word() }
     }
 
-    /// Returns each other server that has services or checks in a group, with their states.
-    pub fn others(&self, group: &GroupReport) -> impl Iterator<Item = (&str, String)> {
-        let others = self.elsewhere.iter().filter(|it| it.group == group.name);
-        others.map(|it| (it.node.as_str(), states(&it.services, &it.checks)))
-    }
-
-    /// Returns the same with the reporting server, which is `me`, before them.
-    pub fn servers<'s>(&'s self, group: &GroupReport, me: &'s str) -> Vec<(&'s str, String)> {
+    /// Returns the services and health checks of a group on each node that has any, first on the
+    /// reporting node, which is `me`.
+    pub fn nodes<'s>(&'s self, group: &GroupReport, me: &'s str) -> Vec<GroupOnNode<'s>> {
         let checks = group.readiness.as_ref().map_or(&[][..], |it| &it.checks);
-        let own = Some((me, states(&group.services, checks))).filter(|it| !it.1.is_empty());
-        own.into_iter().chain(self.others(group)).collect()
+        let own = GroupOnNode::new(group, me, &group.services, checks);
+        let others = self.elsewhere.iter().filter(|it| it.group == group.name);
+        let others = others.map(|it| GroupOnNode::new(group, &it.node, &it.services, &it.checks));
+        [own].into_iter().chain(others).filter(|it| !it.parts.is_empty()).collect()
     }
 }
 
-fn states(services: &[ServiceReport], checks: &[CheckReport]) -> String {
-    let services = services.iter().filter(|it| it.as_routing().is_none());
-    let services = services.map(|it| format!("service {}: {}", it.name, it.state));
-    let checks = checks.iter().map(|it| format!("check {}", it.sentence()));
-    services.chain(checks).collect::<Vec<String>>().join("; ")
+/// The services and health checks of a group on one node, for people.
+#[derive(Debug)]
+pub struct GroupOnNode<'s> {
+    pub node: &'s str,
+    pub parts: Vec<(Course, String)>,
+}
+
+impl<'s> GroupOnNode<'s> {
+    fn new(
+        group: &GroupReport,
+        node: &'s str,
+        services: &[ServiceReport],
+        checks: &[CheckReport],
+    ) -> Self {
+        let is_holder = group.holder.as_deref() == Some(node);
+        let services = services.iter().filter(|it| it.as_routing().is_none());
+        let services =
+            services.map(|it| (it.course(is_holder), format!("service {}: {}", it.name, it.state)));
+        let checks = checks.iter().map(|it| {
+            let course = match it.ready {
+                Some(true) => Course::Well,
+                Some(false) => Course::Failed,
+                None => Course::Unsettled,
+            };
+            (course, format!("check {}", it.sentence()))
+        });
+        Self { node, parts: services.chain(checks).collect() }
+    }
+
+    pub fn sentence(&self) -> String {
+        self.parts.iter().map(|(_, text)| text.as_str()).collect::<Vec<&str>>().join("; ")
+    }
 }
 
 impl Move {

@@ -61,7 +61,7 @@ impl CheckReport {
     pub fn sentence(&self) -> String {
         match self.ready {
             None => format!("{}: has not answered yet", self.name),
-            Some(true) => format!("{}: well, {}", self.name, self.said),
+            Some(true) => format!("{}: passed, {}", self.name, self.said),
             Some(false) => format!("{}: failed, {}", self.name, self.said),
         }
     }

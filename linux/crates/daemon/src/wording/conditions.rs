@@ -1,19 +1,19 @@
 //! What people are told of the conditions of all nodes.
 
+use std::collections::BTreeSet;
+
 use lifesign_control::report::evidence::{
-    ConditionReport, EvidenceReport, GroupEvidence, kind_name,
+    ConditionReport, EvidenceReport, GroupEvidence, MOST_REPORTED, kind_name,
 };
 use lifesign_core::group::GroupId;
 use lifesign_core::node::{NodeId, NodeSet};
 use lifesign_host::config::Config;
 use lifesign_host::precondition::label;
 use lifesign_node::outlook;
-use lifesign_node::rehearsal::condition::{Cause, Condition, State};
+use lifesign_node::rehearsal::condition::{Cause, Condition, Kind, State};
 
 use crate::node::Node;
 
-/// The most conditions in a report, so that it fits the control socket. The worst come first.
-const MOST_REPORTED: usize = 1000;
 /// What is added where a condition fails only because it is known that it can hold.
 const IF_MEANT: &str = "if that is meant, make it so on all nodes and reload lifesign";
 
@@ -50,11 +50,21 @@ pub(crate) fn report(node: &Node, is_whole: bool) -> EvidenceReport {
     });
     EvidenceReport {
         advice: Vec::new(),
+        passed: passed(&table.conditions, node.id),
         standby: standby(None),
         conditions: conditions.collect(),
         groups: groups.collect(),
         rehearsing: names(table.rehearsing),
     }
+}
+
+/// Returns the kinds whose conditions all hold on `node`.
+fn passed(all: &[(Condition, NodeId)], node: NodeId) -> BTreeSet<Kind> {
+    let kinds = |holds: bool| -> BTreeSet<Kind> {
+        let meant = all.iter().filter(|it| it.1 == node && (it.0.state == State::Holds) == holds);
+        meant.map(|it| it.0.kind).collect()
+    };
+    &kinds(true) - &kinds(false)
 }
 
 /// Returns why a group is not moved to any of `targets`, if the rehearsal of one is the reason.
@@ -147,7 +157,7 @@ fn cause(condition: &Condition, settings: &Config) -> String {
         }
         Cause::None => String::new(),
         Cause::Booting => "has just started".to_owned(),
-        Cause::Standby => "is on standby".to_owned(),
+        Cause::Standby => "is in standby mode".to_owned(),
         Cause::Leaving => "is leaving the cluster".to_owned(),
         Cause::OtherConfiguration => "does not have the configuration of all others".to_owned(),
         Cause::Starting => "is starting".to_owned(),

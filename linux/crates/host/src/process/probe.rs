@@ -73,7 +73,7 @@ fn said(error: &io::Error) -> String {
 
 fn look_for(path: &Path) -> Result<String, String> {
     match fs::metadata(path) {
-        Ok(_) => Ok("is there".to_owned()),
+        Ok(_) => Ok("exists".to_owned()),
         Err(error) => Err(error_text(&error)),
     }
 }

@@ -5,6 +5,14 @@ use std::fmt::Write;
 use lifesign_control::report::Status;
 use lifesign_os::text::list;
 
+/// Returns whether a change is under way, or a file or a member differs from what is active.
+pub(super) fn is_unsettled(report: &Status) -> bool {
+    report.settings.change.is_some()
+        || !report.settings.unread.is_empty()
+        || report.pending.is_some()
+        || report.peers.iter().any(|peer| peer.settings_agree == Some(false))
+}
+
 /// Returns which settings are in force, how far a change has come, and what of the file is not in
 /// force.
 pub(super) fn settings_text(report: &Status) -> String {

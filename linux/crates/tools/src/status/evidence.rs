@@ -46,9 +46,9 @@ fn item(text: &str) -> String {
     wrap("  - ", &parts.join("`")).replace('\0', " ")
 }
 
-/// Returns the line on the nodes that are on standby for a group.
+/// Returns the line on the nodes that are in standby mode for a group.
 pub(super) fn standbys(report: &Status, group: &str) -> Option<String> {
     let nodes = report.evidence.as_ref()?.standbys(group).join(", ");
     let said = format!("{nodes}, until `lifesign takeover` there");
-    (!nodes.is_empty()).then(|| wrap("    standby   ", &said))
+    (!nodes.is_empty()).then(|| wrap("    standby mode on ", &said))
 }

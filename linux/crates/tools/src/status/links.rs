@@ -48,6 +48,25 @@ pub(super) fn write(text: &mut String, report: &Status, page: Page) {
     text.push('\n');
 }
 
+/// Writes a line for each link, port, dongle and network that is not in order.
+pub(super) fn write_faults(text: &mut String, report: &Status) {
+    for link in &report.links {
+        let is_down = !link.is_up() && link.ports.is_empty();
+        let ports = link.ports.iter().filter(|port| port.diagnosis.as_deref() != Some("good"));
+        let dongle =
+            link.dongle.iter().filter(|it| it.promises != Some(true) || !it.faults.is_empty());
+        let faults = is_down.then(|| link.state.clone()).into_iter();
+        for fault in faults.chain(ports.map(port_text)).chain(dongle.map(dongle_text)) {
+            text.push_str(&wrap("link        ", &format!("{}: {fault}", link.name)));
+        }
+    }
+    for network in &report.networks {
+        if !network.is_able || network.adapters.iter().any(|it| it.verdict != "well") {
+            text.push_str(&wrap("", &network_text(network)));
+        }
+    }
+}
+
 /// Returns the state of the adapters of a network as a sentence.
 fn network_text(network: &NetworkReport) -> String {
     let adapters = network.adapters.iter().map(|seat| {

@@ -2,8 +2,9 @@
 
 use lifesign_control::report::sample::{good, held, peer};
 use lifesign_control::report::{
-    Alert, Decision, DongleReport, FailuresReport, FenceReport, IpSideReport, LineErrorsReport,
-    LinkReport, PingReport, PortReport, RestartsReport,
+    Alert, Decision, DongleReport, FailoverReport, FailuresReport, FenceReport, IpSideReport,
+    LineErrorsReport, LinkReport, NodeState, PeerKind, PeerState, PingReport, PortReport,
+    RestartsReport, ServiceReport,
 };
 use lifesign_os::text::WIDTH;
 
@@ -18,10 +19,14 @@ cluster web, seen from alpha (online, up 3 days 4 h)
 GROUP  HOLDER  SINCE         ADDRESSES
 www    alpha   2 h 03 min    10.77.0.100/24
 
-MEMBER             lan
-alpha   this node
-beta    alive      *
-quorum  alive      *    witness
+MEMBER  STATE      ADDRESS  ROLE
+alpha   this node  -        holds www
+beta    alive      -        standby for www
+quorum  alive      -        witness
+
+HEARD   lan
+beta    *
+quorum  *
 
 LINK  INTERFACE              SENT   RECEIVED  DROPPED  REJECTED  STATE
 lan   eth0                5475210    5474988        0         0  up
@@ -34,7 +39,7 @@ config      24687572
 LATELY
   2 h 03 min ago  www: holding, because the group has started
 ";
-    assert_eq!(render(&good(), Page::PLAIN), expected);
+    assert_eq!(render(&good(), Page::PLAIN, Detail::Verbose), expected);
 }
 
 #[test]
@@ -45,7 +50,7 @@ fn a_timing_that_the_machines_cannot_keep_is_told_before_it_hurts() {
         let counts = [(1, in_time), (100, 0), (140, nearly), (200, 0), (500, too_late)];
         let buckets = counts.map(|(ms, count)| (Some(ms * 1000), count));
         report.peers[0].links[0].lateness.buckets = buckets.to_vec();
-        render(&report, Page::PLAIN)
+        render(&report, Page::PLAIN, Detail::Brief)
     };
     let (day, minute) = (1_728_000, 1200);
     assert!(page(day, 12, 0).contains("\ntiming      11 heartbeats a day are nearly as late"));
@@ -57,7 +62,7 @@ fn a_timing_that_the_machines_cannot_keep_is_told_before_it_hurts() {
 fn a_witness_that_makes_no_promises_yet_is_no_help() {
     let mut report = good();
     report.peers.last_mut().unwrap().waits = true;
-    let text = render(&report, Page::PLAIN);
+    let text = render(&report, Page::PLAIN, Detail::Verbose);
     let expected = "DEGRADED: quorum has just started and makes no promises yet\n";
     assert!(text.starts_with(expected), "{text}");
 }
@@ -74,7 +79,7 @@ fn what_has_failed_is_told_with_the_way_out() {
         last: Some("www/web: monitor exit status 3".to_owned()),
         restarts: vec![restarts],
     });
-    let text = render(&report, Page::PLAIN);
+    let text = render(&report, Page::PLAIN, Detail::Verbose);
     let expected = "    failures  web was restarted 1 of 2 times within 10 min 00 s\n";
     assert!(text.contains(expected), "{text}");
     let group = &mut report.groups[0];
@@ -82,7 +87,7 @@ fn what_has_failed_is_told_with_the_way_out() {
     group.obstacle = Some("it has failed here 2 times within 10 min 00 s".to_owned());
     let failures = group.failures.as_mut().unwrap();
     (failures.count, failures.next_attempt_ms, failures.restarts) = (2, Some(500_000), Vec::new());
-    let text = render(&report, Page::PLAIN);
+    let text = render(&report, Page::PLAIN, Detail::Verbose);
     let expected = "DOWN: no node holds www: it has failed here 2 times within 10 min 00 s\n";
     assert!(text.starts_with(expected), "{text}");
     let words: Vec<&str> = text.split_whitespace().collect();
@@ -146,10 +151,14 @@ GROUP  HOLDER  SINCE         ADDRESSES
 www    alpha   2 h 03 min    10.77.0.100/24
 mail   nobody  4.1 s         10.77.0.100/24 and 1 more
 
-MEMBER             lan  direct
-alpha   this node
-beta    lost       x    -
-quorum  one-way    /    -       witness
+MEMBER  STATE      ADDRESS  ROLE
+alpha   this node  -        holds www; standby for mail
+beta    lost       -
+quorum  one-way    -        witness
+
+HEARD   lan  direct
+beta    x    -
+quorum  /    -
         * heard both ways, / one way, x silent
 
 LINK    INTERFACE              SENT   RECEIVED  DROPPED  REJECTED  STATE
@@ -171,7 +180,7 @@ LATELY
        4.1 s ago  mail: idle, because no quorum answered
   2 h 03 min ago  www: holding, because the group has started
 ";
-    assert_eq!(render(&bad_day(), Page::PLAIN), expected);
+    assert_eq!(render(&bad_day(), Page::PLAIN, Detail::Verbose), expected);
 }
 
 #[test]
@@ -196,7 +205,10 @@ fn the_first_line_names_the_worst() {
         said(&|report| report.peers[0].settings_agree = Some(false)),
         "DEGRADED: beta has another configuration"
     );
-    assert_eq!(said(&|report| report.state = NodeState::Standby), "DEGRADED: alpha is on standby");
+    assert_eq!(
+        said(&|report| report.state = NodeState::Standby),
+        "DEGRADED: alpha is in standby mode"
+    );
     let unheld = |report: &mut Status| {
         report.groups[0].holder = None;
         report.groups[0].role = GroupRole::Claiming;
@@ -234,7 +246,7 @@ fn the_page_is_no_wider_than_a_screen() {
     report.groups[0].holder = Some(long.clone());
     report.groups[0].addresses = vec!["fd00:1111:2222:3333:4444:5555:6666:7777/128".to_owned()];
     for page in [Page::PLAIN, Page { is_ascii: false, is_coloured: false }] {
-        let text = render(&report, page);
+        let text = render(&report, page, Detail::Verbose);
         for line in text.lines().filter(|line| !line.contains(&long)) {
             let most = if line.contains("fd00:1111") { 110 } else { WIDTH };
             assert!(line.chars().count() <= most, "{line}");
@@ -246,12 +258,12 @@ fn the_page_is_no_wider_than_a_screen() {
 #[test]
 fn colours_mark_words_and_change_none() {
     let page = Page { is_coloured: true, is_ascii: true };
-    let mut plain = render(&bad_day(), page);
+    let mut plain = render(&bad_day(), page, Detail::Verbose);
     assert!(plain.starts_with("\x1b[1;31mDOWN\x1b[0m: no node holds mail"), "{plain}");
     for code in ["\x1b[1;31m", "\x1b[1;32m", "\x1b[1;33m", "\x1b[2m", "\x1b[0m"] {
         plain = plain.replace(code, "");
     }
-    assert_eq!(plain, render(&bad_day(), Page::PLAIN));
+    assert_eq!(plain, render(&bad_day(), Page::PLAIN, Detail::Verbose));
 }
 
 /// A port with a good cable, one with a loopback plug, and one without a device.
@@ -330,7 +342,7 @@ fn wired_day() -> Status {
 
 #[test]
 fn serial_links_show_their_ports_and_their_dongle() {
-    let text = render(&wired_day(), Page::PLAIN);
+    let text = render(&wired_day(), Page::PLAIN, Detail::Verbose);
     let expected = "
 LINK  INTERFACE              SENT   RECEIVED  DROPPED  REJECTED  STATE
 lan   eth0                5475210    5474988        0         0  up
@@ -377,7 +389,64 @@ fn a_reset_that_is_waited_for_stands_before_the_alerts() {
         text: "quorum has armed the reset line of beta".to_owned(),
         since_ms: 12,
     });
-    let text = render(&report, Page::PLAIN);
+    let text = render(&report, Page::PLAIN, Detail::Verbose);
     assert!(text.contains("\n\nFENCE db: quorum has armed the reset line of beta\n"), "{text}");
     assert!(text.contains("    dongle quorum: has not answered\n"), "{text}");
+}
+
+#[test]
+fn a_healthy_pair_is_read_at_a_glance() {
+    let mut report = good();
+    for (name, host) in [("alpha", 1), ("beta", 2), ("quorum", 9)] {
+        let addresses = [77, 78].map(|network| [10, network, 0, host].into());
+        report.overview.addresses.insert(name.to_owned(), addresses.to_vec());
+    }
+    report.groups[0].failover =
+        Some(FailoverReport { successor: Some("beta".to_owned()), obstacle: None });
+    report.links[0].rejected.insert("not fresh".to_owned(), 1);
+    let expected = "\
+GOOD: alpha holds www, all members are alive
+cluster web, seen from alpha (online, up 3 days 4 h)
+
+GROUP  HOLDER  SINCE         ADDRESSES
+www    alpha   2 h 03 min    10.77.0.100/24
+
+MEMBER  STATE      ADDRESS    ROLE
+alpha   this node  10.77.0.1  holds www
+beta    alive      10.77.0.2  standby for www
+quorum  alive      10.77.0.9  witness
+
+forecast    if alpha fails, beta takes www
+";
+    assert_eq!(render(&report, Page::PLAIN, Detail::Brief), expected);
+    assert!(render(&report, Page::PLAIN, Detail::Verbose).contains("10.78.0.2"));
+}
+
+#[test]
+fn the_brief_page_has_what_is_wrong_or_under_way() {
+    let mut report = bad_day();
+    report.links.extend(wired_day().links.pop());
+    report.settings.unread.push("beta".to_owned());
+    report.groups[0].maintenance_left_ms = Some(60_000);
+    let service =
+        |(name, state): (&str, &str)| ServiceReport { name: name.into(), state: state.into() };
+    let services = [("db", "starting (copying)"), ("route a", "failed"), ("route b", "stopped")];
+    report.groups[1].services = services.map(service).to_vec();
+    let text = render(&report, Page::PLAIN, Detail::Brief);
+    for part in [
+        "(maintenance)",
+        "db: starting (copying)",
+        "route     a (failed here)",
+        "quorum  /",
+        "direct: down: adapter eth1 has no carrier",
+        "wire: /dev/ttyUSB0: down",
+        "quorum      no",
+        "beta has not read the new file",
+        "ALERT 12 frames",
+    ] {
+        assert!(text.contains(part), "{part}: {text}");
+    }
+    for part in ["route     b", "SENT", "port0", "dongle", "lease", "scheduling", "LATELY"] {
+        assert!(!text.contains(part), "{part}: {text}");
+    }
 }

@@ -1,11 +1,13 @@
 //! The first screen: the verdict, who holds what, the next failure, members, and the last moves.
 
-use lifesign_control::report::{GroupReport, GroupRole, PeerKind, PeerState, Status};
+use lifesign_control::report::{GroupReport, GroupRole, Status};
+use lifesign_control::summary::member::Member;
 use lifesign_control::summary::{Holding, Summary};
 use lifesign_os::text::{Page, Paint, span};
 
 use super::line::{Line, wrapped};
-use crate::status::{column, evidence, mark};
+use crate::status::members::{address_column, mark};
+use crate::status::{column, evidence};
 
 /// The longest name of a group or member that is shown whole.
 const NAME_LEN: usize = 16;
@@ -79,10 +81,9 @@ fn add_groups(lines: &mut Vec<Line>, report: &Status, chosen: usize, page: Page)
         };
         line.add(None, format!("  {since:14}{why}"));
         lines.push(line);
-        let servers = report.overview.servers(group, &report.node).into_iter();
-        lines.extend(
-            servers.map(|(server, states)| Line::from(&*format!("    on {server}: {states}"))),
-        );
+        for it in report.overview.nodes(group, &report.node) {
+            lines.push(Line::from(&*format!("    on {}: {}", it.node, it.sentence())));
+        }
         lines
             .extend(report.overview.replication(group).map(|it| Line::from(&*format!("    {it}"))));
     }
@@ -96,31 +97,24 @@ const fn paint(group: &GroupReport) -> Paint {
 }
 
 fn add_members(lines: &mut Vec<Line>, report: &Status, page: Page) {
-    let names = report.peers.iter().map(|peer| peer.name.as_str()).chain([report.node.as_str()]);
-    let names = column("MEMBER", names, NAME_LEN);
+    let members = Member::all(report);
+    let names = column("MEMBER", members.iter().map(|it| it.name), NAME_LEN);
+    let (firsts, addresses) = address_column(&members);
     let links: Vec<usize> =
         report.links.iter().map(|link| link.name.chars().count().max(2) + 2).collect();
-    let mut heading = format!("  {:names$}{:11}", "MEMBER", "");
+    let mut heading = format!("  {:names$}{:11}", "MEMBER", "STATE");
     for (link, width) in report.links.iter().zip(&links) {
         heading.push_str(&page.fit(&link.name, *width));
     }
-    lines.push(Line::painted(Paint::Heading, &heading));
-    lines.push(Line::from(format!("  {}  this node", page.fit(&report.node, names - 2)).as_str()));
-    for peer in &report.peers {
-        let mut line = Line::from(format!("  {}  ", page.fit(&peer.name, names - 2)).as_str());
-        let paint = match peer.state {
-            PeerState::Alive => Paint::Good,
-            PeerState::Left => Paint::Warning,
-            PeerState::Lost | PeerState::Unmet | PeerState::OneWay => Paint::Bad,
-        };
-        line.add(Some(paint), format!("{:11}", report.overview.word(peer)));
+    lines.push(Line::painted(Paint::Heading, &format!("{heading}{:addresses$}ROLE", "ADDRESS")));
+    for (member, address) in members.iter().zip(firsts) {
+        let mut line = Line::from(format!("  {}  ", page.fit(member.name, names - 2)).as_str());
+        line.add(Some(member.health.paint()), format!("{:11}", member.state));
         for (link, width) in report.links.iter().zip(&links) {
-            let mark = mark(peer, &link.name, page).to_string();
-            line.add(None, page.fit(&mark, *width));
+            let mark = member.peer.map_or(' ', |peer| mark(peer, &link.name, page));
+            line.add(None, page.fit(&mark.to_string(), *width));
         }
-        if peer.kind == PeerKind::Witness {
-            line.add(None, "witness");
-        }
+        line.add(None, format!("{address:addresses$}{}", member.role));
         lines.push(line);
     }
 }

@@ -34,10 +34,10 @@ cluster web, seen from alpha, up 3 days 4 h
 SURVIVES the next failure
   if alpha fails, beta takes www
 
-  MEMBER             lan
-  alpha   this node
-  beta    alive      *
-  quorum  alive      *    witness
+  MEMBER  STATE      lan  ADDRESS  ROLE
+  alpha   this node       -        holds www
+  beta    alive      *    -        standby for www
+  quorum  alive      *    -        witness
   calm: no heartbeats have arrived yet
 
 LATELY

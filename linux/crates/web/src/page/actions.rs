@@ -10,7 +10,7 @@ use super::text::Text;
 pub(super) fn write(html: &mut String, report: &Status) {
     let node = &report.node;
     let mut actions = vec![
-        ("standby".to_owned(), format!("move away from {node} (standby)")),
+        ("standby".to_owned(), format!("move away from {node} (standby mode)")),
         ("takeover".to_owned(), format!("move to {node} (takeover)")),
     ];
     let others = report.peers.iter().filter(|peer| peer.kind == PeerKind::Node);
@@ -37,7 +37,7 @@ pub(super) fn write(html: &mut String, report: &Status) {
         let _ = write!(html, "<option>{}</option>", Text(&group.name));
     }
     html.push_str(
-        "</select></label><label>Token <input type=\"password\" name=\"token\" required \
+        "</select></label><label>Access token <input type=\"password\" name=\"token\" required \
          autocomplete=\"current-password\"></label><button>Do it</button>\
          <output role=\"status\"></output></form></details>\n",
     );

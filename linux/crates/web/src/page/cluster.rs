@@ -2,73 +2,73 @@
 
 use core::fmt::Write;
 
-use lifesign_control::report::{
-    GroupReport, GroupRole, NodeState, PeerKind, PeerReport, PeerState, Status,
-};
+use lifesign_control::report::evidence::EvidenceReport;
+use lifesign_control::report::{Course, GroupReport, GroupRole, NodeStateExt, PeerReport, Status};
+use lifesign_control::summary::member::Member;
 use lifesign_control::summary::{Holding, Summary};
 use lifesign_os::clock;
 use lifesign_os::text::span;
 
+use super::list::{self, Mark, SHOWN};
 use super::text::Text;
-use super::{Verdict, heading, history};
+use super::{Verdict, heading, history, rehearsal};
 
-/// How many moves and alerts are shown.
-const MOST_LINES: usize = 12;
+/// How many decisions the page has, and how many of them are shown without a click.
+const MOST_DECISIONS: usize = 12;
+const SHOWN_DECISIONS: usize = 3;
+/// How many virtual IPs of a group are shown without a click.
+const SHOWN_ADDRESSES: usize = 2;
 
 /// Writes the state of a cluster.
 pub(super) fn write(html: &mut String, report: &Status) {
     let summary = Summary::new(report);
-    let state = match report.state {
-        NodeState::Booting => "starting",
-        NodeState::Online => "online",
-        NodeState::Standby => "on standby",
-        NodeState::Leaving => "leaving",
-    };
+    let state = report.state.words();
     let Status { cluster, node, .. } = report;
     let seen =
         format!("Cluster {cluster}, seen from {node} ({state}, up {})", span(report.uptime_ms));
     Verdict::new(summary.verdict, &summary.why).write(html, &seen);
-    if !summary.under_way.is_empty() {
-        heading(html, "now", "Under way");
-        write_list(html, "moving", &summary.under_way);
-        html.push_str("</section>");
-    }
+    let advice = report.evidence.iter().flat_map(|it| &it.advice).map(|it| &it.text);
+    write_section(html, ("advice", "What to do"), &list::items(advice), SHOWN);
+    let alerts = report
+        .alerts
+        .iter()
+        .map(|it| Mark::Warning.item(&format!("{} (for {})", it.text, span(it.since_ms))));
+    write_section(html, ("alerts", "Needs attention"), &alerts.collect::<Vec<String>>(), SHOWN);
+    write_section(html, ("now", "Under way"), &list::items(&summary.under_way), SHOWN);
     write_groups(html, report);
+    write_members(html, report);
     write_services(html, report);
-    write_replicas(html, report);
+    let replicas =
+        report.overview.replicas.iter().map(|it| format!("{}: {}", it.group, it.sentence()));
+    write_section(html, ("replicas", "Replication"), &list::items(replicas), SHOWN);
+    html.push_str("<div class=\"beside\">");
     if let Some(next) = &summary.next_failure {
         heading(html, "next", "The next failure");
-        let (class, mark, word) = match next.survived {
-            true => ("good", "✓", "would be survived"),
-            false => ("degraded", "!", "would not be survived"),
+        let (mark, word) = match next.survived {
+            true => (Mark::Good, "would be survived"),
+            false => (Mark::Warning, "would not be survived"),
         };
-        let _ = write!(html, "<p class=\"{class}\"><i aria-hidden=\"true\">{mark}</i> {word}</p>");
-        write_list(html, "", &next.effects);
+        let _ = write!(html, "<p class=\"{}\">{mark} {word}</p>", mark.class());
+        list::write(html, "next", &list::items(&next.effects), SHOWN);
         html.push_str("</section>");
     }
-    let open: Vec<String> =
-        report.open_conditions().map(|it| format!("{}: {}", it.word(), it.reason)).collect();
-    if !open.is_empty() {
-        heading(html, "conditions", "Conditions");
-        write_list(html, "", &open);
-        html.push_str("</section>");
-    }
-    write_members(html, report);
-    write_alerts(html, report);
+    rehearsal::write(html, report);
+    html.push_str("</div>");
     if let Some(history) = report.overview.history.as_ref().filter(|it| !it.entries.is_empty()) {
         history::write(html, report, history, clock::wall_us() / 1000);
     }
-    write_moves(html, report);
+    write_decisions(html, report);
     let mark = if summary.calm.is_calm { "Calm" } else { "Restless" };
     let _ = write!(html, "<footer><p>{mark}: {}.</p></footer>", Text(&summary.calm.text));
 }
 
-fn write_list(html: &mut String, class: &str, lines: &[String]) {
-    let _ = write!(html, "<ul class=\"{class}\">");
-    for line in lines {
-        let _ = write!(html, "<li>{}</li>", Text(line));
+/// Writes a part of the page that is one list, unless that is empty.
+fn write_section(html: &mut String, (id, title): (&str, &str), items: &[String], shown: usize) {
+    if !items.is_empty() {
+        heading(html, id, title);
+        list::write(html, id, items, shown);
+        html.push_str("</section>");
     }
-    html.push_str("</ul>");
 }
 
 fn write_groups(html: &mut String, report: &Status) {
@@ -82,22 +82,29 @@ fn write_groups(html: &mut String, report: &Status) {
          <th scope=\"col\">Why</th></tr></thead><tbody>",
     );
     for group in &report.groups {
-        let (class, holder) = match (&group.holder, group.role) {
-            (Some(holder), GroupRole::Stuck) => ("down", holder.as_str()),
-            (Some(holder), _) => ("good", holder.as_str()),
-            (None, _) if group.disabled => ("degraded", "nobody (disabled)"),
-            (None, _) => ("down", "nobody"),
+        let has = |is: fn(&EvidenceReport, &str) -> bool| {
+            report.evidence.iter().any(|it| is(it, &group.name))
         };
+        let is_stuck = group.role == GroupRole::Stuck || has(EvidenceReport::is_stuck);
+        let (mark, remark) = match group.holder {
+            Some(_) if is_stuck => (Mark::Bad, " (stuck)"),
+            Some(_) if has(EvidenceReport::is_unserved) => (Mark::Bad, " (not served)"),
+            Some(_) => (Mark::Good, ""),
+            None if group.disabled => (Mark::Warning, " (disabled)"),
+            None => (Mark::Bad, ""),
+        };
+        let (class, holder) = (mark.class(), group.holder.as_deref().unwrap_or("nobody"));
         let (since, why) = match Holding::new(report, group) {
             Some(known) => (format!("for {}", span(known.since_ms)), known.why.to_owned()),
             None => (String::new(), format!("{holder} shows the reason on its own page")),
         };
+        let _ = write!(html, "<tr><th scope=\"row\">{}", Text(&group.name));
+        let key = format!("addresses {}", group.name);
+        list::write(html, &key, &list::items(&group.addresses), SHOWN_ADDRESSES);
         let _ = write!(
             html,
-            "<tr><th scope=\"row\">{} <small>{}</small></th>\
-             <td class=\"{class}\"><b>{}</b> <small>{since}</small></td><td>{}{}</td></tr>",
-            Text(&group.name),
-            Text(&group.addresses.join(", ")),
+            "</th><td class=\"{class}\"><b>{mark}&nbsp;{}{remark}</b> <small>{since}</small></td>\
+             <td>{}{}</td></tr>",
             Text(holder),
             Text(&why),
             remedies(group),
@@ -106,33 +113,26 @@ fn write_groups(html: &mut String, report: &Status) {
     html.push_str("</tbody></table></section>");
 }
 
+/// Writes services and health checks, the worst first, so that a fold hides no failure.
 fn write_services(html: &mut String, report: &Status) {
     let mut lines = Vec::new();
     for group in &report.groups {
-        let servers = report.overview.servers(group, &report.node).into_iter();
-        lines.extend(
-            servers.map(|(server, states)| format!("{} on {server}: {states}", group.name)),
-        );
+        for on in report.overview.nodes(group, &report.node) {
+            for (course, text) in on.parts {
+                let mark = match course {
+                    Course::Failed => Mark::Bad,
+                    Course::Unsettled => Mark::Warning,
+                    Course::Well => Mark::Good,
+                    Course::Resting => Mark::Neutral,
+                };
+                lines.push((mark, mark.item(&format!("{} on {}: {text}", group.name, on.node))));
+            }
+        }
     }
-    if !lines.is_empty() {
-        heading(html, "services", "Services and health checks");
-        write_list(html, "", &lines);
-        html.push_str("</section>");
-    }
-}
-
-fn write_replicas(html: &mut String, report: &Status) {
-    let lines: Vec<String> = report
-        .overview
-        .replicas
-        .iter()
-        .map(|it| format!("{}: {}", it.group, it.sentence()))
-        .collect();
-    if !lines.is_empty() {
-        heading(html, "replicas", "Replication");
-        write_list(html, "", &lines);
-        html.push_str("</section>");
-    }
+    lines.sort_by_key(|(mark, _)| *mark);
+    let failed = lines.partition_point(|(mark, _)| *mark == Mark::Bad);
+    let items: Vec<String> = lines.into_iter().map(|(_, item)| item).collect();
+    write_section(html, ("services", "Services and health checks"), &items, SHOWN.max(failed));
 }
 
 /// Returns what would bring a group back that nobody holds.
@@ -161,65 +161,37 @@ fn write_members(html: &mut String, report: &Status) {
             Text(&mark)
         );
     }
-    let _ = write!(
-        html,
-        "</tr></thead><tbody><tr><th scope=\"row\">{}</th><td>this node</td>{}</tr>",
-        Text(&report.node),
-        "<td></td>".repeat(report.links.len())
-    );
-    for peer in &report.peers {
-        let class = match peer.state {
-            PeerState::Alive => "good",
-            PeerState::Left => "degraded",
-            PeerState::Lost | PeerState::Unmet | PeerState::OneWay => "down",
-        };
-        let kind = if peer.kind == PeerKind::Witness { " <small>witness</small>" } else { "" };
+    html.push_str("</tr></thead><tbody>");
+    for member in Member::all(report) {
+        let _ = write!(html, "<tr><th scope=\"row\">{}", Text(member.name));
+        let addresses = list::items(member.addresses.iter().map(ToString::to_string));
+        list::write(html, &format!("member {}", member.name), &addresses, 1);
+        let (mark, state, role) = (Mark::of(member.health), member.state, Text(&member.role));
         let _ = write!(
             html,
-            "<tr><th scope=\"row\">{}{kind}</th><td class=\"{class}\">{}</td>",
-            Text(&peer.name),
-            report.overview.word(peer)
+            "</th><td class=\"{}\">{mark}&nbsp;{state} <small>{role}</small></td>",
+            mark.class()
         );
-        for link in &report.links {
-            html.push_str(link_cell(peer, &link.name));
-        }
+        html.extend(report.links.iter().map(|link| link_cell(member.peer, &link.name)));
         html.push_str("</tr>");
     }
     html.push_str("</tbody></table></section>");
 }
 
-fn link_cell(peer: &PeerReport, link: &str) -> &'static str {
-    let Some(link) = peer.links.iter().find(|other| other.link == link) else {
-        return "<td><small>not used</small></td>";
-    };
-    match (link.heard, link.hears_us) {
-        (true, true) => "<td class=\"good\"><i aria-hidden=\"true\">✓</i> works</td>",
-        (true, false) | (false, true) => {
-            "<td class=\"degraded\"><i aria-hidden=\"true\">!</i> one way</td>"
-        }
-        (false, false) => "<td class=\"down\"><i aria-hidden=\"true\">✗</i> silent</td>",
+fn link_cell(peer: Option<&PeerReport>, link: &str) -> String {
+    let Some(peer) = peer else { return "<td></td>".to_owned() };
+    match peer.links.iter().find(|it| it.link == link).map(|it| (it.heard, it.hears_us)) {
+        None => "<td><small>not used</small></td>".to_owned(),
+        Some((true, true)) => Mark::Good.cell("works"),
+        Some((false, false)) => Mark::Bad.cell("silent"),
+        Some(_) => Mark::Warning.cell("one way"),
     }
 }
 
-fn write_alerts(html: &mut String, report: &Status) {
-    if report.alerts.is_empty() {
-        return;
-    }
-    heading(html, "alerts", "Needs attention");
-    html.push_str("<ul class=\"alerts\">");
-    for alert in report.alerts.iter().take(MOST_LINES) {
-        let (text, since) = (Text(&alert.text), span(alert.since_ms));
-        let _ = write!(html, "<li>{text} <small>for {since}</small></li>");
-    }
-    html.push_str("</ul></section>");
-}
-
-fn write_moves(html: &mut String, report: &Status) {
-    heading(html, "moves", "Lately");
-    html.push_str("<ol class=\"moves\">");
-    for decision in report.decisions.iter().take(MOST_LINES) {
+fn write_decisions(html: &mut String, report: &Status) {
+    let items = report.decisions.iter().take(MOST_DECISIONS).map(|decision| {
         let (ago, text) = (span(decision.ago_ms), Text(&decision.text));
-        let _ = write!(html, "<li><small>{ago} ago</small> <span>{text}</span></li>");
-    }
-    html.push_str("</ol></section>");
+        format!("<li class=\"decision\"><small>{ago} ago</small> <span>{text}</span></li>")
+    });
+    write_section(html, ("moves", "Lately"), &items.collect::<Vec<String>>(), SHOWN_DECISIONS);
 }

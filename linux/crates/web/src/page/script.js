@@ -5,6 +5,7 @@
   let source = null;
   let heard = Date.now();
   let opened = heard;
+  const isOpen = new Map();
 
   // Changes only what differs, so that focus, selection and screen readers stay where they are.
   const adapt = (old, now) => {
@@ -17,8 +18,7 @@
       return;
     }
     for (const { name } of [...old.attributes]) {
-      // What the reader has unfolded stays so.
-      if (!now.hasAttribute(name) && name !== "open") old.removeAttribute(name);
+      if (!now.hasAttribute(name)) old.removeAttribute(name);
     }
     for (const { name, value } of now.attributes) {
       if (old.getAttribute(name) !== value) old.setAttribute(name, value);
@@ -33,7 +33,11 @@
     heard = Date.now();
     lost.hidden = true;
     const now = new DOMParser().parseFromString(event.data, "text/html").querySelector("main");
-    adapt(document.querySelector("main"), now);
+    const old = document.querySelector("main");
+    // What the reader has unfolded stays so, also if it moves on the page or is gone for a while.
+    for (const fold of old.querySelectorAll("details")) isOpen.set(fold.dataset.key, fold.open);
+    for (const fold of now.querySelectorAll("details")) fold.open = isOpen.get(fold.dataset.key);
+    adapt(old, now);
     document.title = now.dataset.title || document.title;
   };
 

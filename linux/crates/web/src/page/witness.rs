@@ -6,6 +6,7 @@ use lifesign_control::report::witness::{ClusterReport, WitnessReport};
 use lifesign_control::verdict::judge_witness;
 use lifesign_os::text::span;
 
+use super::list::Mark;
 use super::text::Text;
 use super::{Verdict, heading};
 
@@ -24,21 +25,21 @@ fn write_cluster(html: &mut String, number: usize, cluster: &ClusterReport) {
     heading(html, &format!("cluster{number}"), &format!("Cluster {}", cluster.name));
     html.push_str(
         "<table><thead><tr><th scope=\"col\">Node</th><th scope=\"col\">State</th><th \
-         scope=\"col\">Has promises for</th></tr></thead><tbody>",
+         scope=\"col\">Hears</th><th scope=\"col\">Has promises for</th></tr></thead><tbody>",
     );
     for node in &cluster.nodes {
-        let class = if node.state == "alive" { "good" } else { "down" };
+        let mark = if node.is_alive() { Mark::Good } else { Mark::Bad };
         let promises = cluster.promises.iter().filter(|promise| promise.node == node.number);
         let groups: Vec<String> =
             promises.map(|promise| format!("group {}", promise.group)).collect();
         let groups = if groups.is_empty() { "nothing".to_owned() } else { groups.join(", ") };
         let _ = write!(
             html,
-            "<tr><th scope=\"row\">{} <small>{}</small></th><td class=\"{class}\">{}</td>\
-             <td>{groups}</td></tr>",
-            node.number,
+            "<tr><th scope=\"row\">{} <small>{}</small></th>{}<td>{}</td><td>{groups}</td></tr>",
+            Text(&cluster.label(node.number)),
             Text(&node.address),
-            Text(&node.state),
+            mark.cell(&node.state),
+            Text(&cluster.heard_by(node)),
         );
     }
     html.push_str("</tbody></table>");
