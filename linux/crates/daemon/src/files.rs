@@ -33,6 +33,8 @@ pub(super) struct Reload {
     pub(super) is_unfit: bool,
     /// Its witnesses are not looked up again before.
     pub(super) next_lookup: Instant,
+    /// When this daemon has last gone on with another configuration.
+    pub(super) changed: Option<Instant>,
 }
 
 impl Reload {
@@ -45,6 +47,7 @@ impl Reload {
             waiting: Vec::new(),
             is_unfit: false,
             next_lookup: Instant::ZERO,
+            changed: None,
         }
     }
 

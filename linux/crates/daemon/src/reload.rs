@@ -128,6 +128,7 @@ impl Daemon {
 
     fn adopt_settings(&mut self, settings: Config) -> bool {
         let (before, now) = (std::mem::replace(&mut self.node.settings, settings), self.node.now);
+        self.reload.changed = Some(now);
         let has_gone = self.groups.take_up(&before, &mut self.node);
         self.take_up_links(&before);
         for (id, old) in before.groups().filter(|(_, group)| group.promotable().is_some()) {

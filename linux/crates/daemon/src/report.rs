@@ -44,6 +44,7 @@ impl Daemon {
         });
         Overview {
             addresses: addresses.collect(),
+            config_changed_ms: self.reload.changed.map(|at| node.now.since(at).as_millis()),
             elsewhere: self.elsewhere.report(node),
             moves: self.groups.move_reports(node),
             killed: killed.map(|(member, _)| node.settings.name_of(member)).collect(),

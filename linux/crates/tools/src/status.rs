@@ -101,7 +101,7 @@ fn head(report: &Status, page: Page, detail: Detail) -> String {
         report.node,
         span(report.uptime_ms)
     );
-    text.push_str(&wrap("", &seen));
+    text.push_str(&wrap("", &(seen + &report.overview.last_change())));
     text.push_str(&admin_state::render(report, page));
     text.push('\n');
     write_groups(&mut text, report, page, detail);

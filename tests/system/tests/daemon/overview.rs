@@ -188,16 +188,18 @@ fn the_witness_server_calls_a_node_by_its_name_or_else_by_its_address() {
 }
 
 #[test]
-fn the_history_of_a_removed_group_ends() {
+fn removing_a_group_ends_its_history_and_is_shown_as_a_change() {
     trial::run(PROGRAM, Setup::pair().with_group("mail", &["alpha", "beta"]), |trial| {
         trial.begin();
         trial.await_holder_of(1, "alpha");
         trial.await_that("all is well", |it| it.is_good("alpha") && it.is_good("beta"));
         let before = history(trial, "alpha").len();
         let text = std::fs::read_to_string(trial.settings()).unwrap();
+        assert!(trial.status("beta")["overview"]["config_changed_ms"].is_null());
         trial.write("lifesign.toml", &text[..text.rfind("[[group]]").unwrap()]);
         trial.reload("alpha");
         trial.reload("beta");
+        await_said(trial, "beta", "status", &["; configuration changed "]);
         trial.await_that("its holder is not known", |it| {
             history(it, "alpha")[before..].iter().any(|entry| entry.0 == "unknown")
         });

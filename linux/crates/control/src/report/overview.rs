@@ -29,6 +29,8 @@ pub struct Overview {
     pub apply: Option<ApplyOverview>,
     /// Whether the settings in force are on this server's disk.
     pub settings_saved: bool,
+    /// How long ago the configuration changed, if it has since the daemon started.
+    pub config_changed_ms: Option<u64>,
     /// The witnesses that use a derived key.
     pub derived_keys: Vec<String>,
     /// The replicas of the groups with replicated data.
@@ -102,6 +104,12 @@ pub struct Move {
 }
 
 impl Overview {
+    /// Returns when the configuration last changed, as the end of a sentence, or nothing.
+    pub fn last_change(&self) -> String {
+        let clause = |ago_ms| format!("; configuration changed {} ago", span(ago_ms));
+        self.config_changed_ms.map(clause).unwrap_or_default()
+    }
+
     pub fn last_move(&self, group: &GroupReport) -> Option<&Move> {
         self.moves.iter().find(|it| it.group == group.name)
     }

@@ -26,7 +26,8 @@ pub(super) fn write(html: &mut String, report: &Status) {
     let Status { cluster, node, .. } = report;
     let seen =
         format!("Cluster {cluster}, seen from {node} ({state}, up {})", span(report.uptime_ms));
-    Verdict::new(summary.verdict, &summary.why).write(html, &seen);
+    Verdict::new(summary.verdict, &summary.why)
+        .write(html, &(seen + &report.overview.last_change()));
     let advice = report.evidence.iter().flat_map(|it| &it.advice).map(|it| &it.text);
     write_section(html, ("advice", "What to do"), &list::items(advice), SHOWN);
     let alerts = report
