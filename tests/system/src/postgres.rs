@@ -122,6 +122,11 @@ impl Site {
     /// Starts the daemons, and a client that writes to the service address. Returns the primary.
     pub fn begin(&mut self) -> &'static str {
         self.trial.start_all();
+        self.begin_writing()
+    }
+
+    /// Does the same with daemons that have been started.
+    pub fn begin_writing(&mut self) -> &'static str {
         let primary = self.await_good();
         self.sql(primary, TABLE);
         self.write_to(client::ADDRESS);

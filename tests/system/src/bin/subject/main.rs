@@ -34,7 +34,7 @@ struct Tool {
     run: fn(&[String]) -> Outcome,
 }
 
-const TOOLS: [Tool; 13] = [
+const TOOLS: [Tool; 14] = [
     rounds::TOOL,
     compare::TOOL,
     compare::bare::TOOL,
@@ -45,6 +45,7 @@ const TOOLS: [Tool; 13] = [
     dongle_figures::TOOL,
     fuzz::TOOL,
     upgrades::TOOL,
+    upgrades::postgres::TOOL,
     changes::TOOL,
     proxies::TOOL,
     proxies::ECHO,

@@ -1,8 +1,10 @@
 //! Upgrades a running cluster from an earlier program to this one and back, one machine at a time,
 //! while a client asks for the address each millisecond. Outages are shown, and not judged.
 
+pub(crate) mod postgres;
+
 use std::fs;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use lifesign::lab::client::Client;
@@ -33,6 +35,67 @@ enum Program {
     Present,
 }
 
+impl Program {
+    fn file(self, earlier: &Path) -> std::io::Result<PathBuf> {
+        match self {
+            Self::Earlier => Ok(earlier.to_owned()),
+            Self::Present => std::env::current_exe(),
+        }
+    }
+
+    /// Starts it on a machine, and demands that it is this program which answers there. The
+    /// `wrapper` is for a node.
+    fn start(
+        self,
+        trial: &mut Trial,
+        name: &str,
+        earlier: &Path,
+        wrapper: Option<&Path>,
+    ) -> Outcome {
+        let (file, place) = (self.file(earlier)?, trial.cluster().directory());
+        let wrapper = wrapper.filter(|_| name != WITNESS);
+        let mut command = Command::new(wrapper.unwrap_or(&file));
+        command.args(wrapper.map(|_| &file));
+        if name == WITNESS {
+            command.arg("witness").arg(place.join("witness.toml"));
+        } else {
+            command.arg("run").arg(place.join(format!("{name}.toml")));
+            command.args(["--node", name, "--state-dir"]).arg(place.join(name));
+        }
+        command.arg("--control").arg(trial.cluster().control(name));
+        trial.cluster_mut().start(name, command)?;
+        let mut release = None;
+        trial.await_that(&format!("{name} answers"), |trial| {
+            release = trial.status(name)["release"].as_str().map(str::to_owned);
+            release.is_some()
+        });
+        let is_present = release.as_deref() == Some(env!("CARGO_PKG_VERSION"));
+        assert_eq!(is_present, matches!(self, Self::Present), "{name} runs {release:?}");
+        let id = trial.cluster().daemon(name)?.id();
+        assert_eq!(fs::read_link(format!("/proc/{id}/exe"))?, file, "the program of {name}");
+        Ok(())
+    }
+}
+
+/// Gives each node a configuration and a state directory, and the witness the nodes' dead time.
+fn give_own_files(trial: &Trial) -> Outcome {
+    let place = trial.cluster().directory();
+    let witness = fs::read_to_string(place.join("witness.toml"))?;
+    trial.write("witness.toml", &witness.replace("dead = \"500ms\"", "dead = \"2s\""));
+    for name in SERVERS {
+        fs::copy(trial.settings(), place.join(format!("{name}.toml")))?;
+        fs::create_dir(place.join(name))?;
+    }
+    Ok(())
+}
+
+/// Only a voter that has waited after its start can stand in for another one.
+fn await_witness(trial: &Trial) {
+    trial.await_that("the witness server makes promises", |trial| {
+        trial.status(WITNESS)["clusters"][0]["booting_ms"] == 0
+    });
+}
+
 /// The machines, and what has happened to them.
 struct Field {
     trial: Trial,
@@ -58,12 +121,9 @@ fn play(words: &[String]) -> Outcome {
     let (epoch, is_unmarked_again) = (0, false);
     let mut field =
         Field { trial, client, earlier, epoch, is_unmarked_again, holder_outages, other_outages };
-    let witness = fs::read_to_string(field.path("witness.toml"))?;
-    field.trial.write("witness.toml", &witness.replace("dead = \"500ms\"", "dead = \"2s\""));
+    give_own_files(&field.trial)?;
     field.start(WITNESS, Program::Earlier)?;
     for name in SERVERS {
-        fs::copy(field.trial.settings(), field.path(&format!("{name}.toml")))?;
-        fs::create_dir(field.path(name))?;
         field.start(name, Program::Earlier)?;
     }
     field.await_served();
@@ -93,40 +153,14 @@ impl Field {
         self.trial.cluster().directory().join(name)
     }
 
-    /// Starts `program` on a machine, and demands that it is this one which answers there.
     fn start(&mut self, name: &str, program: Program) -> Outcome {
-        let file = match program {
-            Program::Earlier => self.earlier.clone(),
-            Program::Present => std::env::current_exe()?,
-        };
-        let mut command = Command::new(&file);
-        if name == WITNESS {
-            command.arg("witness").arg(self.path("witness.toml"));
-        } else {
-            command.arg("run").arg(self.path(&format!("{name}.toml")));
-            command.args(["--node", name, "--state-dir"]).arg(self.path(name));
-        }
-        command.arg("--control").arg(self.trial.cluster().control(name));
-        self.trial.cluster_mut().start(name, command)?;
-        let mut release = None;
-        self.trial.await_that(&format!("{name} answers"), |trial| {
-            release = trial.status(name)["release"].as_str().map(str::to_owned);
-            release.is_some()
-        });
-        let is_present = release.as_deref() == Some(env!("CARGO_PKG_VERSION"));
-        assert_eq!(is_present, matches!(program, Program::Present), "{name} runs {release:?}");
-        let id = self.trial.cluster().daemon(name)?.id();
-        assert_eq!(fs::read_link(format!("/proc/{id}/exe"))?, file, "the program of {name}");
-        Ok(())
+        program.start(&mut self.trial, name, &self.earlier, None)
     }
 
     /// Waits until all take part with the same settings and the client is answered. Returns the
     /// holder and the other server.
     fn await_served(&self) -> [&'static str; 2] {
-        // Only a voter that has waited after its start can stand in for another one.
-        self.trial.await_that("the quorum server makes promises", |trial| {
-            trial.status(WITNESS)["clusters"][0]["booting_ms"] == 0
-        });
+        await_witness(&self.trial);
         self.trial.await_ready();
         for name in SERVERS {
             self.trial.await_that(&format!("{name} has settings #{}", self.epoch), |trial| {
