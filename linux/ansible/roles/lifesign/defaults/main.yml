@@ -4,8 +4,12 @@
 lifesign_package: ""
 # The key file, from `lifesign keygen`. Keep it in a vault.
 lifesign_key: key
-# What a witness server gets. Name a file from `lifesign keygen --for-witness`, which can only vote.
-lifesign_witness_key: "{{ lifesign_key }}"
+# What a witness server gets. Left empty, a node derives a key for it that can only vote, so the
+# cluster's key never reaches it. Or name a file from `lifesign keygen --for-witness`.
+lifesign_witness_key: ""
+# The node that derives that key. Left empty, it is one that has got `lifesign_key` in this play,
+# or else the first of the group `lifesign`.
+lifesign_deriving_node: ""
 # The configuration of all nodes, and the configuration of witness servers.
 lifesign_settings: lifesign.toml
 lifesign_witness_settings: lifesign-witness.toml
