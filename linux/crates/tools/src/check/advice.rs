@@ -18,9 +18,11 @@ use super::line::LineCheck;
 use super::watchdog;
 use crate::import::cluster::is_stand_in;
 
-/// No clock is more exact than this, in millionths: NTP can slew a clock by 500 (adjtimex(2)), and
-/// the error of a quartz is 100.
+/// No clock is more exact than this, in millionths: even ntpd slews a clock by 500 (adjtimex(2)),
+/// and the error of a quartz is 100.
 const HONEST_CLOCK_ERROR: u32 = 600;
+/// The same with the default `maxslewrate` of chrony, which is a twelfth (chrony.conf(5)).
+const CHRONY_CLOCK_ERROR: u32 = 83_434;
 
 /// Returns the warnings for `settings`.
 pub(super) fn warnings(settings: &Config) -> Vec<String> {
@@ -48,7 +50,8 @@ pub(super) fn warnings(settings: &Config) -> Vec<String> {
     }
     if settings.clock_error < HONEST_CLOCK_ERROR {
         warn(
-            "clock_error below 0.06 %: NTP may slew a clock by 0.05 %, and quartz drifts by 0.01 %",
+            "clock_error below 0.06 %: ntpd may slew a clock by 0.05 %, chrony by more, and quartz \
+             drifts by 0.01 %",
         );
     }
     if settings.groups.len() > lifesign_host::config::numbers::MOST_GROUPS {
@@ -340,8 +343,19 @@ fn multicast(settings: &Config) -> impl Iterator<Item = String> {
     })
 }
 
-/// Returns assumptions about switches, watchdogs and dongles, which cannot be checked before they
-/// are connected.
+/// Returns what the time daemons of all members must keep to.
+fn slewing(settings: &Config) -> Option<String> {
+    (settings.clock_error < CHRONY_CLOCK_ERROR).then(|| {
+        format!(
+            "no time daemon puts the rate of a member's clock off by more than {:.2} %; by default \
+             chrony may slew by 8.3 %, so write `maxslewrate 500` in chrony.conf",
+            f64::from(settings.clock_error) / 10_000.0
+        )
+    })
+}
+
+/// Returns assumptions about switches, watchdogs, dongles and clocks, which cannot be checked from
+/// here.
 pub(super) fn assumptions(settings: &Config) -> Vec<String> {
     let serial = settings.links.iter().filter_map(Link::serial);
     let dongles = serial.filter_map(|serial| serial.witness).map(|id| settings.name_of(id));
@@ -375,5 +389,6 @@ pub(super) fn assumptions(settings: &Config) -> Vec<String> {
         .chain(disk)
         .chain(multicast(settings))
         .chain(watchdog::assumption(settings))
+        .chain(slewing(settings))
         .collect()
 }
