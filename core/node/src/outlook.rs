@@ -7,7 +7,7 @@ use alloc::vec::Vec;
 
 use lifesign_core::engine::{Engine, Obstacle};
 use lifesign_core::frame::Flags;
-use lifesign_core::group::{GroupId, Guard, Role};
+use lifesign_core::group::{GroupConfig, GroupId, Guard, Role};
 use lifesign_core::node::{NodeId, NodeSet};
 
 /// What would follow if the holder of a group failed.
@@ -90,6 +90,23 @@ pub fn is_unheld(engine: &Engine, group: GroupId) -> bool {
         && promised.all(|to| to == engine.config().me || peers.session(to).is_some())
 }
 
+/// Returns whether the living members have a quorum, or this node serves by the deciding vote.
+#[cfg(feature = "__internal")]
+#[must_use]
+pub fn has_quorum(engine: &Engine) -> bool {
+    is_quorate(engine)
+}
+
+pub(crate) fn is_quorate(engine: &Engine) -> bool {
+    let (config, peers) = (engine.config(), &engine.member().peers);
+    // Authority from the promises of others is always older than this moment.
+    let is_own = |(id, group): (GroupId, &GroupConfig)| {
+        crate::engine::authority_end(engine, id) >= Some(engine.now() + group.authority)
+    };
+    config.quorum.is_met_by(peers.alive().with(config.me))
+        || GroupId::all().zip(&config.groups).any(is_own)
+}
+
 /// Returns the living members of whom each one is needed for a quorum.
 #[must_use]
 pub fn needed(engine: &Engine) -> NodeSet {
@@ -113,6 +130,8 @@ pub(crate) struct Rehearsed {
     pub(crate) is_open: bool,
     /// How many groups it holds that this one avoids.
     pub(crate) avoided: u32,
+    /// Whether it is this node, and cannot serve the group.
+    pub(crate) is_unable: bool,
 }
 
 type Rehearsals<'r> = &'r dyn Fn(GroupId, NodeId) -> Rehearsed;
@@ -140,7 +159,8 @@ pub(crate) fn by_evidence(
             Outlook::Successor(server, doubt) => {
                 let first =
                     config.apart.iter().find(|it| self::holder(engine, *it) == Some(server));
-                let own = engine.obstacle(group).filter(|_| server == engine.config().me);
+                let own = own_obstacle(engine, group, rehearsed(group, server))
+                    .filter(|_| server == engine.config().me);
                 match first {
                     _ if own == Some(Obstacle::Unable) => {
                         Outlook::Nobody([(server, Hindrance::Own(Obstacle::Unable))].into())
@@ -170,7 +190,7 @@ fn choose(
         let first = config.apart.iter().find(|first| holder(engine, *first) == Some(server));
         let data = || data_hindrance(engine, (group, server), voters, around);
         let room = first.map(Hindrance::Apart).or_else(data).map_or(Ok(()), Err);
-        let is_standby = match room.and_then(|()| is_standby(engine, group, server)) {
+        let is_standby = match room.and_then(|()| is_standby(engine, group, server, rehearsed)) {
             Ok(is_standby) => is_standby,
             Err(hindrance) => {
                 hindered.push((server, hindrance));
@@ -219,9 +239,25 @@ fn says(engine: &Engine, peer: NodeId, flag: Flags) -> bool {
     engine.member().peers.session(peer).is_some_and(|session| session.body.flags.has(flag))
 }
 
+/// Returns what keeps this node from a group, apart from maintenance, which binds the group only to
+/// a living holder. The engine names just the first obstacle, so maintenance may hide another.
+fn own_obstacle(engine: &Engine, group: GroupId, own: Rehearsed) -> Option<Obstacle> {
+    let is_standby = engine.is_standby() || engine.group(group)?.is_standby();
+    match engine.obstacle(group)? {
+        Obstacle::Maintenance(_) if own.is_unable => Some(Obstacle::Unable),
+        Obstacle::Maintenance(_) => is_standby.then_some(Obstacle::Standby),
+        obstacle => Some(obstacle),
+    }
+}
+
 /// Returns whether a server that does not hold the group is on standby, or why it could not take
 /// the group.
-fn is_standby(engine: &Engine, group: GroupId, server: NodeId) -> Result<bool, Hindrance> {
+fn is_standby(
+    engine: &Engine,
+    group: GroupId,
+    server: NodeId,
+    rehearsed: Rehearsed,
+) -> Result<bool, Hindrance> {
     if server != engine.config().me {
         let session = engine.member().peers.session(server).ok_or(Hindrance::Absent)?;
         if session.body.flags.has(Flags::BOOTING) {
@@ -231,7 +267,7 @@ fn is_standby(engine: &Engine, group: GroupId, server: NodeId) -> Result<bool, H
     }
     // A claim waits for the holder's promises.
     let is_claiming = engine.group(group).is_some_and(|it| matches!(it.role(), Role::Claiming(_)));
-    match engine.obstacle(group).filter(|_| !is_claiming) {
+    match own_obstacle(engine, group, rehearsed).filter(|_| !is_claiming) {
         // What stands in the way only as long as the holder lives.
         None
         | Some(

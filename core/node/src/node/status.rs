@@ -54,7 +54,7 @@ impl<E: Driven> Node<E> {
         let facts = Facts {
             members: members.iter().map(member).collect(),
             groups: GroupId::all().zip(&config.groups).map(group).collect(),
-            has_quorum: config.quorum.is_met_by(engine.member().peers.alive().with(me)),
+            has_quorum: outlook::is_quorate(engine),
             has_maintenance: self.ids().any(|id| engine.maintenance_end(id).is_some()),
             is_standby: engine.is_standby(),
             is_leaving: engine.is_leaving(),
@@ -89,6 +89,7 @@ impl<E: Driven> Node<E> {
             has_failed: self.has(node, |it| it.unfit.union(it.unfenced), id),
             is_open: is_silent || summary.is_some_and(|it| !it.proved.covers(self.family(id))),
             avoided: self.avoided(id, node).len(),
+            is_unable: node == self.me() && self.group(id).is_some_and(|it| !it.is_able),
         }
     }
 }

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use lifesign_control::report::ServiceReport;
 use lifesign_control::report::overview::GroupElsewhere;
+use lifesign_core::group::GroupId;
 use lifesign_core::node::{BootId, NodeId};
 use lifesign_core::time::{Duration, Instant};
 
@@ -63,6 +64,18 @@ impl Elsewhere {
 
     pub(super) const fn poll_timeout(&self) -> Option<Instant> {
         self.due
+    }
+
+    /// Returns whether a group or its leader needs a service on every node that `peer` has not
+    /// reported as healthy.
+    pub(super) fn lacks_service(&self, id: GroupId, peer: NodeId, node: &Node) -> bool {
+        let Some(group) = node.settings.groups.get(id.index()) else { return false };
+        let (name, all) = (node.settings.name_of(peer), self.report(node));
+        let told = all.iter().find(|it| it.node == name && it.group == group.name);
+        let is_healthy = |at: usize| told.and_then(|it| it.checks.get(at)?.ready) == Some(true);
+        let mut checks = group.checks_on(&name).into_iter().enumerate();
+        checks.any(|(at, check)| check.is_of_needed_service() && !is_healthy(at))
+            || group.with.is_some_and(|leader| self.lacks_service(leader, peer, node))
     }
 
     /// Returns what living servers have said lately.

@@ -146,6 +146,14 @@ impl Daemon {
     fn failover(&self, id: GroupId, now: Instant) -> Option<FailoverReport> {
         let outlook = self.node.core.outlook(id)?;
         let why = match outlook {
+            Outlook::Successor(peer, Some(Doubt::Unready))
+                if peer != self.node.id && self.elsewhere.lacks_service(id, peer, &self.node) =>
+            {
+                let name = self.node.settings.name_of(peer);
+                let why =
+                    format!("a service that the group needs is not reported healthy on {name}");
+                return Some(FailoverReport { successor: None, obstacle: Some(why) });
+            }
             Outlook::Successor(node, Some(Doubt::Impaired)) => {
                 let worst = self.node.core.worst_condition(id, node);
                 worst.map(|it| wording::conditions::sentence(&it, node, &self.node.settings))

@@ -227,14 +227,16 @@ fn write_node(text: &mut String, report: &Status, detail: Detail) {
     let quorum = &report.quorum;
     let modules: Vec<String> =
         quorum.modules.iter().map(|module| format!("{} {}", module.name, module.answer)).collect();
+    let is_deciding =
+        quorum.have && quorum.modules.last().is_some_and(|it| matches!(&*it.answer, "tie" | "no"));
     let quorum = format!(
         "{}, {} of {} votes ({})",
         if quorum.have { "yes" } else { "no" },
         quorum.votes,
         quorum.total,
-        modules.join(", ")
+        if is_deciding { "deciding vote".to_owned() } else { modules.join(", ") }
     );
-    if detail.shows(!report.quorum.have) {
+    if detail.shows(!report.quorum.have || is_deciding) {
         text.push_str(&wrap("quorum      ", &quorum));
     }
     if let Some(side) = &report.ip_side {

@@ -157,6 +157,21 @@ fn a_standby_that_cannot_serve_a_follower_does_not_call_itself_its_successor() {
 }
 
 #[test]
+fn maintenance_does_not_change_the_forecast() {
+    for (before, successor) in [(Order::Able, 1), (Order::Standby, 2), (Order::Unable, 2)] {
+        let mut world = World::running(Setup::fast(3, 0), 1);
+        let forecast = |world: &World| world.daemon(1).unwrap().outlook(GroupId::new(0).unwrap());
+        order(&mut world, 1, before);
+        expect_holder(&mut world, 2000, Some(0));
+        let usual = forecast(&world);
+        assert!(matches!(usual, Some(Outlook::Successor(it, _)) if it.number() == successor));
+        order(&mut world, 0, Order::Maintain(60_000 * MS));
+        world.run_for(500 * MS);
+        assert_eq!(forecast(&world), usual, "{before:?}");
+    }
+}
+
+#[test]
 fn alerts_end_with_their_causes() {
     let mut world = World::running(Setup::fast(2, 1), 2);
     world.apply(&Fault::SaveFails { host: 1, span: 300 * MS });

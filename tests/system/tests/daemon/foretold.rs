@@ -35,3 +35,31 @@ fn the_next_failure_does_what_was_foretold() {
         await_foretold(trial, "beta", Value::Null, lost.into(), needed);
     });
 }
+
+#[test]
+fn a_failover_in_maintenance_is_foretold() {
+    trial::run(PROGRAM, Setup::pair(), |trial| {
+        trial.begin();
+        trial.order("beta", &["maintenance", "on"]);
+        await_foretold(trial, "beta", "beta".into(), Value::Null, json!([]));
+        trial.crash("alpha");
+        trial.await_holder("beta");
+    });
+}
+
+#[test]
+fn the_deciding_vote_is_a_quorum_for_as_long_as_it_lasts() {
+    trial::run(PROGRAM, Setup::of(&["alpha", "beta"]), |trial| {
+        trial.begin();
+        trial.await_that("all is good", |it| it.is_good("alpha") && it.is_good("beta"));
+        trial.stop("beta");
+        trial.await_that("alpha names its vote", |it| {
+            let said = it.ask("alpha", &["status"]);
+            said.contains("yes, 1 of 2 votes (deciding vote)") && !said.contains("has no quorum")
+        });
+        trial.start("beta");
+        trial.await_ready();
+        trial.crash("beta");
+        trial.await_that("the quorum is lost", |it| it.status("alpha")["quorum"]["have"] == false);
+    });
+}

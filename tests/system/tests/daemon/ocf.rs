@@ -118,6 +118,26 @@ fn services_on_every_node_carry_their_group_through_changes() {
 }
 
 #[test]
+fn a_node_without_a_needed_service_is_no_successor() {
+    let check =
+        "[[group.ready]]\ncommand = ['/bin/sh', '-c', '! test -e DIRECTORY/$LIFESIGN_NODE.ill']\n";
+    served(&(service("proxy", "everywhere = true") + check), |trial| {
+        let await_forecast = |successor: Option<&str>| {
+            for name in ["alpha", "beta"] {
+                trial.await_that(&format!("{name} foretells {successor:?}"), |it| {
+                    let failover = &it.status(name)["groups"][0]["failover"];
+                    failover["successor"].as_str() == successor && failover["obstacle"].is_string()
+                });
+            }
+        };
+        trial.write("beta.ill", "");
+        await_forecast(Some("beta"));
+        trial.write("beta.proxy", "6");
+        await_forecast(None);
+    });
+}
+
+#[test]
 fn a_group_creates_the_interface_of_its_address() {
     let group = "[[group]]\nname = 'inside'\naddresses = ['10.88.0.1/24@inside0']\n\
         addresses_last = true\n[[group.service]]\nname = 'interface'\n\

@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 /// Whether the living members have a quorum.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct QuorumReport {
-    /// Whether they have a quorum.
+    /// Whether they have a quorum, or the reporting node serves by the deciding vote.
     pub have: bool,
     /// Their votes.
     pub votes: u32,

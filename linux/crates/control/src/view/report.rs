@@ -83,7 +83,7 @@ impl View<'_> {
         QuorumReport {
             survivable: Some(survivable(quorum, alive)),
             modules: modules.collect(),
-            have: quorum.is_met_by(alive),
+            have: lifesign_node::outlook::has_quorum(self.engine),
             votes: quorum.count(alive),
             total: quorum.total(),
             needed: Some(self.needed()),

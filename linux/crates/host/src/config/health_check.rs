@@ -46,6 +46,13 @@ impl Group {
     }
 }
 
+impl Check {
+    /// Returns whether it looks at a service on every node without which the group does not run.
+    pub const fn is_of_needed_service(&self) -> bool {
+        matches!(self.probe, Probe::Service { .. }) && self.weight.is_none()
+    }
+}
+
 /// What a check looks at.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Probe {

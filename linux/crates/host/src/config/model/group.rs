@@ -11,7 +11,7 @@ use super::agent::Kind;
 use super::service::Service;
 use crate::config::Callers;
 use crate::config::action::Action;
-use crate::config::health_check::{Check, Probe};
+use crate::config::health_check::Check;
 use crate::config::routing::GroupRoute;
 
 /// Resources that move together: the addresses first, then the services, in order.
@@ -118,9 +118,7 @@ impl Group {
 
     /// Returns whether a failed health check can keep it from running anywhere.
     pub fn has_binding_check(&self) -> bool {
-        let is_needed =
-            |it: &Check| matches!(it.probe, Probe::Service { .. }) && it.weight.is_none();
-        self.require_ready || self.ready.iter().any(is_needed)
+        self.require_ready || self.ready.iter().any(Check::is_of_needed_service)
     }
 
     /// Returns whether it creates the interface of one of its addresses.
