@@ -20,8 +20,8 @@ pub(crate) struct DrillArgs {
     /// Name of the group
     #[arg(value_parser = name_said)]
     pub(crate) group: String,
-    /// The node that takes the group during the drill [default: the first node in the group's
-    /// `prefer` that is not the holder]
+    /// The node that takes the group during the drill [default: the node that would take it if
+    /// the holder failed]
     #[arg(long, value_name = "NODE")]
     pub(crate) to: Option<String>,
     /// Print JSON, for scripts
