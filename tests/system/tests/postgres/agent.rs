@@ -170,6 +170,22 @@ fn a_slip_in_the_settings_is_reported_for_as_long_as_it_is_there() {
 }
 
 #[test]
+fn an_unreadable_note_is_no_good_news() {
+    installed(2, |site| {
+        begin(site);
+        run(site, "beta", "follow");
+        site.shell("beta", &format!("install -m 0 /dev/null {DATA}.lifesign/archive-probe"));
+        expect_refusal(site, "beta", "validate-all", "archive-probe");
+        for replicas in ["beta", ""] {
+            site.shell("alpha", &format!("chmod 0 {DATA}.lifesign/waiting"));
+            assert_eq!(attempt(site, "alpha", "wait_for", replicas), (0, String::new()));
+            let names = site.sql("alpha", "SHOW synchronous_standby_names");
+            assert_eq!(names.is_empty(), replicas.is_empty(), "{names}");
+        }
+    });
+}
+
+#[test]
 fn a_validation_needs_no_server_and_leaves_nothing() {
     installed(2, |site| {
         run(site, "beta", "validate-all");

@@ -50,12 +50,12 @@ enum Probe {
 impl Probe {
     const FOUND: &str = "found";
 
-    fn read(instance: &Instance) -> Self {
-        match files::text(&instance.own.join(PROBED)).unwrap_or_default().as_str() {
+    fn read(instance: &Instance) -> Result<Self> {
+        Ok(match files::text_if_any(&instance.own.join(PROBED))?.unwrap_or_default().as_str() {
             "" => Self::Unknown,
             Self::FOUND => Self::Found,
             name => Self::Missing(name.to_owned()),
-        }
+        })
     }
 
     fn text(&self) -> &str {
@@ -244,7 +244,7 @@ pub(super) fn probe(
     deadline: Instant,
 ) -> Result<Option<Warning>> {
     let note = instance.own.join(PROBED);
-    let mut result = Probe::read(instance);
+    let mut result = Probe::read(instance)?;
     let is_missing = matches!(result, Probe::Missing(_));
     let age = note.metadata().and_then(|it| it.modified()).ok().and_then(|it| it.elapsed().ok());
     let rest = if is_missing { PROBE_INTERVAL / 60 } else { PROBE_INTERVAL };
@@ -275,9 +275,9 @@ pub(super) fn probe(
 }
 
 /// Says so if no [`probe`] has shown that this standby reaches the archive.
-pub(super) fn unproved(instance: &Instance) -> Option<Warning> {
-    let is_found = Probe::read(instance) == Probe::Found;
-    (instance.config.is_on("archive_mode") && !is_found).then_some(Warning::ArchiveUnproved)
+pub(super) fn unproved(instance: &Instance) -> Result<Option<Warning>> {
+    let is_found = Probe::read(instance)? == Probe::Found;
+    Ok((instance.config.is_on("archive_mode") && !is_found).then_some(Warning::ArchiveUnproved))
 }
 
 /// Returns whether the archive is seen to have a file, with the same bytes.

@@ -91,6 +91,8 @@ pub(super) fn wait_for(
         overlay::write(instance, mode)?;
         return processes::reload(instance).map(|()| Reply::DONE);
     }
+    // Without a readable note every node counts as new, which is the strict way, and the note is
+    // written anew. An error here would leave commits waiting for a dead replica.
     let before = files::text(&note).unwrap_or_default();
     let before: Vec<String> = before.split_whitespace().map(str::to_owned).collect();
     // Waiting writers may have taken every connection, so they are released without one.

@@ -144,7 +144,7 @@ fn check_running(instance: &Instance, postmaster: &Postmaster, request: &Request
         return Ok(());
     };
     let differences = health::other_settings(&mut session, &mut primary)?;
-    let all = differences.into_iter().chain(archive::unproved(instance));
+    let all = differences.into_iter().chain(archive::unproved(instance)?);
     let warning = all.reduce(|first, second| Warning::Both(Box::new([first, second])));
     warning.map_or(Ok(()), |it| Err(Error::Warning(it)))
 }
