@@ -74,7 +74,9 @@ pub fn reason(reason: Reason, names: Names<'_>) -> String {
         }
         Reason::HeldBy(node) => format!("{} holds the group", name(node)),
         Reason::Unanswered => "no quorum supported the claim in time".to_owned(),
-        Reason::Standby => "the operator has put this node on standby for the group".to_owned(),
+        Reason::Standby => {
+            "the operator has put this node in standby mode for the group".to_owned()
+        }
         Reason::Failback(node) => {
             format!("the group is offered to its preferred node {}", name(node))
         }
@@ -215,7 +217,7 @@ fn forbidden(obstacle: &Obstacle, now: Instant) -> (String, Vec<String>) {
             ],
         ),
         Obstacle::Standby => (
-            "the operator has put this node on standby for the group".to_owned(),
+            "the operator has put this node in standby mode for the group".to_owned(),
             vec![
                 "no other live node can hold the group".to_owned(),
                 "the operator runs `lifesign takeover` on this node".to_owned(),
@@ -442,7 +444,7 @@ mod tests {
         for (given, expected) in [
             (Obstacle::NotInOrder, "the configuration does not allow the group on this node"),
             (Obstacle::Leaving, "this node is leaving the cluster"),
-            (Obstacle::Standby, "the operator has put this node on standby for the group"),
+            (Obstacle::Standby, "the operator has put this node in standby mode for the group"),
             (Obstacle::Disabled, "the operator has disabled the group on every node"),
             (
                 Obstacle::Maintenance(LATER),

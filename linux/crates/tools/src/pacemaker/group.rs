@@ -106,6 +106,7 @@ fn note_clone(it: &Resource<'_>, nodes: usize) {
         ));
     }
     if it.mode != Mode::Single {
-        it.outer.note(settled("These also run on a node that is on standby or has no quorum."));
+        it.outer
+            .note(settled("These also run on a node that is in standby mode or has no quorum."));
     }
 }

@@ -24,8 +24,8 @@ use crate::linux_ha::surroundings::{Network, Surroundings};
 const DIFFERENCES: &str = "Only the configuration was read: not the status section, and not \
     corosync.conf with its links and quorum device. Stop Pacemaker on all nodes before you start \
     lifesign on any. Four things differ in every cluster. A group runs as a whole or not at \
-    all. A node on standby still takes a group that no other node can, and takes all when \
-    `takeover` ends its standby. A group that has failed on all nodes is tried again. After a \
+    all. A node in standby mode still takes a group that no other node can, and takes all when \
+    `takeover` ends that mode. A group that has failed on all nodes is tried again. After a \
     start of all nodes, a group goes to the first that can take it. See from-pacemaker.md.";
 
 /// Everything that the configuration is made from.

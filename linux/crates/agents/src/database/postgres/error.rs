@@ -89,7 +89,7 @@ impl fmt::Display for Error {
             }
             Self::NotForced(name) => write!(f, "PostgreSQL runs without lifesign's {name}"),
             Self::CommitLowered { reset } => write!(f, "{LOWERED}; run `{reset}` on the primary"),
-            Self::Namesake { pid } => write!(f, "WAL sender {pid} has the name of a standby"),
+            Self::Namesake { pid } => write!(f, "WAL sender {pid} has the name of a replica"),
             Self::Paused => f.write_str("the replay of WAL is paused, which delays a failover"),
             Self::Unreplayed { bytes, note } => write!(
                 f,
@@ -132,7 +132,7 @@ impl Error {
             Self::NoReplication => "restore their defaults, and start PostgreSQL once by hand",
             Self::NotForced(_) => "lifesign restarts it, except in maintenance",
             Self::Namesake { .. } => {
-                "its receiver can acknowledge commits in the standby's place, so find it in \
+                "its receiver can acknowledge commits in the replica's place, so find it in \
                  pg_stat_replication and give it another application_name"
             }
             Self::Paused => "run `SELECT pg_wal_replay_resume()` here",

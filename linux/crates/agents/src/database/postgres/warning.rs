@@ -23,7 +23,7 @@ pub(crate) enum Warning {
     Both(Box<[Self; 2]>),
 }
 
-const RESTART: &str = "stop PostgreSQL on each standby, then move the group";
+const RESTART: &str = "stop PostgreSQL on each replica, then move the group";
 const REPLACED: &str = "the program has been replaced";
 const OTHER_SETTINGS: &str = "these settings differ from the primary's";
 const UNPROVED: &str = "no file has been fetched from the WAL archive here; that needs an archived \
@@ -78,7 +78,7 @@ impl fmt::Display for Warning {
                  running consumer, and here sync_replication_slots and hot_standby_feedback"
             ),
             Self::SlotAbandoned(name) => {
-                write!(f, "the unused slot {name} keeps WAL on this standby; drop it here")
+                write!(f, "the unused slot {name} keeps WAL on this replica; drop it here")
             }
             Self::RestartPending(names) => {
                 write!(f, "restart pending for {}; {RESTART}", names.join(", "))
