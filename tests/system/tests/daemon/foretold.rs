@@ -40,7 +40,7 @@ fn the_next_failure_does_what_was_foretold() {
 fn a_failover_in_maintenance_is_foretold() {
     trial::run(PROGRAM, Setup::pair(), |trial| {
         trial.begin();
-        trial.order("beta", &["maintenance", "on"]);
+        trial.order("beta", &["maintenance", "on", "--for", "1h"]);
         await_foretold(trial, "beta", "beta".into(), Value::Null, json!([]));
         trial.crash("alpha");
         trial.await_holder("beta");

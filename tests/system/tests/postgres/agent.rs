@@ -175,7 +175,8 @@ fn an_unreadable_note_is_no_good_news() {
         begin(site);
         run(site, "beta", "follow");
         site.shell("beta", &format!("install -m 0 /dev/null {DATA}.lifesign/archive-probe"));
-        expect_refusal(site, "beta", "validate-all", "archive-probe");
+        let (status, said) = attempt(site, "beta", "validate-all", "alpha");
+        assert!(status == 3 && said.contains("archive-probe"), "{status}: {said}");
         for replicas in ["beta", ""] {
             site.shell("alpha", &format!("chmod 0 {DATA}.lifesign/waiting"));
             assert_eq!(attempt(site, "alpha", "wait_for", replicas), (0, String::new()));
