@@ -50,8 +50,7 @@ pub(super) fn warnings(settings: &Config) -> Vec<String> {
     }
     if settings.clock_error < HONEST_CLOCK_ERROR {
         warn(
-            "clock_error below 0.06 %: ntpd may slew a clock by 0.05 %, chrony by more, and quartz \
-             drifts by 0.01 %",
+            "clock_error below 0.06 %: NTP may slew a clock by 0.05 % or more; quartz adds 0.01 %",
         );
     }
     if settings.groups.len() > lifesign_host::config::numbers::MOST_GROUPS {
