@@ -86,11 +86,12 @@ pub struct Options {
 /// # Errors
 /// Why the server does not start.
 pub fn run(options: Options) -> Result<(), WitnessError> {
-    let mut settings = WitnessSettings::load(&options.file).map_err(WitnessError::Settings)?;
+    let (mut settings, names) =
+        NodeNames::load_with_config(&options.file).map_err(WitnessError::Settings)?;
     settings.state_dir = options.state_dir.unwrap_or(settings.state_dir);
     settings.control = options.control.unwrap_or(settings.control);
     let account = Account::wanted().map_err(refused)?;
-    let mut server = Server::prepare(&settings, NodeNames::load(&options.file))?;
+    let mut server = Server::prepare(&settings, names)?;
     if let Some(account) = account {
         // No frame has been read yet. From here on, only the executor can open files.
         account.enter().map_err(refused)?;

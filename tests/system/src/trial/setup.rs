@@ -285,7 +285,7 @@ impl Setup {
         format!(
             "version = 1\nlisten = [\"0.0.0.0:6940\"]\nlongest_promise = \"{1}\"\n\
              state_dir = \"{0}\"\ncontrol = \"{0}/quorum.control\"\n\n[[cluster]]\n\
-             # nodes: alpha\nname = \"trial\"\nkey_file = \"{0}/key\"\nwitness = 1\n\
+             name = \"trial\"\nkey_file = \"{0}/key\"\nwitness = 1\n\
              heartbeat = \"100ms\"\ndead = \"500ms\"\n",
             directory.display(),
             self.longest_promise,

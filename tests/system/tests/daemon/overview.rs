@@ -177,6 +177,8 @@ fn members_are_shown_with_address_role_and_rehearsal() {
 #[test]
 fn the_witness_server_calls_a_node_by_its_name_or_else_by_its_address() {
     trial::run(PROGRAM, Setup::pair(), |trial| {
+        let file = std::fs::read_to_string(trial.cluster().directory().join("witness.toml"));
+        trial.write("witness.toml", &(file.unwrap() + "nodes = [\"alpha\"]\n"));
         trial.begin();
         await_said(trial, trial::WITNESS, "status", &["promised to alpha", "10.77.0.2 alive"]);
         trial.crash("alpha");

@@ -4,8 +4,8 @@
 //! version = 1
 //! listen = ["0.0.0.0:6940"]
 //! [[cluster]]
-//! # nodes: alpha, beta
 //! name = "web"
+//! nodes = ["alpha", "beta"]
 //! key_file = "/etc/lifesign/web.key"
 //! witness = 1              # which of that cluster's witnesses this is, from 1
 //! ```
@@ -65,8 +65,7 @@ impl WitnessSettings {
     /// # Errors
     /// Says why the file cannot be read, or every mistake in it. Nothing is touched.
     pub fn load(path: &Path) -> Result<Self, LoadError> {
-        let source = read(path)?;
-        Self::parse(&path.to_string_lossy(), &source).map_err(LoadError::Wrong)
+        NodeNames::load_with_config(path).map(|(config, _)| config)
     }
 
     /// Returns whether the file at `path` is meant for a quorum server, as far as one can tell: it
@@ -86,10 +85,10 @@ impl WitnessSettings {
     /// # Errors
     /// Every mistake in it, in the order of their places.
     pub fn parse(path: &str, source: &str) -> Result<Self, Mistakes> {
-        parse_with(path, source, Self::read_top)
+        NodeNames::parse_with_config(path, source).map(|(config, _)| config)
     }
 
-    fn read_top(mut top: Table<'_>, mistakes: &mut Mistakes) -> Option<Self> {
+    fn read_top(mut top: Table<'_>, mistakes: &mut Mistakes) -> Option<(Self, NodeNames)> {
         read_version(&mut top, mistakes);
         let listen = read_listen(&mut top, mistakes);
         let longest = top.parsed("longest_promise", mistakes, value::span);
@@ -98,23 +97,20 @@ impl WitnessSettings {
         }
         let control = top.parsed("control", mistakes, value::socket);
         let state_dir = top.parsed("state_dir", mistakes, value::path);
-        let clusters = read_clusters(&mut top, mistakes);
+        let (clusters, nodes) = read_clusters(&mut top, mistakes);
         top.finish(mistakes);
-        Some(Self {
+        let config = Self {
             listen,
             longest_promise: longest.map_or(NO_LIMIT, Spanned::into_inner),
             control: control.map_or_else(|| PathBuf::from(CONTROL), Spanned::into_inner),
             state_dir: state_dir.map_or_else(|| PathBuf::from(STATE_DIR), Spanned::into_inner),
             clusters,
-        })
+        };
+        Some((config, nodes))
     }
 }
 
-/// How a comment begins that lists names of nodes. It is no key, because earlier releases refuse a
-/// file with a key that they do not know.
-pub const NODES_COMMENT: &str = "nodes:";
-
-/// The names of nodes in the comments of a witness server's file, for display.
+/// The names of nodes in a witness server's file, for display.
 ///
 /// A frame has only a hash of its sender's name. So the order of the names does not matter, and an
 /// outdated one matches no node.
@@ -122,18 +118,32 @@ pub const NODES_COMMENT: &str = "nodes:";
 pub struct NodeNames(HashMap<MemberName, String>);
 
 impl NodeNames {
-    /// Reads those in the file at `path`. A file that cannot be read has none.
-    pub fn load(path: &Path) -> Self {
-        Self::parse(&read(path).unwrap_or_default())
+    /// Reads a witness server's file, and returns these names beside its configuration.
+    ///
+    /// # Errors
+    /// Says why the file cannot be read, or every mistake in it.
+    pub fn load_with_config(path: &Path) -> Result<(WitnessSettings, Self), LoadError> {
+        Self::parse_with_config(&path.to_string_lossy(), &read(path)?).map_err(LoadError::Wrong)
     }
 
-    pub fn parse(source: &str) -> Self {
-        let comments = source.lines().filter_map(|line| line.trim_start().strip_prefix('#'));
-        let lists = comments.filter_map(|it| it.trim_start().strip_prefix(NODES_COMMENT));
-        let names = lists.flat_map(|it| it.split([',', ' ', '\t'])).filter(|it| !it.is_empty());
-        // The hash of a node's name does not depend on its number.
-        let entry = |name: &str| Some((MemberName::of(NodeId::new(0)?, name), name.to_owned()));
-        Self(names.filter_map(entry).collect())
+    /// Does the same with the text `source`, which came from `path`.
+    ///
+    /// # Errors
+    /// Every mistake in it.
+    pub fn parse_with_config(
+        path: &str,
+        source: &str,
+    ) -> Result<(WitnessSettings, Self), Mistakes> {
+        parse_with(path, source, WitnessSettings::read_top)
+    }
+
+    fn read(&mut self, cluster: &mut Table<'_>, mistakes: &mut Mistakes) {
+        let texts = cluster.texts("nodes", mistakes).map(Spanned::into_inner).unwrap_or_default();
+        self.0.extend(texts.iter().filter_map(|text| {
+            let name = parsed_of(text, "nodes", mistakes, value::name)?.into_inner();
+            // The hash of a node's name does not depend on its number.
+            Some((MemberName::of(NodeId::new(0)?, &name), name))
+        }));
     }
 
     pub fn get(&self, hash: MemberName) -> Option<&str> {
@@ -199,10 +209,13 @@ fn socket_address(text: &str) -> Result<SocketAddr, Misfit> {
     Ok(address)
 }
 
-fn read_clusters(top: &mut Table<'_>, mistakes: &mut Mistakes) -> Vec<WitnessedCluster> {
+fn read_clusters(
+    top: &mut Table<'_>,
+    mistakes: &mut Mistakes,
+) -> (Vec<WitnessedCluster>, NodeNames) {
     let mut names = Names::new("cluster");
     let mut ids = HashMap::new();
-    let mut clusters = Vec::new();
+    let (mut clusters, mut nodes) = (Vec::new(), NodeNames::default());
     let tables = top.tables("cluster", MOST_CLUSTERS, mistakes);
     if tables.is_empty() {
         mistakes.add(top.span(), "the file has no `[[cluster]]`").hint("add one for each cluster");
@@ -230,6 +243,7 @@ fn read_clusters(top: &mut Table<'_>, mistakes: &mut Mistakes) -> Vec<WitnessedC
                 .add(place, "the dead time must be at least two heartbeats")
                 .label(format!("dead is {dead}, heartbeat is {heartbeat}"));
         }
+        nodes.read(&mut table, mistakes);
         table.finish(mistakes);
         let witness = u8::try_from(number - 1).ok().and_then(NodeId::witness);
         if let (Some(key_file), Some(witness)) = (key_file, witness) {
@@ -237,7 +251,7 @@ fn read_clusters(top: &mut Table<'_>, mistakes: &mut Mistakes) -> Vec<WitnessedC
             clusters.push(WitnessedCluster { name, key_file, witness, heartbeat, dead });
         }
     }
-    clusters
+    (clusters, nodes)
 }
 
 #[cfg(test)]

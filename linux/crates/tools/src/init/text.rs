@@ -2,7 +2,6 @@
 
 use std::path::Path;
 
-use lifesign_host::config::witness::NODES_COMMENT;
 use lifesign_net::virtual_ip::same_subnet;
 
 use super::plan::{End, Plan, Witness};
@@ -74,13 +73,11 @@ impl Plan {
         let all = if is_ipv4 { "0.0.0.0" } else { "[::]" };
         text.key("listen", &listed(&[format!("{all}:{PORT}")]));
         text.table("[[cluster]]");
-        text.remark("One for each cluster that it serves. Its status shows these names:");
-        // A line for each, because a long comment is wrapped.
-        for name in &self.names {
-            text.remark(&format!("{NODES_COMMENT} {name}"));
-        }
+        text.remark("One for each cluster that it serves.");
         text.key("name", &quoted(&self.cluster));
         text.key("key_file", &quoted(&self.key_file.display().to_string()));
+        text.remark("Only for display: without its name, a node is shown by its address.");
+        text.key("nodes", &listed(&self.names));
         text.into_text()
     }
 
@@ -276,11 +273,10 @@ mod tests {
 
     #[test]
     fn the_witness_server_gets_the_names_of_the_nodes() {
-        let mut plan = plan(quorum_server("10.77.0.9"));
-        plan.names = ["a", "b"].map(|letter| letter.repeat(64));
-        let names = NodeNames::parse(&with_cluster("#nodes: one, two", &plan.witness_text()));
+        let plan = plan(quorum_server("10.77.0.9"));
+        let (_, names) = NodeNames::parse_with_config("file", &plan.witness_text()).unwrap();
         let found = |name| names.get(MemberName::of(NodeId::new(1).unwrap(), name));
-        for name in ["one", "two", &plan.names[0], &plan.names[1]] {
+        for name in plan.names.iter().map(String::as_str) {
             assert_eq!(found(name), Some(name));
         }
         assert_eq!(found("three"), None);
