@@ -74,7 +74,7 @@ impl Key {
     #[cfg(not(lifesign_stub_tag))]
     #[must_use]
     pub fn derive(&self, purpose: &[u8]) -> Self {
-        let mut mac = self.mac();
+        let PreparedKey(mut mac) = self.prepare();
         mac.update(purpose);
         Self { secret: mac.finalize().into_bytes().into(), ..*self }
     }
@@ -87,34 +87,6 @@ impl Key {
         Self { secret: stub::derived(&self.secret, purpose), ..*self }
     }
 
-    #[cfg(not(lifesign_stub_tag))]
-    fn tag(&self, message: &[u8]) -> [u8; TAG_LEN] {
-        let mut mac = self.mac();
-        mac.update(message);
-        let mut tag = [0; TAG_LEN];
-        for (to, from) in tag.iter_mut().zip(mac.finalize().into_bytes()) {
-            *to = from;
-        }
-        tag
-    }
-
-    #[cfg(lifesign_stub_tag)]
-    fn tag(&self, message: &[u8]) -> [u8; TAG_LEN] {
-        stub::tag(&self.secret, message)
-    }
-
-    #[cfg(not(lifesign_stub_tag))]
-    fn verify(&self, message: &[u8], tag: &[u8; TAG_LEN]) -> bool {
-        let mut mac = self.mac();
-        mac.update(message);
-        mac.verify_truncated_left(tag).is_ok()
-    }
-
-    #[cfg(lifesign_stub_tag)]
-    fn verify(&self, message: &[u8], tag: &[u8; TAG_LEN]) -> bool {
-        stub::tag(&self.secret, message) == *tag
-    }
-
     /// Encrypts the body of `message`, and returns the tag.
     #[cfg(feature = "encryption")]
     fn encrypt(&self, message: &mut [u8]) -> [u8; TAG_LEN] {
@@ -123,14 +95,56 @@ impl Key {
     }
 
     #[cfg(not(lifesign_stub_tag))]
-    fn mac(&self) -> Hmac<Sha256> {
+    fn prepare(&self) -> PreparedKey {
         // HMAC pads a short key with zeros to the block length of its hash. A key that is padded
         // here cannot have a wrong length.
         let mut block = [0; BLOCK_LEN];
         for (to, from) in block.iter_mut().zip(self.secret) {
             *to = from;
         }
-        <Hmac<Sha256> as KeyInit>::new(&block.into())
+        PreparedKey(<Hmac<Sha256> as KeyInit>::new(&block.into()))
+    }
+
+    #[cfg(lifesign_stub_tag)]
+    fn prepare(&self) -> PreparedKey {
+        PreparedKey(self.secret)
+    }
+}
+
+/// HMAC's state after it has hashed a key. That is two of the five blocks of a heartbeat's tag.
+#[derive(Clone)]
+struct PreparedKey(
+    #[cfg(not(lifesign_stub_tag))] Hmac<Sha256>,
+    #[cfg(lifesign_stub_tag)] [u8; KEY_LEN],
+);
+
+#[cfg(not(lifesign_stub_tag))]
+impl PreparedKey {
+    fn tag(self, message: &[u8]) -> [u8; TAG_LEN] {
+        let Self(mut mac) = self;
+        mac.update(message);
+        let mut tag = [0; TAG_LEN];
+        for (to, from) in tag.iter_mut().zip(mac.finalize().into_bytes()) {
+            *to = from;
+        }
+        tag
+    }
+
+    fn verify(self, message: &[u8], tag: &[u8; TAG_LEN]) -> bool {
+        let Self(mut mac) = self;
+        mac.update(message);
+        mac.verify_truncated_left(tag).is_ok()
+    }
+}
+
+#[cfg(lifesign_stub_tag)]
+impl PreparedKey {
+    fn tag(self, message: &[u8]) -> [u8; TAG_LEN] {
+        stub::tag(&self.0, message)
+    }
+
+    fn verify(self, message: &[u8], tag: &[u8; TAG_LEN]) -> bool {
+        self.tag(message) == *tag
     }
 }
 
@@ -141,10 +155,33 @@ impl core::fmt::Debug for Key {
 }
 
 /// The keys that a member accepts, and the one with which it seals.
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone)]
 pub struct Keyring {
     keys: Vec<(KeyId, Key), MAX_KEYS>,
     signer: KeyId,
+    /// The key `signer`. Outside of a rotation, all frames in both directions use it.
+    prepared: Option<PreparedKey>,
+}
+
+impl PartialEq for Keyring {
+    fn eq(&self, other: &Self) -> bool {
+        (&self.keys, self.signer) == (&other.keys, other.signer)
+    }
+}
+
+impl Eq for Keyring {}
+
+impl core::hash::Hash for Keyring {
+    fn hash<H: core::hash::Hasher>(&self, state: &mut H) {
+        (&self.keys, self.signer).hash(state);
+    }
+}
+
+impl core::fmt::Debug for Keyring {
+    fn fmt(&self, formatter: &mut core::fmt::Formatter<'_>) -> core::fmt::Result {
+        let Self { keys, signer, prepared: _ } = self;
+        formatter.debug_struct("Keyring").field("keys", keys).field("signer", signer).finish()
+    }
 }
 
 impl Keyring {
@@ -162,28 +199,34 @@ impl Keyring {
         if times(signer) == 0 {
             return Err(KeyringError::NoSigner);
         }
-        Ok(Self { keys, signer })
+        Ok(Self::of(keys, signer))
+    }
+
+    fn of(keys: Vec<(KeyId, Key), MAX_KEYS>, signer: KeyId) -> Self {
+        let mut keyring = Self { keys, signer, prepared: None };
+        keyring.prepared = keyring.key(signer).map(Key::prepare);
+        keyring
     }
 
     /// Returns a keyring without a key. It accepts no tag, and nobody accepts its tags.
     pub(crate) const fn none() -> Self {
-        Self { keys: Vec::new(), signer: KeyId(0) }
+        Self { keys: Vec::new(), signer: KeyId(0), prepared: None }
     }
 
     /// Returns the same keys, each derived for `purpose`.
     #[must_use]
     pub fn derive(&self, purpose: &[u8]) -> Self {
-        let mut derived = self.clone();
-        for (_, key) in &mut derived.keys {
+        let mut keys = self.keys.clone();
+        for (_, key) in &mut keys {
             *key = key.derive(purpose);
         }
-        derived
+        Self::of(keys, self.signer)
     }
 
     /// Returns the same keys with `signer` in use, if that is one of them.
     #[must_use]
     pub fn with_signer(&self, signer: KeyId) -> Option<Self> {
-        self.key(signer).map(|_| Self { keys: self.keys.clone(), signer })
+        Some(Self { keys: self.keys.clone(), signer, prepared: Some(self.prepared(signer)?) })
     }
 
     /// Returns the secret bytes of the keys, to be stored on a dongle.
@@ -206,14 +249,14 @@ impl Keyring {
     /// [sealed](Self::seal).
     #[must_use]
     pub fn tag(&self, message: &[u8]) -> [u8; TAG_LEN] {
-        self.key(self.signer).map_or([0; TAG_LEN], |key| key.tag(message))
+        self.prepared(self.signer).map_or([0; TAG_LEN], |key| key.tag(message))
     }
 
     /// Returns whether `tag` is the signature of `message` under the key `id`, or `None` if there
     /// is no such key. The time this takes does not depend on where tags differ.
     #[must_use]
     pub fn verify(&self, id: KeyId, message: &[u8], tag: &[u8; TAG_LEN]) -> Option<bool> {
-        Some(self.key(id)?.verify(message, tag))
+        Some(self.prepared(id)?.verify(message, tag))
     }
 
     /// Returns whether there is a key `id`, and it encrypts.
@@ -256,8 +299,13 @@ impl Keyring {
             return if is_right { Ok(room) } else { Err(OpenError::Tag) };
         }
         #[cfg(not(feature = "encryption"))]
-        let (_, _) = (header, room);
+        let (_, _, _) = (key, header, room);
+        let key = self.prepared(id).ok_or(OpenError::Key)?;
         if key.verify(message, tag) { Ok(body) } else { Err(OpenError::Tag) }
+    }
+
+    fn prepared(&self, id: KeyId) -> Option<PreparedKey> {
+        if id == self.signer { self.prepared.clone() } else { self.key(id).map(Key::prepare) }
     }
 
     fn key(&self, id: KeyId) -> Option<&Key> {

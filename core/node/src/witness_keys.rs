@@ -11,7 +11,7 @@ use alloc::vec::Vec;
 
 use lifesign_core::auth::{HEAD_LEN, KeyId, Keyring, TAG_LEN};
 use lifesign_core::engine::Engine;
-use lifesign_core::frame::{self, Frame, LinkClass, MAX_FRAME_LEN, Progress};
+use lifesign_core::frame::{self, Frame, FrameError, LinkClass, MAX_FRAME_LEN, Progress};
 use lifesign_core::member::{AcceptedFrame, Rejected};
 use lifesign_core::node::{MemberName, NodeId, NodeSet};
 use lifesign_core::peer::Stale;
@@ -122,14 +122,15 @@ impl WitnessKeys {
         let frame = relayed.map_or(bytes, |(frame, _)| frame);
         for (witness, keys) in self.keys.iter().filter(|it| it.1.ids().any(|id| id == header.key)) {
             let to = (engine.member().keyring(), derived_id(header.key, *witness));
-            if reseal(frame, keys, to, room).is_none() {
+            let read = frame::read(frame, header.cluster, keys);
+            let has_right_tag = matches!(read, Ok(_) | Err(FrameError::Body));
+            if !has_right_tag || reseal(frame, keys, to, room).is_none() {
                 continue;
             }
             if let Some(((_, tag), place)) = relayed.zip(room.last_chunk_mut()) {
                 *place = *tag;
                 return Arrival::Opened;
             }
-            let read = frame::read(frame, header.cluster, keys);
             let is_vote = read.as_ref().is_ok_and(|frame| is_vote_of(frame, *witness));
             return if is_vote { Arrival::Opened } else { Arrival::Forbidden };
         }
@@ -172,7 +173,8 @@ fn is_vote_of(frame: &Frame, witness: NodeId) -> bool {
     frame.header.sender == witness && has_no_orders && is_modest
 }
 
-/// Writes `frame`, if one of the keys `from` has sealed it, into `room` under another key.
+/// Writes `frame` into `room` under another key. The caller must know that one of the keys `from`
+/// has sealed it: a signature is not verified again.
 fn reseal(
     frame: &[u8],
     from: &Keyring,
@@ -182,7 +184,10 @@ fn reseal(
     let (message, tag) = frame.split_last_chunk::<TAG_LEN>()?;
     let (mut head, mut plain) = (*message.first_chunk::<HEAD_LEN>()?, Room::new());
     let old = KeyId(core::mem::replace(&mut head[KEY_AT], id.0));
-    let body = from.open(old, message, tag, &mut plain).ok()?;
+    let body = match from.encrypts(old) {
+        true => from.open(old, message, tag, &mut plain).ok()?,
+        false => message.get(HEAD_LEN..)?,
+    };
     room.clear();
     room.extend_from_slice(&head).and_then(|()| room.extend_from_slice(body)).ok()?;
     let tag = to.with_signer(id)?.seal(room);

@@ -89,6 +89,19 @@ fn a_derived_key_votes_and_says_nothing_else() {
 }
 
 #[test]
+fn a_damaged_vote_does_not_get_the_tag_of_the_cluster() {
+    for gate in Gate::both_kinds() {
+        let vote = gate.frame(&gate.derived, |_| {});
+        for at in 0..vote.len() {
+            let (mut damaged, mut room) = (vote.clone(), Room::new());
+            damaged[at] ^= 1;
+            assert_eq!(gate.keys.open(&damaged, &gate.engine, &mut room), Arrival::Plain, "{at}");
+            assert!(room.is_empty(), "{at}");
+        }
+    }
+}
+
+#[test]
 fn a_dongle_relays_frames_that_it_cannot_change() {
     fn of_server(said: &mut Said) {
         (said.0.class, said.0.sender) = (LinkClass::Serial, server());

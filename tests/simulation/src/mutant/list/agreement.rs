@@ -67,6 +67,15 @@ pub(super) const MUTANTS: &[Mutant] = &[
         }],
     ),
     caught(
+        "unverified-frame-resealed",
+        "Only a frame with a right tag under a derived key is sealed with the cluster's key.",
+        &[Change {
+            file: "core/node/src/witness_keys.rs",
+            find: "Ok(_) | Err(FrameError::Body)",
+            replace: "Ok(_) | Err(FrameError::Body | FrameError::Tag)",
+        }],
+    ),
+    caught(
         "dongle-changes-frames",
         "A relayed frame needs the tag that its server has made.",
         &[Change {
