@@ -76,9 +76,9 @@ const STM32F405: Layout = Layout {
     store: Some(0x0800_c000..0x0802_0000),
     more: "_stext = _store_end;",
     stack: 0x2000_0000,
-    stack_len: 50 << 10,
-    data: 0x2000_c800,
-    data_len: 44 << 10,
+    stack_len: 48 << 10,
+    data: 0x2000_c000,
+    data_len: 46 << 10,
     kept: 0x2001_7800,
     kept_len: 1 << 10,
 };
