@@ -54,6 +54,7 @@ mod keys;
 mod leaving;
 mod link_trial;
 mod loading;
+mod namesakes;
 mod news;
 mod node;
 mod node_config;

@@ -16,6 +16,7 @@ use lifesign_os::realtime::Obtained;
 use super::alert::Alert;
 use super::everywhere::Everywhere;
 use super::journal::Journal;
+use super::namesakes::Namesakes;
 use super::node_config::{action_fingerprint, everywhere_fingerprint, fingerprint};
 use super::quorum_disk::QuorumDisk;
 
@@ -28,6 +29,7 @@ pub(super) struct Node {
     // Not on the stack, where each copy would stay locked in memory.
     pub(super) core: Box<lifesign_node::Node<Recorded>>,
     pub(super) witness_keys: WitnessKeys,
+    pub(super) namesakes: Namesakes,
     pub(super) quorum_disk: QuorumDisk,
     pub(super) everywhere: Everywhere,
     pub(super) journal: Journal,

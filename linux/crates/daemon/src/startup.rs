@@ -227,6 +227,7 @@ fn run_node(
         id,
         core,
         witness_keys,
+        namesakes: Default::default(),
         quorum_disk,
         started: now,
         now,

@@ -1,6 +1,7 @@
 //! Frames to and from witnesses with [derived keys](lifesign_node::witness_keys), and the lookup of
 //! witnesses that have DNS names.
 
+use lifesign_core::member::Rejected;
 use lifesign_core::node::{LinkId, NodeSet};
 use lifesign_core::time::{Duration, Instant};
 use lifesign_host::config::LinkKind;
@@ -25,6 +26,9 @@ impl Node {
         let frame = if arrival == Arrival::Opened { &room } else { bytes };
         let heard = self.core.handle_frame(link, frame, clock::now());
         self.witness_keys.note((bytes, arrival), &heard, self.core.engine());
+        if heard == Err(Rejected::OwnId) {
+            self.namesakes.note(link, frame, self.core.engine());
+        }
         Verdict::of(&heard)
     }
 

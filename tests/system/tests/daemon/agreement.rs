@@ -390,6 +390,40 @@ fn a_server_joins_though_its_program_was_deleted() {
     });
 }
 
+/// Beta's position in its file is the number that gamma has.
+#[test]
+fn a_new_node_is_no_impostor() {
+    trial::run(PROGRAM, Setup::three(), |trial| {
+        let three = fs::read_to_string(trial.settings()).unwrap();
+        for name in ["alpha", "gamma"] {
+            trial.write(&format!("{name}.toml"), &without_node(&three, "beta"));
+            trial.start_with(name, &path(trial, name));
+        }
+        trial.await_that("it is held", |trial| trial.holder(0).is_some());
+        apply(trial, "alpha", &three, &[]);
+        trial.start("beta");
+        trial.await_that("beta has the configuration", |trial| epoch(trial, "beta") == 1);
+        trial.expect_throughout(4000, "gamma sees no impostor", |trial| {
+            !trial.has_alert_of("gamma", &[AlertKind::Impostor])
+        });
+    });
+}
+
+#[test]
+fn another_machine_with_the_name_of_a_node_is_an_impostor() {
+    trial::run(PROGRAM, Setup::three(), |trial| {
+        trial.start("alpha");
+        let two = without_node(&fs::read_to_string(trial.settings()).unwrap(), "gamma");
+        trial.write("gamma.toml", &two.replace("\"10.77.0.1\"", "\"10.77.0.3\""));
+        let script = "#!/bin/sh\nexec \"$1\" run \"$3\" --node alpha \"$6\" \"$7\" \"$8\" \"$9\"\n";
+        trial.write_script("as-alpha", script);
+        let wrapper = trial.cluster().directory().join("as-alpha");
+        trial.cluster_mut().set_wrapper(&wrapper);
+        trial.start_with("gamma", &path(trial, "gamma"));
+        trial.await_that("alpha notices", |it| it.has_alert_of("alpha", &[AlertKind::Impostor]));
+    });
+}
+
 #[test]
 fn a_quorum_server_that_promises_too_little_is_told_until_it_is_corrected() {
     trial::run(PROGRAM, Setup::pair(), |trial| {

@@ -46,25 +46,25 @@ pub(super) fn look_at_redundancy(node: &mut Node) {
     node.replace_alerts(|alert| matches!(alert, Alert::Redundancy(_)), lost_redundancy(node));
 }
 
-/// How many frames in this node's name had arrived on each link at the last look: its own, and
-/// those of somebody else.
+/// How many of this node's own frames had come back on each link at the last look.
 #[derive(Debug, Default)]
-pub(super) struct OwnFrames([[u64; 2]; MAX_LINKS]);
+pub(super) struct OwnFrames([u32; MAX_LINKS]);
 
 impl OwnFrames {
-    /// Raises an alert for each link on which more of them have arrived.
+    /// Raises an alert for each link on which more of them have arrived, or frames of another
+    /// daemon in this node's name.
     pub(super) fn look(&mut self, node: &mut Node) {
         for (link, known) in LinkId::all().zip(&mut self.0) {
-            let rejected = node.engine().member().counters(link).rejected;
-            let count = |kind: Rejected| rejected.get(kind.kind().0).map_or(0, |it| u64::from(*it));
-            let before = std::mem::replace(known, [Rejected::Loop, Rejected::OwnId].map(count));
-            let name = node.settings.links.get(link.index()).filter(|_| before != *known);
+            let count = node.engine().member().counters(link).rejected[Rejected::Loop.kind().0];
+            let is_loop = std::mem::replace(known, count) != count;
+            let has_impostor = node.namesakes.take_impostor(link, node.core.engine());
+            let name = node.settings.links.get(link.index()).filter(|_| is_loop || has_impostor);
             let Some(name) = name.map(|link| link.name.clone()) else { continue };
-            if known[0] != before[0] {
+            if is_loop {
                 let text = format!("link {name} is a loop: this node's own frames come back");
                 node.alert_event(Alert::Loop(link), text);
             }
-            if known[1] != before[1] {
+            if has_impostor {
                 let me = node.name();
                 let text =
                     format!("link {name}: another daemon or another host sends frames as {me}");
