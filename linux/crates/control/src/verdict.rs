@@ -11,6 +11,7 @@ use serde::Serialize;
 use crate::report::evidence::{EvidenceReport, State};
 use crate::report::witness::WitnessReport;
 use crate::report::{GroupReport, GroupRole, IpSideReport, NodeState, PeerState, Status};
+use crate::summary::holding::may_miss_holder;
 
 /// The state of the cluster in one word.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
@@ -99,6 +100,8 @@ pub fn judge(report: &Status) -> (Health, String) {
             let first = &report.groups[groups[0]];
             let role = || format!(" ({me} is {})", first.role.word());
             let why = first.obstacle.as_ref().map_or_else(role, |it| format!(": {it}"));
+            let doubt = may_miss_holder(report).then(|| format!(", as far as {me} can tell"));
+            let why = doubt.unwrap_or_default() + &why;
             (Health::Down, format!("no node holds {}{why}", names(&groups)))
         }
         Verdict::Degraded(problems) => {

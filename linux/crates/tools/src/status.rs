@@ -12,12 +12,14 @@ pub(crate) mod members;
 pub mod witness;
 
 use core::fmt::Write;
+use std::collections::BTreeSet;
 
 use lifesign_control::protocol::Picture;
 use lifesign_control::report::{
     Course, FailuresReport, GroupReport, GroupRole, IpSideReport, NodeStateExt, RecordingReport,
     RestartsReport, ServiceReportExt, Status,
 };
+use lifesign_control::summary::holding::holder_word;
 use lifesign_control::verdict::{HealthExt, judge_witness};
 use lifesign_os::text::{Page, Paint, WIDTH, span, times, wrap, wrap_to};
 
@@ -108,13 +110,24 @@ fn head(report: &Status, page: Page, detail: Detail) -> String {
     text
 }
 
-/// Returns the width of a column for `words`, its heading and a gap, at most `most`.
+/// Returns the width of a column for `words`, its heading and a gap. Words are cut to `most`,
+/// unless two of them would then look alike.
 pub(super) fn column<'a>(
     heading: &str,
     words: impl Iterator<Item = &'a str>,
     most: usize,
 ) -> usize {
-    words.map(|word| word.chars().count()).fold(heading.len(), usize::max).min(most) + 2
+    let words: BTreeSet<&str> = words.collect();
+    let long = || words.iter().filter(|word| word.chars().count() > most);
+    let cut: BTreeSet<String> = long().map(|word| Page::PLAIN.fit(word, most)).collect();
+    let widest = words.iter().map(|word| word.chars().count()).fold(heading.len(), usize::max);
+    2 + if cut.len() < long().count() { widest } else { widest.min(most) }
+}
+
+/// Returns the width of the column of holders, in which any node of a group may stand.
+pub(super) fn holder_column(report: &Status, most: usize) -> usize {
+    let nodes = report.groups.iter().flat_map(|group| &group.nodes).map(String::as_str);
+    column("HOLDER", report.groups.iter().map(|it| holder_word(report, it)).chain(nodes), most)
 }
 
 /// Writes a row of a table: `cells` that take `width` columns, and a `last` one that is wrapped.
@@ -131,13 +144,12 @@ fn write_groups(text: &mut String, report: &Status, page: Page, detail: Detail) 
         return;
     }
     let names = column("GROUP", report.groups.iter().map(|group| group.name.as_str()), 16);
-    let holders = report.groups.iter().filter_map(|group| group.holder.as_deref());
-    let holders = column("HOLDER", holders, 16);
+    let holders = holder_column(report, 16);
     let heading = format!("{:names$}{:holders$}{:14}ADDRESSES", "GROUP", "HOLDER", "SINCE");
     let _ = writeln!(text, "{}", page.paint(Paint::Heading, &heading));
     for group in &report.groups {
         let name = page.fit(&group.name, names - 2);
-        let holder = page.fit(group.holder.as_deref().unwrap_or("nobody"), holders - 2);
+        let holder = page.fit(holder_word(report, group), holders - 2);
         let holder = match (&group.holder, group.role) {
             (_, GroupRole::Stuck) => page.paint(Paint::Bad, &holder),
             (None, _) => page.paint(Paint::Bad, &holder),
@@ -163,6 +175,9 @@ fn write_groups(text: &mut String, report: &Status, page: Page, detail: Detail) 
 
 /// Writes the failures, health checks, replicas and services of a group.
 fn write_below_group(text: &mut String, report: &Status, group: &GroupReport, detail: Detail) {
+    if detail.is_verbose() && group.addresses.len() > 1 {
+        text.push_str(&wrap("    addresses ", &group.addresses.join(", ")));
+    }
     text.extend(evidence::standbys(report, &group.name));
     if let Some(failures) = &group.failures {
         text.push_str(&wrap("    failures  ", &failures_text(&group.name, failures)));

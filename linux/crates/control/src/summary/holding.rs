@@ -1,7 +1,19 @@
 //! Since when a group has its holder, and why.
 
 use crate::explain::UNHELD;
-use crate::report::{GroupReport, Status};
+use crate::report::{GroupReport, PeerKind, PeerState, Status};
+
+/// Returns whether a node that the reporting one does not hear could have a quorum.
+pub(crate) fn may_miss_holder(report: &Status) -> bool {
+    let mut nodes = report.peers.iter().filter(|peer| peer.kind != PeerKind::Witness);
+    !report.quorum.have && nodes.any(|it| !matches!(it.state, PeerState::Alive | PeerState::Left))
+}
+
+/// Returns the name of a group's holder for a table, or the word for there being none.
+pub fn holder_word<'r>(report: &Status, group: &'r GroupReport) -> &'r str {
+    let none = if may_miss_holder(report) { "unknown" } else { "nobody" };
+    group.holder.as_deref().unwrap_or(none)
+}
 
 /// What the reporting node knows of the last change of a holder.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

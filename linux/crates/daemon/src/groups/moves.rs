@@ -44,6 +44,8 @@ pub(super) struct Moves {
     ended: Option<Instant>,
     /// Whether this node has seen that end, and all since then.
     is_watched: bool,
+    /// When the group could first have been claimed. The wait until then is no outage.
+    claimable: Option<Instant>,
     takeovers: Takeovers,
 }
 
@@ -108,9 +110,11 @@ impl Moves {
 
     /// Tells the timeline what has changed since the last look.
     fn note(&mut self, id: GroupId, timeline: &mut Timeline, node: &Node) {
+        let settled = node.now.max(node.started + node.settings.timing.settle);
+        let claimable = *self.claimable.get_or_insert(settled);
         let seen = match self.holder {
             Some((holder, boot, None)) => Seen::Node(holder, boot),
-            _ if node.now.since(self.ended.unwrap_or(node.started)) < TAKEOVER => return,
+            _ if node.now.since(self.ended.unwrap_or(claimable)) < TAKEOVER => return,
             _ if outlook::is_unheld(node.engine(), id) => Seen::Nobody,
             _ => Seen::Unknown,
         };

@@ -17,9 +17,9 @@ pub(crate) fn report(advice: Advice, settings: &Config, file: &Path) -> AdviceRe
             "no link of this node is up: repair its interface or address, or correct them in \
              {file} and reload lifesign"
         ),
-        Remedy::StopOrAdd => "this node is not in the active configuration: stop lifesign here; \
-                              to add it again, empty its state_dir, and apply a file with it on a \
-                              member"
+        Remedy::StopOrAdd => "this node is not in the active configuration: if it was renamed, \
+                              restart lifesign under the new name; else stop lifesign here; to add \
+                              it again, empty its state_dir, and apply a file with it on a member"
             .to_owned(),
         Remedy::MendStop => format!(
             "a service does not stop on {names}: end it by hand, or correct its `stop` and reload \

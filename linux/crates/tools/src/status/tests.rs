@@ -143,13 +143,14 @@ fn bad_day() -> Status {
 #[test]
 fn a_bad_day() {
     let expected = "\
-DOWN: no node holds mail: the claim has no quorum: it lacks the vote of beta and
-      quorum
+DOWN: no node holds mail, as far as alpha can tell: the claim has no quorum: it
+      lacks the vote of beta and quorum
 cluster web, seen from alpha (online, up 3 days 4 h)
 
-GROUP  HOLDER  SINCE         ADDRESSES
-www    alpha   2 h 03 min    10.77.0.100/24
-mail   nobody  4.1 s         10.77.0.100/24 and 1 more
+GROUP  HOLDER   SINCE         ADDRESSES
+www    alpha    2 h 03 min    10.77.0.100/24
+mail   unknown  4.1 s         10.77.0.100/24 and 1 more
+    addresses 10.77.0.100/24, fd00::100/64
 
 MEMBER  STATE      ADDRESS  ROLE
 alpha   this node  -        holds www; standby for mail
@@ -253,6 +254,18 @@ fn the_page_is_no_wider_than_a_screen() {
         }
         assert_eq!(text.is_ascii(), page.is_ascii);
     }
+}
+
+#[test]
+fn long_names_that_begin_alike_are_not_cut() {
+    let mut report = good();
+    let names = ["02", "03"].map(|end| format!("web-frontend-eu-central-{end}"));
+    [report.node, report.peers[0].name] = names.clone();
+    report.groups[0].holder = Some(names[1].clone());
+    report.groups[0].nodes = names.to_vec();
+    let text = render(&report, Page::PLAIN, Detail::Brief);
+    assert!(text.lines().any(|it| it.starts_with("www") && it.contains(&names[1])), "{text}");
+    assert!(!text.contains('~'), "{text}");
 }
 
 #[test]

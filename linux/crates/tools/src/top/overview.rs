@@ -1,13 +1,14 @@
 //! The first screen: the verdict, who holds what, the next failure, members, and the last moves.
 
 use lifesign_control::report::{GroupReport, GroupRole, Status};
+use lifesign_control::summary::holding::holder_word;
 use lifesign_control::summary::member::Member;
 use lifesign_control::summary::{Holding, Summary};
 use lifesign_os::text::{Page, Paint, span};
 
 use super::line::{Line, wrapped};
 use crate::status::members::{address_column, mark};
-use crate::status::{column, evidence};
+use crate::status::{column, evidence, holder_column};
 
 /// The longest name of a group or member that is shown whole.
 const NAME_LEN: usize = 16;
@@ -66,14 +67,13 @@ pub(super) fn lines(report: &Status, chosen: usize, page: Page, width: usize) ->
 fn add_groups(lines: &mut Vec<Line>, report: &Status, chosen: usize, page: Page) {
     let names = report.groups.iter().map(|group| group.name.as_str());
     let names = column("GROUP", names, NAME_LEN);
-    let holders = report.groups.iter().filter_map(|group| group.holder.as_deref());
-    let holders = column("HOLDER", holders, NAME_LEN);
+    let holders = holder_column(report, NAME_LEN);
     let heading = format!("  {:names$}{:holders$}{:14}WHY", "GROUP", "HOLDER", "SINCE");
     lines.push(Line::painted(Paint::Heading, &heading));
     for (number, group) in (1..).zip(&report.groups) {
         let mark = if number == chosen { "> " } else { "  " };
         let mut line = Line::from(format!("{mark}{}  ", page.fit(&group.name, names - 2)).as_str());
-        let holder = group.holder.as_deref().unwrap_or("nobody");
+        let holder = holder_word(report, group);
         line.add(Some(paint(group)), page.fit(holder, holders - 2));
         let (since, why) = match Holding::new(report, group) {
             Some(known) => (span(known.since_ms), known.why.to_owned()),

@@ -4,6 +4,7 @@ use core::fmt::Write;
 
 use lifesign_control::report::evidence::EvidenceReport;
 use lifesign_control::report::{Course, GroupReport, GroupRole, NodeStateExt, PeerReport, Status};
+use lifesign_control::summary::holding::holder_word;
 use lifesign_control::summary::member::Member;
 use lifesign_control::summary::{Holding, Summary};
 use lifesign_os::clock;
@@ -94,7 +95,7 @@ fn write_groups(html: &mut String, report: &Status) {
             None if group.disabled => (Mark::Warning, " (disabled)"),
             None => (Mark::Bad, ""),
         };
-        let (class, holder) = (mark.class(), group.holder.as_deref().unwrap_or("nobody"));
+        let (class, holder) = (mark.class(), holder_word(report, group));
         let (since, why) = match Holding::new(report, group) {
             Some(known) => (format!("for {}", span(known.since_ms)), known.why.to_owned()),
             None => (String::new(), format!("{holder} shows the reason on its own page")),

@@ -40,7 +40,8 @@ pub(super) fn write(html: &mut String, report: &Status, history: &History, now_m
     }
     let mut moves: Vec<(u64, String)> = groups.iter().flat_map(|it| lines(&it.1)).collect();
     moves.retain(|(at_ms, _)| *at_ms >= last(age_ms).start);
-    moves.sort_by_key(|(at_ms, _)| core::cmp::Reverse(*at_ms));
+    moves.sort_by_key(|(at_ms, _)| *at_ms);
+    moves.reverse();
     let items: Vec<String> = moves.iter().map(|(at_ms, line)| move_item(*at_ms, line)).collect();
     list::write(html, "history", &items, SHOWN);
     html.push_str("</section>");
@@ -104,8 +105,7 @@ fn availability(periods: &[Period<'_>], window_ms: u64) -> String {
     if outage_ms > 0 {
         let _ = write!(text, ", outage {}", span(outage_ms));
     }
-    // The groups of a new cluster begin a moment apart.
-    if let unknown_ms @ 1000.. = window_ms.saturating_sub(known_ms) {
+    if let unknown_ms @ 1.. = window_ms.saturating_sub(known_ms) {
         let _ = write!(text, "; another {} not known", span(unknown_ms));
     }
     text
@@ -113,12 +113,13 @@ fn availability(periods: &[Period<'_>], window_ms: u64) -> String {
 
 fn bar((group, entries): &Group<'_>, nodes: &[&str], window: &Range<u64>) -> String {
     let (mut periods, window_ms) = (periods(entries, window), window.end - window.start);
+    let age_ms = entries.first().map_or(0, |first| window.end.saturating_sub(first.at_ms));
     let mut html = format!(
         "<li><p class=\"ends\"><b>{0}</b> <small>{1}</small></p><svg class=\"bar\" role=\"img\" \
          aria-label=\"holders of {0}\" viewBox=\"0 0 {WIDTH} 6\" preserveAspectRatio=\"none\">\
          <rect class=\"unknown\" width=\"{WIDTH}\" y=\"1\" height=\"4\"/>",
         Text(group),
-        availability(&periods, window_ms)
+        availability(&periods, window_ms.min(age_ms))
     );
     let place = |at_ms: u64| (at_ms - window.start) * WIDTH / window_ms;
     // Outages lie on top, and are taller than the rest.
@@ -141,13 +142,13 @@ fn bar((group, entries): &Group<'_>, nodes: &[&str], window: &Range<u64>) -> Str
 
 /// Returns the time and the HTML of each move among the entries of one group.
 fn lines(entries: &[&Entry]) -> Vec<(u64, String)> {
-    let (mut lines, mut before) = (Vec::new(), None);
+    let (mut lines, mut before, mut was_unheld) = (Vec::new(), None, false);
     for entry in entries {
         let way = match (&entry.holder, before) {
             (Holder::Unknown, _) => continue,
             (Holder::Nobody, _) => "has no holder".to_owned(),
             (Holder::Node(to), Some(from)) if from != to => format!("{from} → {to}"),
-            (Holder::Node(_), Some(_)) if entry.outage_ms.is_none() => continue,
+            (Holder::Node(_), Some(_)) if entry.outage_ms.is_none() && !was_unheld => continue,
             (Holder::Node(to), Some(_)) => format!("back on {to}"),
             (Holder::Node(to), None) => format!("on {to}"),
         };
@@ -156,7 +157,7 @@ fn lines(entries: &[&Entry]) -> Vec<(u64, String)> {
             None if before.is_some() && node(entry).is_some() => "outage not known".to_owned(),
             None => String::new(),
         };
-        before = node(entry).or(before);
+        (before, was_unheld) = (node(entry).or(before), entry.holder == Holder::Nobody);
         let colon = if entry.why.is_empty() { "" } else { ": " };
         let (group, way, why) = (Text(&entry.group), Text(&way), Text(&entry.why));
         let line = format!("<span><b>{group}</b> {way}{colon}{why}</span> <small>{outage}</small>");
@@ -215,6 +216,14 @@ mod tests {
         ] {
             assert!(html.contains(part), "{part}: {html}");
         }
+    }
+
+    #[test]
+    fn the_return_of_a_holder_is_listed_above_its_loss() {
+        let entries =
+            [(1000, on("alpha"), None), (5000, Holder::Nobody, None), (5000, on("alpha"), None)];
+        let html = page(&entries, 9000);
+        assert!(html.find("back on alpha").unwrap() < html.find("has no holder").unwrap());
     }
 
     #[test]
