@@ -2,6 +2,7 @@
 
 mod changeover;
 mod differential;
+mod outage;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;

@@ -95,7 +95,7 @@ impl Case {
 }
 
 impl Site {
-    fn import(&self) -> String {
+    pub(super) fn import(&self) -> String {
         let addresses =
             self.nodes.iter().zip(1..).map(|(node, at)| format!("--address {node}=10.77.0.{at}"));
         let options = addresses.collect::<Vec<_>>().join(" ");
@@ -128,7 +128,7 @@ impl Site {
     }
 
     /// Crashes a machine, which loses its services and virtual IPs.
-    fn crash(&mut self, node: &str) {
+    pub(super) fn crash(&mut self, node: &str) {
         self.trial.crash(node);
         self.pacemakers.remove(node);
         self.trial.run_on(node, "ip address flush dev eth0 to 10.77.0.96/28");
