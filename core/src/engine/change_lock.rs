@@ -131,6 +131,8 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
             return;
         }
         let clear = *self.settings.lock.clear_since.get_or_insert(self.now);
+        // Claims that have split the votes end together. Without turns they would do so for ever.
+        let clear = if self.has_rules_of_0_2 { clear } else { clear.max(self.settings.lock.retry) };
         let before = self.member.peers.alive().iter().filter(|node| *node < self.config.me);
         let turn = clear + heartbeat.times(before.fold(0, |count, _| count + 1));
         let largest = self.settings.lock.largest.max(self.member.voter.largest_token(LOCK));
