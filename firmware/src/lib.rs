@@ -33,7 +33,7 @@
 //! cargo test                in firmware/: the library's stories, on the host
 //! ```
 //!
-//! `firmware/build` names all that it needs. `linux/docs/dongle.md` has wiring, flashing and sizes.
+//! `firmware/build` names all that it needs. `linux/docs/dongle.md` has wiring and flashing.
 //! `tests/pico` runs the Pico's image in an emulator.
 //!
 //! # Under QEMU

@@ -212,7 +212,7 @@ fn a_full_journal_refuses_until_it_may_erase_or_starts() {
     assert_eq!(write(&mut store, refused, Erase::Forbidden), Ok(()));
 }
 
-/// The figures of the page on the dongle.
+/// The figures of the page on measurements.
 #[test]
 fn ten_busy_years_erase_an_area_so_often() {
     use lifesign_core::change::{Next, Version};
