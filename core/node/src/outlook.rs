@@ -132,6 +132,8 @@ pub(crate) struct Rehearsed {
     pub(crate) avoided: u32,
     /// Whether it is this node, and cannot serve the group.
     pub(crate) is_unable: bool,
+    /// Whether it does not take the group while it is unready, even as the last node.
+    pub(crate) needs_readiness: bool,
 }
 
 type Rehearsals<'r> = &'r dyn Fn(GroupId, NodeId) -> Rehearsed;
@@ -205,6 +207,7 @@ fn choose(
             .or_else(|| is_impaired.then_some(Doubt::Impaired));
         let is_last = doubt.is_some() || is_standby;
         let rank = if is_last { (1, 0, 0) } else { (0, lost_weight, rehearsed.avoided) };
+        let rank = (!is_ready && rehearsed.needs_readiness, rank);
         let open = rehearsed.is_open.then_some(Doubt::Impaired);
         able.push((rank, server, doubt.or(unfenced).or(open)));
     }

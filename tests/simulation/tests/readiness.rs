@@ -4,6 +4,7 @@ use lifesign_core::engine::Obstacle;
 use lifesign_core::group::{Failback, Reason};
 use lifesign_core::time::Duration;
 use lifesign_node::actions::State::{self, Backup, Fault as Failed, Master};
+use lifesign_node::outlook::Outlook;
 use lifesign_tests::fault::{Fault, Order};
 use lifesign_tests::story::{MS, expect_holder, group};
 use lifesign_tests::world::{Setup, World};
@@ -164,4 +165,22 @@ fn no_action_for_master_begins_on_a_server_that_has_lost_the_group() {
         assert!(masters.all(|it| it.2), "{:?}{}", world.actions, world.told());
     }
     assert!(begun > 80, "{begun}");
+}
+
+#[test]
+fn the_forecast_passes_over_a_node_that_would_refuse_the_group() {
+    for requires_ready in [true, false] {
+        let mut world = World::running(Setup { requires_ready, ..Setup::fast(3, 0) }, 8);
+        set_ready(&mut world, 1, false);
+        world.apply(&Fault::Order { host: 2, group: None, order: Order::Standby });
+        expect_holder(&mut world, 2000, Some(0));
+        let unready = world.engine(1).unwrap().config().me;
+        let without_service = (!requires_ready).then_some(unready).into_iter().collect();
+        let outlook = world.daemon(0).unwrap().outlook_given(group(), without_service);
+        assert!(matches!(outlook, Some(Outlook::Successor(it, _)) if it != unready), "{outlook:?}");
+        if requires_ready {
+            world.crash(0);
+            expect_holder(&mut world, 5000, Some(2));
+        }
+    }
 }

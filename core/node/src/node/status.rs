@@ -66,7 +66,23 @@ impl<E: Driven> Node<E> {
     /// Returns what would follow if the holder of a group failed, if it has one.
     #[must_use]
     pub fn outlook(&self, id: GroupId) -> Option<Outlook> {
-        outlook::by_evidence(&self.engine, id, self, &|group, node| self.rehearsed(group, node))
+        self.forecast(id, NodeSet::EMPTY)
+    }
+
+    /// Returns the [`outlook`](Self::outlook), given the peers that lack a service which the group
+    /// needs. Such a peer is named only if no other node is left.
+    #[cfg(feature = "__internal")]
+    #[must_use]
+    pub fn outlook_given(&self, id: GroupId, without_service: NodeSet) -> Option<Outlook> {
+        self.forecast(id, without_service)
+    }
+
+    fn forecast(&self, id: GroupId, without_service: NodeSet) -> Option<Outlook> {
+        outlook::by_evidence(&self.engine, id, self, &|group, node| {
+            let mut rehearsed = self.rehearsed(group, node);
+            rehearsed.needs_readiness |= without_service.contains(node);
+            rehearsed
+        })
     }
 
     /// Returns the other members without each of whom the holder of a group has no quorum.
@@ -90,6 +106,7 @@ impl<E: Driven> Node<E> {
             is_open: is_silent || summary.is_some_and(|it| !it.proved.covers(self.family(id))),
             avoided: self.avoided(id, node).len(),
             is_unable: node == self.me() && self.group(id).is_some_and(|it| !it.is_able),
+            needs_readiness: self.group(id).is_some_and(|it| it.config.requires_ready),
         }
     }
 }

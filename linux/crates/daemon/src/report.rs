@@ -144,11 +144,12 @@ impl Daemon {
 
     /// Returns what would follow if the holder of a group failed, by the rehearsals of all nodes.
     fn failover(&self, id: GroupId, now: Instant) -> Option<FailoverReport> {
-        let outlook = self.node.core.outlook(id)?;
+        let peers = self.node.engine().member().peers.alive().iter();
+        let lacking =
+            peers.filter(|it| self.elsewhere.lacks_service(id, *it, &self.node)).collect();
+        let outlook = self.node.core.outlook_given(id, lacking)?;
         let why = match outlook {
-            Outlook::Successor(peer, Some(Doubt::Unready))
-                if peer != self.node.id && self.elsewhere.lacks_service(id, peer, &self.node) =>
-            {
+            Outlook::Successor(peer, Some(Doubt::Unready)) if lacking.contains(peer) => {
                 let name = self.node.settings.name_of(peer);
                 let why =
                     format!("a service that the group needs is not reported healthy on {name}");
