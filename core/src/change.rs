@@ -284,6 +284,18 @@ impl Change {
         self.next.map(|change| change.since)
     }
 
+    /// Returns how long this member had known of the change when its present ballot began.
+    pub(crate) fn time_of_earlier_ballots(&self) -> Duration {
+        self.next
+            .zip(self.heard)
+            .map_or(Duration::ZERO, |(next, heard)| next.since.since(heard.since))
+    }
+
+    /// Returns whether a record is on its way to the disk.
+    pub(crate) fn is_saving(&self) -> bool {
+        self.record != self.saved
+    }
+
     /// Returns the change of which this member has heard, but whose votes it does not count yet.
     #[must_use]
     pub fn coming(&self) -> Option<Next> {
@@ -377,7 +389,7 @@ impl Change {
     /// that count both votes. `lock` is the largest token under which this voter has promised the
     /// change lock. It takes effect once the caller has saved it.
     pub fn accept(&mut self, settled: bool, lock: Token) {
-        let is_saving = self.record != self.saved;
+        let is_saving = self.is_saving();
         let next = self.next().filter(|next| self.bound() != Some(*next) && next.ballot >= lock);
         if next.is_some() && settled && !is_saving {
             self.save(next);

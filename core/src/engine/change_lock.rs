@@ -60,6 +60,9 @@ impl<const MEMBERS: usize> Lock<MEMBERS> {
 /// How many heartbeats a change may take before another server brings it to its end.
 const PATIENCE: u64 = 10;
 
+/// How long a ballot may take at most after earlier ones have not been enough.
+const LONGEST_PATIENCE: Duration = Duration::from_millis(10_000);
+
 impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS: usize>
     Engine<MEMBERS, ECHOES, GROUPS, LINKS>
 {
@@ -119,7 +122,7 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
         }
         let heartbeat = self.config.timing.heartbeat;
         let is_stuck = match self.member.change.since() {
-            Some(since) => self.has_settings() && self.now.since(since) > heartbeat.times(PATIENCE),
+            Some(since) => self.has_settings() && self.now.since(since) > self.time_for_ballot(),
             None if self.member.founding.is_on && self.member.change.coming().is_some() => false,
             None => self.wish().is_some(),
         };
@@ -147,6 +150,18 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
             self.schedule.record_news();
             self.consider_beginning();
         }
+    }
+
+    /// Returns how long the present ballot may take. Voters have to save each ballot anew, so a
+    /// fixed time would let no change end on disks that are slower than that. It doubles instead.
+    fn time_for_ballot(&self) -> Duration {
+        let change = &self.member.change;
+        let for_disks = match change.is_saving() {
+            _ if self.has_rules_of_0_2 => Duration::ZERO,
+            true => LONGEST_PATIENCE,
+            false => change.time_of_earlier_ballots().min(LONGEST_PATIENCE),
+        };
+        self.config.timing.heartbeat.times(PATIENCE).max(for_disks)
     }
 
     /// Begins a change once a quorum has promised the change lock, and gives the lock up.

@@ -11,7 +11,7 @@ mod witness;
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
-use lifesign_cluster_tests::{Tally, World, play, play_with};
+use lifesign_cluster_tests::{Tally, WITNESS, World, play, play_with};
 use lifesign_core::group::Guard;
 
 /// The files by their places in the list.
@@ -225,5 +225,44 @@ fn of_two_changes_at_once_one_comes_first_everywhere() {
             live(&mut world, 400, &format!("{dies} dies after {moment} ms"));
             assert!(world.is_at_rest(), "{dies} after {moment} ms: {}", world.told());
         }
+    }
+}
+
+/// In the second change, the two voters with fast disks are a quorum by the new file.
+#[test]
+fn a_change_waits_until_a_quorum_of_the_old_voters_has_saved_it() {
+    for after in [ADDRESS_MOVES, THREE] {
+        let mut world = changing(TWO_AND_WITNESS, after);
+        [1, WITNESS].iter().for_each(|slow| world.hosts[*slow].latency = 500);
+        live(&mut world, 450, "while the disks write");
+        assert_eq!(world.latest.epoch, 0, "{after}: {}", world.told());
+        serves(&mut world, 3000, 1);
+    }
+}
+
+#[test]
+fn a_change_ends_although_a_write_takes_many_heartbeats() {
+    for (before, after) in
+        [(TWO_AND_WITNESS, ADDRESS_MOVES), (THREE, TWO_AND_WITNESS), (THREE, ONE)]
+    {
+        for (first_slow, latency) in [(0, 40), (1, 40), (0, 200), (1, 200)] {
+            let mut world = changing(before, after);
+            world.hosts[first_slow..].iter_mut().for_each(|host| host.latency = latency);
+            serves(&mut world, 200 + 8 * latency, 1);
+        }
+    }
+}
+
+#[test]
+fn a_file_that_is_read_as_a_change_ends_does_not_displace_that_change() {
+    for (moment, server) in (0..60).flat_map(|moment| [(moment, 0), (moment, 1)]) {
+        let mut world = changing(TWO_AND_WITNESS, ADDRESS_MOVES);
+        live(&mut world, moment, "the first change");
+        world.hosts[server].reload(LONGER_PROMISES);
+        live(&mut world, 200, "one node has another file");
+        assert!(world.is_served(), "{server} at {moment} ms: {}", world.told());
+        reload_all(&mut world, LONGER_PROMISES);
+        live(&mut world, 400, "the second change");
+        assert!(world.is_at_rest(), "{server} at {moment} ms: {}", world.told());
     }
 }
