@@ -501,20 +501,30 @@ mod tests {
     fn say_of(
         group: GroupId,
         witness: &mut Witness,
-        (from, boot): (u8, u64),
+        from: (u8, u64),
         hears: &[u8],
         (flags, wants): (Flags, bool),
+        millis: u64,
+    ) {
+        let want = Want { group, phase: Phase::Claiming, token: Token(5), promise_ms: 90 };
+        say_want(witness, from, hears, (flags, wants.then_some(want)), millis);
+    }
+
+    fn say_want(
+        witness: &mut Witness,
+        (from, boot): (u8, u64),
+        hears: &[u8],
+        (flags, want): (Flags, Option<Want>),
         millis: u64,
     ) {
         let echo = |node, boot, sequence| Echo { node, boot, sequence, links: LinkSet::first(1) };
         let own = &witness.member.sequence;
         let proof = echo(witness.member.me(), own.boot(), own.newest());
         let others = hears.iter().map(|other| echo(node(*other), BootId::new(0), 1));
-        let want = Want { group, phase: Phase::Claiming, token: Token(5), promise_ms: 90 };
         let body = Body::<MAX_ECHOES, MAX_GROUPS> {
             flags,
             echoes: core::iter::once(proof).chain(others).collect(),
-            wants: core::iter::once(want).filter(|_| wants).collect(),
+            wants: want.into_iter().collect(),
             ..Body::default()
         };
         let (class, link, key) = (LinkClass::Serial, FIRST_LINK, KeyId(0));
@@ -554,6 +564,23 @@ mod tests {
         let id = RequestId { asker: node(0), boot: BootId::new(10), number: 1 };
         let (group, target_boot) = (GroupId::new(0).unwrap(), Some(BootId::new(11)));
         Arm { id, group, token: Token(5), target: node(1), target_boot }
+    }
+
+    /// The claimant would count its authority from the frame that is echoed.
+    #[test]
+    fn a_promise_is_not_told_beside_the_echo_of_a_request_that_was_refused() {
+        let (group, mut buffer) = (GroupId::new(0).unwrap(), [0; MAX_FRAME_LEN]);
+        for (promise_ms, told) in [(90, Some(node(0))), (900, None)] {
+            let mut witness = promised();
+            let want = Want { group, phase: Phase::Claiming, token: Token(5), promise_ms };
+            say_want(&mut witness, (0, 10), &[], (Flags::default(), Some(want)), 320);
+            witness.handle_timeout(at(370));
+            assert!(witness.member.voter.promise(group, at(370)).is_some());
+            let len = witness.poll_broadcast(at(370), &mut buffer).unwrap();
+            let answer: frame::Frame =
+                frame::read(&buffer[..len], ClusterId(1), witness.member.keyring()).unwrap();
+            assert_eq!(answer.body.voter_status(group).and_then(|it| it.to), told);
+        }
     }
 
     #[test]

@@ -444,4 +444,18 @@ mod tests {
         assert_eq!(since(NodeId::new(2)), None, "a quorum by the next ones alone");
         assert_eq!(since(NodeId::new(1)), Some(now));
     }
+
+    #[test]
+    fn support_from_before_a_change_does_not_grow_with_the_promises() {
+        let (now, group) = (Instant::from_micros(1_000_000), GroupId::new(0).unwrap());
+        let mut engine = server(0, 1, now);
+        let mut config = Config { digest: 10, ..engine.config.clone() };
+        let (short, long) = (config.groups[0].authority, Duration::from_millis(300));
+        config.timing.longest_promise = long + short;
+        (config.groups[0].promise, config.groups[0].authority) = (long + short, long);
+        engine.handle_settings(Candidate { config, absent: GroupSet::EMPTY }, None, now).unwrap();
+        engine.take_up_read(10_u32.to_le_bytes());
+        assert_eq!(engine.authority_span(group, now), Some(short));
+        assert_eq!(engine.authority_span(group, now + Duration::from_micros(1)), Some(long));
+    }
 }

@@ -365,23 +365,48 @@ fn a_fence_group_waits_for_the_acknowledgment_of_the_right_start() {
     expect_holder(&mut world, 50, Some(1));
 }
 
+/// Returns whether node 1 may fence node 0 for its claim, if it has one.
+fn may_fence(world: &World) -> Option<bool> {
+    let engine = world.engine(1)?;
+    let token = engine.group(group())?.role().token()?;
+    Some(engine.waits_for_fence(group(), token, NodeId::new(0)?))
+}
+
+#[test]
+fn a_claim_that_has_lost_its_quorum_fences_nobody() {
+    let mut world = World::running(Setup { guard: Guard::Fence, ..Setup::fast(2, 1) }, 1);
+    world.crash(0);
+    world.run_for(500 * MS);
+    assert_eq!(may_fence(&world), Some(true), "{}", world.told());
+    world.cut(1, 16);
+    world.run_for(500 * MS);
+    assert_eq!(may_fence(&world), Some(false), "{}", world.told());
+}
+
 /// Links return one after the other.
 #[test]
 fn who_is_heard_last_when_links_return_is_not_fenced() {
+    let mut with_quorum = 0;
     for seed in 0..60 {
         let mut world = World::running(Setup { guard: Guard::Fence, ..Setup::fast(2, 1) }, seed);
+        // Only the last holder claims as soon as it has a quorum.
+        say(&mut world, 1, Order::Takeover);
+        expect_holder(&mut world, 200, Some(1));
         let cuts = [(0, 1), (0, 16), (1, 16)];
         cuts.into_iter().for_each(|(one, other)| world.cut(one, other));
         world.run_for(500 * MS);
         world.heal();
         cuts.into_iter().take(2).for_each(|(one, other)| world.cut(one, other));
-        world.run_for(12 * MS);
+        world.run_for(18 * MS);
+        let obstacle = world.engine(1).unwrap().obstacle(group());
+        with_quorum += u32::from(matches!(obstacle, Some(Obstacle::Unfenced(_))));
+        assert_ne!(may_fence(&world), Some(true), "{seed}: {}", world.told());
         world.heal();
         world.run_for(100 * MS);
-        assert!(!world.told().contains("fenced"), "{seed}: {}", world.told());
         safe(&world);
         assert!(world.holder(0).is_some(), "{}", world.told());
     }
+    assert!(with_quorum > 0, "no claim came far enough to show anything");
 }
 
 #[test]

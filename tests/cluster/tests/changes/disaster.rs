@@ -179,21 +179,38 @@ fn a_witness_that_knows_a_later_recovery_is_believed() {
     assert!(matches!(world.hosts[0].recover(0), Err(Some(RecoveryRefusal::Silent(_)))));
 }
 
+/// Returns a cluster in which the survivor of a recovery meets the node that it has declared gone,
+/// at this moment after its own start. That node serves again, and cannot stop the `stuck`
+/// services.
+fn meeting(guard: Guard, stuck: u8, moment: u64) -> World {
+    let mut world = running(TWO_AND_WITNESS, guard);
+    recover_alone(&mut world, 1);
+    world.restart(1, FOR_EVER);
+    world.hosts[0].stuck = stuck;
+    [0, WITNESS].iter().for_each(|host| world.hosts[*host].repair(0));
+    live(&mut world, 300, "those that were gone serve again");
+    assert_eq!(world.running(0), [0]);
+    (world.hosts[0].stop, world.hosts[1].dispute) = (20, Some(Duration::from_millis(1)));
+    world.part(0b10);
+    world.hosts[1].repair(0);
+    live(&mut world, moment, "the survivor starts");
+    world.part(0);
+    world
+}
+
+/// The numbers of groups may mean other things on the two sides.
+#[test]
+fn the_survivor_starts_no_group_while_the_other_side_has_any_up() {
+    let world = &mut meeting(Guard::Address, 0b01, 5);
+    live(world, 100, "one of two groups stops");
+    assert_eq!([world.running(0), world.running(1)], [vec![0], vec![]], "{}", world.told());
+}
+
 #[test]
 fn the_survivor_starts_nothing_while_a_server_that_was_gone_still_stops_it() {
     // They meet shortly before the survivor may claim.
     for moment in 10..24 {
-        let world = &mut running(TWO_AND_WITNESS, Guard::Stop);
-        recover_alone(world, 1);
-        world.restart(1, FOR_EVER);
-        [0, WITNESS].iter().for_each(|host| world.hosts[*host].repair(0));
-        live(world, 300, "those that were gone serve again");
-        assert_eq!(world.running(0), [0]);
-        (world.hosts[0].stop, world.hosts[1].dispute) = (20, Some(Duration::from_millis(1)));
-        world.part(0b10);
-        world.hosts[1].repair(0);
-        live(world, moment, "the survivor starts");
-        world.part(0);
+        let world = &mut meeting(Guard::Stop, 0, moment);
         serves(world, 300, 1000);
         assert_eq!(world.running(0), [1]);
     }

@@ -242,7 +242,7 @@ fn after_a_pause_for_all_the_last_holder_resumes() {
             world.disconnections.clear();
             pause(&mut world, millis);
             expect_holder(&mut world, 1200, Some(holder));
-            assert_eq!(world.disconnections, []);
+            assert!(world.disconnections.is_empty(), "{:?}", world.disconnections);
         }
     }
 }
@@ -260,7 +260,7 @@ fn connections_end_once_another_node_is_seen_to_hold() {
     let mut world = running(Setup::standard(2, 1), 7);
     [1, 16].into_iter().for_each(|other| world.cut(0, other));
     expect_holder(&mut world, 5000, Some(1));
-    assert_eq!(world.disconnections, []);
+    assert!(world.disconnections.is_empty(), "{:?}", world.disconnections);
     world.heal();
     expect_holder(&mut world, 5000, Some(1));
     assert_eq!(world.disconnections, [0]);

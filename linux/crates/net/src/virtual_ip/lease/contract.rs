@@ -195,6 +195,10 @@ fn old_nat_connections_send_nothing_once_the_lease_has_run_out() {
         site.pin_neighbours();
         hold(&mut addresses, 0);
         let flows = SERVICES.map(|ip| Flow::open(site, ip));
+        // Packets to local programs get the service address as their source behind all interfaces.
+        run("nft add rule inet nat local fib daddr type local udp dport 81 jump web");
+        let to_host = [("10.77.0.1:0", SERVICES[0]), ("[fd00:77::1]:0", SERVICES[1])]
+            .map(|(own, ip)| Flow::open_from(UdpSocket::bind(own).unwrap(), site, ip));
         let local = SERVICES.map(|ip| (ip, UDP_PORT).into()).map(|to| (udp_client(to), to));
         let is_answered = |(socket, to): &(UdpSocket, _)| ask_udp(socket, *to, MOMENT).is_some();
         await_that("local programs are answered", || local.iter().all(is_answered));
@@ -202,6 +206,7 @@ fn old_nat_connections_send_nothing_once_the_lease_has_run_out() {
         assert!(!local.iter().any(is_answered) && !flows.iter().any(Flow::is_continued));
         await_deletion();
         assert!(!local.iter().any(is_answered) && !flows.iter().any(Flow::is_continued));
+        assert!(!to_host.iter().any(Flow::is_continued));
     });
 }
 

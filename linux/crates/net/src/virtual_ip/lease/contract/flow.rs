@@ -20,12 +20,14 @@ pub(super) struct Flow {
 impl Flow {
     /// Opens one to port 81 of `ip`, and sees it answered.
     pub(super) fn open(site: &Site, ip: IpAddr) -> Self {
-        let client = site.client.run(move || {
-            let socket = UdpSocket::bind((Ipv6Addr::UNSPECIFIED, 0)).unwrap();
-            socket.connect((ip, 81)).unwrap();
-            socket.set_read_timeout(Some(MOMENT)).unwrap();
-            socket
-        });
+        let bind = || UdpSocket::bind((Ipv6Addr::UNSPECIFIED, 0)).unwrap();
+        Self::open_from(site.client.run(bind), site, ip)
+    }
+
+    /// The same with another socket in place of the client's.
+    pub(super) fn open_from(client: UdpSocket, site: &Site, ip: IpAddr) -> Self {
+        client.connect((ip, 81)).unwrap();
+        client.set_read_timeout(Some(MOMENT)).unwrap();
         let container = Arc::clone(&site.published);
         client.send(b"?").unwrap();
         let (_, peer) = container.recv_from(&mut [0]).unwrap();
