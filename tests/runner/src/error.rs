@@ -3,20 +3,26 @@
 use std::path::{Path, PathBuf};
 use std::{fmt, io};
 
+/// An error of the machine or of the suite, as opposed to a test that fails.
 #[derive(Debug)]
-pub(crate) enum Error {
+pub enum Error {
+    /// Wrong arguments.
     Usage,
+    /// A file or a program that cannot be used.
     Io(PathBuf, io::Error),
+    /// A mistake in the file of the suite.
     Suite(PathBuf, toml::de::Error),
     /// A test program that does not list its tests.
     Listing(PathBuf),
     /// A prefix in the suite that no test has.
     Unmatched(String),
+    /// Filters that no test matches.
     NoTests,
 }
 
 impl Error {
-    pub(crate) fn at(path: &Path) -> impl FnOnce(io::Error) -> Self {
+    /// Returns a function that adds `path` to an error.
+    pub fn at(path: &Path) -> impl FnOnce(io::Error) -> Self {
         move |error| Self::Io(path.to_owned(), error)
     }
 }

@@ -1,5 +1,6 @@
 //! One run of one test, and its verdict.
 
+use std::ffi::OsStr;
 use std::fs::{self, File};
 use std::io::{self, Write};
 use std::path::Path;
@@ -7,13 +8,15 @@ use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 use std::{fmt, thread};
 
-use lifesign_test_runner::{CANNOT_RUN, ENFORCER, TWO_HOLDERS};
-
 use crate::listing::Test;
+use crate::{CANNOT_RUN, ENFORCER, TWO_HOLDERS};
 
+/// The enforcer under test.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Enforcer {
+pub enum Enforcer {
+    /// In a user namespace.
     Nftables,
+    /// As root.
     Bpf,
 }
 
@@ -26,31 +29,48 @@ impl Enforcer {
     }
 }
 
-#[derive(Debug)]
-pub(crate) struct Job<'t> {
-    pub(crate) test: &'t Test,
-    pub(crate) enforcer: Option<Enforcer>,
+/// A test, and how it is run.
+#[derive(Clone, Copy, Debug)]
+pub struct Job<'t> {
+    /// The test.
+    pub test: &'t Test,
+    /// None if the test does not depend on it.
+    pub enforcer: Option<Enforcer>,
     /// Whether it needs a processor of its own.
-    pub(crate) is_busy: bool,
+    pub is_busy: bool,
     /// If it has not ended after this long, it hangs.
-    pub(crate) timeout: Duration,
+    pub timeout: Duration,
 }
 
+/// How a run has ended.
 #[derive(Debug)]
-pub(crate) enum Verdict {
+pub enum Verdict {
+    /// The test ran and passed.
     Passed,
-    Skipped { reason: String },
-    Failed { output: String },
+    /// The machine cannot run the test.
+    Skipped {
+        /// What is missing, and how to get it.
+        reason: String,
+    },
+    /// The test failed, crashed or hung.
+    Failed {
+        /// All that it printed.
+        output: String,
+    },
 }
 
 impl Job<'_> {
     /// Runs the test with its output in `log`: what a test leaves behind would keep a pipe open.
-    pub(crate) fn run(&self, log: &Path) -> io::Result<Verdict> {
+    ///
+    /// # Errors
+    /// The program cannot be started, or the log cannot be written.
+    pub fn run(&self, log: &Path, environment: &[(&str, &OsStr)]) -> io::Result<Verdict> {
         let mut file = File::create(log)?;
         let mut child = Command::new(&self.test.program)
             .args(["--exact", &self.test.name, "--nocapture", "--color=never"])
             .current_dir(&self.test.folder)
             .env(ENFORCER, self.enforcer.unwrap_or(Enforcer::Nftables).name())
+            .envs(environment.iter().copied())
             .stdin(Stdio::null())
             .stdout(file.try_clone()?)
             .stderr(file.try_clone()?)

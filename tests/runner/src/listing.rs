@@ -9,9 +9,9 @@ use crate::error::Error;
 
 /// One test of one test program.
 #[derive(Debug)]
-pub(crate) struct Test {
+pub struct Test {
     /// `FOLDER/TARGET/NAME`, such as `core/lib/frame::tests::x`.
-    pub(crate) path: String,
+    pub path: String,
     /// What its program calls it.
     pub(crate) name: String,
     pub(crate) program: PathBuf,
@@ -22,7 +22,10 @@ pub(crate) struct Test {
 /// Returns the tests by their paths, without the ignored ones, which are measurements.
 ///
 /// `messages` is the output of `cargo test --no-run --message-format json`.
-pub(crate) fn tests(messages: &str) -> Result<Vec<Test>, Error> {
+///
+/// # Errors
+/// A program does not list its tests.
+pub fn tests(messages: &str) -> Result<Vec<Test>, Error> {
     let mut tests = Vec::new();
     for message in messages.lines().filter_map(|line| serde_json::from_str(line).ok()) {
         let Some((program, folder, target)) = test_program(&message) else { continue };

@@ -13,11 +13,6 @@
 
 #![expect(clippy::print_stdout, clippy::print_stderr, reason = "a program for the terminal")]
 
-mod error;
-mod job;
-mod listing;
-mod suite;
-
 use std::collections::BTreeSet;
 use std::fs::{self, File};
 use std::io::Write;
@@ -28,11 +23,11 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread;
 use std::time::Instant;
 
+use lifesign_test_runner::error::Error;
+use lifesign_test_runner::job::{Job, Verdict};
+use lifesign_test_runner::listing;
+use lifesign_test_runner::suite::{Level, Suite};
 use rustix::thread::{CapabilitySet, remove_capability_from_bounding_set};
-
-use self::error::Error;
-use self::job::{Job, Verdict};
-use self::suite::{Level, Suite};
 
 /// How many tests that mostly wait share a processor.
 const WAITING_PER_PROCESSOR: usize = 3;
@@ -116,7 +111,7 @@ fn run_and_record(job: &Job<'_>, folder: &Path, level: Level) -> Result<bool, Er
     let file = job.to_string().replace("::", ".").replace(['/', ' '], ".").replace(['[', ']'], "");
     let log = folder.join(file + ".log");
     let begun = Instant::now();
-    let (has_failed, word, detail) = match job.run(&log).map_err(Error::at(&log))? {
+    let (has_failed, word, detail) = match job.run(&log, &[]).map_err(Error::at(&log))? {
         Verdict::Passed => (false, "passed", String::new()),
         Verdict::Skipped { reason } if level >= Level::Full => (true, "failed", reason),
         Verdict::Skipped { reason } => (false, "skipped", reason),

@@ -10,10 +10,12 @@ use crate::error::Error;
 use crate::job::{Enforcer, Job};
 use crate::listing::Test;
 
+/// How much is tested. Each level includes those before it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Level {
+pub enum Level {
     /// Only some packages are built.
     Quick,
+    /// That of a plain `tests/run`.
     Default,
     /// From here on a skip is a failure.
     Full,
@@ -21,9 +23,10 @@ pub(crate) enum Level {
     Soak,
 }
 
+/// The content of `tests/suite.toml`.
 #[derive(Debug, Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
-pub(crate) struct Suite {
+pub struct Suite {
     full_only: Selection,
     soak_only: Selection,
     bpf: Selection,
@@ -48,13 +51,20 @@ impl Selection {
 }
 
 impl Suite {
-    pub(crate) fn load(path: &Path) -> Result<Self, Error> {
+    /// Reads the file.
+    ///
+    /// # Errors
+    /// It cannot be read, or has a mistake.
+    pub fn load(path: &Path) -> Result<Self, Error> {
         let text = fs::read_to_string(path).map_err(Error::at(path))?;
         toml::from_str(&text).map_err(|error| Error::Suite(path.to_owned(), error))
     }
 
     /// Refuses a prefix that no test has: a renamed test must not change its level unnoticed.
-    pub(crate) fn check(&self, tests: &[Test]) -> Result<(), Error> {
+    ///
+    /// # Errors
+    /// Names the first such prefix.
+    pub fn check(&self, tests: &[Test]) -> Result<(), Error> {
         let Self { full_only, soak_only, bpf, bpf_only, one_enforcer, busy } = self;
         [full_only, soak_only, bpf, bpf_only, one_enforcer, busy]
             .into_iter()
@@ -64,7 +74,8 @@ impl Suite {
     }
 
     /// Returns the runs of a test at a level.
-    pub(crate) fn jobs<'t>(&self, test: &'t Test, level: Level) -> Vec<Job<'t>> {
+    #[must_use]
+    pub fn jobs<'t>(&self, test: &'t Test, level: Level) -> Vec<Job<'t>> {
         let is_left_out = (level < Level::Full && self.full_only.has(test))
             || (level < Level::Soak && self.soak_only.has(test));
         let enforcers: &[_] = if is_left_out {

@@ -5,8 +5,7 @@
 //! restarted. It watches from outside which node answers for each group: the kernel lease is an
 //! actor of its own with its own clock. [`fault`] lists what can go wrong in it. What is [`seen`]
 //! there goes to the [`oracle`], which judges it by what the README promises and never looks into
-//! an engine. [`story`] has the words in which tests tell what happens there. [`mutant`] takes out
-//! one safety rule after the other, to show that a test notices.
+//! an engine. [`story`] has the words in which tests tell what happens there.
 //!
 //! A [`plan`] is one run as data: a seed draws it while it is played, [`shrink`] makes one small
 //! that shows a fault, and those that have taught something are kept. [`trace`] tells a run one
@@ -25,7 +24,6 @@ pub mod coverage;
 pub mod explore;
 pub mod fault;
 pub mod fuzz;
-pub mod mutant;
 pub mod oracle;
 pub mod plan;
 pub mod random;

@@ -1,67 +1,21 @@
-//! Mutants: lifesign with one safety rule taken out, so that it can be shown that a test notices.
-//!
-//! [`list`] names each rule and the text that carries it, [`judge`] builds a copy of the sources
-//! without that text and runs the tests on it. The program `mutants` does both for all, or for
-//! the [`fixed`] set and the breaks of the [`api`].
-
-pub mod api;
-pub mod fixed;
-pub mod judge;
-pub mod list;
-mod manifest;
-
-use self::judge::Crate;
-
-/// How those tests of `linux` begin that judge a mutant.
-const LINUX_TESTS: &[(Crate, &str)] = &[
-    (Crate::Net, "virtual_ip::attachment::"),
-    (Crate::Net, "virtual_ip::bpf::"),
-    (Crate::Net, "virtual_ip::challenge::"),
-    (Crate::Net, "virtual_ip::change::"),
-    (Crate::Net, "virtual_ip::host::"),
-    (Crate::Net, "virtual_ip::lease::"),
-    (Crate::Net, "virtual_ip::nat_thread::"),
-    (Crate::Net, "virtual_ip::nftables::batch::"),
-    (Crate::Net, "virtual_ip::nftables::content::"),
-    (Crate::Net, "virtual_ip::nftables::rules::"),
-    (Crate::Net, "virtual_ip::place::"),
-    (Crate::Net, "virtual_ip::vmac::"),
-    (Crate::Net, "virtual_ip::conflict_detection::"),
-    (Crate::Net, "virtual_ip::subnet_route::"),
-    (Crate::Net, "virtual_ip::upkeep::"),
-    // Not those that are killed at each step, which take long.
-    (Crate::Net, "virtual_ip::interface_choice::tests::a"),
-    (Crate::Net, "connections::"),
-    (Crate::Net, "gateway::"),
-    (Crate::Host, "agreement::"),
-    (Crate::Host, "process::agent::"),
-    (Crate::Host, "process::executor::"),
-    (Crate::Host, "config::"),
-    (Crate::Host, "process::quorum_disk::"),
-    (Crate::Host, "process::supervisor::"),
-    (Crate::Host, "process::watchdog::"),
-    (Crate::Control, "relay::"),
-    (Crate::Agents, ""),
-    (Crate::Daemon, ""),
-    (Crate::Tools, "quorum_disk::"),
-];
+//! A mutant: lifesign with one safety rule taken out.
 
 /// One rule and how to take it out.
 #[derive(Clone, Copy, Debug)]
-pub struct Mutant {
+pub(crate) struct Mutant {
     /// A short name of what goes wrong without the rule.
-    pub name: &'static str,
+    pub(crate) name: &'static str,
     /// The rule that is taken out, in one sentence.
-    pub rule: &'static str,
+    pub(crate) rule: &'static str,
     /// What is changed in the sources.
-    pub changes: &'static [Change],
+    pub(crate) changes: &'static [Change],
     /// What is expected of the tests.
-    pub fate: Fate,
+    pub(crate) fate: Fate,
 }
 
 /// What is expected of the tests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Fate {
+pub(crate) enum Fate {
     /// At least one test fails.
     Caught,
     /// No test fails, because another rule covers this one.
@@ -75,13 +29,13 @@ pub enum Fate {
 
 /// One piece of text and what takes its place.
 #[derive(Clone, Copy, Debug)]
-pub struct Change {
+pub(crate) struct Change {
     /// The file, from the root of the sources.
-    pub file: &'static str,
+    pub(crate) file: &'static str,
     /// The text, which must stand there exactly once.
-    pub find: &'static str,
+    pub(crate) find: &'static str,
     /// Its replacement.
-    pub replace: &'static str,
+    pub(crate) replace: &'static str,
 }
 
 impl Change {
@@ -89,7 +43,7 @@ impl Change {
     ///
     /// # Errors
     /// Returns how often the text stands there if that is not once.
-    pub fn apply(&self, source: &str) -> Result<String, usize> {
+    pub(crate) fn apply(&self, source: &str) -> Result<String, usize> {
         match source.matches(self.find).count() {
             1 => Ok(source.replacen(self.find, self.replace, 1)),
             count => Err(count),
@@ -98,14 +52,18 @@ impl Change {
 }
 
 /// Returns a mutant that some test is to catch.
-const fn caught(name: &'static str, rule: &'static str, changes: &'static [Change]) -> Mutant {
+pub(crate) const fn caught(
+    name: &'static str,
+    rule: &'static str,
+    changes: &'static [Change],
+) -> Mutant {
     Mutant { name, rule, changes, fate: Fate::Caught }
 }
 
 #[cfg(test)]
 mod tests {
-    use super::list;
     use super::*;
+    use crate::list;
 
     #[test]
     fn every_change_finds_its_text_exactly_once_and_changes_it() {

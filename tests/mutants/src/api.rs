@@ -1,20 +1,24 @@
 //! Breaking changes of public items, planted to show that the comparison with releases finds them.
 
-use super::Change;
-use super::judge::{Copied, JudgeError};
+use crate::error::Error;
+use crate::mutant::Change;
+use crate::tree::Tree;
+
+/// The uses of the core's released items, in cargo's words.
+const USES: &str = "-p lifesign-core --test api";
 
 /// A change with which the core still compiles, and a program that uses it does not.
 #[derive(Clone, Copy, Debug)]
-pub struct Break {
+pub(crate) struct Break {
     /// What is changed.
-    pub name: &'static str,
+    pub(crate) name: &'static str,
     /// The number of the compiler's error.
     code: u16,
     changes: &'static [Change],
 }
 
 /// One of each kind.
-pub const BREAKS: &[Break] = &[
+pub(crate) const BREAKS: &[Break] = &[
     Break {
         name: "item-removed",
         code: 603,
@@ -99,8 +103,8 @@ pub const BREAKS: &[Break] = &[
 ///
 /// # Errors
 /// They do not compile, so that no error would prove anything.
-pub fn build_unchanged(copied: &Copied) -> Result<(), JudgeError> {
-    copied.build_api(&[])
+pub(crate) fn build_unchanged(tree: &Tree) -> Result<(), Error> {
+    tree.build(USES, &[]).map(drop)
 }
 
 impl Break {
@@ -108,12 +112,12 @@ impl Break {
     ///
     /// # Errors
     /// Something else has failed.
-    pub fn is_found(&self, copied: &Copied) -> Result<bool, JudgeError> {
+    pub(crate) fn is_found(&self, tree: &Tree) -> Result<bool, Error> {
         let error = format!("error[E{:04}]", self.code);
         let is_expected = |line: &str| line.contains("tests/released/") && line.contains(&error);
-        match copied.build_api(self.changes) {
-            Err(JudgeError::Build(output)) if output.lines().any(is_expected) => Ok(true),
-            other => other.map(|()| false),
+        match tree.build(USES, self.changes) {
+            Err(Error::Build(output)) if output.lines().any(is_expected) => Ok(true),
+            other => other.map(|_| false),
         }
     }
 }

@@ -25,19 +25,19 @@ mod voter;
 mod watchdog;
 mod word;
 
-use super::Mutant;
+use crate::mutant::Mutant;
 
 /// Returns all mutants, in the order in which the rules are met: from the bytes of a frame to the
 /// end of authority, to the operator's word, and from there to the dongle, to services, to the
 /// watchdog, to clients, to what leads them, to the kernel lease, to hardware addresses, to
 /// networks, to changes of the settings, to replicas and their floors, to the node, to its
 /// rehearsal, to liveness, and to trust.
-pub fn all() -> impl Iterator<Item = &'static Mutant> {
+pub(crate) fn all() -> impl Iterator<Item = &'static Mutant> {
     KINDS.into_iter().flatten()
 }
 
 /// The mutants of each kind of rule.
-pub(super) const KINDS: [&[Mutant]; 24] = [
+const KINDS: [&[Mutant]; 24] = [
     frame::MUTANTS,
     voter::MUTANTS,
     authority::MUTANTS,

@@ -22,6 +22,11 @@ pub(super) const MUTANTS: &[Mutant] = &[
         }],
     ),
     caught(
+        "ballots-outrun-the-disks",
+        "A change ends although the voters' disks are slower than ten heartbeats.",
+        &[Change { file: "core/src/engine/change_lock.rs", find: ".max(for_disks)", replace: "" }],
+    ),
+    caught(
         "back-off-keeps-down",
         "A penalised node tries a group that nobody serves.",
         &[Change {

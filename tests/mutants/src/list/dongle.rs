@@ -219,7 +219,14 @@ pub(super) const MUTANTS: &[Mutant] = &[
     caught(
         "dongle-forgets-longer-promises",
         "A dongle with new settings waits out the longer promises that it made under the old ones.",
-        &[WAIT_FORGOTTEN],
+        &[
+            WAIT_FORGOTTEN,
+            Change {
+                file: "firmware/src/dongle/saving.rs",
+                find: "learn_from_cluster(None, memory.wait)",
+                replace: "learn_from_cluster(None, config.longest_promise)",
+            },
+        ],
     ),
     caught(
         "dongle-forgets-tokens",

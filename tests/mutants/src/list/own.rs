@@ -45,7 +45,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         &[Change {
             file: "linux/crates/host/src/process/agent/built_in/primary.rs",
             find: "Err(error) => *noted = Noted::Unsigned(self.distrust(error)),",
-            replace: "Err(_) => return Message::read(answer).map(|(answer, _)| answer),",
+            replace: "Err(_) => return Message::read(answer).map(|(answer, _)| Ok(answer)),",
         }],
     ),
     caught(
