@@ -116,7 +116,8 @@ impl Source {
                 "pub fn is_on(switch: usize) -> bool {{
                     extern crate std;
                     static ON: std::sync::OnceLock<Option<usize>> = std::sync::OnceLock::new();
-                    Some(switch) == *ON.get_or_init(|| std::env::var({VARIABLE:?}).ok()?.parse().ok())
+                    Some(switch) == *ON.get_or_init(|| \
+                        std::env::var({VARIABLE:?}).ok()?.parse().ok())
                 }}"
             ));
         }
