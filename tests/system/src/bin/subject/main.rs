@@ -8,6 +8,7 @@ mod accidents;
 mod changes;
 mod compare;
 mod dongle_figures;
+mod forwarding;
 mod fuzz;
 mod patroni;
 mod proxies;
@@ -34,13 +35,14 @@ struct Tool {
     run: fn(&[String]) -> Outcome,
 }
 
-const TOOLS: [Tool; 14] = [
+const TOOLS: [Tool; 15] = [
     rounds::TOOL,
     compare::TOOL,
     compare::bare::TOOL,
     accidents::TOOL,
     patroni::TOOL,
     scale::TOOL,
+    forwarding::TOOL,
     record_cost::TOOL,
     dongle_figures::TOOL,
     fuzz::TOOL,
