@@ -57,6 +57,17 @@ impl Ticket {
 mod tests {
     use super::*;
 
+    /// Until the write has landed, the other node may still find its own ticket.
+    #[test]
+    fn the_wait_counts_from_the_answer_to_the_write() {
+        let (ms, at) = (Duration::from_millis, |millis: u64| Instant::from_micros(millis * 1000));
+        let mut ticket = Ticket::new(1, ms(20), (at(0), at(15)));
+        ticket.handle_records(ms(25), at(39));
+        assert!(!ticket.is_ripe());
+        ticket.handle_records(ms(25), at(40));
+        assert!(ticket.is_ripe());
+    }
+
     #[test]
     fn a_longer_gap_is_allowed_only_after_a_read_that_the_record_has_covered() {
         let (ms, at) = (Duration::from_millis, |millis: u64| Instant::from_micros(millis * 1000));
