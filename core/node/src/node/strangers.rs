@@ -1,4 +1,4 @@
-//! What frames show of machines with which this node has no session. Nothing is decided by it.
+//! What frames show of machines with which this node has no session.
 
 use alloc::collections::BTreeMap;
 

@@ -89,6 +89,9 @@ impl Member {
         if let Some(refusal) = engine.recovery_refusal(members().map(|(id, _)| id).collect()) {
             return Err(Some(refusal));
         }
+        if server.node.may_miss_a_holder() {
+            return Err(None);
+        }
         let known = server.agreement.recovered(&names, engine.settings_in_force().1, file);
         let known = known.map_err(|_| None)?;
         let (agreement, running) = server.agreeing(now);

@@ -151,6 +151,15 @@ pub(super) const MUTANTS: &[Mutant] = &[
         }],
     ),
     caught(
+        "recovery-beside-an-unknown-holder",
+        "A recovery is refused while a witness supports a node that the own file does not list.",
+        &[Change {
+            file: "core/node/src/node/advising.rs",
+            find: "self.strangers.are_supported(&self.engine)",
+            replace: "false",
+        }],
+    ),
+    caught(
         "recovery-advised-beside-a-holder",
         "No recovery is advised while a witness supports another node.",
         &[Change {
