@@ -15,10 +15,27 @@ const REPEAT: Duration = Duration::from_millis(1000);
 /// What is not repeated for so long is not shown any more.
 const FORGET: Duration = Duration::from_millis(5000);
 
+/// A peer's report on one group.
+#[derive(Debug)]
+struct Heard {
+    boot: BootId,
+    at: Instant,
+    group: GroupElsewhere,
+}
+
+impl Heard {
+    /// Returns the report if it is recent, and comes from the running daemon of `peer`.
+    fn if_current(&self, peer: NodeId, node: &Node) -> Option<&GroupElsewhere> {
+        let session = node.engine().member().peers.session(peer);
+        let is_running = session.is_some_and(|it| it.boot == self.boot);
+        (is_running && node.now.since(self.at) < FORGET).then_some(&self.group)
+    }
+}
+
 /// The groups on the other servers.
 #[derive(Debug, Default)]
 pub(super) struct Elsewhere {
-    heard: BTreeMap<(NodeId, String), (BootId, Instant, GroupElsewhere)>,
+    heard: BTreeMap<(NodeId, String), Heard>,
     /// When the others are told of this server again, if there is anything to tell.
     due: Option<Instant>,
 }
@@ -30,8 +47,8 @@ impl Elsewhere {
         it: GroupElsewhere,
         now: Instant,
     ) {
-        self.heard.retain(|_, (_, at, _)| now.since(*at) < FORGET);
-        self.heard.insert((from.0, it.group.clone()), (from.1, now, it));
+        self.heard.retain(|_, heard| now.since(heard.at) < FORGET);
+        self.heard.insert((from.0, it.group.clone()), Heard { boot: from.1, at: now, group: it });
     }
 
     /// Has the others told at once: a group has come or gone, or its checks have changed.
@@ -70,20 +87,20 @@ impl Elsewhere {
     /// reported as healthy.
     pub(super) fn lacks_service(&self, id: GroupId, peer: NodeId, node: &Node) -> bool {
         let Some(group) = node.settings.groups.get(id.index()) else { return false };
-        let (name, all) = (node.settings.name_of(peer), self.report(node));
-        let told = all.iter().find(|it| it.node == name && it.group == group.name);
+        let heard = self.heard.get(&(peer, group.name.clone()));
+        let told = heard.and_then(|it| it.if_current(peer, node));
         let is_healthy = |at: usize| told.and_then(|it| it.checks.get(at)?.ready) == Some(true);
-        let mut checks = group.checks_on(&name).into_iter().enumerate();
+        let mut checks = group.checks_on(&node.settings.name_of(peer)).into_iter().enumerate();
         checks.any(|(at, check)| check.is_of_needed_service() && !is_healthy(at))
             || group.with.is_some_and(|leader| self.lacks_service(leader, peer, node))
     }
 
     /// Returns what living servers have said lately.
     pub(super) fn report(&self, node: &Node) -> Vec<GroupElsewhere> {
-        let present = self.heard.iter().filter(|((from, _), (boot, at, _))| {
-            let session = node.engine().member().peers.session(*from);
-            session.is_some_and(|it| it.boot == *boot) && node.now.since(*at) < FORGET
-        });
-        present.map(|(_, (.., it))| it.clone()).collect()
+        self.heard
+            .iter()
+            .filter_map(|((from, _), it)| it.if_current(*from, node))
+            .cloned()
+            .collect()
     }
 }
