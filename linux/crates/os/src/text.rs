@@ -73,7 +73,7 @@ impl Page {
 }
 
 /// Returns `text` as lines of at most [`WIDTH`] letters, the first after `first`, the others
-/// indented as far. Words longer than a line stay whole.
+/// indented as far. Words longer than a line stay whole, and a number stays with its unit.
 #[must_use]
 pub fn wrap(first: &str, text: &str) -> String {
     wrap_to(WIDTH, first, text)
@@ -85,7 +85,11 @@ pub fn wrap_to(width: usize, first: &str, text: &str) -> String {
     let indent = first.chars().count();
     let mut page = first.to_owned();
     let mut column = indent;
-    for word in text.split_whitespace() {
+    let mut words = text.split_whitespace().peekable();
+    while let Some(word) = words.next() {
+        let is_number = word.ends_with(|it: char| it.is_ascii_digit());
+        let unit = words.next_if(|next| is_number && is_unit(next));
+        let word = unit.map_or_else(|| word.to_owned(), |unit| format!("{word} {unit}"));
         let len = word.chars().count();
         if column > indent && column + 1 + len > width {
             page.push('\n');
@@ -95,11 +99,16 @@ pub fn wrap_to(width: usize, first: &str, text: &str) -> String {
             page.push(' ');
             column += 1;
         }
-        page.push_str(word);
+        page.push_str(&word);
         column += len;
     }
     page.push('\n');
     page
+}
+
+fn is_unit(word: &str) -> bool {
+    let unit = word.trim_end_matches([',', '.', ';', ':', ')']);
+    ["ms", "s", "min", "h", "day", "days", "KiB", "MiB", "GiB", "%"].contains(&unit)
 }
 
 /// Returns a span as people say it, in at most two units.
@@ -186,6 +195,11 @@ mod tests {
         assert!(page.lines().skip(1).all(|line| line.starts_with("       word")), "{page}");
         let long = "x".repeat(100);
         assert_eq!(wrap("- ", &long), format!("- {long}\n"));
+    }
+
+    #[test]
+    fn a_number_stays_with_its_unit() {
+        assert_eq!(wrap_to(12, "", "lost (for 12 s), 3 times"), "lost (for\n12 s), 3\ntimes\n");
     }
 
     #[test]
