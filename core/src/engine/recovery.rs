@@ -21,6 +21,10 @@ pub enum RecoveryRefusal {
     KnowsMore(NodeId),
     /// The cluster has a quorum.
     Needless,
+    /// This node lacks the active configuration, and a witness supports another node. The own file
+    /// may not list that holder, so nobody could have declared it gone.
+    #[cfg(feature = "__internal")]
+    UnknownHolder,
 }
 
 impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS: usize>

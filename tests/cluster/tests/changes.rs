@@ -17,6 +17,7 @@ use lifesign_core::group::Guard;
 /// The files by their places in the list.
 pub(crate) const TWO_AND_WITNESS: usize = 0;
 pub(crate) const THREE: usize = 1;
+const THREE_AND_WITNESS: usize = 3;
 const FOUR_AND_WITNESS: usize = 4;
 pub(crate) const FIRST_LEFT: usize = 5;
 const SECOND_REPLACED: usize = 7;
@@ -34,10 +35,12 @@ const SLOW_AND_DONGLE: usize = 21;
 /// So long that a host does not come back by itself.
 pub(crate) const FOR_EVER: u64 = 1 << 40;
 
+fn number(variable: &str) -> Option<u64> {
+    std::env::var(variable).ok().and_then(|text| text.parse().ok())
+}
+
 /// Plays seeds until so many changes have come into force, and returns what has happened.
 fn play_until(changes: u64, first: u64) -> Tally {
-    let number = |name: &str| std::env::var(name).ok().and_then(|text| text.parse::<u64>().ok());
-    let changes = number("LIFESIGN_CHANGES").unwrap_or(changes);
     let (mut tally, first) = (Tally::default(), number("LIFESIGN_SEED").unwrap_or(first));
     for seed in first..first + changes.div_ceil(3) {
         let played = catch_unwind(AssertUnwindSafe(|| play(seed, &mut tally)));
@@ -57,7 +60,7 @@ fn no_address_is_answered_twice_while_settings_change() {
 
 #[test]
 fn ten_thousand_changes_of_an_operator_who_makes_mistakes() {
-    let tally = play_until(10_000, 1000);
+    let tally = play_until(number("LIFESIGN_CHANGES").unwrap_or(10_000), 1000);
     let Tally { moved_witnesses, strays, lost_disks, restored_disks, .. } = tally;
     let rarest = moved_witnesses.min(strays).min(lost_disks).min(restored_disks);
     assert!(rarest * 100 >= tally.changes, "{tally:?}");
@@ -249,6 +252,19 @@ fn a_change_ends_although_a_write_takes_many_heartbeats() {
             let mut world = changing(before, after);
             world.hosts[first_slow..].iter_mut().for_each(|host| host.latency = latency);
             serves(&mut world, 200 + 8 * latency, 1);
+        }
+    }
+}
+
+/// The voters' writes end at about the moment at which the first ballot has run out of time.
+#[test]
+fn a_change_that_ends_during_a_new_claim_of_the_lock_is_not_begun_again() {
+    for before in [TWO_AND_WITNESS, THREE] {
+        for (fast, latency) in (20..50).flat_map(|latency| [(0, latency), (1, latency)]) {
+            let mut world = changing(before, LONGER_PROMISES + usize::from(before == THREE));
+            world.hosts.iter_mut().for_each(|host| host.latency = latency);
+            world.hosts[fast].latency = 1;
+            serves(&mut world, 400, 1);
         }
     }
 }

@@ -62,15 +62,6 @@ impl<E: Driven> Node<E> {
         all.into_iter().flatten().collect()
     }
 
-    /// Returns whether a witness supports a node while this one lacks the active configuration. A
-    /// recovery must be refused then: this node's file may not list that holder, so nobody could
-    /// have declared it gone.
-    #[cfg(feature = "__internal")]
-    #[must_use]
-    pub fn may_miss_a_holder(&self) -> bool {
-        self.strangers.are_supported(&self.engine)
-    }
-
     fn has_stuck_group(&self, node: NodeId) -> bool {
         let mut own = self.ids().filter_map(|id| self.engine.group(id));
         let is_stuck = match self.conditions_of(node) {

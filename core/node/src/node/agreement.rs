@@ -3,6 +3,8 @@
 use alloc::string::String;
 
 use lifesign_core::change::{Digest, Version};
+#[cfg(feature = "__internal")]
+use lifesign_core::engine::RecoveryRefusal;
 use lifesign_core::engine::{Candidate, ChangeObstacle, NoRoom, Wish};
 use lifesign_core::group::MAX_GROUPS;
 use lifesign_core::member::Names;
@@ -98,8 +100,17 @@ impl<E: Driven> Node<E> {
         }
     }
 
+    /// Returns why the members in `gone` cannot be declared so, if they cannot.
+    #[cfg(feature = "__internal")]
+    #[must_use]
+    pub fn recovery_refusal(&self, gone: NodeSet) -> Option<RecoveryRefusal> {
+        let has_holder = self.strangers.are_supported(&self.engine);
+        let refusal = self.engine.recovery_refusal(gone);
+        refusal.or_else(|| has_holder.then_some(RecoveryRefusal::UnknownHolder))
+    }
+
     /// Puts the configuration that was just [offered](Self::offer) into force on a person's word.
-    /// Ask the engine first whether it [refuses](lifesign_core::engine::Engine::recovery_refusal).
+    /// Ask first whether that is [refused](lifesign_core::engine::Engine::recovery_refusal).
     pub fn recover(&mut self, now: Instant) {
         self.begin_input(now);
         if let Some(file) = self.reload.offered {

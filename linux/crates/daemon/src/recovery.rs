@@ -43,14 +43,8 @@ impl Daemon {
             found.ok_or_else(|| Response::refused(unknown("member", name, names)))
         };
         let members = gone.iter().map(member).collect::<Result<NodeSet, _>>()?;
-        if let Some(refusal) = engine.recovery_refusal(members) {
+        if let Some(refusal) = self.node.core.recovery_refusal(members) {
             return Err(Response::refused(wording::change::recovery(refusal, self.view())));
-        }
-        if self.node.core.may_miss_a_holder() {
-            return Err(Response::refused(
-                "a witness supports another node, which this node's file may not list; copy the \
-                 configuration from that node, and restart lifesign here",
-            ));
         }
         let known = self.agreement.recovered(gone, engine.settings_in_force().1, &self.reload.file);
         known.map_err(|why| match why {

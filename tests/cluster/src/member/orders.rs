@@ -77,7 +77,7 @@ impl Member {
     /// Declares hosts gone, one bit each.
     ///
     /// # Errors
-    /// Why the engine refuses that, if it is what does.
+    /// Why the node refuses that, if it is what does.
     pub fn recover(&mut self, gone: u8) -> Result<(), Option<RecoveryRefusal>> {
         let (now, file) = (self.now(), self.server().ok_or(None)?.file);
         let file = self.parsed(file);
@@ -85,13 +85,10 @@ impl Member {
         let is_gone = |name: &str| (0..HOSTS).any(|it| gone >> it & 1 == 1 && NAMES[it] == name);
         let members = || server.config.members().filter(|(_, name)| is_gone(name));
         let names: Vec<String> = members().map(|(_, name)| name.to_owned()).collect();
-        let engine = server.node.engine();
-        if let Some(refusal) = engine.recovery_refusal(members().map(|(id, _)| id).collect()) {
+        if let Some(refusal) = server.node.recovery_refusal(members().map(|(id, _)| id).collect()) {
             return Err(Some(refusal));
         }
-        if server.node.may_miss_a_holder() {
-            return Err(None);
-        }
+        let engine = server.node.engine();
         let known = server.agreement.recovered(&names, engine.settings_in_force().1, file);
         let known = known.map_err(|_| None)?;
         let (agreement, running) = server.agreeing(now);

@@ -57,8 +57,7 @@ fn changes_that_the_survivor_has_missed_do_not_come_back() {
 }
 
 fn play_recoveries(first: u64, seeds: u64) {
-    let given = std::env::var("LIFESIGN_SEED").ok().and_then(|text| text.parse().ok());
-    let (first, mut count) = (given.unwrap_or(first), 0);
+    let (first, mut count) = (number("LIFESIGN_SEED").unwrap_or(first), 0);
     for seed in first..first + seeds {
         count += recoveries::play(seed).unwrap_or_else(|wrong| panic!("seed {seed}: {wrong}"));
     }
@@ -229,6 +228,28 @@ fn it_is_refused_while_the_others_are_heard_or_there_is_a_quorum() {
     live(&mut world, 5, "a restart");
     assert!(matches!(world.hosts[0].recover(0b110), Err(Some(RecoveryRefusal::Settling(_)))));
     assert_eq!(world.latest.epoch, 0);
+}
+
+/// The first node has missed the change that added the holder, so its file does not list that one.
+#[test]
+fn no_recovery_begins_beside_a_holder_that_only_the_witness_hears() {
+    let mut world = running(TWO_AND_WITNESS, Guard::Address);
+    world.restart(0, FOR_EVER);
+    serves(&mut world, 100, 0);
+    for (file, epoch) in [(THREE_AND_WITNESS, 1), (SECOND_REPLACED, 2)] {
+        (1..3).for_each(|server| world.hosts[server].reload(file));
+        serves(&mut world, 400, epoch);
+    }
+    world.restart(1, FOR_EVER);
+    world.cut_between(0, 2);
+    world.hosts[0].repair(0);
+    serves(&mut world, 200, 2);
+    assert_eq!(world.hosts[0].recover(0b10), Err(Some(RecoveryRefusal::UnknownHolder)));
+    world.part(0);
+    world.hosts[0].reload(SECOND_REPLACED);
+    world.restart(0, 2);
+    serves(&mut world, 300, 2);
+    assert!(world.is_at_rest(), "{}", world.told());
 }
 
 #[test]

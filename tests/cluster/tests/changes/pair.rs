@@ -40,12 +40,6 @@ fn the_deciding_vote_gives_no_second_holder_among_changes_and_accidents() {
     play_files(&FILES, 0..40);
 }
 
-/// In this seed a node lacks the active configuration, and its own file does not list the holder.
-#[test]
-fn no_recovery_begins_beside_a_holder_that_only_the_witness_hears() {
-    play_with(368, FILES.to_vec(), &mut Tally::default()).unwrap();
-}
-
 #[test]
 fn many_more_stops() {
     play_files(&FILES, 100..1100);

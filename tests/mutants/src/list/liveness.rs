@@ -154,7 +154,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "recovery-beside-an-unknown-holder",
         "A recovery is refused while a witness supports a node that the own file does not list.",
         &[Change {
-            file: "core/node/src/node/advising.rs",
+            file: "core/node/src/node/agreement.rs",
             find: "self.strangers.are_supported(&self.engine)",
             replace: "false",
         }],

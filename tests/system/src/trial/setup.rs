@@ -71,6 +71,12 @@ impl Setup {
         Self::of(&["alpha", "beta", "gamma"])
     }
 
+    /// Returns three nodes and a witness server.
+    #[must_use]
+    pub fn three_and_witness() -> Self {
+        Self { has_witness: true, ..Self::three() }
+    }
+
     /// Returns these servers without a quorum server.
     #[must_use]
     pub fn of(nodes: &[&'static str]) -> Self {

@@ -320,7 +320,7 @@ fn who_was_off_returns_to_what_the_others_have_agreed_on() {
 }
 
 /// Returns the text of a file without a server.
-fn without_node(text: &str, name: &str) -> String {
+pub(super) fn without_node(text: &str, name: &str) -> String {
     let address = text.split(&format!("{name} = \"")).nth(1).unwrap().split('"').next().unwrap();
     text.replace(&format!("\n[[node]]\nname = \"{name}\"\n"), "")
         .replace(&format!(", {name} = \"{address}\""), "")

@@ -7,7 +7,7 @@ use std::path::PathBuf;
 use lifesign_control::report::AlertKind;
 use lifesign_system_tests::trial::{self, KEY, Setup, Trial, WITNESS};
 
-use super::agreement::{apply, await_good, epoch, file_of, path, start_apart};
+use super::agreement::{apply, await_good, epoch, file_of, path, start_apart, without_node};
 use crate::PROGRAM;
 
 const RECOVERY: &str = include_str!("../../../../linux/docs/recovery.md");
@@ -265,6 +265,45 @@ fn a_node_that_returns_from_a_recovery_of_its_own_follows_the_holder() {
         assert_eq!(trial.seen_since(since), [trial.lab().index_of("alpha")]);
         play(trial, last);
         expect_failover(trial);
+    });
+}
+
+/// While alpha is off, gamma replaces beta. Then alpha hears only the witness.
+#[test]
+fn a_node_that_does_not_know_the_holder_is_refused_a_recovery_and_gets_the_file() {
+    trial::run(PROGRAM, Setup::three_and_witness(), |trial| {
+        let three = fs::read_to_string(trial.settings()).unwrap();
+        let three = three.replace("[timing]", "[timing]\noffer = '3s'");
+        start_apart(trial, &without_node(&three, "gamma"));
+        await_good(trial);
+        trial.stop("alpha");
+        trial.await_holder("beta");
+        trial.write("gamma.toml", &three);
+        start(trial, "gamma");
+        for (on, text) in [("beta", &three), ("gamma", &without_node(&three, "beta"))] {
+            let said = apply(trial, on, text, &[]);
+            assert!(said.contains("active as configuration"), "{said}");
+            trial.await_that("gamma takes part", |it| it.status("gamma")["state"] == "online");
+        }
+        trial.stop("beta");
+        trial.await_holder("gamma");
+        trial.run_on("alpha", "nft add table ip cut");
+        trial.run_on("alpha", "nft add chain ip cut in { type filter hook input priority 0 ; }");
+        trial.run_on("alpha", "nft add rule ip cut in ip saddr 10.77.0.3 drop");
+        start(trial, "alpha");
+        trial.await_that("the refusal names the witness", |trial| {
+            let output = trial.cluster().ask("alpha", &["recover", "--yes", "beta"]).unwrap();
+            assert!(!output.status.success(), "{output:?}");
+            String::from_utf8_lossy(&output.stderr).contains("witness")
+        });
+        trial.expect_to_stay("gamma", 1000);
+        trial.run_on("alpha", "nft delete table ip cut");
+        trial.write("alpha.toml", &file_of(trial, "gamma"));
+        trial.stop("alpha");
+        start(trial, "alpha");
+        trial.await_that("both are GOOD", |it| it.is_good("alpha") && it.is_good("gamma"));
+        trial.crash("gamma");
+        trial.await_holder("alpha");
     });
 }
 

@@ -106,6 +106,11 @@ pub(crate) fn recovery(refusal: RecoveryRefusal, view: View<'_>) -> String {
         RecoveryRefusal::KnowsMore(server) => {
             format!("{} has the active configuration: see `lifesign why` there", name(server))
         }
+        RecoveryRefusal::UnknownHolder => {
+            "a witness supports another node, which this node's file may not list: copy the \
+             configuration from that node, and restart lifesign here"
+                .to_owned()
+        }
         _ => "the cluster has a quorum: `lifesign apply` removes members without a risk".to_owned(),
     }
 }
