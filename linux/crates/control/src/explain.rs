@@ -229,7 +229,7 @@ fn forbidden(obstacle: &Obstacle, now: Instant) -> (String, Vec<String>) {
         ),
         Obstacle::Disabled => (
             "the operator has disabled the group on every node".to_owned(),
-            vec!["the operator runs `lifesign enable` on any node".to_owned()],
+            vec!["the operator runs `lifesign enable GROUP` on any node".to_owned()],
         ),
         Obstacle::Maintenance(until) => (
             maintenance(*until, now),
@@ -270,7 +270,9 @@ pub fn unsaid(unsaid: &CommandRefusal, node: &str, now: Instant) -> String {
         CommandRefusal::Standby => {
             format!("{node} is in standby mode; run `lifesign takeover` there first")
         }
-        CommandRefusal::Disabled => "the group is disabled; run `lifesign enable` first".to_owned(),
+        CommandRefusal::Disabled => {
+            "the group is disabled; run `lifesign enable GROUP` first".to_owned()
+        }
         CommandRefusal::Maintenance(until) => maintenance(*until, now),
         CommandRefusal::Exhausted => {
             "this cluster has used up the sequence numbers for operator commands".to_owned()

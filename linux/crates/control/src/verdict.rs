@@ -73,6 +73,11 @@ pub fn judge(report: &Status) -> (Health, String) {
     let is_unserved =
         |at: &usize| report.evidence.iter().any(|it| it.is_unserved(&report.groups[*at].name));
     let unserved = (0..report.groups.len()).filter(is_unserved).collect();
+    // Planned work must not look like an accident.
+    let down = |why: String| {
+        let all: Vec<String> = [why].into_iter().chain(maintenance::sentence(report)).collect();
+        (Health::Down, all.join("; "))
+    };
     match facts(report, !of_host.is_empty()).judge_with(unserved) {
         Verdict::Good => (Health::Good, with_limits(good_text(report), report)),
         Verdict::Unknown(groups) => (
@@ -86,14 +91,8 @@ pub fn judge(report: &Status) -> (Health, String) {
             let why =
                 all.find(|it| it.node == *holder && it.group.as_ref().is_none_or(|it| it == name));
             let verb = if groups.len() == 1 { "is" } else { "are" };
-            (
-                Health::Down,
-                format!(
-                    "{} {verb} not served: {}",
-                    names(&groups),
-                    why.map_or(holder, |it| &it.reason)
-                ),
-            )
+            let why = why.map_or(holder, |it| &it.reason);
+            down(format!("{} {verb} not served: {why}", names(&groups)))
         }
         Verdict::Down(mut groups) => {
             groups.retain(|at| !is_unserved(at));
@@ -102,7 +101,7 @@ pub fn judge(report: &Status) -> (Health, String) {
             let why = first.obstacle.as_ref().map_or_else(role, |it| format!(": {it}"));
             let doubt = may_miss_holder(report).then(|| format!(", as far as {me} can tell"));
             let why = doubt.unwrap_or_default() + &why;
-            (Health::Down, format!("no node holds {}{why}", names(&groups)))
+            down(format!("no node holds {}{why}", names(&groups)))
         }
         Verdict::Degraded(problems) => {
             let mut all = Vec::new();

@@ -10,7 +10,7 @@ mod voter;
 
 use lifesign_core::admin::{AdminCommand, Maintenance, Moving, Stamp};
 use lifesign_core::engine::{Condition, Engine, Event, Group as State, Obstacle};
-use lifesign_core::group::{GroupId, GroupSet, Guard, Reason, Role, Token};
+use lifesign_core::group::{Failback, GroupId, GroupSet, Guard, Reason, Role, Token};
 use lifesign_core::node::NodeId;
 use lifesign_core::time::Instant;
 use lifesign_host::config::{Config, Group};
@@ -237,11 +237,14 @@ impl View<'_> {
                 );
                 explained.would_change.extend(self.holder(group).is_none().then_some(lose));
             }
+            Obstacle::Disabled => explained.would_change = self.enabling(group),
             Obstacle::With(leader) if self.engine.is_disabled(*leader) => {
-                let leader = self.group_name(*leader);
-                explained.what = format!("the group runs with {leader}, which is disabled");
-                explained.would_change =
-                    vec![format!("the operator runs `lifesign enable {leader}`")];
+                let name = self.group_name(*leader);
+                explained.what = format!("the group runs with {name}, which is disabled");
+                explained.would_change = self.enabling(*leader);
+            }
+            Obstacle::HeldBy(holder) => {
+                explained.would_change.extend(self.failback(group, *holder))
             }
             Obstacle::Waiting(_) => {
                 explained.what = self.around.unpromotable(group).unwrap_or(explained.what);
@@ -258,6 +261,24 @@ impl View<'_> {
             _ => {}
         }
         explained
+    }
+
+    fn enabling(&self, group: GroupId) -> Vec<String> {
+        vec![format!("the operator runs `lifesign enable {}`", self.group_name(group))]
+    }
+
+    /// Returns when failback takes a group from `holder`, if the group prefers this node.
+    fn failback(&self, group: GroupId, holder: NodeId) -> Option<String> {
+        let known = self.settings.groups.get(group.index())?;
+        let Failback::After(hold_off) = known.failback else { return None };
+        let first = known.prefer.iter().find(|it| [self.me(), holder].contains(it))?;
+        (*first == self.me()).then(|| {
+            format!(
+                "failback: this node has been back for {}; after a move by hand, it must first \
+                 leave the cluster and return",
+                span(hold_off.as_millis())
+            )
+        })
     }
 
     /// Returns why this machine cannot serve a group, if that is known.

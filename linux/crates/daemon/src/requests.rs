@@ -317,6 +317,9 @@ impl Daemon {
             return Some(wording::replication::refusal(id, Some(to), node));
         }
         let (own, target) = (name(id), node.settings.name_of(to));
+        if node.engine().is_disabled(id) {
+            return Some(format!("{own} is disabled; run `lifesign enable {own}` first"));
+        }
         let rival = node.core.rival_on(id, to).map(name).map(|rival| {
             format!(
                 "{own} runs apart from {rival}, which is on {target} and has precedence: move that \

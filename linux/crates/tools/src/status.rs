@@ -19,7 +19,7 @@ use lifesign_control::report::{
     Course, FailuresReport, GroupReport, GroupRole, IpSideReport, NodeStateExt, RecordingReport,
     RestartsReport, ServiceReportExt, Status,
 };
-use lifesign_control::summary::holding::holder_word;
+use lifesign_control::summary::holding::{Holding, holder_word};
 use lifesign_control::verdict::{HealthExt, judge_witness};
 use lifesign_os::text::{Page, Paint, WIDTH, span, times, wrap, wrap_to};
 
@@ -155,7 +155,8 @@ fn write_groups(text: &mut String, report: &Status, page: Page, detail: Detail) 
             (None, _) => page.paint(Paint::Bad, &holder),
             (Some(_), _) => page.paint(Paint::Good, &holder),
         };
-        let since = span(report.overview.last_move(group).map_or(group.since_ms, |it| it.ago_ms));
+        let since =
+            Holding::new(report, group).map_or_else(|| "-".to_owned(), |it| span(it.since_ms));
         let mut what = group.addresses.first().cloned().unwrap_or_default();
         if group.addresses.len() > 1 {
             let _ = write!(what, " and {} more", group.addresses.len() - 1);
@@ -294,7 +295,8 @@ fn write_companions(text: &mut String, report: &Status, detail: Detail) {
 
 /// Writes fencing that is under way, alerts, and the conditions that do not hold.
 fn write_findings(text: &mut String, report: &Status, page: Page) {
-    let conditions = evidence::conditions(report, page);
+    let conditions: String =
+        report.open_conditions().map(|it| evidence::condition("", it, page)).collect();
     let has_any = !report.alerts.is_empty() || !report.fencing.is_empty() || !conditions.is_empty();
     if has_any && !text.ends_with("\n\n") {
         text.push('\n');
@@ -321,7 +323,7 @@ fn write_decisions(text: &mut String, report: &Status, page: Page) {
 }
 
 /// Returns the failures of a group as a sentence.
-fn failures_text(group: &str, failures: &FailuresReport) -> String {
+pub(crate) fn failures_text(group: &str, failures: &FailuresReport) -> String {
     let mut said: Vec<String> = Vec::new();
     if failures.count > 0 {
         said.push(format!("failed here {}", times(failures.count)));

@@ -8,6 +8,7 @@ use lifesign_control::report::{
 use lifesign_os::text::{Page, Paint, list, span, unknown, wrap};
 
 use crate::operate::admin::MAINTENANCE_EFFECT;
+use crate::status::{evidence, failures_text};
 
 /// Returns why `group`, or each group, is where it is.
 pub fn render(report: &Status, group: Option<&str>, page: Page) -> Result<String, String> {
@@ -23,7 +24,7 @@ pub fn render(report: &Status, group: Option<&str>, page: Page) -> Result<String
         });
     }
     let texts: Vec<String> = chosen.iter().map(|group| one(report, group, page)).collect();
-    Ok(texts.join("\n") + &crate::status::evidence::advice(report, page))
+    Ok(texts.join("\n") + &evidence::advice(report, page))
 }
 
 fn holding(me: &str, group: &GroupReport) -> String {
@@ -65,6 +66,7 @@ fn one(report: &Status, group: &GroupReport, page: Page) -> String {
         let said = format!("the group is in maintenance for another {left}: {MAINTENANCE_EFFECT}");
         text.push_str(&wrap("  ", &said));
     }
+    write_faults(&mut text, report, group, page);
     if group.role != GroupRole::Idle {
         write_voters(&mut text, me, group, page);
     }
@@ -112,6 +114,16 @@ fn write_place(text: &mut String, report: &Status, group: &GroupReport) {
     }
 }
 
+/// Writes the failures of a group on this node, and its conditions that do not hold on any node.
+fn write_faults(text: &mut String, report: &Status, group: &GroupReport, page: Page) {
+    if let Some(failures) = &group.failures {
+        text.push_str(&wrap("  failures: ", &failures_text(&group.name, failures)));
+        text.extend(failures.last.iter().map(|last| wrap("  last failure: ", last)));
+    }
+    let own = report.open_conditions().filter(|it| it.group.as_ref() == Some(&group.name));
+    text.extend(own.map(|it| evidence::condition("  ", it, page)));
+}
+
 /// Returns why the places of other groups keep `group` from `node`, if they do.
 fn misplaced(report: &Status, group: &GroupReport, node: &str) -> Option<String> {
     let is_there = |name: &String| {
@@ -154,6 +166,7 @@ fn write_elsewhere(text: &mut String, report: &Status, group: &GroupReport) {
     for name in group.nodes.iter().filter(is_other) {
         let Some(peer) = report.peers.iter().find(|peer| peer.name == *name) else { continue };
         let why = match peer.state {
+            PeerState::Alive if group.disabled => "the group is disabled".to_owned(),
             PeerState::Alive => misplaced(report, group, name).unwrap_or_else(|| match holder {
                 Some(holder) => format!("{holder} holds the group and is alive"),
                 None => format!(

@@ -60,7 +60,7 @@ const EXAMPLES: &str = "\
 Examples:
   lifesign-web                                    then open http://localhost:6941
   lifesign-web --control /run/lifesign/witness
-  lifesign-web --token-file /var/lib/lifesign/web-token
+  lifesign-web --token-file /var/lib/lifesign-web/token
   lifesign-web --listen 10.77.0.1:6941 --read-only-to-all
 
 If root starts lifesign-web, it switches to the user in the environment variable LIFESIGN_USER.

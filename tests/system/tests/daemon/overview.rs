@@ -9,6 +9,11 @@ use crate::PROGRAM;
 const GROUP: &str = "[[group.service]]\nname = \"db\"\nstart = [\"/bin/true\"]\n\
     stop = [\"/bin/true\"]\n[[group.ready]]\ncommand = [\"DIRECTORY/check\"]\n\
     interval = \"100ms\"\nlimit = \"5s\"\nrise = 1\nfall = 1\n";
+/// A service that runs while there is a file `NODE.up`, and does not start beside `NODE.broken`.
+const SERVICE: &str = "[[group.service]]\nname = \"db\"\nmonitor_interval = \"200ms\"\n\
+    start = ['/bin/sh', '-c', 'N=DIRECTORY/$LIFESIGN_NODE; [ ! -e $N.broken ] && :>$N.up']\n\
+    stop = ['/bin/sh', '-c', 'rm -f DIRECTORY/$LIFESIGN_NODE.up']\n\
+    monitor = ['/bin/sh', '-c', 'test -e DIRECTORY/$LIFESIGN_NODE.up']\n";
 const CHECK: &str =
     "#!/bin/sh\nif [ -e DIRECTORY/bad.$LIFESIGN_NODE ]; then echo no backend; exit 1; fi\n";
 
@@ -158,6 +163,90 @@ fn a_stall_is_a_gap_in_the_history() {
         trial.signal("alpha", Signal::SIGCONT);
         trial.await_that("alpha knows the new holder", |it| is_last(it, "beta"));
         assert_eq!(history(trial, "alpha")[before].0, "unknown");
+    });
+}
+
+#[test]
+fn a_holder_that_has_stalled_gives_the_outage_no_length() {
+    trial::run(PROGRAM, Setup::pair().with_services(SERVICE), |trial| {
+        trial.begin();
+        for (stalls, takes, lasting_ms) in [("alpha", "beta", 200), ("beta", "alpha", 5_500)] {
+            let last = |trial: &Trial| history(trial, stalls).pop().unwrap_or_default();
+            trial.await_that("all is well", |it| it.is_good("alpha") && it.is_good("beta"));
+            trial.await_that("it knows that it holds", |it| last(it).0["node"] == stalls);
+            trial.signal(stalls, Signal::SIGSTOP);
+            trial.await_holder(takes);
+            trial.expect_to_stay(takes, lasting_ms);
+            trial.signal(stalls, Signal::SIGCONT);
+            trial.await_that("it knows the new holder", |it| last(it).0["node"] == takes);
+            assert_eq!(last(trial).2, None, "{:?}", history(trial, stalls));
+        }
+    });
+}
+
+#[test]
+fn why_shows_a_failure_and_no_display_hides_the_maintenance() {
+    trial::run(PROGRAM, Setup::pair().with_services(SERVICE), |trial| {
+        trial.begin();
+        let stop_by_hand = |trial: &Trial| {
+            trial.await_that("it has started", |it| {
+                it.status("alpha")["groups"][0]["services"][0]["state"] == "started"
+            });
+            std::fs::remove_file(trial.cluster().directory().join("alpha.up")).unwrap();
+        };
+        trial.await_that("all is well", |it| it.is_good("alpha"));
+        stop_by_hand(trial);
+        await_said(trial, "alpha", "why", &["failures: db was restarted 1 of"]);
+        trial.order("alpha", &["maintenance", "on", "--for", "20m"]);
+        stop_by_hand(trial);
+        await_said(trial, "beta", "status --check", &["DOWN", "maintenance of www"]);
+        await_said(trial, "beta", "why", &["FAILS alpha: www"]);
+        await_said(trial, "alpha", "status --verbose", &["on beta: service db: not monitored"]);
+    });
+}
+
+#[test]
+fn why_gives_advice_that_can_be_run_and_names_failback() {
+    let setup = Setup::pair().with_table("www", "address", "failback = \"on\"\n");
+    trial::run(PROGRAM, setup, |trial| {
+        trial.begin();
+        trial.await_that("all is well", |it| it.is_good("alpha") && it.is_good("beta"));
+        assert!(!trial.ask("beta", &["why"]).contains("failback"));
+        trial.order("alpha", &["move", "www", "beta"]);
+        await_said(trial, "alpha", "why", &["held by beta", "failback"]);
+        trial.order("alpha", &["disable", "www"]);
+        await_said(trial, "alpha", "why", &["`lifesign enable www`"]);
+        await_said(trial, "alpha", "move www beta", &["`lifesign enable www`"]);
+        trial.order("alpha", &["enable", "www"]);
+        trial.await_that("it is held", |it| it.holder(0).is_some());
+    });
+}
+
+#[test]
+fn both_nodes_foretell_the_failover_to_a_node_that_pauses_after_a_failure() {
+    let setup = Setup::pair().with_services(SERVICE).with_timing("offer = \"3s\"");
+    trial::run(PROGRAM, setup, |trial| {
+        trial.begin();
+        trial.await_that("all is well", |it| it.is_good("alpha") && it.is_good("beta"));
+        trial.write("alpha.broken", "");
+        std::fs::remove_file(trial.cluster().directory().join("alpha.up")).unwrap();
+        trial.await_holder("beta");
+        let failover = |it: &Trial, name| it.status(name)["groups"][0]["failover"].take();
+        trial.await_that("alpha says that it would wait", |it| {
+            let own = failover(it, "alpha");
+            own["successor"] == "alpha" && own["obstacle"].to_string().contains("waits")
+        });
+        trial.await_that("beta agrees", |it| failover(it, "beta")["successor"] == "alpha");
+    });
+}
+
+#[test]
+fn a_node_does_not_guess_since_when_a_peer_holds() {
+    trial::run(PROGRAM, Setup::pair(), |trial| {
+        trial.begin();
+        trial.stop("beta");
+        trial.start_again("beta");
+        await_said(trial, "beta", "status", &["www alpha - 10.77.0.100"]);
     });
 }
 

@@ -151,8 +151,12 @@ impl<'s> GroupOnNode<'s> {
     ) -> Self {
         let is_holder = group.holder.as_deref() == Some(node);
         let services = services.iter().filter(|it| it.as_routing().is_none());
-        let services =
-            services.map(|it| (it.course(is_holder), format!("service {}: {}", it.name, it.state)));
+        let services = services.map(|it| {
+            let course = it.course(is_holder);
+            let is_unwatched = course == Course::Resting && group.maintenance_left_ms.is_some();
+            let state = if is_unwatched { "not monitored during maintenance" } else { &it.state };
+            (course, format!("service {}: {state}", it.name))
+        });
         let checks = checks.iter().map(|it| {
             let course = match it.ready {
                 Some(true) => Course::Well,

@@ -39,6 +39,8 @@ impl NextFailure {
         }
         if let Some(evidence) = &report.evidence {
             effects.extend(side_effects(report, evidence));
+            let unserved = evidence.groups.iter().filter(|it| it.unserved);
+            effects.extend(unserved.map(|it| format!("{} is not served even now", it.name)));
             survived &= evidence.groups.iter().all(|it| it.needs.is_empty() && !it.unserved);
             return Some(Self { survived, effects });
         }

@@ -1,10 +1,11 @@
 //! What would follow if one more member failed now, in words.
 
+use lifesign_core::engine::Obstacle;
 use lifesign_core::group::GroupId;
 use lifesign_core::node::{NodeId, NodeSet};
 use lifesign_core::time::Instant;
 use lifesign_node::outlook::{self, Doubt, Hindrance, Outlook, Prospects};
-use lifesign_os::text::list;
+use lifesign_os::text::{list, span};
 
 use super::View;
 use crate::report::FailoverReport;
@@ -69,12 +70,23 @@ impl View<'_> {
                 "the configuration allows the group on no other node".to_owned()
             }
             Outlook::Nobody(hindered) => {
+                if let Some(late) = hindered.iter().find_map(|it| self.after_pause(*it, now)) {
+                    return Some(late);
+                }
                 let all = hindered.iter().map(|(server, it)| self.hindrance(id, *server, *it, now));
                 all.collect::<Vec<String>>().join(", ")
             }
             _ => return None,
         };
         Some(FailoverReport { successor: None, obstacle: Some(why) })
+    }
+
+    /// Returns the failover to a node that only has to wait.
+    fn after_pause(&self, (node, it): (NodeId, Hindrance), now: Instant) -> Option<FailoverReport> {
+        let Hindrance::Own(Obstacle::Waiting(until)) = it else { return None };
+        let left = span(until.since(now).as_millis());
+        let why = format!("it has just given up the group, and waits for another {left}");
+        Some(FailoverReport { successor: Some(self.settings.name_of(node)), obstacle: Some(why) })
     }
 
     fn hindrance(&self, id: GroupId, server: NodeId, it: Hindrance, now: Instant) -> String {

@@ -44,6 +44,8 @@ pub(super) struct Moves {
     ended: Option<Instant>,
     /// Whether this node has seen that end, and all since then.
     is_watched: bool,
+    /// Whether this node has lost the group by surprise, and so has not seen when its outage began.
+    was_displaced: bool,
     /// When the group could first have been claimed. The wait until then is no outage.
     claimable: Option<Instant>,
     takeovers: Takeovers,
@@ -126,7 +128,9 @@ impl Moves {
         let since = began.unwrap_or(node.now);
         let (holder, cause) = match (seen, self.holder) {
             (Seen::Node(to, _), _) => {
-                let outage = began.filter(|_| self.is_watched).map(|since| node.now.since(since));
+                let was_displaced = began.is_some() && std::mem::take(&mut self.was_displaced);
+                let watched = began.filter(|_| self.is_watched && !was_displaced);
+                let outage = watched.map(|since| node.now.since(since));
                 let why = self.last.as_ref().filter(|_| began.is_some()).map(|it| it.3.clone());
                 let holder = Holder::Node(node.settings.name_of(to));
                 ((holder, node.now), (why.unwrap_or_default(), outage))
@@ -145,6 +149,7 @@ impl Moves {
         self.ended = (seen == Seen::Nobody).then_some(since);
         self.is_watched =
             matches!(seen, Seen::Node(..)) || (self.is_watched && seen == Seen::Nobody);
+        self.was_displaced &= seen != Seen::Unknown;
         self.noted = seen;
         timeline.note(node.group_name(id.index()), holder, cause, node);
     }
@@ -204,7 +209,11 @@ impl Groups {
                 group.moves.observe(id, &mut self.timeline, node);
                 group.moves.takeovers.started(now);
             }
-            Role::Stopping(_) => takeovers.stopping(reason, now),
+            Role::Stopping(_) => {
+                takeovers.stopping(reason, now);
+                group.moves.was_displaced |=
+                    matches!(reason, Reason::AuthorityLost | Reason::HeldBy(_));
+            }
             Role::Idle => takeovers.cause = None,
             Role::Starting(_) | Role::Stuck(_) => {}
         }

@@ -13,13 +13,11 @@ pub(crate) const fn paint(condition: &ConditionReport) -> Paint {
     }
 }
 
-/// Returns a line for each condition that does not hold.
-pub(super) fn conditions(report: &Status, page: Page) -> String {
-    let lines = report.open_conditions().map(|it| {
-        let word = it.word().to_uppercase();
-        wrap(&format!("{word} "), &it.reason).replacen(&word, &page.paint(paint(it), &word), 1)
-    });
-    lines.collect()
+/// Returns the line on a condition, after `indent`.
+pub(crate) fn condition(indent: &str, it: &ConditionReport, page: Page) -> String {
+    let word = it.word().to_uppercase();
+    let line = wrap(&format!("{indent}{word} "), &it.reason);
+    line.replacen(&word, &page.paint(paint(it), &word), 1)
 }
 
 /// Returns what the failure of each member would do.

@@ -81,6 +81,10 @@ fn add_groups(lines: &mut Vec<Line>, report: &Status, chosen: usize, page: Page)
         };
         line.add(None, format!("  {since:14}{why}"));
         lines.push(line);
+        if let Some(left) = group.maintenance_left_ms {
+            let said = format!("    in maintenance for another {}", span(left));
+            lines.push(Line::painted(Paint::Warning, &said));
+        }
         for it in report.overview.nodes(group, &report.node) {
             lines.push(Line::from(&*format!("    on {}: {}", it.node, it.sentence())));
         }

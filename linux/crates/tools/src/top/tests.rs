@@ -55,6 +55,14 @@ s standby  t takeover  m maintenance  w why  ? help  q quit";
 }
 
 #[test]
+fn a_group_in_maintenance_is_marked_with_the_time_left() {
+    let mut report = safe();
+    report.groups[0].maintenance_left_ms = Some(61_000);
+    let lines = looking_at(report).draw(Page::PLAIN, 80, 24);
+    assert!(lines.iter().any(|it| it.contains("maintenance") && it.contains("1 min 01 s")));
+}
+
+#[test]
 fn no_screen_is_too_small_and_nothing_reaches_the_terminal_but_letters() {
     let mut report = safe();
     let text = "\x1b]0;title\x07\x1b[2J \u{9b}31m and so on ".repeat(20);

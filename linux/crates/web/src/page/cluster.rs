@@ -101,6 +101,9 @@ fn write_groups(html: &mut String, report: &Status) {
             None => (String::new(), format!("{holder} shows the reason on its own page")),
         };
         let _ = write!(html, "<tr><th scope=\"row\">{}", Text(&group.name));
+        if let Some(left) = group.maintenance_left_ms {
+            let _ = write!(html, " <small>in maintenance for another {}</small>", span(left));
+        }
         let key = format!("addresses {}", group.name);
         list::write(html, &key, &list::items(&group.addresses), SHOWN_ADDRESSES);
         let _ = write!(

@@ -34,6 +34,14 @@ fn a_failed_check_has_a_sign_and_is_never_folded() {
 }
 
 #[test]
+fn a_group_in_maintenance_is_marked_with_the_time_left() {
+    let mut report = good();
+    report.groups[0].maintenance_left_ms = Some(61_000);
+    let html = page(report);
+    assert!(html.contains("maintenance") && html.contains("1 min 01 s"), "{html}");
+}
+
+#[test]
 fn many_virtual_ips_fold_under_the_name_of_their_group() {
     let mut report = good();
     report.groups[0].name = "w\"w".to_owned();
