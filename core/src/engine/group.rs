@@ -71,6 +71,13 @@ impl<const MEMBERS: usize> Group<MEMBERS> {
         (self.reason, self.since)
     }
 
+    /// Returns the moment before which this node does not claim the group again.
+    #[cfg(feature = "__internal")]
+    #[must_use]
+    pub const fn pause_end(&self) -> Instant {
+        self.retry
+    }
+
     /// Returns when this node has stood still while it held the group, if it waits for a quorum to
     /// answer again.
     #[must_use]

@@ -171,6 +171,8 @@ impl<E: Driven> Node<E> {
                 _ if self.engine.is_disabled(id) => return None,
                 _ if is_unready => blank.with(State::Fails, Cause::Unready),
                 _ if !group.is_able => blank.with(State::Fails, Cause::Unable),
+                #[cfg(feature = "__internal")]
+                _ if self.pauses(id) => blank.with(State::Fails, Cause::Unable),
                 Some(holder) => blank.about(holder).with(State::Unknown, Cause::Unconfirmed),
                 None if !group.checks.is_ready() => blank.with(State::Unknown, Cause::Untested),
                 None if group.rehearsal.has_failed_start => {
@@ -200,6 +202,14 @@ impl<E: Driven> Node<E> {
         let is_meant = is_brief || self.engine.is_disabled(id);
         let impact = if is_meant { Impact::Verdict } else { Impact::Service };
         Some(Condition { impact, ..blank.with(State::Fails, cause) })
+    }
+
+    /// Returns whether this node would wait longer to claim a group than it does after any move. It
+    /// does after a failure, even one that raises no alert because it happened in maintenance.
+    #[cfg(feature = "__internal")]
+    fn pauses(&self, id: GroupId) -> bool {
+        let after_move = self.engine.config().timing.dead.times(2);
+        self.engine.group(id).is_some_and(|it| it.pause_end().since(self.now) > after_move)
     }
 
     /// Returns what the answers for a group prove, if they are fresh and about its present holder.

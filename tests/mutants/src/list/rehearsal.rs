@@ -85,6 +85,15 @@ pub(super) const MUTANTS: &[Mutant] = &[
         }],
     ),
     caught(
+        "pausing-standby-is-good",
+        "A standby that pauses after a failure rules out GOOD.",
+        &[Change {
+            file: "core/node/src/node/conditions.rs",
+            find: "it.pause_end().since(self.now) > after_move",
+            replace: "false",
+        }],
+    ),
+    caught(
         "held-is-served",
         "A group that its holder does not serve is DOWN.",
         &[Change {

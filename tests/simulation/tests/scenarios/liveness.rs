@@ -145,6 +145,23 @@ fn maintenance_keeps_down_only_services_that_must_not_run_twice() {
     }
 }
 
+/// A failure in maintenance raises no alert, but the node pauses after it as after any other.
+#[test]
+fn no_node_says_good_while_the_standby_pauses_after_a_failure() {
+    let mut world = in_maintenance(Setup::standard(2, 1));
+    say(&mut world, 0, Order::Failed);
+    expect_holder(&mut world, 14_000, Some(1));
+    say(&mut world, 1, Order::Resume);
+    let is_good = |it: &World| (0..2).any(|at| it.daemon(at).unwrap().verdict() == Verdict::Good);
+    let end = world.now() + world.convergence();
+    while !is_good(&world) {
+        assert!(world.now() < end, "{}", world.told());
+        world.run_for(100 * MS);
+    }
+    world.crash(1);
+    expect_holder(&mut world, 2000, Some(0));
+}
+
 #[test]
 fn a_guarded_service_that_is_stopped_and_started_by_hand_runs_once() {
     let mut world = in_maintenance(Setup { guard: Guard::Stop, ..Setup::standard(2, 1) });

@@ -236,7 +236,10 @@ fn both_nodes_foretell_the_failover_to_a_node_that_pauses_after_a_failure() {
             let own = failover(it, "alpha");
             own["successor"] == "alpha" && own["obstacle"].to_string().contains("waits")
         });
-        trial.await_that("beta agrees", |it| failover(it, "beta")["successor"] == "alpha");
+        trial.await_that("beta has the same doubt", |it| {
+            let told = failover(it, "beta");
+            told["successor"] == "alpha" && told["obstacle"].is_string()
+        });
     });
 }
 
