@@ -102,7 +102,8 @@ fn follow(
 /// Returns for what a file waits, in a sentence.
 fn progress(applied: &ApplyReport) -> String {
     let names: Vec<&str> = applied.waiting.iter().map(String::as_str).collect();
-    let whom = if names.is_empty() { String::new() } else { format!(": {}", list(&names)) };
+    let whom =
+        if names.is_empty() { String::new() } else { format!(", waiting for {}", list(&names)) };
     match applied.stage {
         ApplyStage::Reading | ApplyStage::Judging => format!("the nodes read the file{whom}"),
         ApplyStage::Installing if !applied.refusals.is_empty() => {
