@@ -73,7 +73,7 @@ fn play_in(
             0 if has_changes => {
                 let file = random.pick(files);
                 for server in 0..SERVERS {
-                    if !world.would_found_a_cluster(server, file) {
+                    if !world.would_found_a_cluster(server, file, None) {
                         world.hosts[server].reload(file);
                     }
                 }

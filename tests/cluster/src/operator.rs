@@ -120,12 +120,17 @@ impl Operator {
         // A quorum of members without memory is an exception.
         let is_blank = |other: usize| other == host || world.hosts[other].disk.record.is_none();
         let is_last = world.hosts.iter().all(|it| !it.disk.is_lost || it.disk.record.is_some());
+        let founds = |server: usize| {
+            let mut files = world.hosts[server].files();
+            files.any(|it| world.would_found_a_cluster(server, it, Some(host)))
+        };
         if is_last
             && world.hosts[host].disk.record.is_some()
             && [Settings::of(file)]
                 .into_iter()
                 .chain(coming(world))
                 .all(|it| !it.is_quorum(is_blank))
+            && !(0..SERVERS).filter(|it| *it != host).any(founds)
         {
             world.hosts[host].lose_disk(file, world.now + 20);
             self.tally.lost_disks += 1;
@@ -157,7 +162,7 @@ impl Operator {
 }
 
 fn deliver(world: &mut World, server: usize, errand: &Errand) {
-    let is_apart = world.would_found_a_cluster(server, errand.file);
+    let is_apart = world.would_found_a_cluster(server, errand.file, None);
     let host = &mut world.hosts[server];
     if is_apart || host.is_earlier || (host.disk.is_lost && host.disk.record.is_none()) {
         return;
@@ -296,7 +301,7 @@ fn reinstall(world: &mut World) {
     let is_wrong = |it: &&mut Member| {
         it.advice().iter().any(|it| it.0 == Remedy::Reinstall)
             && it.disk.is_lost
-            && !it.has_file(in_force.file)
+            && it.files().all(|file| file != in_force.file)
     };
     if let Some(host) = world.hosts.iter_mut().find(is_wrong) {
         host.lose_disk(in_force.file, world.now + 2);
@@ -328,7 +333,7 @@ fn start_new_members(world: &mut World) {
         if world.is_foreign(server) && !next.is_quorum(is_blank) {
             world.hosts[server].lose_disk(next.file, world.now + 2);
         } else if world.hosts[server].coming() != coming
-            && !world.would_found_a_cluster(server, next.file)
+            && !world.would_found_a_cluster(server, next.file, None)
         {
             world.hosts[server].reload(next.file);
             world.restart(server, 2);

@@ -3,6 +3,7 @@
 use lifesign_core::group::Guard;
 
 use super::files::Settings;
+use super::texts::installed;
 use super::{GROUPS, Member, SERVERS, World};
 
 impl World {
@@ -31,10 +32,19 @@ impl World {
     }
 
     /// Returns whether a server that starts with this file would be in a quorum of members that
-    /// have never met the cluster. They can begin another one: an exception of the guarantee.
-    pub(super) fn would_found_a_cluster(&self, server: usize, file: usize) -> bool {
-        let is_blank = |host: usize| self.hosts[host].disk.record.is_none();
-        let runs = |it: usize| it == server || it >= SERVERS || self.hosts[it].has_file(file);
+    /// have never met the cluster, or whose disk is `lost`. They can begin another one: an
+    /// exception of the guarantee.
+    pub(super) fn would_found_a_cluster(
+        &self,
+        server: usize,
+        file: usize,
+        lost: Option<usize>,
+    ) -> bool {
+        let is_blank = |host: usize| Some(host) == lost || self.hosts[host].disk.record.is_none();
+        // Files that differ only in the address of the witness, for example, have one digest.
+        let digest = |file: usize| installed(file, self.guard).digest();
+        let agrees = |it: usize| self.hosts[it].files().any(|own| digest(own) == digest(file));
+        let runs = |it: usize| it == server || it >= SERVERS || agrees(it);
         let would_join = |it: usize| is_blank(it) && runs(it) || self.is_foreign(it);
         // Half of them are enough to teach those that have other files.
         let would_teach = !Settings::of(file).is_quorum(|it| !would_join(it));

@@ -33,10 +33,10 @@ impl Member {
         groups.map(|(_, group)| group.name.as_str()).collect()
     }
 
-    /// Returns whether a server runs with a file, or would start with it.
-    pub(crate) fn has_file(&self, file: usize) -> bool {
+    /// Returns the file that a server runs with, and the one that it would start with.
+    pub(crate) fn files(&self) -> impl Iterator<Item = usize> {
         let active = |it: &Server| settings_of(&it.agreement.in_force, self.guard).file;
-        self.disk.file == file || self.running_server().map(active) == Some(file)
+        self.running_server().map(active).into_iter().chain([self.disk.file])
     }
 
     /// Returns whether its status is GOOD.
