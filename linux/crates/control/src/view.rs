@@ -244,7 +244,7 @@ impl View<'_> {
                 explained.would_change = self.enabling(*leader);
             }
             Obstacle::HeldBy(holder) => {
-                explained.would_change.extend(self.failback(group, *holder))
+                explained.would_change.extend(self.failback(group, *holder));
             }
             Obstacle::Waiting(_) => {
                 explained.what = self.around.unpromotable(group).unwrap_or(explained.what);
