@@ -166,9 +166,7 @@ fn cause(condition: &Condition, settings: &Config) -> String {
         Cause::Incomplete => "an interface, a route or a virtual IP is missing or down".to_owned(),
         Cause::Dead => "the monitor of a service fails".to_owned(),
         Cause::Unready => "its health checks fail".to_owned(),
-        Cause::Unable => {
-            "this node would not take it now; `lifesign why` there says why".to_owned()
-        }
+        Cause::Unable => "this node would not take it now; see `lifesign why` there".to_owned(),
         Cause::Filtered => FILTERED.to_owned(),
         Cause::WasFiltered => format!("as the holder, {FILTERED}; `lifesign takeover` tries again"),
         Cause::FailedStart => {
