@@ -99,13 +99,19 @@ fn a_busy_dongle_is_not_bitten() {
     provisioned(|rig| {
         await_relay(rig);
         let was = resets(rig);
+        let mut heard = [Vec::new(), Vec::new()];
         for _ in 0..200 {
-            for at in 0..2 {
-                let frame = rig.speakers[at].next_frame(0, &rig::keyring());
-                rig.speakers[at].say_message(&frame);
-                rig.speakers[at].take_heard();
-            }
+            let sent = [0, 1].map(|from| rig.speakers[from].say());
             pause(10);
+            // QEMU's UART has no baud rate: after a stall it delivers its whole backlog at once,
+            // which no line does. So each line has at most two frames in flight.
+            for (from, heard) in heard.iter_mut().enumerate() {
+                rig.await_that("the previous frame is relayed", |rig| {
+                    heard.extend(rig.speakers[1 - from].take_heard());
+                    let numbers = Speaker::numbers(heard, &rig.speakers[from]);
+                    numbers.last().is_some_and(|last| last + 1 >= sent[from])
+                });
+            }
         }
         assert_eq!(resets(rig), was);
         let info = rig.info();

@@ -198,10 +198,10 @@ fn frames_with_another_key_are_not_passed_on() {
     provisioned(2, |rig| {
         await_path(rig, 0, 1);
         let other = Keyring::new(&[(KeyId(1), Key::new([9; 32]))], KeyId(1)).unwrap();
-        for _ in 0..10 {
+        for count in 1..=10 {
             let forged = rig.speakers[0].next_frame(0, &other);
             rig.speakers[0].say_message(&forged);
-            pause(20);
+            rig.await_that("it is refused", |rig| rig.info().ports[0].refused >= count);
         }
         let heard = &all_heard(rig)[1];
         assert_eq!(Speaker::numbers(heard, &rig.speakers[0]), [0; 0]);
@@ -311,11 +311,14 @@ fn a_frame_that_comes_back_is_no_news() {
     provisioned(3, |rig| {
         await_path(rig, 0, 1);
         let frame = rig.speakers[0].next_frame(0, &rig::keyring());
-        for at in [0, 1, 0, 2, 1] {
+        let mut heard = vec![Vec::new(); 3];
+        rig.speakers[0].say_message(&frame);
+        rig.await_that("it is relayed", |rig| collect(rig, &mut heard).0);
+        for at in [1, 0, 2, 1] {
             rig.speakers[at].say_message(&frame);
             pause(50);
         }
-        let heard = all_heard(rig);
+        await_quiet(rig, &mut heard);
         let counts = [0, 1, 2].map(|at| Speaker::numbers(&heard[at], &rig.speakers[0]).len());
         assert_eq!(counts, [0, 1, 1], "each other port hears it once");
     });
