@@ -167,6 +167,23 @@ fn frames_of_a_dead_node_are_sent_again() {
 }
 
 #[test]
+fn a_dead_node_whose_last_frames_arrive_late_is_one_way_and_then_lost() {
+    pair(|trial| {
+        let state = |trial: &Trial| trial.peer("beta", "alpha")["state"].clone();
+        trial.lab().repeat("alpha", "beta", 3_000_000);
+        trial.lab().set_loss("alpha", "beta", ALL_PPM);
+        trial.await_that("frames are held back", |trial| state(trial) == "lost");
+        trial.crash("alpha");
+        trial.await_holder("beta");
+        let since_us = trial.lab().now_us();
+        trial.await_that("they arrive", |trial| state(trial) == "one-way");
+        trial.await_that("they are forgotten", |trial| state(trial) != "one-way");
+        assert_eq!(state(trial), "lost");
+        assert_eq!(trial.seen_since(since_us), [1]);
+    });
+}
+
+#[test]
 fn frames_come_back_to_their_sender() {
     pair(|trial| {
         let since_us = trial.lab().now_us();

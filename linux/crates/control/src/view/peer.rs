@@ -20,8 +20,11 @@ impl View<'_> {
             Condition::Lost(boot) => (PeerState::Lost, Some(boot)),
             Condition::Left(boot) => (PeerState::Left, Some(boot)),
         };
+        let dead = member.peers.dead();
+        // A peer is still echoed after it has fallen silent.
         let heard_unproven = session.is_none()
-            && peer.is_some_and(|peer| peer.echo(node, member.peers.dead(), now).is_some());
+            && peer
+                .is_some_and(|it| it.echo(node, dead, now).and(it.newcomer(dead, now)).is_some());
         let heard = LinkId::all().filter_map(|link| peer?.link(link)?.expectation.heard()).max();
         let hears = session
             .and_then(|session| session.body.echo_of(self.me()))
@@ -33,13 +36,11 @@ impl View<'_> {
             Some(PeerLinkReport {
                 link: link.name.clone(),
                 heard_ms: seen.heard().map(|heard| millis(now.since(heard).as_micros())),
-                heard: seen.is_fresh(member.peers.dead(), now),
+                heard: seen.is_fresh(dead, now),
                 // A witness numbers its links differently, but answers over the link on which it
                 // hears.
                 hears_us: hears.contains(id)
-                    || (node.is_witness()
-                        && !hears.is_empty()
-                        && seen.is_fresh(member.peers.dead(), now)),
+                    || (node.is_witness() && !hears.is_empty() && seen.is_fresh(dead, now)),
                 lateness: seen.lateness().into(),
             })
         });
