@@ -59,9 +59,7 @@ pub fn reason(reason: Reason, names: Names<'_>) -> String {
         Reason::Started => "the group has started".to_owned(),
         Reason::StartFailed => "the group could not be started".to_owned(),
         Reason::Failed => "a resource of the group has failed".to_owned(),
-        Reason::Unable => {
-            "an interface that the group needs on this node is missing or has no carrier".to_owned()
-        }
+        Reason::Unable => "this node could not serve the group".to_owned(),
         Reason::AuthorityLost => {
             "no quorum renewed its promises, so the authority of this node ended".to_owned()
         }
@@ -118,9 +116,8 @@ pub fn obstacle(obstacle: &Obstacle, names: Names<'_>, now: Instant) -> Explanat
             vec!["the daemon on this node is restarted".to_owned()],
         ),
         Obstacle::Unable => (
-            "an interface that the group needs on this node is missing or has no carrier"
-                .to_owned(),
-            vec!["the interface works again".to_owned()],
+            "this node cannot serve the group at present".to_owned(),
+            vec!["the interfaces and services that the group needs work on this node".to_owned()],
         ),
         Obstacle::Settling(until) => (
             "this node has just started and is waiting for its peers".to_owned(),

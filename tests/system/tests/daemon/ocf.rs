@@ -102,6 +102,8 @@ fn services_on_every_node_carry_their_group_through_changes() {
         trial.order("alpha", &["restart", "www/proxy"]);
         await_calls(trial, &["top -", "proxy -old", "proxy +old"]);
         trial.await_holder("beta");
+        let why = trial.ask("beta", &["why"]);
+        assert!(!why.contains("interface"), "no interface has failed: {why}");
         let _same = trial.write_changed("lifesign.toml", "'old'", "'new'");
         trial.reload("alpha");
         await_calls(trial, &["proxy -old", "proxy +new"]);
