@@ -100,6 +100,7 @@ impl<'r> Holding<'r> {
     pub fn new(report: &'r Report, group: &'r GroupReport) -> Option<Self> {
         let (status, inner) = (report.inner(), convert(group));
         let summary::Holding { since_ms, why } = summary::Holding::new(&status, &inner)?;
+        let since_ms = since_ms.unwrap_or(group.since_ms);
         // The same words, where the report has them.
         let decisions = report.decisions.iter().map(|decision| &decision.text);
         let mut texts = [&group.reason].into_iter().chain(&group.obstacle).chain(decisions);

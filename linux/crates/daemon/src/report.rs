@@ -47,6 +47,7 @@ impl Daemon {
             config_changed_ms: self.reload.changed.map(|at| node.now.since(at).as_millis()),
             elsewhere: self.elsewhere.report(node),
             moves: self.groups.move_reports(node),
+            unheld_ms: self.groups.unheld_ms(node),
             killed: killed.map(|(member, _)| node.settings.name_of(member)).collect(),
             history: knows.and_then(|it| self.groups.timeline.unless_known(it)),
             apply: self.given.overview(node),

@@ -155,8 +155,8 @@ fn write_groups(text: &mut String, report: &Status, page: Page, detail: Detail) 
             (None, _) => page.paint(Paint::Bad, &holder),
             (Some(_), _) => page.paint(Paint::Good, &holder),
         };
-        let since =
-            Holding::new(report, group).map_or_else(|| "-".to_owned(), |it| span(it.since_ms));
+        let since = Holding::new(report, group).and_then(|it| it.since_ms);
+        let since = since.map_or_else(|| "-".to_owned(), span);
         let mut what = group.addresses.first().cloned().unwrap_or_default();
         if group.addresses.len() > 1 {
             let _ = write!(what, " and {} more", group.addresses.len() - 1);

@@ -253,6 +253,87 @@ fn a_node_does_not_guess_since_when_a_peer_holds() {
     });
 }
 
+fn last_move(trial: &Trial, name: &str) -> serde_json::Value {
+    trial.status(name)["overview"]["moves"][0].clone()
+}
+
+#[test]
+fn a_standby_that_was_cut_off_reports_no_move_and_no_outage() {
+    trial::run(PROGRAM, Setup::patient_pair(), |trial| {
+        trial.begin();
+        trial.await_that("all is well", |it| it.is_good("beta"));
+        let before = history(trial, "beta").len();
+        trial.lab().set_cables("beta", false);
+        trial.await_that("it is cut off", |it| it.peer("beta", "alpha")["state"] == "lost");
+        trial.lab().heal();
+        trial.await_that("it is back", |it| it.status("beta")["groups"][0]["holder"] == "alpha");
+        assert_eq!(last_move(trial, "beta"), serde_json::Value::Null);
+        let entries = history(trial, "beta").split_off(before);
+        assert!(entries.iter().all(|(.., outage_ms)| outage_ms.is_none()), "{entries:?}");
+    });
+}
+
+#[test]
+fn a_holder_that_loses_its_quorum_gives_that_as_the_reason() {
+    trial::run(PROGRAM, Setup::pair(), |trial| {
+        let expect_reason = |trial: &Trial, to: &str| {
+            trial.await_that("it reports the move", |it| last_move(it, "alpha")["to"] == to);
+            let moved = last_move(trial, "alpha");
+            assert!(moved["why"].to_string().contains("quorum"), "{moved}");
+        };
+        trial.begin();
+        trial.crash("beta");
+        trial.crash(trial::WITNESS);
+        trial.await_that("the group has stopped", |it| it.holder(0).is_none());
+        // Its claims go unanswered meanwhile.
+        trial::pause(3_000);
+        trial.repair(trial::WITNESS);
+        expect_reason(trial, "alpha");
+
+        trial.repair("beta");
+        trial.await_ready();
+        trial.signal("alpha", Signal::SIGSTOP);
+        trial.await_holder("beta");
+        trial.signal("alpha", Signal::SIGCONT);
+        expect_reason(trial, "beta");
+    });
+}
+
+#[test]
+fn the_last_move_names_a_node_that_was_removed() {
+    trial::run(PROGRAM, Setup::three(), |trial| {
+        trial.begin();
+        trial.await_that("all is well", |it| it.is_good("alpha") && it.is_good("gamma"));
+        trial.order("gamma", &["takeover"]);
+        trial.await_that("alpha has seen it", |it| last_move(it, "alpha")["to"] == "gamma");
+        trial.stop("gamma");
+        let _same = trial.write_changed("lifesign.toml", "gamma", "delta");
+        trial.reload("alpha");
+        trial.reload("beta");
+        trial.await_that("the change is active", |it| it.peer("alpha", "gamma").is_null());
+        trial.await_that("it reports the move", |it| last_move(it, "alpha").is_object());
+        assert_eq!(last_move(trial, "alpha")["from"], "gamma");
+    });
+}
+
+#[test]
+fn the_time_without_a_holder_counts_from_the_end_of_the_last_holder() {
+    trial::run(PROGRAM, Setup::patient_pair(), |trial| {
+        let unheld_ms = |it: &Trial| it.status("beta")["overview"]["unheld_ms"]["www"].as_u64();
+        trial.begin();
+        trial.await_that("all is well", |it| it.is_good("beta"));
+        let disabled_us = trial.lab().now_us();
+        trial.order("alpha", &["disable", "www"]);
+        trial.await_that("beta has seen the end", |it| unheld_ms(it).is_some());
+        assert!(unheld_ms(trial).unwrap() <= (trial.lab().now_us() - disabled_us) / 1000);
+        trial.stop("beta");
+        trial.start_again("beta");
+        trial
+            .expect_throughout(5_000, "a new daemon has not seen it", |it| unheld_ms(it).is_none());
+        await_said(trial, "beta", "status", &["www nobody - 10.77.0.100"]);
+    });
+}
+
 #[test]
 fn members_are_shown_with_address_role_and_rehearsal() {
     trial::run(PROGRAM, Setup::pair(), |trial| {

@@ -22,6 +22,8 @@ pub struct Overview {
     pub elsewhere: Vec<GroupElsewhere>,
     /// The last move of each group that is held.
     pub moves: Vec<Move>,
+    /// For how long each group has had no holder, if this node has seen all of that time.
+    pub unheld_ms: BTreeMap<String, u64>,
     /// The servers that are gone because their daemon was killed or has crashed.
     pub killed: Vec<String>,
     /// The rest of what there is to say of the last file that was given to this server.

@@ -18,8 +18,8 @@ pub fn holder_word<'r>(report: &Status, group: &'r GroupReport) -> &'r str {
 /// What the reporting node knows of the last change of a holder.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Holding<'r> {
-    /// How long it has been so.
-    pub since_ms: u64,
+    /// How long it has been so, if the node knows.
+    pub since_ms: Option<u64>,
     /// Why: a sentence, without a full stop.
     pub why: &'r str,
 }
@@ -27,8 +27,10 @@ pub struct Holding<'r> {
 impl<'r> Holding<'r> {
     /// Returns what is known of the last move, or else what the report alone tells.
     pub fn new(report: &'r Status, group: &'r GroupReport) -> Option<Self> {
-        let moved =
-            report.overview.last_move(group).map(|it| Self { since_ms: it.ago_ms, why: &it.why });
+        let moved = report
+            .overview
+            .last_move(group)
+            .map(|it| Self { since_ms: Some(it.ago_ms), why: &it.why });
         moved.or_else(|| Self::by_role(report, group))
     }
 
@@ -36,9 +38,12 @@ impl<'r> Holding<'r> {
     #[must_use]
     fn by_role(report: &'r Status, group: &'r GroupReport) -> Option<Self> {
         let GroupReport { since_ms, reason, .. } = group;
-        let known = Self { since_ms: *since_ms, why: reason };
+        let known = Self { since_ms: Some(*since_ms), why: reason };
         match &group.holder {
-            None => Some(Self { why: group.obstacle.as_ref().unwrap_or(reason), ..known }),
+            None => Some(Self {
+                since_ms: report.overview.unheld_ms.get(&group.name).copied(),
+                why: group.obstacle.as_ref().unwrap_or(reason),
+            }),
             Some(holder) if *holder == report.node => {
                 Some(Self { why: claimed_because(report, group).unwrap_or(reason), ..known })
             }
@@ -91,5 +96,15 @@ mod tests {
         report.groups[0].holder = None;
         report.groups[0].obstacle = Some("the claim has no quorum".to_owned());
         assert_eq!(why(&report), Some("the claim has no quorum"));
+    }
+
+    #[test]
+    fn the_time_without_a_holder_is_not_that_of_this_nodes_role() {
+        let since_ms = |report: &Status| Holding::new(report, &report.groups[0])?.since_ms;
+        let mut report = good();
+        report.groups[0].holder = None;
+        assert_eq!(since_ms(&report), None);
+        report.overview.unheld_ms.insert("www".to_owned(), 4100);
+        assert_eq!(since_ms(&report), Some(4100));
     }
 }

@@ -1,10 +1,12 @@
 //! How each group has come to its present holder, as far as this node has seen it. The status, the
 //! history and the counts of takeovers all have it from here.
 
+use std::collections::BTreeMap;
+
 use lifesign_control::report::HistoryReport;
 use lifesign_control::report::overview::Move;
 use lifesign_core::engine::Condition;
-use lifesign_core::group::{GroupId, Reason, Role};
+use lifesign_core::group::{GroupId, Reason, Role, Token};
 use lifesign_core::node::{BootId, LinkId, NodeId};
 use lifesign_core::peer::Session;
 use lifesign_core::time::{Duration, Instant};
@@ -32,12 +34,18 @@ enum End {
 pub(super) struct Moves {
     /// The last holder with the start of its daemon, and its end once it has one.
     holder: Option<(NodeId, BootId, Option<End>)>,
+    /// The name of that holder, which the configuration may have lost since.
+    holder_name: String,
+    /// The token of that holder, if it is a peer.
+    peer_token: Option<Token>,
     /// Why a server has offered or stopped the group, or has claimed it as the operator asked.
     reason: Option<String>,
     /// Whether that is this server, and the others have yet to be told.
     is_untold: bool,
-    /// From whom to whom, when, and why.
-    last: Option<(NodeId, NodeId, Instant, String)>,
+    /// Whether the reason is a claim of this node, so that it ends with that claim.
+    is_asked: bool,
+    /// The name of the holder before, when the group moved, and why.
+    last: Option<(String, Instant, String)>,
     /// What the timeline was last told.
     noted: Seen,
     /// When the holder has ended, until the timeline has its successor or has lost sight of it.
@@ -82,6 +90,14 @@ impl Moves {
             None => engine.member().sequence.boot(),
         };
         let present = outlook::holder(engine, id).map(|server| (server, boot(server), None));
+        let session = present.and_then(|(peer, ..)| engine.member().peers.session(peer));
+        let peer_token = session.and_then(|it| Some(it.body.want(id)?.token));
+        // A peer that is heard again with the same token has never given the group up.
+        if let Some((before, boot, Some(End::Silent))) = self.holder
+            && (present, peer_token) == (Some((before, boot, None)), self.peer_token)
+        {
+            (self.holder, self.ended) = (present, None);
+        }
         if let Some((before, boot, end)) = self.holder.filter(|_| self.holder != present) {
             let seen = match engine.condition(before) {
                 _ if node.core.is_killed(before) => End::Killed,
@@ -103,11 +119,16 @@ impl Moves {
                 // Why it has stopped does not say why it runs here again.
                 let past = if to == before { "it had stopped because " } else { "" };
                 let reason = reason.map(|reason| format!("{past}{reason}"));
-                let why = reason.unwrap_or_else(|| sentence(end, &node.settings.name_of(before)));
-                self.last = Some((before, to, node.now, why));
+                let why = reason.unwrap_or_else(|| sentence(end, &self.holder_name));
+                self.last = Some((self.holder_name.clone(), node.now, why));
             }
         }
-        self.holder = present.or(self.holder);
+        if let Some((holder, ..)) = present {
+            if self.holder != present {
+                self.holder_name = node.settings.name_of(holder);
+            }
+            (self.holder, self.peer_token) = (present, peer_token);
+        }
     }
 
     /// Tells the timeline what has changed since the last look.
@@ -131,13 +152,13 @@ impl Moves {
                 let was_displaced = began.is_some() && std::mem::take(&mut self.was_displaced);
                 let watched = began.filter(|_| self.is_watched && !was_displaced);
                 let outage = watched.map(|since| node.now.since(since));
-                let why = self.last.as_ref().filter(|_| began.is_some()).map(|it| it.3.clone());
+                let why = self.last.as_ref().filter(|_| began.is_some()).map(|it| it.2.clone());
                 let holder = Holder::Node(node.settings.name_of(to));
                 ((holder, node.now), (why.unwrap_or_default(), outage))
             }
-            (Seen::Nobody, Some((before, _, Some(end)))) => {
+            (Seen::Nobody, Some((.., Some(end)))) => {
                 let why = self.reason.clone().filter(|_| end == End::Released);
-                let why = why.unwrap_or_else(|| sentence(end, &node.settings.name_of(before)));
+                let why = why.unwrap_or_else(|| sentence(end, &self.holder_name));
                 ((Holder::Nobody, since), (why, None))
             }
             (Seen::Nobody, _) => ((Holder::Nobody, since), (String::new(), None)),
@@ -252,12 +273,17 @@ impl Groups {
         let Some(group) = self.all.get_mut(id.index()) else { return };
         group.moves.reason = match why {
             (_, Reason::HandedTo(_)) => return,
-            (_, Reason::NoTaker | Reason::Unanswered | Reason::Ready) => None,
+            (_, Reason::NoTaker | Reason::Ready) => None,
+            (_, Reason::Unanswered) if group.moves.is_asked => None,
+            // That another node holds the group is the move itself, and not its reason.
+            (Role::Stopping(_), Reason::HeldBy(_)) => {
+                Some(format!("{} had stalled or had no quorum", node.name()))
+            }
             (Role::Stopping(_) | Role::Holding { offered_until: Some(_), .. }, _)
             | (_, Reason::Asked) => Some(text.replacen("this node", &node.name(), 1)),
             _ => return,
         };
-        group.moves.is_untold = true;
+        (group.moves.is_untold, group.moves.is_asked) = (true, why.1 == Reason::Asked);
     }
 
     /// Returns the name of a group, and what the other servers are to be told of its next move.
@@ -270,26 +296,37 @@ impl Groups {
     /// Keeps what another server says of the next move of a group.
     pub(crate) fn handle_reason(&mut self, id: GroupId, reason: Option<String>) {
         if let Some(group) = self.all.get_mut(id.index()) {
-            group.moves.reason = reason;
+            (group.moves.reason, group.moves.is_asked) = (reason, false);
         }
     }
 
     /// Returns the last move of each group that is where that move has taken it.
     pub(crate) fn move_reports(&self, node: &Node) -> Vec<Move> {
         let moves = self.all.iter().enumerate().filter_map(|(at, group)| {
-            let (Some((.., None)), Some((from, to, when, why))) =
+            let (Some((to, _, None)), Some((from, when, why))) =
                 (group.moves.holder, &group.moves.last)
             else {
                 return None;
             };
             Some(Move {
                 group: node.group_name(at),
-                from: node.settings.name_of(*from),
-                to: node.settings.name_of(*to),
+                from: from.clone(),
+                to: node.settings.name_of(to),
                 ago_ms: node.now.since(*when).as_millis(),
                 why: why.clone(),
             })
         });
         moves.collect()
+    }
+
+    /// Returns for how long each group has had no holder, if this node has seen all of that time.
+    pub(crate) fn unheld_ms(&self, node: &Node) -> BTreeMap<String, u64> {
+        let times = node.settings.groups().filter_map(|(id, group)| {
+            let moves = &self.all.get(id.index())?.moves;
+            let is_known = moves.is_watched && outlook::is_unheld(node.engine(), id);
+            let ended = moves.ended.filter(|_| is_known)?;
+            Some((group.name.clone(), node.now.since(ended).as_millis()))
+        });
+        times.collect()
     }
 }

@@ -149,7 +149,7 @@ cluster web, seen from alpha (online, up 3 days 4 h)
 
 GROUP  HOLDER   SINCE         ADDRESSES
 www    alpha    2 h 03 min    10.77.0.100/24
-mail   unknown  4.1 s         10.77.0.100/24 and 1 more
+mail   unknown  -             10.77.0.100/24 and 1 more
     addresses 10.77.0.100/24, fd00::100/64
 
 MEMBER  STATE      ADDRESS  ROLE

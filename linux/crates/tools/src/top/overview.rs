@@ -76,7 +76,7 @@ fn add_groups(lines: &mut Vec<Line>, report: &Status, chosen: usize, page: Page)
         let holder = holder_word(report, group);
         line.add(Some(paint(group)), page.fit(holder, holders - 2));
         let (since, why) = match Holding::new(report, group) {
-            Some(known) => (span(known.since_ms), known.why.to_owned()),
+            Some(known) => (known.since_ms.map(span).unwrap_or_default(), known.why.to_owned()),
             None => (String::new(), format!("{holder} knows")),
         };
         line.add(None, format!("  {since:14}{why}"));

@@ -97,9 +97,10 @@ fn write_groups(html: &mut String, report: &Status) {
         };
         let (class, holder) = (mark.class(), holder_word(report, group));
         let (since, why) = match Holding::new(report, group) {
-            Some(known) => (format!("for {}", span(known.since_ms)), known.why.to_owned()),
-            None => (String::new(), format!("{holder} shows the reason on its own page")),
+            Some(known) => (known.since_ms, known.why.to_owned()),
+            None => (None, format!("{holder} shows the reason on its own page")),
         };
+        let since = since.map(|it| format!("for {}", span(it))).unwrap_or_default();
         let _ = write!(html, "<tr><th scope=\"row\">{}", Text(&group.name));
         if let Some(left) = group.maintenance_left_ms {
             let _ = write!(html, " <small>in maintenance for another {}</small>", span(left));
