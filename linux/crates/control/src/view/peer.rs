@@ -23,8 +23,9 @@ impl View<'_> {
         let dead = member.peers.dead();
         // A peer is still echoed after it has fallen silent.
         let heard_unproven = session.is_none()
-            && peer
-                .is_some_and(|it| it.echo(node, dead, now).and(it.newcomer(dead, now)).is_some());
+            && peer.is_some_and(|it| {
+                it.echo(node, dead, now).is_some() && it.newcomer(dead, now).is_some()
+            });
         let heard = LinkId::all().filter_map(|link| peer?.link(link)?.expectation.heard()).max();
         let hears = session
             .and_then(|session| session.body.echo_of(self.me()))
