@@ -148,8 +148,9 @@ fn move_all(trial: &Trial, command: control::Command, to: &str) {
 #[test]
 fn who_is_stopped_is_told_how_much_it_has_missed_and_how_it_is() {
     let names = ["g1", "g2", "g3", "g4", "g5", "g6", "g7"];
-    let add_group = |setup: Setup, name| setup.with_group(name, &["alpha", "beta"]);
-    tried(names.into_iter().fold(Setup::patient_pair(), add_group), |trial| {
+    let setup =
+        names.iter().fold(Setup::pair(), |setup, name| setup.with_group(name, &["alpha", "beta"]));
+    tried(setup, |trial| {
         trial.begin();
         let [reads, dies] = [(); 2].map(|()| Watch::start(trial, "alpha", &[]));
         let sleeps = Watch::start(trial, "alpha", &["--reconnect"]);
