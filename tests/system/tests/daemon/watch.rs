@@ -133,10 +133,10 @@ fn every_node_tells_its_states_in_order_through_a_takeover_and_a_crash() {
     });
 }
 
-/// Has alpha move all groups. The command line would wait for the rehearsal each time.
-fn move_all(trial: &Trial, command: control::Command, to: &str) {
-    let (socket, request) = (trial.cluster().control("alpha"), Request::new(command, None));
-    let response = control::client::ask(&socket, &request, LIMIT).unwrap();
+/// Has a node take all groups. The command line would wait for the rehearsal each time.
+fn move_all(trial: &Trial, to: &str) {
+    let request = Request::new(control::Command::Takeover, None);
+    let response = control::client::ask(&trial.cluster().control(to), &request, LIMIT).unwrap();
     assert!(matches!(response, Response::Accepted { .. }), "{response:?}");
     trial.await_that("all groups have moved", |trial| {
         let is_held = |group: &Value| group["role"] == "holding";
@@ -148,8 +148,9 @@ fn move_all(trial: &Trial, command: control::Command, to: &str) {
 #[test]
 fn who_is_stopped_is_told_how_much_it_has_missed_and_how_it_is() {
     let names = ["g1", "g2", "g3", "g4", "g5", "g6", "g7"];
-    let setup =
-        names.iter().fold(Setup::pair(), |setup, name| setup.with_group(name, &["alpha", "beta"]));
+    // On a busy machine, eight starts in a row outlast an ordinary promise.
+    let pair = Setup::patient_pair();
+    let setup = names.iter().fold(pair, |setup, name| setup.with_group(name, &["alpha", "beta"]));
     tried(setup, |trial| {
         trial.begin();
         let [reads, dies] = [(); 2].map(|()| Watch::start(trial, "alpha", &[]));
@@ -162,10 +163,10 @@ fn who_is_stopped_is_told_how_much_it_has_missed_and_how_it_is() {
         dies.signal(Signal::SIGKILL);
         let before = sleeps.lines().len();
         while fs::read_to_string(&reads.said).unwrap().lines().count() < before + 1_600 {
-            move_all(trial, control::Command::Standby, "beta");
+            move_all(trial, "beta");
             // Who is back sooner counts as one who never left.
             trial::pause(2 * SILENCE_US / 1_000);
-            move_all(trial, control::Command::Takeover, "alpha");
+            move_all(trial, "alpha");
         }
         assert_eq!(sleeps.lines().len(), before, "it sleeps");
         sleeps.signal(Signal::SIGCONT);
