@@ -4,10 +4,11 @@ use core::fmt;
 use std::collections::BTreeMap;
 use std::fs;
 
+use lifesign::net::connections::note::MARK;
 use lifesign_core::frame::MAX_FRAME_LEN;
 use serde_json::Value;
 
-use super::scenery::Shape;
+use super::scenery::{GROUPS, Shape};
 use super::stage::{Outcome, Stage};
 use crate::trial::pause;
 
@@ -39,8 +40,8 @@ impl fmt::Display for Ratio {
 pub struct Figures {
     /// From each crash of a holder to the first answer, in milliseconds, by `check`'s bound.
     pub detection: Vec<Ratio>,
-    /// Heartbeats a second of one node on one network, by what the settings ask for.
-    pub frames: Vec<Ratio>,
+    /// Packets a second of one node on one network, by what the settings ask for.
+    pub packets: Vec<Ratio>,
     /// Bytes of one heartbeat on the wire, with all headers, by the longest that there can be.
     pub bytes: Vec<Ratio>,
     /// How long each round took, in seconds, by its kind.
@@ -91,7 +92,7 @@ impl Figures {
     fn measured(&self) -> [(&'static str, &'static str, &[Ratio]); 3] {
         [
             ("crash to first answer", "ms", &self.detection),
-            ("heartbeats of a node on a network", "a second", &self.frames),
+            ("packets of a node on a network", "a second", &self.packets),
             ("a heartbeat on the wire", "bytes", &self.bytes),
         ]
     }
@@ -135,14 +136,21 @@ impl fmt::Display for Spread {
 /// What one adapter has sent.
 #[derive(Clone, Copy, Debug, Default)]
 struct Sent {
+    at_us: u64,
     packets: u64,
     bytes: u64,
+    /// How many of the packets were heartbeats.
+    heartbeats: u64,
 }
 
 /// How long the wire is listened to, in milliseconds.
 const LISTENED_MS: u64 = 9_000;
 /// How long after a move a node still announces its virtual IPs, but for one last time.
 const ANNOUNCED_MS: u64 = 3_200;
+/// How many packets a second a node may send besides its heartbeats. Each group takes one note a
+/// second, and up to twelve ARP packets in [`LISTENED_MS`]: five for each of two rehearsals, and
+/// two for the last announcement. The node's conditions take less than one note a second.
+const OTHER_PACKETS: f64 = 2.5 * GROUPS.len() as f64 + 1.0;
 
 impl Stage {
     /// Returns the longest that a crash may take by `check`, for the first group.
@@ -161,45 +169,80 @@ impl Stage {
         // One frame for all nodes, and one for the quorum server.
         let copies = if self.shape == Shape::Pair { 2e3 } else { 1e3 };
         self.trial.lab().switch().set_asking(false);
+        self.count_heartbeats();
         pause(ANNOUNCED_MS);
-        let begun_us = self.trial.lab().now_us();
         let before = self.sent_by_all();
         pause(LISTENED_MS);
         let after = self.sent_by_all();
-        let seconds = (self.trial.lab().now_us() - begun_us) as f64 / 1e6;
         self.trial.lab().switch().set_asking(true);
+        for name in self.shape.nodes() {
+            self.trial.run_on(name, "nft delete table inet heartbeats");
+        }
         for (before, after) in before.into_iter().zip(after) {
+            let seconds = (after.at_us - before.at_us) as f64 / 1e6;
             let packets = (after.packets - before.packets) as f64;
             let bytes = (after.bytes - before.bytes) as f64;
-            let rate = Ratio { found: packets / seconds, bound: copies / heartbeat_ms };
+            let heartbeats = (after.heartbeats - before.heartbeats) as f64;
+            let rate = Ratio { found: heartbeats / seconds, bound: copies / heartbeat_ms };
+            let other = Ratio { found: (packets - heartbeats) / seconds, bound: OTHER_PACKETS };
             let size = Ratio { found: bytes / packets.max(1.0), bound: LONGEST_ON_WIRE };
-            // Besides the heartbeats a node sends notes, and answers its neighbours' questions.
-            if !(0.5..1.5).contains(&rate.of()) || size.of() > 1.0 {
-                return Err(format!("a node sends {rate} packets a second, each {size} bytes"));
+            // In a steady cluster the links take turns, and the witness gets every second frame.
+            if !(0.3..1.2).contains(&rate.of()) || other.of() > 1.0 || size.of() > 1.0 {
+                return Err(format!(
+                    "a node sends {rate} heartbeats and {other} other packets a second, each \
+                     {size} bytes"
+                ));
             }
-            figures.frames.push(rate);
+            let bound = rate.bound + other.bound;
+            figures.packets.push(Ratio { found: packets / seconds, bound });
             figures.bytes.push(size);
         }
         self.settle("nothing has happened")
     }
 
+    /// Gives each interface a counter of its heartbeats. Notes go to the same port.
+    fn count_heartbeats(&mut self) {
+        let rules = format!(
+            "table inet heartbeats {{
+                counter eth0 {{}}
+                counter eth1 {{}}
+                chain output {{
+                    type filter hook output priority 0;
+                    oifname eth0 udp dport 6940 @th,64,8 != {MARK} counter name eth0
+                    oifname eth1 udp dport 6940 @th,64,8 != {MARK} counter name eth1
+                }}
+            }}\n"
+        );
+        self.trial.write("heartbeats.nft", &rules);
+        let file = self.trial.cluster().directory().join("heartbeats.nft");
+        for name in self.shape.nodes() {
+            self.trial.run_on(name, &format!("nft -f {}", file.display()));
+        }
+    }
+
     /// Returns what each adapter of each node has sent.
     fn sent_by_all(&mut self) -> Vec<Sent> {
-        let mut all = Vec::new();
-        for name in self.shape.nodes() {
-            let machine = self.trial.cluster_mut().lab_mut().machine(name);
-            let read = machine.within(|| fs::read_to_string("/proc/thread-self/net/dev"));
-            let text = read.unwrap_or_default();
-            for line in text.lines() {
-                let words: Vec<&str> = line.split_whitespace().collect();
-                // After the name there are eight columns of what was received.
-                if words.first().is_some_and(|word| word.starts_with("eth")) && words.len() > 10 {
-                    let number = |at: usize| words[at].parse().unwrap_or_default();
-                    all.push(Sent { bytes: number(9), packets: number(10) });
-                }
-            }
-        }
-        all
+        let all = self.shape.nodes().iter().flat_map(|name| [(name, "eth0"), (name, "eth1")]);
+        all.map(|(name, interface)| self.sent(name, interface).expect("its counters")).collect()
+    }
+
+    fn sent(&mut self, name: &str, interface: &str) -> Option<Sent> {
+        // Returns the number that stands so many words after `label`.
+        let number = |text: &str, label: &str, words| {
+            text.split_whitespace().skip_while(|it| *it != label).nth(words)?.parse().ok()
+        };
+        let counter =
+            self.trial.run_on(name, &format!("nft list counter inet heartbeats {interface}"));
+        let machine = self.trial.cluster_mut().lab_mut().machine(name);
+        let devices = machine.within(|| fs::read_to_string("/proc/thread-self/net/dev")).ok()?;
+        // After the name there are eight columns of what was received.
+        let label = format!("{interface}:");
+        Some(Sent {
+            at_us: self.trial.lab().now_us(),
+            packets: number(&devices, &label, 10)?,
+            bytes: number(&devices, &label, 9)?,
+            heartbeats: number(&counter, "packets", 1)?,
+        })
     }
 }
 
