@@ -5,7 +5,7 @@ use lifesign_core::group::{GroupId, Guard};
 use lifesign_core::node::NodeId;
 use lifesign_node::outlook;
 
-use super::{Micros, Mishap, World};
+use super::{DONGLE, Micros, Mishap, Server, World};
 use crate::oracle::Rule;
 
 /// What damping and back-off may add to an outage, by `safety.md`.
@@ -37,6 +37,19 @@ impl World {
             && self.is_reachable(number, id.number())
     }
 
+    /// Returns whether some claim of the group waits for a fence that `engine` would need too, and
+    /// no fence device works. Only the node that claims has this as its obstacle.
+    fn lacks_fence_device(&self, engine: &Server, id: GroupId) -> bool {
+        let has_device = self.setup.has_fence_agents
+            || (self.setup.is_dongle(DONGLE) && self.is_running(DONGLE));
+        let needs_fence = |node: NodeId| {
+            !self.is_running(node.number()) && engine.condition(node).start_to_fence().is_some()
+        };
+        let mut obstacles = self.daemons().filter_map(|it| it.engine().obstacle(id));
+        !has_device
+            && obstacles.any(|it| matches!(it, Obstacle::Unfenced(node) if needs_fence(node)))
+    }
+
     fn could_serve(&self, number: u8, id: GroupId) -> bool {
         let Some((host, node)) = self.hosts.get(number).zip(self.daemon(number)) else {
             return false;
@@ -60,6 +73,7 @@ impl World {
         let lacks_leader =
             matches!(engine.obstacle(id), Some(Obstacle::With(it)) if !is_better_for_leader(it));
         let is_barred = lacks_leader
+            || self.lacks_fence_device(engine, id)
             || matches!(
                 engine.obstacle(id),
                 Some(
