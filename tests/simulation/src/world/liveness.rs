@@ -91,12 +91,18 @@ impl World {
                 && !self.setup.is_bare
                 && (is_exclusive || holder == number)
         });
+        let is_last_resort =
+            engine.obstacle(id) == Some(Obstacle::Standby) || engine.maintenance_end(id).is_some();
+        // A holder whose failed health check has a weight is still ready.
+        let is_unneeded = is_last_resort
+            && self.setup.weight.is_some()
+            && self.serving_hosts(id.number()).next().is_some();
         // Frames of version 1 have no room for evidence.
         let is_untold = self.setup.links == 0
             && !self.setup.has_names
-            && (engine.obstacle(id) == Some(Obstacle::Standby)
-                || engine.maintenance_end(id).is_some())
+            && is_last_resort
             && outlook::holder(engine, id).is_some();
-        works && has_quorum && is_agreed && !is_barred && !is_worked_on && !is_untold
+        let is_excused = is_barred || is_worked_on || is_unneeded || is_untold;
+        works && has_quorum && is_agreed && !is_excused
     }
 }

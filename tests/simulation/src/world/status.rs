@@ -5,6 +5,7 @@ use lifesign_node::alert::Alert;
 use lifesign_node::outlook::{self, Outlook};
 use lifesign_node::verdict::Verdict;
 
+use super::host::Host;
 use super::{Daemon, Micros, World};
 use crate::fault::{Fault, Order};
 use crate::oracle::{Rule, Wrong};
@@ -17,12 +18,16 @@ impl World {
     /// what its health check asks for works.
     #[must_use]
     pub fn is_served(&self, group: u8) -> bool {
-        self.hosts.iter().take(self.setup.nodes.into()).any(|host| {
+        self.serving_hosts(group).any(|host| host.sites[usize::from(group)].is_well(self.now))
+    }
+
+    /// Returns the hosts that serve the group, whatever its health check says.
+    pub(super) fn serving_hosts(&self, group: u8) -> impl Iterator<Item = &Host> {
+        self.hosts.iter().take(self.setup.nodes.into()).filter(move |host| {
             let site = &host.sites[usize::from(group)];
             host.standstill.is_none()
                 && site.lease.is_some_and(|end| host.local(self.now) < end)
                 && (site.runs || self.setup.is_bare)
-                && site.is_well(self.now)
                 && self.is_reachable(host.number, group)
         })
     }
