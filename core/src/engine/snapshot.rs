@@ -46,9 +46,6 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
     #[must_use]
     pub fn with_rules_of_0_2(mut self) -> Self {
         (self.has_rules_of_0_2, self.member.peers.admits_copies) = (true, true);
-        if !self.member.has_slack() {
-            self.allow_steady(false);
-        }
         self
     }
 

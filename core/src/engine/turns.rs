@@ -89,13 +89,7 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
         self.group(group).is_some_and(|state| match state.role {
             Role::Idle => true,
             Role::Holding { offered_until: None, .. } => {
-                let heartbeats = match self.member.has_slack() {
-                    true => LEAST_AUTHORITY,
-                    // Only a single holder is answered at once, and so notices a loss in time.
-                    false if self.member.askers() == 0 => LEAST_AUTHORITY - 1,
-                    false => return false,
-                };
-                let least = self.now + self.config.timing.heartbeat.times(heartbeats);
+                let least = self.now + self.config.timing.heartbeat.times(LEAST_AUTHORITY);
                 state.woken_at().is_none() && self.authority_end(group) >= Some(least)
             }
             _ => false,

@@ -8,11 +8,8 @@ use crate::peer::Accepted;
 use crate::steady::Steadiness;
 use crate::time::{Duration, Instant};
 
-/// With a dead time of so many heartbeats, a whole one can be put off.
-const AMPLE_DEAD: u64 = 4;
-/// The shortest dead time of a steady cluster, in quarters of a heartbeat. If one frame of the
-/// holder is lost, a witness sees a gap of three heartbeats, and the next frame may be a bit late.
-const LEAST_DEAD_QUARTERS: u64 = 13;
+/// With a dead time of fewer heartbeats, none can be spared.
+const LEAST_DEAD: u64 = 4;
 
 /// What is known of a frame before it is accepted.
 #[derive(Clone, Copy, Debug)]
@@ -40,13 +37,12 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
     }
 
     pub(crate) fn may_be_steady(&self) -> bool {
-        self.steadiness.is_allowed()
-            && self.peers.dead().times(4) >= self.peers.heartbeat().times(LEAST_DEAD_QUARTERS)
+        self.steadiness.is_allowed() && self.has_slack()
     }
 
     /// Returns whether the dead time leaves room for heartbeats that are put off.
     pub(crate) fn has_slack(&self) -> bool {
-        self.peers.dead() >= self.peers.heartbeat().times(AMPLE_DEAD)
+        self.peers.dead() >= self.peers.heartbeat().times(LEAST_DEAD)
     }
 
     /// Returns how many peers wait for answers, because they hold or claim groups.
@@ -85,14 +81,11 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
             self.steadiness.disturb();
         }
         let heartbeat = self.peers.heartbeat();
-        // A standby does not notice a lost frame in time, so a witness sees a gap of four. No
-        // takeover waits for the loss of a standby.
-        let excuses_standby = self.me.is_witness() && !self.has_slack();
         let Some(peer) = self.peers.get_mut(header.sender) else { return };
-        let Some(session) = peer.session().filter(|it| it.body.flags.has(Flags::STEADY)) else {
+        if !peer.session().is_some_and(|session| session.body.flags.has(Flags::STEADY)) {
             return;
-        };
-        if header.sender.is_witness() || (excuses_standby && session.body.wants.is_empty()) {
+        }
+        if header.sender.is_witness() {
             peer.excuse_next(link, heartbeat, now);
         } else if let Some(stats) = arrival.counted {
             peer.set_stats(link, stats);

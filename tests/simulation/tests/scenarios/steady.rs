@@ -1,7 +1,6 @@
 //! A steady cluster sends fewer frames, and bears what any other does.
 
 use lifesign_core::engine::Condition;
-use lifesign_core::group::GroupId;
 use lifesign_core::node::{LinkId, LinkSet, NodeId};
 use lifesign_tests::seen::Seen;
 use lifesign_tests::story::{MS, expect_holder, safe};
@@ -200,72 +199,11 @@ fn a_network_that_loses_frames_gets_the_copies_back() {
 fn nothing_is_left_out_where_nothing_can_be_spared() {
     let short_authority = Setup { authority_ms: Some(17), ..pair(2) };
     let serial = Setup::wired(2, 1, Wiring::NullModem);
-    for setup in [Setup { dead_ms: 16, ..pair(2) }, short_authority, serial] {
+    for setup in [Setup { dead_ms: 19, ..pair(2) }, short_authority, serial] {
         let mut world = World::running(setup.clone(), 1);
         for _ in 0..100 {
             world.run_for(30 * MS);
             assert!(!is_steady(&world), "{setup:?}");
         }
     }
-}
-
-/// Returns a pair with the shortest dead time at which it becomes steady.
-fn tight_pair(links: u8) -> Setup {
-    Setup { heartbeat_ms: 10, dead_ms: 33, promise_ms: 34, ..pair(links) }
-}
-
-#[test]
-fn a_short_dead_time_bears_any_one_failure_besides_the_holder() {
-    let harms: [fn(&mut World); 6] = [
-        |world| world.crash(1),
-        |world| world.cut(0, 1),
-        |world| world.crash(WITNESS),
-        |world| world.pause(0, 21 * MS),
-        |world| world.pause(1, 21 * MS),
-        |world| world.pause(WITNESS, 21 * MS),
-    ];
-    for (seed, links) in (0..70).flat_map(|seed| [(seed, 1), (seed, 2)]) {
-        for (at, harm) in harms.into_iter().enumerate() {
-            let mut world = steady(tight_pair(links), seed);
-            harm(&mut world);
-            expect_holder(&mut world, 300, Some(0));
-            assert_eq!(world.outage[0], 0, "harm {at}{}", world.told());
-        }
-    }
-}
-
-#[test]
-fn with_a_short_dead_time_one_lost_heartbeat_loses_no_member() {
-    let ways = [(0, 1), (1, 0), (0, WITNESS), (1, WITNESS), (WITNESS, 0), (WITNESS, 1)];
-    for (seed, (from, to)) in (0..70).flat_map(|seed| ways.map(|way| (seed, way))) {
-        let mut world = steady(tight_pair(1 + u8::from(seed % 2 == 0)), seed);
-        world.network.cuts.extend([(from, to, 0)]);
-        world.run_for(9 * MS);
-        world.network.cuts.clear();
-        expect_holder(&mut world, 300, Some(0));
-        assert_eq!((world.outage[0], losses(&mut world)), (0, vec![]), "{from} to {to}, {seed}");
-    }
-}
-
-#[test]
-fn with_a_short_dead_time_a_crash_takes_no_longer_than_the_promise() {
-    for (seed, links) in (0..70).flat_map(|seed| [(seed, 1), (seed, 2)]) {
-        let mut world = steady(tight_pair(links), seed);
-        world.crash(0);
-        expect_holder(&mut world, 100, Some(1));
-        assert!(world.outage[0] <= 36 * MS, "{} us{}", world.outage[0], world.told());
-    }
-}
-
-#[test]
-fn with_a_short_dead_time_two_holders_send_every_frame() {
-    let mut world = World::running(Setup { groups: 2, ..tight_pair(1) }, 1);
-    for host in [0, 1] {
-        world.order(host, |engine, now| engine.handle_takeover(GroupId::new(host), now));
-        world.run_for(1000 * MS);
-    }
-    assert!(!is_steady(&world));
-    world.order(0, |engine, now| engine.handle_takeover(None, now));
-    world.run_for(1000 * MS);
-    assert!(is_steady(&world));
 }

@@ -84,7 +84,7 @@ impl Contender {
         Duration::from_micros(match self {
             _ if self.is_keepalived() => 10_000,
             Self::LifesignStandard => Profile::Standard.heartbeat().as_micros(),
-            Self::LifesignMatched => 10_000,
+            Self::LifesignMatched => 7_750,
             Self::LifesignFastest => 1_000,
             _ if is_realtime() => Profile::Fast.heartbeat().as_micros(),
             _ => 20_000,
@@ -126,7 +126,7 @@ impl Contender {
             Self::LifesignFastest => text.replace("\"fast\"", "\"fastest\""),
             Self::LifesignStandard => text.replace("\"fast\"", "\"standard\""),
             Self::LifesignMatched => {
-                let timing = format!("[timing]\n{MATCHED_PACE}promise = \"34ms\"\n[[node]]");
+                let timing = format!("[timing]\n{MATCHED_PACE}promise = \"33ms\"\n[[node]]");
                 text.replacen("[[node]]", &timing, 1)
             }
             _ if is_realtime() => text,
@@ -223,8 +223,8 @@ const CALM_TIMING: &str =
     "[timing]\nheartbeat = \"20ms\"\ndead = \"200ms\"\npromise = \"250ms\"\n[[node]]";
 const CALM_PACE: &str = "heartbeat = \"20ms\"\ndead = \"200ms\"\n";
 
-/// The interval of keepalived, and the dead time that gives its outage.
-const MATCHED_PACE: &str = "heartbeat = \"10ms\"\ndead = \"33ms\"\n";
+/// The slowest heartbeat at which a cluster with the outage of keepalived becomes steady.
+const MATCHED_PACE: &str = "heartbeat = \"7750us\"\ndead = \"31ms\"\n";
 
 /// A link over the second network, which only the servers have.
 const SECOND_NETWORK: &str = r#"[[link]]
