@@ -167,16 +167,17 @@ impl FenceOperation {
     /// Returns the next order to an agent, if one is due. Nothing begins while no claim
     /// `is_waiting`; an order that runs goes on.
     pub fn poll_order(&mut self, is_waiting: bool, now: Instant) -> Option<Order> {
+        if matches!(self.stage, Stage::Resting(until) if now.has_reached(until)) {
+            self.stage = Stage::Ready;
+        }
         if !is_waiting || !self.has_devices() {
             if let Stage::Line(_) = self.stage {
                 self.stage = Stage::Ready;
             }
             return None;
         }
-        match self.stage {
-            Stage::Resting(until) if now.has_reached(until) => self.stage = Stage::Ready,
-            Stage::Line(Some(until)) if now.has_reached(until) => self.fail(now),
-            _ => {}
+        if matches!(self.stage, Stage::Line(Some(until)) if now.has_reached(until)) {
+            self.fail(now);
         }
         if self.stage != Stage::Ready {
             return None;
@@ -424,6 +425,14 @@ mod tests {
         one.handle_answer(AgentAnswer::Done, at(3));
         assert_eq!(one.poll_order(false, at(4)), None, "not even the question");
         assert_eq!(one.poll_order(true, at(5)).map(|order| order.deed), Some(FenceAction::Status));
+    }
+
+    #[test]
+    fn a_pause_leaves_no_timeout_in_the_past_while_no_claim_waits() {
+        let mut one = operation(&[device(FenceMethod::Reboot, 1)]);
+        step(&mut one, (0, FenceAction::Reboot), AgentAnswer::Failed, at(0));
+        assert_eq!(one.poll_order(false, at(0) + PAUSE), None);
+        assert_eq!(one.poll_timeout(), None);
     }
 
     #[test]
