@@ -27,6 +27,8 @@ mod consent;
 mod deciding_vote;
 mod event;
 mod feasibility;
+#[cfg(feature = "__internal")]
+mod fence_turns;
 mod floors;
 mod fork;
 mod founding;
@@ -294,6 +296,9 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
         if let Some(Role::Holding { token, .. }) = self.group(group).map(|state| state.role) {
             self.stop_in_order(group, token, Reason::Failed);
         }
+        // For a claim, it is the fencing that has failed.
+        #[cfg(feature = "__internal")]
+        self.withdraw_unfenced(group);
         self.decide();
     }
 

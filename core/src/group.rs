@@ -268,4 +268,7 @@ pub enum Reason {
     Ready,
     /// The replica on this node may lack acknowledged writes.
     Stale,
+    /// The fencing of this peer has failed, so another node may try.
+    #[cfg(feature = "__internal")]
+    Unfenced(NodeId),
 }

@@ -9,13 +9,15 @@
 
 pub(crate) mod attempt;
 mod pair;
+#[cfg(feature = "__internal")]
+mod turns;
 
 use alloc::string::String;
 use alloc::vec::Vec;
 
 use lifesign_core::engine::{Condition, Engine};
 use lifesign_core::fence::{AgentAnswer, FenceAction, FenceOperation, Stage};
-use lifesign_core::group::{GroupId, Role, Token};
+use lifesign_core::group::{GroupId, GroupSet, Role, Token};
 use lifesign_core::node::{BootId, LinkSet, NodeId, NodeSet};
 use lifesign_core::reset::{self, Arm, ResetAnswer};
 use lifesign_core::time::{Duration, Instant};
@@ -77,6 +79,10 @@ pub struct Target {
     is_running: bool,
     /// The agent was told to end, because the server is back.
     is_cancelled: bool,
+    /// Since when it fails while another node could try.
+    failing_since: Option<Instant>,
+    /// The groups that still need it here, and of which a claim was withdrawn because it failed.
+    withdrawn: GroupSet,
 }
 
 fn new_operation((server, boot): Start, config: &Config) -> FenceOperation {
@@ -95,6 +101,8 @@ impl Target {
             request: None,
             is_running: false,
             is_cancelled: false,
+            failing_since: None,
+            withdrawn: GroupSet::EMPTY,
         }
     }
 
@@ -302,7 +310,8 @@ impl Fencing {
             }
             let is_claimed = target.is_meant(engine) && !target.claims.is_empty();
             let is_rival = self.pair.rival().is_some_and(|it| it.0 == start);
-            target.is_running || is_claimed || is_rival || target.request.is_some()
+            let is_needed = is_claimed || !target.withdrawn.is_empty();
+            target.is_running || is_needed || is_rival || target.request.is_some()
         });
     }
 
@@ -452,10 +461,22 @@ impl Fencing {
         }
     }
 
-    /// Returns the fencing of `server` that a claim waits for, if there is one.
+    /// Returns the fencing of `server` that a group waits for, if there is one.
     #[must_use]
     pub fn awaited(&self, server: NodeId, engine: &Engine) -> Option<&Target> {
-        self.targets.iter().find(|it| it.start().0 == server && self.is_wanted(it, engine))
+        let has_failed = |it: &Target| !it.withdrawn.is_empty() && it.is_meant(engine);
+        let mut targets = self.targets.iter().filter(|it| it.start().0 == server);
+        targets.find(|it| has_failed(it) || self.is_wanted(it, engine))
+    }
+
+    /// Returns a node that `group` needs fenced here, if a claim was withdrawn because that failed.
+    pub(crate) fn failed_for(&self, group: GroupId) -> Option<NodeId> {
+        self.targets.iter().find(|it| it.withdrawn.contains(group)).map(|it| it.start().0)
+    }
+
+    /// Forgets such failures, because the operator wants `group` here.
+    pub(crate) fn forgive(&mut self, group: GroupId) {
+        self.targets.iter_mut().for_each(|it| it.withdrawn.remove(group));
     }
 
     /// Takes a person's word that a server is off, and returns the start that is meant.
@@ -493,20 +514,31 @@ impl Fencing {
     pub(crate) fn alerts<'a>(&'a self, needed: NodeSet, all: &mut Vec<(Alert, &'a str)>) {
         for target in &self.targets {
             let server = target.operation.target();
-            let is_asked_for = !target.claims.is_empty()
-                || target.request.is_some()
-                || self.pair.rival().is_some();
+            let claimed: GroupSet = target.claims.iter().map(|it| it.0).collect();
+            let groups = claimed.union(target.withdrawn);
+            let is_asked_for =
+                !groups.is_empty() || target.request.is_some() || self.pair.rival().is_some();
             #[cfg(feature = "__internal")]
             if self.pair.is_unmet(target.start()) {
                 all.extend(target.claims.iter().map(|it| (Alert::Unmet(it.0, server), "")));
             }
             if !target.operation.has_devices() {
-                all.extend(target.claims.iter().map(|it| (Alert::Unfenceable(it.0, server), "")));
+                all.extend(groups.iter().map(|group| (Alert::Unfenceable(group, server), "")));
             }
             for attempt in target.failures.iter().filter(|_| is_asked_for) {
                 if let Means::Agent(device) = attempt.by {
                     all.push((Alert::FenceFailed(attempt.group, server, device), &attempt.said));
                 }
+            }
+            // A reset ends with its claim, and its alert must not.
+            let is_alerted = |it: &Reset| {
+                it.asker.arm().target == server && it.told.is_some_and(Status::is_failure)
+            };
+            if let Some(Means::Dongle(link, status)) = target.failures.last().map(|it| it.by)
+                && !target.withdrawn.is_empty()
+                && !self.lines.resets.iter().any(is_alerted)
+            {
+                all.push((Alert::ResetFailed(target.group, server, link, status), ""));
             }
         }
         for reset in &self.lines.resets {

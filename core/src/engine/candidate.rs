@@ -108,6 +108,8 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
     }
 
     fn consider_claim(&mut self, group: GroupId) {
+        #[cfg(feature = "__internal")]
+        self.end_fence_pause(group);
         let clear = self.own_obstacle(group).or_else(|| self.foreign_obstacle(group)).is_none();
         let now = self.now;
         self.with(group, |state| {
@@ -242,7 +244,7 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
         )
     }
 
-    fn withdraw(&mut self, group: GroupId, reason: Reason) {
+    pub(super) fn withdraw(&mut self, group: GroupId, reason: Reason) {
         let (me, boot) = (self.config.me, self.member.sequence.boot());
         self.set_role(group, Role::Idle, reason);
         self.member.voter.release(group, me, boot);

@@ -2,7 +2,7 @@
 
 use super::Engine;
 use crate::frame::Phase;
-use crate::group::{Failback, GroupId, Reason, Role, Token};
+use crate::group::{Failback, GroupId, Guard, Reason, Role, Token};
 use crate::node::{NodeId, NodeSet};
 use crate::promise::Supported;
 use crate::time::Instant;
@@ -206,7 +206,20 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
             })
         };
         let better = takers.iter().filter(|node| settings.rank(*node) < mine && steady(node));
-        better.min_by_key(|node| settings.rank(*node))
+        better.min_by_key(|node| settings.rank(*node)).filter(|_| !self.move_may_need_fence(group))
+    }
+
+    /// Returns whether the next holder of `group` and its followers may have to fence a node first.
+    /// That includes a node that has left: a peer that started later has not heard its farewell.
+    fn move_may_need_fence(&self, group: GroupId) -> bool {
+        let moves_along = |other| {
+            let leaders = core::iter::successors(Some(other), |it| self.leader(*it));
+            leaders.take(GROUPS).any(|leader| leader == group)
+        };
+        let mut groups = GroupId::all().zip(&self.config.groups);
+        !self.has_rules_of_0_2
+            && !self.silent_members().intersection(self.config.quorum.nodes()).is_empty()
+            && groups.any(|(other, settings)| settings.guard == Guard::Fence && moves_along(other))
     }
 }
 

@@ -2,6 +2,7 @@
 
 mod agents;
 mod everywhere;
+mod fence_turns;
 mod fenced_pair;
 mod liveness;
 mod rehearsal;

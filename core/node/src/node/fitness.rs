@@ -25,6 +25,20 @@ impl<E: Driven> Node<E> {
         self.stranded_follower(id)
     }
 
+    /// Returns the node that this one could not fence, if it therefore leaves a group to others.
+    #[must_use]
+    pub fn unfenced_in_the_way(&self, id: GroupId) -> Option<NodeId> {
+        self.failed_fence(id)
+    }
+
+    /// Withdraws the claims whose fencing fails, if another node can try.
+    pub(super) fn withdraw_unfenced_claims(&mut self) {
+        for id in self.fencing.poll_withdrawals(&self.engine, &self.config).iter() {
+            self.call(Call::Failed(id));
+            self.tell_ready(id);
+        }
+    }
+
     /// Returns a group on `node` for whose sake the holder of another one would take that back.
     #[must_use]
     pub fn avoided_on(&self, id: GroupId, node: NodeId) -> Option<GroupId> {
@@ -52,6 +66,7 @@ impl<E: Driven> Node<E> {
             || state.is_standby()
             || self.is_passed_over(id, self.me())
             || self.stranded_follower(id).is_some()
+            || self.failed_fence(id).is_some()
             || matches!(
                 self.engine.obstacle(id),
                 Some(Obstacle::Apart(_) | Obstacle::NotInOrder | Obstacle::Stale)
@@ -129,6 +144,14 @@ impl<E: Driven> Node<E> {
         holder().is_none_or(|it| !it.abandoned.contains(id)).then_some(follower)
     }
 
+    /// Returns a node that this one has failed to fence for a group. Another try would stop the
+    /// group on its holder, which costs nothing only if the holder does not serve it.
+    fn failed_fence(&self, id: GroupId) -> Option<NodeId> {
+        let node = self.fencing.failed_for(id)?;
+        let holder = crate::outlook::holder(&self.engine, id);
+        holder.is_none_or(|it| !self.has(it, |it| it.abandoned, id)).then_some(node)
+    }
+
     /// Returns whether this server holds a group that its checks have moved away too often.
     pub(super) fn is_damped(&self, id: GroupId) -> bool {
         let role = self.engine.group(id).map(|state| state.role());
@@ -194,8 +217,10 @@ impl<E: Driven> Node<E> {
         }
     }
 
-    /// Forgets how the checks of a group have flapped, because the operator wants it here.
+    /// Forgets how the checks of a group have flapped and its fencing has failed, because the
+    /// operator wants it here.
     pub(super) fn clear_damping(&mut self, id: GroupId) {
+        self.fencing.forgive(id);
         if let Some(group) = self.groups.get_mut(id.index()) {
             group.checks.damper.clear();
         }
@@ -208,7 +233,9 @@ impl<E: Driven> Node<E> {
         let state = self.engine.admin_state();
         if let Some(id) = state.and_then(|state| state.group_to_take(self.me(), self.now)) {
             let has_failed = |it| self.group(it).is_some_and(|it| !it.failures.is_clear(self.now));
-            let was_held_back = self.awaits_hold_off(id) || self.family(id).iter().any(has_failed);
+            let was_held_back = self.awaits_hold_off(id)
+                || self.fencing.failed_for(id).is_some()
+                || self.family(id).iter().any(has_failed);
             self.clear_damping(id);
             if was_held_back && !self.engine.group(id).is_some_and(|it| it.role().is_up()) {
                 let _refused = self.order_takeover(Some(id), self.now);
@@ -251,7 +278,10 @@ impl<E: Driven> Node<E> {
             self.note_shared_failure(id);
             self.tell_ready(id);
             self.tend_replica(id);
-        } else if self.engine.is_unready(id) || self.stranded_follower(id).is_some() {
+        } else if self.engine.is_unready(id)
+            || self.stranded_follower(id).is_some()
+            || self.failed_fence(id).is_some()
+        {
             self.tell_ready(id);
         }
         let needs_service = |group: &Group| group.checks.of_needed_services().next().is_some();
@@ -306,6 +336,7 @@ impl<E: Driven> Node<E> {
         let is_ready = self.why_unready(id).is_none()
             && !self.is_passed_over(id, self.me())
             && self.stranded_follower(id).is_none()
+            && self.failed_fence(id).is_none()
             && !self.group(id).is_some_and(|it| it.failures.is_pausing())
             && !self.yields(id);
         let is_leader = self.group(id).is_some_and(|group| group.config.with.is_none());

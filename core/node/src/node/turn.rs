@@ -196,10 +196,7 @@ impl<E: Driven> Node<E> {
                 (Phase::Fence, None)
             }
             Phase::Fence => {
-                self.tend_unfencing();
-                self.look_at_pair();
-                self.fencing.is_held_up = self.unfencing.is_running();
-                self.fencing.handle_timeout((&self.engine, &self.config), &mut self.out, self.now);
+                self.tend_fencing();
                 (Phase::Leases, None)
             }
             Phase::Leases => {
@@ -365,6 +362,15 @@ impl<E: Driven> Node<E> {
         let leased = self.groups().filter(|(_, group)| group.lifecycle.has_addresses());
         self.turn.leased = leased.map(|(id, _)| id).collect();
         None
+    }
+
+    fn tend_fencing(&mut self) {
+        #[cfg(feature = "__internal")]
+        self.withdraw_unfenced_claims();
+        self.tend_unfencing();
+        self.look_at_pair();
+        self.fencing.is_held_up = self.unfencing.is_running();
+        self.fencing.handle_timeout((&self.engine, &self.config), &mut self.out, self.now);
     }
 
     fn next_due(&self) -> Instant {

@@ -247,6 +247,11 @@ impl View<'_> {
                 explained.would_change.extend(self.failback(group, *holder));
             }
             Obstacle::Waiting(_) => {
+                if let Some((Reason::Unfenced(node), _)) =
+                    self.engine.group(group).map(State::reason)
+                {
+                    explained = self.explained(group, &Obstacle::Unfenced(node));
+                }
                 explained.what = self.around.unpromotable(group).unwrap_or(explained.what);
             }
             Obstacle::Unready => {
@@ -272,10 +277,12 @@ impl View<'_> {
         let known = self.settings.groups.get(group.index())?;
         let Failback::After(hold_off) = known.failback else { return None };
         let first = known.prefer.iter().find(|it| [self.me(), holder].contains(it))?;
+        let guard = self.engine.config().groups.get(group.index())?.guard;
+        let all = if guard == Guard::Fence { ", and no node is missing" } else { "" };
         (*first == self.me()).then(|| {
             format!(
-                "failback: this node has been back for {}; after a move by hand, it must first \
-                 leave the cluster and return",
+                "failback: this node has been back for {}{all}; after a move by hand, it must \
+                 first leave the cluster and return",
                 span(hold_off.as_millis())
             )
         })

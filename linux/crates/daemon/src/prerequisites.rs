@@ -155,8 +155,13 @@ impl Surroundings for Daemon {
                     "its follower {name} cannot be served here: see `lifesign why {name}`"
                 ))
             };
+            let unfenced = || {
+                let name = self.node.settings.name_of(self.node.core.unfenced_in_the_way(group)?);
+                let group = self.node.group_name(group.index());
+                Some(format!("it could not fence {name}; `lifesign takeover {group}` tries again"))
+            };
             let checked = wording::checks::why_unready(group, &self.node);
-            checked.or_else(stranded).or_else(rehearsed).unwrap_or_default()
+            checked.or_else(stranded).or_else(unfenced).or_else(rehearsed).unwrap_or_default()
         })
     }
 

@@ -27,6 +27,33 @@ pub(super) const MUTANTS: &[Mutant] = &[
         &[Change { file: "core/src/engine/change_lock.rs", find: ".max(for_disks)", replace: "" }],
     ),
     caught(
+        "claim-keeps-its-turn",
+        "A claim that cannot fence is withdrawn, so that another node can try.",
+        &[Change {
+            file: "core/node/src/fencing/turns.rs",
+            find: ">= PATIENCE",
+            replace: ">= PATIENCE.times(999)",
+        }],
+    ),
+    caught(
+        "failed-fence-is-forgotten",
+        "A node that could not fence does not stop a group on its holder again.",
+        &[Change {
+            file: "core/node/src/node/fitness.rs",
+            find: "&& self.failed_fence(id).is_none()",
+            replace: "",
+        }],
+    ),
+    caught(
+        "failback-fences",
+        "A failback waits while the next holder might have to fence a node.",
+        &[Change {
+            file: "core/src/engine/holder.rs",
+            find: "!self.move_may_need_fence(group)",
+            replace: "!self.move_may_need_fence(group) || true",
+        }],
+    ),
+    caught(
         "back-off-keeps-down",
         "A penalised node tries a group that nobody serves.",
         &[Change {

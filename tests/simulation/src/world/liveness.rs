@@ -3,9 +3,12 @@
 use lifesign_core::engine::Obstacle;
 use lifesign_core::group::{GroupId, Guard};
 use lifesign_core::node::NodeId;
+use lifesign_core::reset::{Outcome, Refusal};
+use lifesign_node::alert::Alert;
 use lifesign_node::outlook;
+use lifesign_node::reset_line::Status;
 
-use super::{DONGLE, Micros, Mishap, Server, World};
+use super::{DONGLE, Daemon, Micros, Mishap, World};
 use crate::oracle::Rule;
 
 /// What damping and back-off may add to an outage, by `safety.md`.
@@ -37,17 +40,19 @@ impl World {
             && self.is_reachable(number, id.number())
     }
 
-    /// Returns whether some claim of the group waits for a fence that `engine` would need too, and
-    /// no fence device works. Only the node that claims has this as its obstacle.
-    fn lacks_fence_device(&self, engine: &Server, id: GroupId) -> bool {
-        let has_device = self.setup.has_fence_agents
+    /// Returns whether `daemon` has to fence a node for the group, and cannot or may not.
+    fn cannot_fence(&self, daemon: &Daemon, id: GroupId) -> bool {
+        let engine = daemon.engine();
+        let me = engine.config().me.number();
+        let has_device = (self.setup.has_fence_agents && !self.has(me, Mishap::Fence))
             || (self.setup.is_dongle(DONGLE) && self.is_running(DONGLE));
-        let needs_fence = |node: NodeId| {
-            !self.is_running(node.number()) && engine.condition(node).start_to_fence().is_some()
-        };
-        let mut obstacles = self.daemons().filter_map(|it| it.engine().obstacle(id));
-        !has_device
-            && obstacles.any(|it| matches!(it, Obstacle::Unfenced(node) if needs_fence(node)))
+        engine.config().quorum.nodes().iter().any(|node| {
+            engine.condition(node).start_to_fence().is_some_and(|boot| {
+                let is_unmet_in_pair = self.setup.fence_delay_ms.is_some() && boot.is_none();
+                engine.needs_fence(id, (node, boot))
+                    && (!has_device || is_unmet_in_pair || is_spared_by_dongle(daemon, node))
+            })
+        })
     }
 
     fn could_serve(&self, number: u8, id: GroupId) -> bool {
@@ -73,13 +78,12 @@ impl World {
         let lacks_leader =
             matches!(engine.obstacle(id), Some(Obstacle::With(it)) if !is_better_for_leader(it));
         let is_barred = lacks_leader
-            || self.lacks_fence_device(engine, id)
+            || self.cannot_fence(node, id)
             || matches!(
                 engine.obstacle(id),
                 Some(
                     Obstacle::Disabled
                         | Obstacle::Leaving
-                        | Obstacle::Unfenced(_)
                         | Obstacle::Stale
                         | Obstacle::Apart(_)
                         | Obstacle::Unreserved(_)
@@ -105,4 +109,15 @@ impl World {
         let is_excused = is_barred || is_worked_on || is_unneeded || is_untold;
         works && has_quorum && is_agreed && !is_excused
     }
+}
+
+/// Returns whether the dongle refuses to reset `node`, because it has heard a farewell or a later
+/// start that `daemon` has not.
+fn is_spared_by_dongle(daemon: &Daemon, node: NodeId) -> bool {
+    daemon.alerts().iter().any(|(alert, _)| match *alert {
+        Alert::ResetFailed(_, target, _, Status::Answered(Outcome::Refused(why))) => {
+            target == node && matches!(why, Refusal::Left | Refusal::OtherStart)
+        }
+        _ => false,
+    })
 }

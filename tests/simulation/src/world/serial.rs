@@ -90,6 +90,14 @@ impl World {
         self.order(at, |engine, now| engine.handle_fenced(target, boot, now));
     }
 
+    /// Runs `lifesign fence confirm` for `target`.
+    pub fn confirm_fenced(&mut self, at: u8, target: NodeId) {
+        let start = self.engine(at).and_then(|it| it.condition(target).start_to_fence());
+        let boot = start.flatten().map(lifesign_core::node::BootId::bits);
+        self.see(Seen::Vouched { to: at, target: target.number(), boot });
+        self.command(at, |node, now| node.confirm_fenced(target, now));
+    }
+
     pub(super) fn heal_lines(&mut self) {
         self.reset_stuck = false;
         self.lines.iter_mut().for_each(Line::heal);

@@ -251,6 +251,25 @@ fn a_password_is_told_to_the_agent_and_to_nobody_else() {
 }
 
 #[test]
+fn nodes_that_cannot_fence_take_turns_and_each_accepts_a_confirmation() {
+    trial::run(PROGRAM, Setup::three().with_guard("fence"), |trial| {
+        trial.begin();
+        trial.crash("alpha");
+        for name in ["beta", "gamma"] {
+            trial.await_that("it has had its turn", |trial| {
+                trial.has_alert(name, AlertKind::NoFence, "www/alpha")
+            });
+        }
+        assert!(trial.lab().holders(0).is_empty());
+        trial.order("gamma", &["fence", "confirm", "--yes", "alpha"]);
+        trial.await_holder("gamma");
+        trial.order("beta", &["fence", "confirm", "--yes", "alpha"]);
+        trial.order("beta", &["takeover", "www"]);
+        trial.await_holder("beta");
+    });
+}
+
+#[test]
 fn a_person_may_say_that_a_server_is_off() {
     served("", |trial| {
         trial.crash("alpha");

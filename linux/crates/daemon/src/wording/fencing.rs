@@ -140,7 +140,8 @@ pub(crate) fn progress(group: GroupId, server: NodeId, node: &Node) -> String {
     let is_its =
         |reset: &&Reset| (reset.asker.arm().group, reset.asker.arm().target) == (group, server);
     let is_it = |target: &&Target| {
-        target.operation.target() == server && target.claims.iter().any(|it| it.0 == group)
+        target.operation.target() == server
+            && (target.is_withdrawn() || target.claims.iter().any(|it| it.0 == group))
     };
     match (fencing.resets().find(is_its), fencing.targets().iter().find(is_it)) {
         (Some(reset), _) => reset_text(reset, node),
@@ -283,6 +284,7 @@ fn target_text(target: &Target, node: &Node) -> String {
     match target.operation.stage() {
         _ if is_unmet => format!("{name} {}", unmet(&name)),
         _ if !target.operation.has_devices() => unfenceable(&name),
+        _ if target.is_withdrawn() => format!("this node could not fence {name}{last}"),
         Stage::Running(Order { means: device, deed: action, limit }, since) => {
             let does = match action {
                 FenceAction::Off => "is switching off",
