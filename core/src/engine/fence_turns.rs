@@ -37,10 +37,10 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
         }
     }
 
-    /// Ends that pause early once no node has to be fenced.
+    /// Ends that pause early once no silent node has to be fenced.
     pub(super) fn end_fence_pause(&mut self, group: GroupId) {
         if self.group(group).is_some_and(|state| matches!(state.reason, Reason::Unfenced(_)))
-            && self.unfenced(group).next().is_none()
+            && !self.unfenced(group).any(|start| self.needs_fence(group, start))
         {
             self.with(group, |state| state.retry = state.since);
         }
