@@ -8,7 +8,7 @@ use crate::group::{Claim, GroupId, Guard, Role, Token};
 use crate::node::{BootId, NodeId, NodeSet};
 use crate::peer::Ending;
 use crate::promise::Promise;
-use crate::time::Instant;
+use crate::time::{Duration, Instant};
 
 /// What keeps this node from a group. If several obstacles apply, the first one is given.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -123,9 +123,22 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
         let since = self.head_start_end(group, None).map_or(since, |end| end.max(since));
         let mut claim_at = since + timing.heartbeat.times(before);
         if yields && self.has_company(group) {
-            claim_at = claim_at + timing.offer;
+            claim_at = claim_at + self.yield_span(group);
         }
         (!self.now.has_reached(claim_at)).then_some(Obstacle::Rank(claim_at))
+    }
+
+    /// Returns how long a node that yields leaves a free `group` to others. A holder may have given
+    /// it up for a ready node in standby mode, so that node comes before those that are not ready.
+    fn yield_span(&self, group: GroupId) -> Duration {
+        let last = self.group(group).and_then(|state| state.last_holder);
+        let is_given_up = last.is_some_and(|(node, _)| self.member.peers.session(node).is_some());
+        let offer = self.config.timing.offer;
+        if is_given_up && !self.is_unready(group) && !self.has_rules_of_0_2 {
+            Duration::from_micros(offer.as_micros() / 2)
+        } else {
+            offer
+        }
     }
 
     /// Returns what keeps this node from `group` on its own side.

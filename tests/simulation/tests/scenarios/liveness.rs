@@ -406,3 +406,13 @@ fn a_restart_of_a_follower_that_has_recovered_moves_nothing() {
     world.command(0, |node, now| node.order_restart((GroupId::new(1).unwrap(), 0), now).unwrap());
     expect_holder(&mut world, 5000, Some(0));
 }
+
+#[test]
+fn a_ready_node_in_standby_mode_comes_before_nodes_that_are_not_ready() {
+    let mut world = running(Setup::fast(3, 0), 1);
+    say(&mut world, 2, Order::Standby);
+    say(&mut world, 1, Order::Unready);
+    say(&mut world, 0, Order::Unready);
+    expect_holder(&mut world, 5000, Some(0));
+    expect_holder(&mut world, 10_000, Some(2));
+}
