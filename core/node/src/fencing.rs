@@ -51,8 +51,8 @@ pub struct Fencing {
     pub(crate) pair: Pair,
     /// Whether no agent begins now, because this server is being unfenced.
     pub(crate) is_held_up: bool,
-    /// The starts of servers that a dongle was believed to have reset.
-    believed: Vec<(NodeId, BootId)>,
+    /// The starts of servers that a dongle was believed to have reset, and since when.
+    believed: Vec<(NodeId, BootId, Instant)>,
     /// The servers that went on all the same, until their lines are tested again.
     survivors: NodeSet,
     /// The devices that have not switched their servers on again, with what they have said.
@@ -423,8 +423,8 @@ impl Fencing {
         let fenced = self.lines.handle_answer(answer, now);
         self.judge_resets(Duration::from_micros(u64::MAX), out, now);
         let (server, boot) = fenced?;
-        self.believed.retain(|(other, _)| *other != server);
-        self.believed.extend(boot.map(|boot| (server, boot)));
+        self.believed.retain(|(other, ..)| *other != server);
+        self.believed.extend(boot.map(|boot| (server, boot, now)));
         fenced
     }
 
@@ -497,9 +497,13 @@ impl Fencing {
     /// Trusts a reset line no more whose server was believed to be reset and goes on in the same
     /// start. Returns the lines that are still trusted, if that has changed.
     pub(crate) fn distrust(&mut self, engine: &Engine) -> Option<NodeSet> {
-        let goes_on = |(server, boot): &_| engine.condition(*server) == Condition::Alive(*boot);
+        // A session that was opened just before the pulse may outlast it.
+        let goes_on = |(server, boot, since): &_| {
+            let session = engine.member().peers.session(*server);
+            session.is_some_and(|it| it.boot == *boot && it.heard > *since)
+        };
         let at = self.believed.iter().position(goes_on)?;
-        let (server, _) = self.believed.swap_remove(at);
+        let (server, ..) = self.believed.swap_remove(at);
         self.lines.tested.remove(server);
         self.survivors.insert(server);
         Some(self.lines.tested)
