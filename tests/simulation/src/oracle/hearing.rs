@@ -40,6 +40,8 @@ struct Heard {
     sent: Micros,
     /// When anything arrived last, 0 before the first.
     came: Micros,
+    /// When a frame of an earlier start arrived last, 0 before the first.
+    earlier_came: Micros,
     /// The newest number whose echo the other is told.
     echoed: u64,
     /// The newest fresh number, and when it came; 0 before the first.
@@ -107,6 +109,9 @@ impl Hearing {
             return;
         }
         let heard = &mut self.heard[to * self.members + from];
+        if self.senders[from].boot != boot {
+            heard.earlier_came = at;
+        }
         if heard.alive.is_none() && heard.boot != boot {
             // Whoever was heard last is echoed until somebody has proved himself.
             heard.echoed = 0;
@@ -122,13 +127,19 @@ impl Hearing {
             && receiver.newest < echo.saturating_add(FRESH);
         let heard = &mut self.heard[to * self.members + from];
         if heard.boot != boot {
-            *heard = Heard { boot, alive: heard.alive, ..Heard::default() };
+            let earlier_came = heard.earlier_came.max(heard.came);
+            *heard = Heard { boot, earlier_came, alive: heard.alive, ..Heard::default() };
         }
         heard.came = at;
         // A copy, or what was overtaken, tells nothing new.
         let is_new = number > heard.newest;
         if is_new {
             (heard.newest, heard.sent) = (number, frame.at);
+        }
+        // While an earlier start is heard, this one may be taken for a copy. Clocks may be slow.
+        let is_suspect = heard.earlier_came > 0 && at - heard.earlier_came < self.dead * 9 / 8;
+        if is_suspect && heard.alive.is_none() {
+            return;
         }
         let other = heard.alive.is_some_and(|alive| alive != boot);
         if is_fresh && is_new && !heard.left && !other {

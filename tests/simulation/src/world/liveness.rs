@@ -40,12 +40,25 @@ impl World {
             && self.is_reachable(number, id.number())
     }
 
+    fn is_fit(&self, number: u8, id: GroupId) -> bool {
+        self.hosts.get(number).is_some_and(|host| host.sites[id.index()].is_ready)
+            && self.is_connected(number, id)
+            && !self.has(number, Mishap::Program(id.number()))
+    }
+
+    fn has_unfit_follower(&self, number: u8, id: GroupId) -> bool {
+        let pairs = self.setup.with.iter().filter(|(_, leader)| *leader == id.number());
+        let mut followers = pairs.filter_map(|(follower, _)| GroupId::new(*follower));
+        followers.any(|it| !self.is_fit(number, it) || self.has_unfit_follower(number, it))
+    }
+
     /// Returns whether `daemon` has to fence a node for the group, and cannot or may not.
     fn cannot_fence(&self, daemon: &Daemon, id: GroupId) -> bool {
         let engine = daemon.engine();
         let me = engine.config().me.number();
+        let hears_dongle = engine.member().peers.alive().iter().any(|it| it.number() == DONGLE);
         let has_device = (self.setup.has_fence_agents && !self.has(me, Mishap::Fence))
-            || (self.setup.is_dongle(DONGLE) && self.is_running(DONGLE));
+            || (self.setup.is_dongle(DONGLE) && hears_dongle);
         engine.config().quorum.nodes().iter().any(|node| {
             engine.condition(node).start_to_fence().is_some_and(|boot| {
                 let is_unmet_in_pair = self.setup.fence_delay_ms.is_some() && boot.is_none();
@@ -56,13 +69,8 @@ impl World {
     }
 
     fn could_serve(&self, number: u8, id: GroupId) -> bool {
-        let Some((host, node)) = self.hosts.get(number).zip(self.daemon(number)) else {
-            return false;
-        };
-        let (site, engine) = (&host.sites[id.index()], node.engine());
-        let works = site.is_ready
-            && self.is_connected(number, id)
-            && !self.has(number, Mishap::Program(id.number()));
+        let Some(node) = self.daemon(number) else { return false };
+        let engine = node.engine();
         let has_quorum = engine
             .config()
             .quorum
@@ -101,13 +109,17 @@ impl World {
         let is_unneeded = is_last_resort
             && self.setup.weight.is_some()
             && self.serving_hosts(id.number()).next().is_some();
+        // A last resort has to serve the followers too.
+        let lacks_follower = is_last_resort
+            && outlook::holder(engine, id).is_some()
+            && self.has_unfit_follower(number, id);
         // Frames of version 1 have no room for evidence.
         let is_untold = self.setup.links == 0
             && !self.setup.has_names
             && is_last_resort
             && outlook::holder(engine, id).is_some();
-        let is_excused = is_barred || is_worked_on || is_unneeded || is_untold;
-        works && has_quorum && is_agreed && !is_excused
+        let is_excused = is_barred || is_worked_on || is_unneeded || lacks_follower || is_untold;
+        self.is_fit(number, id) && has_quorum && is_agreed && !is_excused
     }
 }
 
