@@ -40,6 +40,11 @@ impl World {
         let mut settled = self.clone();
         settled.calm_down();
         settled.run_for(settled.lasting_pause() + NEWS);
+        // A node that is rebooted meanwhile is news too.
+        let reboot = self.setup.boot_us + NEWS;
+        if settled.daemons().any(|it| has_fenced_within(it, reboot)) {
+            settled.run_for(reboot);
+        }
         let good: Vec<&Daemon> =
             settled.daemons().filter(|it| it.verdict() == Verdict::Good).collect();
         let groups = || GroupId::all().take(self.setup.groups.into());
@@ -153,4 +158,9 @@ impl World {
 
 const fn is_displacement(problem: &lifesign_node::verdict::Problem) -> bool {
     matches!(problem, lifesign_node::verdict::Problem::Displaced(_))
+}
+
+fn has_fenced_within(daemon: &Daemon, span: Micros) -> bool {
+    let mut done = daemon.fencing().attempts().iter().filter(|it| it.is_fenced);
+    done.any(|it| daemon.engine().now().since(it.at).as_micros() < span)
 }
