@@ -95,9 +95,7 @@ pub fn reason(reason: Reason, names: Names<'_>) -> String {
         Reason::Unready => UNREADY.to_owned(),
         Reason::Settings => "the next configuration moves or restarts the group".to_owned(),
         Reason::Stale => STALE.to_owned(),
-        Reason::Unfenced(node) => {
-            format!("this node could not fence {}", name(node))
-        }
+        Reason::Unfenced(node) => format!("this node could not fence {}", name(node)),
         Reason::Ready => "this node is ready again".to_owned(),
         Reason::Maintenance => "the group is in maintenance, so it is not moved".to_owned(),
         other => format!("{other:?}"),
