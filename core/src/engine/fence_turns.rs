@@ -2,9 +2,12 @@
 //! reach the fence device, or may need no fence because it has heard the silent node's farewell.
 
 use super::{Engine, Obstacle};
-use crate::fence::PAUSE;
 use crate::group::{GroupId, Reason};
 use crate::node::{BootId, NodeId, NodeSet};
+use crate::time::Duration;
+
+/// The time that each other candidate gets to claim the group, fail, and withdraw.
+const TURN: Duration = Duration::from_millis(5000);
 
 impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS: usize>
     Engine<MEMBERS, ECHOES, GROUPS, LINKS>
@@ -30,7 +33,7 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
         if let Some(Obstacle::Unfenced(node)) = self.obstacle(group)
             && !self.has_rules_of_0_2
         {
-            let turns = PAUSE.times(self.other_candidates(group).len().into());
+            let turns = TURN.times(self.other_candidates(group).len().into());
             let retry = self.now + self.config.timing.offer + turns;
             self.withdraw(group, Reason::Unfenced(node));
             self.with(group, |state| state.retry = retry);
