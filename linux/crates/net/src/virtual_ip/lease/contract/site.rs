@@ -10,7 +10,7 @@
 //! Docker does it. Rules that name the service addresses lead TCP port 82 and UDP port 83 there,
 //! and port 84 to `remote`. The firewall marks what comes from containers.
 
-use std::io::{Read, Write};
+use std::io::{ErrorKind, Read, Write};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, TcpListener, TcpStream, UdpSocket};
 use std::sync::Arc;
 use std::thread::{self, JoinHandle};
@@ -62,6 +62,7 @@ impl Server {
 }
 
 pub(super) type Question = (Side, SocketAddr);
+type Answer = Result<Server, ErrorKind>;
 
 /// The machines around the calling thread's network namespace, which is the host.
 pub(super) struct Site {
@@ -156,7 +157,7 @@ impl Site {
     #[track_caller]
     pub(super) fn expect(&self, questions: &[Question], server: Server) {
         let answers = self.ask(questions, PATIENCE);
-        let wrong: Vec<_> = answers.iter().filter(|(_, answer)| *answer != Some(server)).collect();
+        let wrong: Vec<_> = answers.iter().filter(|(_, answer)| *answer != Ok(server)).collect();
         assert!(wrong.is_empty(), "not answered by {server:?}: {wrong:?}");
     }
 
@@ -164,13 +165,13 @@ impl Site {
     #[track_caller]
     pub(super) fn expect_silence(&self, questions: &[Question]) {
         let mut answers = self.ask(questions, MOMENT);
-        answers.retain(|(_, answer)| *answer == Some(Server::Host));
+        answers.retain(|(_, answer)| *answer == Ok(Server::Host));
         assert!(answers.is_empty(), "the host answers: {answers:?}");
     }
 
     /// Asks all questions at once.
-    fn ask(&self, questions: &[Question], limit: Duration) -> Vec<(Question, Option<Server>)> {
-        let begin = |(side, to): &Question| -> JoinHandle<Option<Server>> {
+    fn ask(&self, questions: &[Question], limit: Duration) -> Vec<(Question, Answer)> {
+        let begin = |(side, to): &Question| -> JoinHandle<Answer> {
             let to = *to;
             let begin = move || thread::spawn(move || connect(to, limit));
             match side {
@@ -256,19 +257,19 @@ pub(super) fn ask_udp(socket: &UdpSocket, to: SocketAddr, limit: Duration) -> Op
     })
 }
 
-fn connect(mut to: SocketAddr, limit: Duration) -> Option<Server> {
+fn connect(mut to: SocketAddr, limit: Duration) -> Answer {
     if to.port() == UDP_PORT {
-        return ask_udp(&udp_client(to), to, limit);
+        return ask_udp(&udp_client(to), to, limit).ok_or(ErrorKind::TimedOut);
     }
     if let SocketAddr::V6(to) = &mut to {
         to.set_scope_id(nix::net::if_::if_nametoindex("uplink").unwrap_or(0));
     }
     let socket = Socket::new(Domain::for_address(to), Type::STREAM, None).unwrap();
-    socket.connect_timeout(&to.into(), limit).ok()?;
+    socket.connect_timeout(&to.into(), limit).map_err(|error| error.kind())?;
     socket.set_read_timeout(Some(PATIENCE)).unwrap();
     let mut said = [0];
-    TcpStream::from(socket).read_exact(&mut said).ok()?;
-    Server::saying(said)
+    TcpStream::from(socket).read_exact(&mut said).map_err(|error| error.kind())?;
+    Server::saying(said).ok_or(ErrorKind::InvalidData)
 }
 
 /// Far more than an answer takes.
