@@ -296,9 +296,6 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
         if let Some(Role::Holding { token, .. }) = self.group(group).map(|state| state.role) {
             self.stop_in_order(group, token, Reason::Failed);
         }
-        // For a claim, it is the fencing that has failed.
-        #[cfg(feature = "__internal")]
-        self.withdraw_unfenced(group);
         self.decide();
     }
 

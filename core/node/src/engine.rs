@@ -55,6 +55,9 @@ pub enum Call {
     Recover(Digest),
     /// [`Engine::handle_floor`].
     Floor(FloorInput),
+    /// [`Engine::handle_fence_failed`].
+    #[cfg(feature = "__internal")]
+    FenceFailed(GroupId, lifesign_core::time::Duration),
 }
 
 /// An engine that a node drives. For reading it is the engine itself.
@@ -152,6 +155,8 @@ impl Driven for Unrecorded {
             Call::Floor(input) => engine.handle_floor(input, now),
             Call::Wish(wish) => engine.handle_wish(wish, now),
             Call::Recover(digest) => engine.handle_recovery(digest, now),
+            #[cfg(feature = "__internal")]
+            Call::FenceFailed(group, took) => engine.handle_fence_failed(group, took, now),
         }
     }
 

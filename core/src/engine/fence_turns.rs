@@ -4,9 +4,10 @@
 use super::{Engine, Obstacle};
 use crate::group::{GroupId, Reason};
 use crate::node::{BootId, NodeId, NodeSet};
-use crate::time::Duration;
+use crate::time::{Duration, Instant};
 
-/// The time that each other candidate gets to claim the group, fail, and withdraw.
+/// The time that each other candidate gets to claim the group and withdraw, besides the time that
+/// its fence agents take.
 const TURN: Duration = Duration::from_millis(5000);
 
 impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS: usize>
@@ -19,6 +20,12 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
         self.member.peers.session(start.0).is_none() && self.unfenced(group).any(|it| it == start)
     }
 
+    /// Returns whether a failback of `group` waits while a node is missing.
+    #[must_use]
+    pub fn failback_needs_all_nodes(&self, group: GroupId) -> bool {
+        self.moves_with_fence(group)
+    }
+
     /// Returns the living peers that may claim `group`. A follower has none: it stays with its
     /// leader.
     #[must_use]
@@ -29,21 +36,22 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
     }
 
     /// Withdraws a claim that waits for a fence, and pauses until each candidate has had a turn.
-    pub(super) fn withdraw_unfenced(&mut self, group: GroupId) {
-        if let Some(Obstacle::Unfenced(node)) = self.obstacle(group)
-            && !self.has_rules_of_0_2
-        {
-            let turns = TURN.times(self.other_candidates(group).len().into());
+    /// The agents `took` so long to fail here, and the other candidates get as long for theirs.
+    pub fn handle_fence_failed(&mut self, group: GroupId, took: Duration, now: Instant) {
+        self.check_authority(now);
+        if let Some(Obstacle::Unfenced(node)) = self.obstacle(group) {
+            let turns = (TURN + took).times(self.other_candidates(group).len().into());
             let retry = self.now + self.config.timing.offer + turns;
             self.withdraw(group, Reason::Unfenced(node));
             self.with(group, |state| state.retry = retry);
         }
+        self.decide();
     }
 
     /// Ends that pause early once no silent node has to be fenced.
     pub(super) fn end_fence_pause(&mut self, group: GroupId) {
         if self.group(group).is_some_and(|state| matches!(state.reason, Reason::Unfenced(_)))
-            && !self.unfenced(group).any(|start| self.needs_fence(group, start))
+            && self.unfenced(group).all(|(node, _)| self.member.peers.session(node).is_some())
         {
             self.with(group, |state| state.retry = state.since);
         }

@@ -212,13 +212,18 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
     /// Returns whether the next holder of `group` and its followers may have to fence a node first.
     /// That includes a node that has left: a peer that started later has not heard its farewell.
     fn move_may_need_fence(&self, group: GroupId) -> bool {
+        !self.silent_members().intersection(self.config.quorum.nodes()).is_empty()
+            && self.moves_with_fence(group)
+    }
+
+    /// Returns whether `group`, or a follower that is not disabled, is guarded by fencing.
+    pub(super) fn moves_with_fence(&self, group: GroupId) -> bool {
         let moves_along = |other| {
             let leaders = core::iter::successors(Some(other), |it| self.leader(*it));
-            leaders.take(GROUPS).any(|leader| leader == group)
+            !self.is_disabled(other) && leaders.take(GROUPS).any(|leader| leader == group)
         };
         let mut groups = GroupId::all().zip(&self.config.groups);
         !self.has_rules_of_0_2
-            && !self.silent_members().intersection(self.config.quorum.nodes()).is_empty()
             && groups.any(|(other, settings)| settings.guard == Guard::Fence && moves_along(other))
     }
 }

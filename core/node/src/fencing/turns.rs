@@ -51,6 +51,17 @@ impl Fencing {
         }
         all
     }
+
+    /// Returns how long the agents took to fail for a withdrawn claim of `group`. Different nodes
+    /// are fenced at the same time, and the agents of one node in sequence.
+    pub(crate) fn time_to_fail(&self, group: GroupId) -> Duration {
+        let of_target = |target: &Target| {
+            let agents = target.failures.iter().filter(|it| matches!(it.by, Means::Agent(_)));
+            agents.fold(Duration::ZERO, |sum, it| sum + it.took)
+        };
+        let targets = self.targets.iter().filter(|it| it.withdrawn.contains(group));
+        targets.map(of_target).max().unwrap_or_default()
+    }
 }
 
 impl Target {

@@ -277,8 +277,8 @@ impl View<'_> {
         let known = self.settings.groups.get(group.index())?;
         let Failback::After(hold_off) = known.failback else { return None };
         let first = known.prefer.iter().find(|it| [self.me(), holder].contains(it))?;
-        let guard = self.engine.config().groups.get(group.index())?.guard;
-        let all = if guard == Guard::Fence { ", and no node is missing" } else { "" };
+        let needs_all = self.engine.failback_needs_all_nodes(group);
+        let all = if needs_all { ", and no node is missing" } else { "" };
         (*first == self.me()).then(|| {
             format!(
                 "failback: this node has been back for {}{all}; after a move by hand, it must \

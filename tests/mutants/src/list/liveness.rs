@@ -36,6 +36,11 @@ pub(super) const MUTANTS: &[Mutant] = &[
         }],
     ),
     caught(
+        "turn-ignores-slow-agents",
+        "Each node gets its turn to fence, also if the agents are slow to fail.",
+        &[Change { file: "core/src/engine/fence_turns.rs", find: "TURN + took", replace: "TURN" }],
+    ),
+    caught(
         "failed-fence-is-forgotten",
         "A node that could not fence does not stop a group on its holder again.",
         &[Change {

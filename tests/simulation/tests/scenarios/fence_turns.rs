@@ -104,6 +104,35 @@ fn each_node_has_its_turn_until_one_can_fence() {
 }
 
 #[test]
+fn slow_agents_leave_the_last_node_its_turn() {
+    let mut world = World::running(Setup { fence_us: Some(20_000 * MS), ..with_agents(4) }, 1);
+    expect_holder(&mut world, 5000, Some(0));
+    (1..4).for_each(|host| world.set_mishap(host, Mishap::Fence, true));
+    world.crash(0);
+    expect_holder(&mut world, 80_000, None);
+    world.set_mishap(3, Mishap::Fence, false);
+    expect_holder(&mut world, 100_000, Some(3));
+}
+
+/// Node 1 keeps the confirmation, since it hears no new start. Node 0 must not serve meanwhile.
+#[test]
+fn a_node_that_returns_unheard_cannot_outdate_a_confirmation() {
+    let mut world = after_unheard_farewell(with_agents(3), 1);
+    world.reset_stuck = true;
+    say(&mut world, 1, Order::Takeover);
+    expect_holder(&mut world, 6000, Some(2));
+    world.confirm_fenced(1, NodeId::new(0).unwrap());
+    world.cut(0, 1);
+    world.start(0);
+    world.run_for(10_000 * MS);
+    say(&mut world, 0, Order::Takeover);
+    for _ in 0..200 {
+        world.run_for(100 * MS);
+        assert!(!role(&world, 0).is_up());
+    }
+}
+
+#[test]
 fn a_node_without_its_line_to_the_dongle_lets_another_reset() {
     let setup = Setup { guard: Guard::Fence, links: 1, ..Setup::wired(4, 1, Wiring::Dongle) };
     let mut world = World::running(Setup { boot_us: 100_000 * MS, ..setup }, 1);

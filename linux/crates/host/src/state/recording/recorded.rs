@@ -344,7 +344,7 @@ impl Driven for Recorded {
                 self.input(now, |after| Entry::Frame { after, link: FLOOR_INPUT, packed, tag: 0 });
                 self.engine.call(call, now);
             }
-            Call::Unfenced(_) | Call::Wish(_) | Call::Recover(_) => {
+            Call::Unfenced(_) | Call::FenceFailed(..) | Call::Wish(_) | Call::Recover(_) => {
                 self.unrecorded().call(call, now);
             }
         }
