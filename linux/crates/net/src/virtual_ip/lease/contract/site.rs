@@ -13,6 +13,7 @@
 use std::io::{ErrorKind, Read, Write};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, TcpListener, TcpStream, UdpSocket};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU16, Ordering};
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
@@ -265,11 +266,21 @@ fn connect(mut to: SocketAddr, limit: Duration) -> Answer {
         to.set_scope_id(nix::net::if_::if_nametoindex("uplink").unwrap_or(0));
     }
     let socket = Socket::new(Domain::for_address(to), Type::STREAM, None).unwrap();
+    socket.bind(&unused_source(to).into()).unwrap();
     socket.connect_timeout(&to.into(), limit).map_err(|error| error.kind())?;
     socket.set_read_timeout(Some(PATIENCE)).unwrap();
     let mut said = [0];
     TcpStream::from(socket).read_exact(&mut said).map_err(|error| error.kind())?;
     Server::saying(said).ok_or(ErrorKind::InvalidData)
+}
+
+/// Returns a source port that no connection has had. The kernel may repeat one, and conntrack would
+/// then continue an unanswered connection from before the takeover, which bypasses DNAT.
+fn unused_source(to: SocketAddr) -> SocketAddr {
+    static NEXT: AtomicU16 = AtomicU16::new(10_000);
+    let any =
+        if to.is_ipv4() { Ipv4Addr::UNSPECIFIED.into() } else { Ipv6Addr::UNSPECIFIED.into() };
+    SocketAddr::new(any, NEXT.fetch_add(1, Ordering::Relaxed))
 }
 
 /// Far more than an answer takes.
