@@ -178,7 +178,7 @@ def pair(image, disks=lambda name: (), ports=1, of_beta=None):
             server.wait_until_up()
         tell("two servers are up")
         yield servers
-    except SystemExit:
+    except (SystemExit, Exception):
         for server in [it for it in servers if not it.command]:
             with contextlib.suppress(SystemExit):
                 said = server.run(
