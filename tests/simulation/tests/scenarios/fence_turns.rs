@@ -126,10 +126,13 @@ fn a_node_that_returns_unheard_cannot_outdate_a_confirmation() {
     world.start(0);
     world.run_for(10_000 * MS);
     say(&mut world, 0, Order::Takeover);
+    let mut has_claimed = false;
     for _ in 0..200 {
         world.run_for(100 * MS);
+        has_claimed |= matches!(role(&world, 0), Role::Claiming(_));
         assert!(!role(&world, 0).is_up());
     }
+    assert!(has_claimed);
 }
 
 #[test]

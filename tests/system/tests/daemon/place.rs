@@ -87,3 +87,21 @@ fn on_the_last_server_one_makes_way() {
         await_both(trial, "alpha", Some("beta"));
     });
 }
+
+#[test]
+fn a_fenced_follower_delays_a_failback_while_a_node_is_missing() {
+    let setup = Setup::of(&["alpha", "beta", "gamma", "delta", "omega"])
+        .with_group("web", &[])
+        .with_table("www", "address", "failback = \"on\"\nhold_off = \"1s\"\nmoves = 100\n")
+        .with_table("web", "fence", "with = \"www\"\n");
+    tried(setup, |trial| {
+        await_both(trial, "alpha", Some("alpha"));
+        trial.stop("omega");
+        trial.stop("alpha");
+        await_both(trial, "beta", Some("beta"));
+        trial.start("alpha");
+        trial.expect_to_stay("beta", 5000);
+        trial.order("beta", &["disable", "web"]);
+        await_both(trial, "alpha", None);
+    });
+}

@@ -6,6 +6,7 @@ use lifesign::commands::why;
 use lifesign::control::report::Report;
 use lifesign::state::recording;
 use lifesign::system::text::Page;
+use lifesign_control::report::AlertKind;
 use lifesign_system_tests::trial::{self, Setup, Trial, WITNESS};
 
 use crate::PROGRAM;
@@ -54,14 +55,25 @@ fn expect_replayed(trial: &Trial, node: &str, decisions: &[&str]) {
     }
 }
 
+fn start_recording(trial: &mut Trial) {
+    let from = "quorum = [";
+    let to = "record = \"1MiB\"\nquorum = [";
+    let settings = trial.write_changed("recorded.toml", from, to);
+    trial.start_all_with(&settings);
+    trial.await_ready();
+}
+
+fn stop_recording(trial: &mut Trial, node: &str) {
+    trial.stop(node);
+    trial.await_that("its end is on disk", |trial| {
+        replay(trial, node, &[]).is_ok_and(|said| said.contains("the daemon has stopped"))
+    });
+}
+
 #[test]
 fn what_happened_comes_out_again() {
     trial::run(PROGRAM, Setup::pair(), |trial| {
-        let from = "quorum = [";
-        let to = "record = \"1MiB\"\nquorum = [";
-        let settings = trial.write_changed("recorded.toml", from, to);
-        trial.start_all_with(&settings);
-        trial.await_ready();
+        start_recording(trial);
         let mut answers = vec![ask(trial, "alpha"), ask(trial, "beta")];
         trial.order("beta", &["takeover", "www"]);
         trial.await_holder("beta");
@@ -78,10 +90,7 @@ fn what_happened_comes_out_again() {
         trial.await_that("beta's last moment is on disk", |trial| {
             replay(trial, "beta", &[]).is_ok_and(|said| said.contains("holds www"))
         });
-        trial.stop("alpha");
-        trial.await_that("alpha's end is on disk", |trial| {
-            replay(trial, "alpha", &[]).is_ok_and(|said| said.contains("the daemon has stopped"))
-        });
+        stop_recording(trial, "alpha");
         let lost = "beta is lost: silent on every link";
         let left = "beta has left the cluster";
         let said = replay(trial, "alpha", &[]).unwrap_or_else(|wrong| panic!("{wrong}"));
@@ -103,5 +112,24 @@ fn what_happened_comes_out_again() {
             let again = replay(trial, node, &["--why", "www", "--at", &at]);
             assert_eq!(again.as_deref().map(str::trim_end), Ok(why.trim_end()), "{node} at {at}");
         }
+    });
+}
+
+#[test]
+fn a_claim_that_is_withdrawn_after_a_failed_fence_is_replayed() {
+    trial::run(PROGRAM, Setup::three().with_guard("fence"), |trial| {
+        start_recording(trial);
+        trial.order("alpha", &["takeover", "www"]);
+        trial.await_holder("alpha");
+        trial.crash("alpha");
+        for name in ["beta", "gamma"] {
+            trial.await_that("it has had its turn", |trial| {
+                trial.has_alert(name, AlertKind::NoFence, "www/alpha")
+            });
+        }
+        trial.order("beta", &["fence", "confirm", "--yes", "alpha"]);
+        trial.await_holder("beta");
+        stop_recording(trial, "beta");
+        expect_replayed(trial, "beta", &["holds www"]);
     });
 }
