@@ -8,7 +8,7 @@ use lifesign_node::verdict::{Facts, GroupFacts, MemberFacts, Problem, Verdict};
 use lifesign_os::text::{Paint, list, span};
 use serde::Serialize;
 
-use crate::report::evidence::{EvidenceReport, State};
+use crate::report::evidence::{EvidenceReport, Kind, State};
 use crate::report::witness::WitnessReport;
 use crate::report::{GroupReport, GroupRole, IpSideReport, NodeState, PeerState, Status};
 use crate::summary::holding::may_miss_holder;
@@ -98,7 +98,8 @@ pub fn judge(report: &Status) -> (Health, String) {
             groups.retain(|at| !is_unserved(at));
             let first = &report.groups[groups[0]];
             let role = || format!(" ({me} is {})", first.role.word());
-            let why = first.obstacle.as_ref().map_or_else(role, |it| format!(": {it}"));
+            let why = fencing_alert(report, first).or_else(|| first.obstacle.clone());
+            let why = why.map_or_else(role, |it| format!(": {it}"));
             let doubt = may_miss_holder(report).then(|| format!(", as far as {me} can tell"));
             let why = doubt.unwrap_or_default() + &why;
             down(format!("no node holds {}{why}", names(&groups)))
@@ -120,6 +121,19 @@ pub fn judge(report: &Status) -> (Health, String) {
         }
         _ => (Health::Degraded, String::new()),
     }
+}
+
+/// Returns the alert of a node that cannot start `group` because a silent node is not fenced.
+/// While this node does not claim the group, its own obstacle only says why it does not.
+fn fencing_alert(report: &Status, group: &GroupReport) -> Option<String> {
+    if group.guard != "fence" || group.role != GroupRole::Idle || !report.quorum.have {
+        return None;
+    }
+    let silent = report.peers.iter().filter(|it| it.state != PeerState::Alive);
+    let subjects: Vec<String> = silent.map(|it| format!("{}/{}", group.name, it.name)).collect();
+    let mut all = report.evidence.as_ref()?.findings();
+    let alert = all.find(|it| it.kind == Kind::Alert && subjects.contains(&it.subject))?;
+    Some(shortened(&alert.reason))
 }
 
 /// Returns the state of a quorum server, and the reason as a sentence without a subject.

@@ -169,10 +169,7 @@ fn write_elsewhere(text: &mut String, report: &Status, group: &GroupReport) {
             PeerState::Alive if group.disabled => "the group is disabled".to_owned(),
             PeerState::Alive => misplaced(report, group, name).unwrap_or_else(|| match holder {
                 Some(holder) => format!("{holder} holds the group and is alive"),
-                None => format!(
-                    "{name} has not claimed the group; run `lifesign why {}` there",
-                    group.name
-                ),
+                None => format!("run `lifesign why {}` on {name} to see", group.name),
             }),
             PeerState::Left => format!("{name} has left the cluster"),
             PeerState::Unmet => format!("{name} has not been in contact yet"),

@@ -270,6 +270,23 @@ fn nodes_that_cannot_fence_take_turns_and_each_accepts_a_confirmation() {
 }
 
 #[test]
+fn a_node_that_may_not_hold_a_group_names_the_failed_fence_of_another() {
+    let setup = Setup::three().with_group("db", &["alpha", "beta"]).with_table("db", "fence", "");
+    trial::run(PROGRAM, setup, |trial| {
+        trial.begin();
+        trial.crash("alpha");
+        trial.await_that("gamma's verdict has beta's alert", |trial| {
+            let (beta, gamma) = (trial.status("beta"), trial.status("gamma"));
+            let why = gamma["summary"]["why"].as_str().unwrap();
+            let mut alerts = beta["alerts"].as_array().unwrap().iter();
+            let alert = alerts.find(|it| it["subject"] == "db/alpha");
+            gamma["summary"]["verdict"] == "DOWN"
+                && alert.is_some_and(|it| why.contains(it["text"].as_str().unwrap()))
+        });
+    });
+}
+
+#[test]
 fn a_person_may_say_that_a_server_is_off() {
     served("", |trial| {
         trial.crash("alpha");

@@ -26,8 +26,8 @@ pub(crate) fn report(advice: Advice, settings: &Config, file: &Path) -> AdviceRe
              lifesign; the group goes on once that command succeeds"
         ),
         Remedy::MendFence => format!(
-            "a group waits until {names} is fenced: repair the fence device; or make sure that the \
-             machine is off, and run `lifesign fence confirm {}` here",
+            "a group cannot start here until {names} is fenced: repair the fence device; or make \
+             sure that the machine is off, and run `lifesign fence confirm {}` here",
             members.first().map_or("NODE", String::as_str)
         ),
         Remedy::SwitchOffCopy => format!("a second machine runs as {names}: switch the copy off"),

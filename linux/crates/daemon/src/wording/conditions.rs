@@ -101,6 +101,9 @@ pub(crate) fn sentence(condition: &Condition, node: NodeId, settings: &Config) -
         Cause::Starting | Cause::Stopping | Cause::Stuck => {
             format!("{group} {} on {name}", cause(condition, settings))
         }
+        Cause::Unable => {
+            format!("{name} would not take {group} now; see `lifesign why {group}` on {name}")
+        }
         Cause::Unready => format!("health checks of {group} fail on {name}"),
         _ => format!("{name}: {}", text(condition, settings)),
     }
@@ -166,7 +169,7 @@ fn cause(condition: &Condition, settings: &Config) -> String {
         Cause::Incomplete => "an interface, a route or a virtual IP is missing or down".to_owned(),
         Cause::Dead => "the monitor of a service fails".to_owned(),
         Cause::Unready => "its health checks fail".to_owned(),
-        Cause::Unable => "this node would not take it now; see `lifesign why` there".to_owned(),
+        Cause::Unable => "this node would not take it now".to_owned(),
         Cause::Filtered => FILTERED.to_owned(),
         Cause::WasFiltered => format!("as the holder, {FILTERED}; `lifesign takeover` tries again"),
         Cause::FailedStart => {

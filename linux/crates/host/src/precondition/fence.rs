@@ -81,7 +81,8 @@ impl Device {
             }
             // Fencing would succeed at once, and leave the node running.
             Ok(Answer::Power { is_on: Some(false), .. }) => Outcome::Fails(format!(
-                "it says that {} is off; if that runs, correct the agent's parameters",
+                "it says that {} is off; if that runs, switch this power supply on, or correct the \
+                 agent's parameters",
                 self.node
             )),
             Ok(_) => Outcome::Holds,
