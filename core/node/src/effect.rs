@@ -108,8 +108,8 @@ pub enum Effect {
     Reloaded,
     /// The configuration that was offered to the node is in force. Answer: `Config`.
     Agreed(Version),
-    /// [Another change](crate::Node::next_settings) is under way, or none: give up what it takes
-    /// away. Answer: `Narrowed`.
+    /// [Another change](crate::Node::next_settings) is under way, or none, or another proposal was
+    /// offered: give up what it takes away, and have links to its members. Answer: `Narrowed`.
     Narrow,
     /// Get a file from the server that offers it, and judge it. Answer, later or never: `Judged`.
     Fetch(FileId),

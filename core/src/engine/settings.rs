@@ -141,6 +141,9 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
             return Err(NoRoom::Groups);
         }
         self.member.voter.raise_longest(read.config.timing.longest_promise);
+        if self.known(read.config.digest.to_le_bytes()).is_none() {
+            self.forget_new_members(members);
+        }
         let epoch = before.unwrap_or_else(|| self.member.change.version().epoch);
         self.settings.read = Some((read, epoch));
         self.set_members(members);
@@ -347,6 +350,16 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
         (before != present).then_some(present.0)
     }
 
+    /// Forgets those of `members` that the active configuration lacks. An earlier proposal may have
+    /// given their numbers to other machines, whose promises must not count for this proposal.
+    fn forget_new_members(&mut self, members: NodeSet) {
+        if self.member.founding.is_on && !self.has_rules_of_0_2 {
+            let active = self.config.quorum.members();
+            self.set_members(active);
+            self.outdate_echoes(members.difference(active));
+        }
+    }
+
     /// Has other members than before, with what is known of those that stay.
     fn set_members(&mut self, members: NodeSet) {
         let before = self.member.others();
@@ -423,6 +436,7 @@ mod tests {
     use crate::change::Next;
     use crate::engine::frames::tests::server;
     use crate::group::{GroupSet, Token};
+    use crate::peer::FRESH_FRAMES;
     use crate::quorum::{Module, Quorum};
 
     #[test]
@@ -443,6 +457,47 @@ mod tests {
         assert_eq!(since(NodeId::witness(0)), None, "a quorum by the present votes alone");
         assert_eq!(since(NodeId::new(2)), None, "a quorum by the next ones alone");
         assert_eq!(since(NodeId::new(1)), Some(now));
+    }
+
+    #[test]
+    fn new_members_of_another_proposal_begin_without_support() {
+        let now = Instant::from_micros(1_000_000);
+        let mut engine = server(0, 1, now);
+        engine.member.begin_founding(true);
+        let (old, new) = (NodeId::new(1).unwrap(), NodeId::new(2).unwrap());
+        let quorum = Quorum::new(&[1, 1, 1], 0, &[Module::Majority], false).unwrap();
+        let mut keeps_support = |digest, voter| {
+            engine.groups[0].support.record(voter, now);
+            let config = Config { quorum: quorum.clone(), digest, ..engine.config.clone() };
+            let candidate = Candidate { config, absent: GroupSet::EMPTY };
+            engine.handle_settings(candidate, None, now).unwrap();
+            let support = &mut engine.groups[0].support;
+            let since = support.since_with(&quorum, Some((NodeId::new(0).unwrap(), now)));
+            support.forget(NodeSet::EMPTY.with(voter));
+            since.is_some()
+        };
+        assert!(keeps_support(10, old), "an active member");
+        assert!(keeps_support(10, new), "the same proposal");
+        assert!(!keeps_support(11, new));
+    }
+
+    #[test]
+    fn a_replaced_witness_does_not_revive_the_echoes_of_new_members() {
+        let now = Instant::from_micros(1_000_000);
+        let mut engine = server(0, 1, now);
+        let [node, witness] =
+            [NodeId::new(2), NodeId::witness(0)].map(|it| NodeSet::EMPTY.with(it.unwrap()));
+        engine.outdate_echoes(node);
+        for _ in 1..FRESH_FRAMES {
+            engine.member.sequence.advance(now);
+        }
+        engine.outdate_echoes(witness);
+        assert_eq!(engine.member.founding.replaced.0, node.union(witness));
+        for _ in 0..FRESH_FRAMES {
+            engine.member.sequence.advance(now);
+        }
+        engine.outdate_echoes(node);
+        assert_eq!(engine.member.founding.replaced.0, node, "those frames prove nothing any more");
     }
 
     #[test]

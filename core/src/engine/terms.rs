@@ -6,6 +6,7 @@ use super::{Candidate, Engine, NoRoom};
 use crate::change::Bindings;
 use crate::group::{GroupId, GroupSet, Reason, Role};
 use crate::node::NodeSet;
+use crate::peer::FRESH_FRAMES;
 use crate::time::Instant;
 
 /// The rest of one set of settings. Begin with `default()` and set the fields.
@@ -97,9 +98,22 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
         self.terms.is_recovered = self.terms.is_recovered && !self.is_informed_by(true);
     }
 
+    /// Ignores what `members` answer to the frames that were sent so far: other machines may have
+    /// had their numbers.
+    pub(super) fn outdate_echoes(&mut self, members: NodeSet) {
+        if members.is_empty() {
+            return;
+        }
+        let (newest, (earlier, until)) =
+            (self.member.sequence.newest(), self.member.founding.replaced);
+        let is_still_fresh = newest.saturating_sub(until) < FRESH_FRAMES && !self.has_rules_of_0_2;
+        let members = if is_still_fresh { members.union(earlier) } else { members };
+        self.member.founding.replaced = (members, newest);
+    }
+
     /// Goes on with the terms of the settings that it has just begun to run with.
     pub(super) fn adopt_terms(&mut self, terms: Terms) {
-        let (newest, founding) = (self.member.sequence.newest(), &mut self.member.founding);
+        let founding = &mut self.member.founding;
         if !founding.is_on {
             return;
         }
@@ -108,11 +122,9 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
         (founding.gone, self.terms.is_recovered) = (terms.gone, false);
         let silent = terms.gone.difference(self.member.peers.alive());
         silent.iter().for_each(|member| self.member.peers.forget(member));
-        if !terms.replaced.is_empty() {
-            founding.replaced = (terms.replaced, newest);
-            terms.replaced.iter().for_each(|witness| self.member.peers.forget(witness));
-            self.groups.iter_mut().for_each(|group| group.support.forget(terms.replaced));
-        }
+        self.outdate_echoes(terms.replaced);
+        terms.replaced.iter().for_each(|witness| self.member.peers.forget(witness));
+        self.groups.iter_mut().for_each(|group| group.support.forget(terms.replaced));
         // This server has missed the change, and must not go on after a lapse.
         for group in GroupId::all().filter(|group| terms.restarted.contains(*group)) {
             let role = self.group(group).map(|state| state.role);

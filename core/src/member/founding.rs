@@ -33,7 +33,7 @@ pub(crate) struct Founding {
     pub(crate) other_witness: NodeSet,
     /// The members that a person has declared gone.
     pub(crate) gone: NodeSet,
-    /// The witnesses that became other machines after the own frame with this number.
+    /// The members that may have become other machines after the own frame with this number.
     pub(crate) replaced: (NodeSet, u64),
 }
 

@@ -78,6 +78,8 @@ impl<E: Driven> Node<E> {
             self.engine.handle_proposal(names, candidate, (file.terms, wish), epoch, self.now);
         self.reload.offered = result.is_ok().then_some(file);
         if before != Some(file.digest) {
+            // No further frame may go to the new members of the earlier proposal.
+            self.out.push(Effect::Narrow);
             self.save_texts();
         }
         result.map(|()| true)

@@ -135,7 +135,8 @@ impl Member {
     }
 
     /// Returns whether it has the `latest` settings in force, and on its disk.
-    pub(crate) fn is_settled(&self, latest: Version) -> bool {
+    #[must_use]
+    pub fn is_settled(&self, latest: Version) -> bool {
         let has_text = self.disk.texts.iter().any(|text| text.digest == latest.digest);
         self.version() == Some(latest)
             && self.disk.record.is_some_and(|record| record.version == latest)

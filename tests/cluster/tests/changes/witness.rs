@@ -35,6 +35,57 @@ fn no_cut_leaves_each_server_with_a_witness_of_its_own() {
     }
 }
 
+/// Returns four nodes. The first has read a file that adds a witness, and is cut off with that
+/// machine. The others have just read a file that adds another machine as witness.
+fn with_two_proposed_witnesses() -> World {
+    let mut world = running(FOUR, Guard::Address);
+    world.part(1 | 1 << WITNESS);
+    world.hosts[0].reload(FOUR_AND_WITNESS);
+    live(&mut world, 200, "in the cut");
+    (1..4).for_each(|server| world.hosts[server].reload(WITNESS_MOVED));
+    world
+}
+
+/// Lets the first node hear the nodes that the change removes, but not the holder or its witness.
+fn meets_removed_nodes(world: &mut World) {
+    world.part(0);
+    world.cut_between(0, 1);
+    world.cut_between(0, SECOND_WITNESS);
+    live(world, 200, "beside the removed nodes");
+}
+
+#[test]
+fn the_promise_of_a_proposed_witness_does_not_count_for_another_file() {
+    for (phase, pause) in (0..3).flat_map(|phase| (0..4).map(move |pause| (phase, pause))) {
+        let mut world = with_two_proposed_witnesses();
+        serves(&mut world, 400 + phase, 1);
+        world.hosts[0].reload(WITNESS_MOVED);
+        live(&mut world, pause, "with the new file");
+        meets_removed_nodes(&mut world);
+        assert!(world.hosts[0].is_settled(world.latest), "{}", world.told());
+        assert_eq!(world.answering(0), [1], "{}", world.told());
+    }
+}
+
+#[test]
+fn a_node_that_fetches_a_change_stops_asking_the_witness_of_its_own_file() {
+    for latency in [5, 10, 20] {
+        let mut world = with_two_proposed_witnesses();
+        // The change lasts until the first node has its text, and has asked its witness again.
+        (2..4).for_each(|server| world.hosts[server].latency = latency);
+        let has_begun = |world: &World| {
+            world.hosts[2].node().is_some_and(|it| it.engine().member().change.next().is_some())
+        };
+        while !has_begun(&world) {
+            assert!(world.now < 2000, "{}", world.told());
+            live(&mut world, 1, "before the change");
+        }
+        meets_removed_nodes(&mut world);
+        assert!(world.hosts[0].is_settled(world.latest), "{}", world.told());
+        assert_eq!(world.answering(0), [1], "{}", world.told());
+    }
+}
+
 #[test]
 fn a_witness_learns_a_slower_timing_and_carries_the_holder_alone() {
     for (before, after) in [(TWO_AND_WITNESS, SLOW), (TWO_AND_DONGLE, SLOW_AND_DONGLE)] {

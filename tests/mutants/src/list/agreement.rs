@@ -175,6 +175,33 @@ pub(super) const MUTANTS: &[Mutant] = &[
         }],
     ),
     caught(
+        "proposed-member-keeps-its-promise",
+        "The promise of a new member counts only for the proposal under which it was made.",
+        &[Change {
+            file: "core/src/engine/settings.rs",
+            find: "self.set_members(active);",
+            replace: "",
+        }],
+    ),
+    caught(
+        "proposed-member-heard-late",
+        "A new member's answer counts only if it answers a frame sent under this proposal.",
+        &[Change {
+            file: "core/src/engine/settings.rs",
+            find: "self.outdate_echoes(members.difference(active));",
+            replace: "let _unused = members;",
+        }],
+    ),
+    caught(
+        "links-of-an-earlier-proposal",
+        "A node that has fetched a proposal no longer asks the new members of its own file.",
+        &[Change {
+            file: "core/node/src/node/agreement.rs",
+            find: "self.out.push(Effect::Narrow);",
+            replace: "",
+        }],
+    ),
+    caught(
         "service-in-two-groups",
         "A group is down before another one gets its service.",
         &[Change {
