@@ -63,7 +63,7 @@ fn start_recording(trial: &mut Trial) {
     trial.await_ready();
 }
 
-fn stop_recording(trial: &mut Trial, node: &str) {
+fn stop_recording(trial: &Trial, node: &str) {
     trial.stop(node);
     trial.await_that("its end is on disk", |trial| {
         replay(trial, node, &[]).is_ok_and(|said| said.contains("the daemon has stopped"))
