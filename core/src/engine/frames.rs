@@ -223,7 +223,7 @@ pub(super) mod tests {
     use crate::admin::AdminCommand;
     use crate::auth::{HEAD_LEN, KEY_LEN, Key, KeyId, Keyring};
     use crate::config::{Config, Timing};
-    use crate::engine::Event;
+    use crate::engine::{Candidate, Event};
     use crate::frame::MAX_FRAME_LEN;
     use crate::group::{Failback, GroupConfig, GroupSet, Guard, Token};
     use crate::member::{Names, Rejected};
@@ -449,6 +449,34 @@ pub(super) mod tests {
             wire.servers[1].member.peers.session(witness).is_some()
         });
         assert!(heard.count() > 100);
+    }
+
+    #[test]
+    fn an_answer_to_a_frame_from_before_another_proposal_is_not_fresh() {
+        let is_heard = |digest| {
+            let (mut wire, mut buffer) = (Wire::new(), [0; MAX_FRAME_LEN]);
+            let with_witness = wire.servers[0].config.clone();
+            let propose = |server: &mut Engine, digest, now| {
+                let config = Config { digest, ..with_witness.clone() };
+                let candidate = Candidate { config, absent: GroupSet::EMPTY };
+                server.handle_settings(candidate, None, now).unwrap();
+            };
+            wire.servers[0].config.quorum =
+                Quorum::new(&[1, 1], 0, &[Module::Majority], false).unwrap();
+            wire.servers[0].member.begin_founding(true);
+            propose(&mut wire.servers[0], 10, wire.now);
+            for _ in 0..100 {
+                wire.wake(0);
+                wire.wake_witness();
+            }
+            wire.now = wire.now + ms(5);
+            let sent = wire.witness.poll_transmit(wire.now, &mut buffer).unwrap();
+            propose(&mut wire.servers[0], digest, wire.now);
+            let link = LinkId::new(0).unwrap();
+            wire.servers[0].handle_frame(link, &buffer[..sent.len], wire.now).is_ok()
+        };
+        assert!(is_heard(10), "the same proposal");
+        assert!(!is_heard(11));
     }
 
     /// A new start speaks by its number first, and then by its name, which gets another number
