@@ -267,7 +267,11 @@ fn a_line_is_unplugged_and_plugged_in_again() {
         await_path(rig, 0, 1);
         for _ in 0..3 {
             rig.wire(2).unplug(Side::Right);
-            // What had passed the line before it was unplugged.
+            // What the dongle sent before the line was unplugged still arrives.
+            rig.await_that("the line is empty", |rig| {
+                let sent = rig.wire(2).traffic(Side::Right);
+                sent.taken == sent.arrived + sent.lost + sent.overrun
+            });
             rig.speakers[2].take_heard();
             let first = next_number(rig, 0);
             let heard = talk_in_step(rig, &[0, 1], &[0, 1], 10);
