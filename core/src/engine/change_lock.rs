@@ -55,6 +55,13 @@ impl<const MEMBERS: usize> Lock<MEMBERS> {
             claim.support.set_voters(voters);
         }
     }
+
+    /// Forgets what `voters` have promised to the claim, if there is one.
+    pub(super) fn forget(&mut self, voters: NodeSet) {
+        if let Some(claim) = &mut self.claim {
+            claim.support.forget(voters);
+        }
+    }
 }
 
 /// How many heartbeats a change may take before another server brings it to its end.
@@ -217,5 +224,31 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
         (self.settings.lock.claim, self.settings.lock.clear_since) = (None, None);
         self.settings.lock.retry = self.now + pause;
         self.schedule.record_news();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::engine::Terms;
+    use crate::engine::frames::tests::server;
+
+    #[test]
+    fn a_replaced_witness_has_promised_neither_the_lock_nor_a_group() {
+        let now = Instant::from_micros(1_000_000);
+        let mut engine = server(0, 1, now);
+        engine.member.begin_founding(true);
+        let (node, witness) = (NodeId::new(1).unwrap(), NodeId::witness(0).unwrap());
+        let mut support = Support::new(engine.config.quorum.members());
+        support.record(node, now);
+        support.record(witness, now);
+        engine.groups[0].support = support.clone();
+        let claim = LockClaim { token: Token(1), first: 1, since: now, support };
+        engine.settings.lock.claim = Some(claim);
+
+        engine.adopt_terms(Terms { replaced: NodeSet::EMPTY.with(witness), ..Terms::default() });
+        let of_lock = &engine.settings.lock.claim.as_ref().unwrap().support;
+        assert_eq!(of_lock.newer_than(Instant::ZERO), NodeSet::EMPTY.with(node));
+        assert_eq!(engine.groups[0].support.newer_than(Instant::ZERO), NodeSet::EMPTY.with(node));
     }
 }

@@ -125,6 +125,10 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
         self.outdate_echoes(terms.replaced);
         terms.replaced.iter().for_each(|witness| self.member.peers.forget(witness));
         self.groups.iter_mut().for_each(|group| group.support.forget(terms.replaced));
+        // A claim of the change lock can outlive the change.
+        if !self.has_rules_of_0_2 {
+            self.settings.lock.forget(terms.replaced);
+        }
         // This server has missed the change, and must not go on after a lapse.
         for group in GroupId::all().filter(|group| terms.restarted.contains(*group)) {
             let role = self.group(group).map(|state| state.role);

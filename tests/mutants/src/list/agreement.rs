@@ -193,6 +193,33 @@ pub(super) const MUTANTS: &[Mutant] = &[
         }],
     ),
     caught(
+        "replaced-witness-keeps-its-promise",
+        "A witness's promise of a group does not count for the machine that replaces it.",
+        &[Change {
+            file: "core/src/engine/terms.rs",
+            find: "group.support.forget(terms.replaced)",
+            replace: "group.support.forget(NodeSet::EMPTY)",
+        }],
+    ),
+    caught(
+        "replaced-witness-keeps-the-lock",
+        "A witness's promise of the change lock does not count for the machine that replaces it.",
+        &[Change {
+            file: "core/src/engine/terms.rs",
+            find: "self.settings.lock.forget(terms.replaced);",
+            replace: "",
+        }],
+    ),
+    caught(
+        "outdated-answers-count-again",
+        "Replacing a witness does not make the late answers of new members count again.",
+        &[Change {
+            file: "core/src/engine/terms.rs",
+            find: "{ members.union(earlier) }",
+            replace: "{ members.union(earlier.intersection(members)) }",
+        }],
+    ),
+    caught(
         "links-of-an-earlier-proposal",
         "A node that has fetched a proposal no longer asks the new members of its own file.",
         &[Change {
