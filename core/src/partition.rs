@@ -4,6 +4,10 @@
 //! other. A witness favours one of them: the largest, and among equals the one that holds groups. A
 //! node is favoured only once no node outside the chosen partition has a live promise, so a witness
 //! never supports two partitions at once.
+//!
+//! A crash looks like a split if a survivor reports it before the witness has lost the dead node,
+//! and the witness may then choose the dead node. So a choice is final only once the witness has
+//! acted on it. Until then it can go back, as if the survivor's report had been delayed.
 
 use crate::node::{NodeId, NodeSet};
 
@@ -11,6 +15,8 @@ use crate::node::{NodeId, NodeSet};
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct PartitionChoice {
     favoured: NodeSet,
+    /// The favoured nodes, and the living nodes whose loss of favour is not final yet.
+    eligible: NodeSet,
 }
 
 impl PartitionChoice {
@@ -29,10 +35,16 @@ impl PartitionChoice {
         promised: impl Fn(NodeId) -> usize,
     ) {
         self.choose_with((alive, NodeSet::EMPTY), hears, promised);
+        self.make_final();
     }
 
-    /// Does the same, and among equals prefers a partition with one of the `claimants`: the other
-    /// may have only stale replicas.
+    /// Makes the choice final. Call this whenever a promise may have been made or renewed.
+    pub(crate) const fn make_final(&mut self) {
+        self.eligible = self.favoured;
+    }
+
+    /// Chooses anew, but not finally. Among equals it prefers a partition with one of the
+    /// `claimants`: the other may have only stale replicas.
     pub(crate) fn choose_with(
         &mut self,
         (alive, claimants): (NodeSet, NodeSet),
@@ -56,11 +68,12 @@ impl PartitionChoice {
                 (best, chosen) = (Some(merit), partition);
             }
         }
-        self.favoured = self.favoured.intersection(chosen);
+        self.eligible = self.eligible.intersection(alive);
         let others_hold = NodeId::all().any(|node| !chosen.contains(node) && promised(node) > 0);
         if !others_hold {
-            self.favoured = chosen;
+            self.eligible = self.eligible.union(chosen);
         }
+        self.favoured = self.eligible.intersection(chosen);
     }
 }
 

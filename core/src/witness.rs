@@ -149,6 +149,9 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
         let (way, mut tail) = ((link, self.class), Tail::default());
         let result = self.member.handle_extended(way, bytes, admits, &mut tail, self.now);
         if let Some(heard) = result.ok().filter(|heard| heard.accepted != Accepted::Copy) {
+            if favoured.contains(heard.from) && heard.accepted != Accepted::Farewell {
+                self.partition.make_final();
+            }
             self.note_promise(heard.promised);
             self.learn_timing(heard.from, tail.extension);
             if self.member.floors.hear(&tail.floors) {
@@ -426,7 +429,7 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
 
     /// Chooses a partition anew, and returns whether promises have changed hands because of it.
     fn choose(&mut self) -> bool {
-        let before = self.partition;
+        let before = self.favoured();
         let (peers, voter, now) = (&self.member.peers, &self.member.voter, self.now);
         let hears =
             |node| peers.session(node).map_or(NodeSet::EMPTY, |session| session.body.hears());
@@ -444,7 +447,7 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
         let claimants = claimants.map(|(node, _)| node).collect();
         // Who is no member makes no part of the cluster larger.
         self.partition.choose_with((peers.members(), claimants), hears, promised);
-        self.partition != before && self.reconsider()
+        self.favoured() != before && self.reconsider()
     }
 
     fn reconsider(&mut self) -> bool {
@@ -454,6 +457,9 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
         let mut changed = false;
         for group in GroupId::all() {
             changed |= self.member.reconsider(group, |_, node, _| rank(node), now);
+        }
+        if changed {
+            self.partition.make_final();
         }
         self.note_promise(changed);
         changed
@@ -471,11 +477,15 @@ mod tests {
     const DEAD: Duration = Duration::from_millis(100);
 
     fn witness() -> Witness {
+        witness_that_promises(DEAD)
+    }
+
+    fn witness_that_promises(longest_promise: Duration) -> Witness {
         let config = WitnessConfig {
             cluster: ClusterId(1),
             me: NodeId::witness(0).unwrap(),
             class: LinkClass::Serial,
-            longest_promise: DEAD,
+            longest_promise,
             heartbeat: Duration::from_millis(20),
             dead: DEAD,
         };
@@ -514,7 +524,7 @@ mod tests {
         witness: &mut Witness,
         (from, boot): (u8, u64),
         hears: &[u8],
-        (flags, want): (Flags, Option<Want>),
+        (flags, wants): (Flags, impl IntoIterator<Item = Want>),
         millis: u64,
     ) {
         let echo = |node, boot, sequence| Echo { node, boot, sequence, links: LinkSet::first(1) };
@@ -524,7 +534,7 @@ mod tests {
         let body = Body::<MAX_ECHOES, MAX_GROUPS> {
             flags,
             echoes: core::iter::once(proof).chain(others).collect(),
-            wants: want.into_iter().collect(),
+            wants: wants.into_iter().collect(),
             ..Body::default()
         };
         let (class, link, key) = (LinkClass::Serial, FIRST_LINK, KeyId(0));
@@ -596,6 +606,61 @@ mod tests {
         assert_eq!(promised(&witness, 364), None, "it supports the other side");
         say_of(last, &mut witness, (0, 10), &[], (Flags::default(), true), 370);
         assert!(promised(&witness, 372).is_some());
+    }
+
+    /// Returns a claim whose promise outlasts `DEAD`.
+    fn long_claim(group: u8) -> Want {
+        let group = GroupId::new(group).unwrap();
+        Want { group, phase: Phase::Claiming, token: Token(5), promise_ms: 500 }
+    }
+
+    fn claim(witness: &mut Witness, from: u8, group: u8, hears: &[u8], millis: u64) {
+        let says = (Flags::default(), [long_claim(group)]);
+        say_want(witness, (from, 10 + u64::from(from)), hears, says, millis);
+    }
+
+    /// A witness that has promised a group to each of two nodes. It has chosen node 0 at 750 ms,
+    /// when node 1 reported that it no longer hears node 0.
+    fn divided(before_report: impl FnOnce(&mut Witness)) -> Witness {
+        let mut witness = witness_that_promises(Duration::from_millis(500));
+        witness.handle_reserved(Token(50), at(0));
+        for millis in (20..=700).step_by(10) {
+            claim(&mut witness, 0, 0, &[1], millis);
+            claim(&mut witness, 1, 1, &[0], millis + 2);
+        }
+        before_report(&mut witness);
+        claim(&mut witness, 1, 1, &[], 750);
+        assert_eq!(witness.favoured(), NodeSet::EMPTY.with(node(0)));
+        witness
+    }
+
+    /// Returns whether node 1 is favoured once node 0 is lost, whose promise is still live.
+    fn goes_back(mut witness: Witness) -> bool {
+        (770..=880).step_by(10).for_each(|millis| claim(&mut witness, 1, 1, &[], millis));
+        witness.handle_timeout(at(885));
+        let promised = |group| witness.member.voter.promise(group, at(885));
+        assert!(GroupId::all().filter_map(promised).any(|it| it.to.node == node(0)));
+        assert_eq!(witness.member.peers.alive(), NodeSet::EMPTY.with(node(1)));
+        witness.favoured().contains(node(1))
+    }
+
+    #[test]
+    fn a_choice_is_final_once_a_promise_is_renewed() {
+        let mut witness = divided(|_| ());
+        assert!(goes_back(witness.clone()));
+        claim(&mut witness, 0, 0, &[], 760);
+        assert!(!goes_back(witness));
+    }
+
+    #[test]
+    fn a_choice_is_final_once_a_waiting_claim_is_granted() {
+        let wants = [long_claim(0), Want { token: Token(60), ..long_claim(2) }];
+        let mut witness = divided(|witness| {
+            say_want(witness, (0, 10), &[1], (Flags::default(), wants), 710);
+        });
+        assert!(goes_back(witness.clone()));
+        witness.handle_reserved(Token(100), at(760));
+        assert!(!goes_back(witness));
     }
 
     #[test]

@@ -17,7 +17,7 @@ use lifesign_core::time::Duration;
 use lifesign_tests::fault::{Fault, Order};
 use lifesign_tests::random::Random;
 use lifesign_tests::story::{MS, expect_holder, group, safe};
-use lifesign_tests::world::{Setup, World};
+use lifesign_tests::world::{Setup, Wiring, World};
 
 #[test]
 fn a_crash_moves_the_group_within_the_promise() {
@@ -347,6 +347,27 @@ fn in_a_split_the_witness_favours_one_side_with_all_groups() {
         world.run_for(500 * MS);
         safe(&world);
         assert_eq!((world.holder(0), world.holder(1)), (Some(0), Some(0)), "{}", world.told());
+    }
+}
+
+#[test]
+fn a_survivor_keeps_its_group_if_it_notices_a_crash_before_the_witness() {
+    let wired = Setup::wired(2, 1, Wiring::Dongle);
+    for setup in [Setup::fast(2, 1), Setup::fast(2, 3), Setup::standard(2, 1), wired] {
+        let (heartbeat, stop_ms) = (setup.heartbeat_ms * MS, 2 * setup.promise_ms);
+        let promise_ms = setup.promise_ms + stop_ms;
+        let setup = Setup { groups: 3, guard: Guard::Stop, stop_ms, promise_ms, ..setup };
+        for seed in 0..20 {
+            let mut world = World::running(setup.clone(), seed);
+            world.run_for(seed * heartbeat / 7);
+            assert_eq!([0, 1, 2].map(|it| world.holder(it)), [0, 1, 0].map(Some));
+            // With odd seeds, the last heartbeat reaches only the witness.
+            world.cut(0, 1);
+            world.run_for(seed % 2 * heartbeat);
+            world.crash(0);
+            expect_holder(&mut world, 10 * setup.promise_ms, Some(1));
+            assert_eq!(world.outage[1], 0, "seed {seed}: {}", world.told());
+        }
     }
 }
 

@@ -222,6 +222,29 @@ pub(super) const MUTANTS: &[Mutant] = &[
         }],
     ),
     caught(
+        "side-open-after-renewal",
+        "A witness's choice of a side is final once it has renewed a promise.",
+        &[Change {
+            file: "core/src/witness.rs",
+            find: "if favoured.contains(heard.from) &&",
+            replace: "if false &&",
+        }],
+    ),
+    caught(
+        "side-open-after-grant",
+        "A witness's choice of a side is final once it has granted a waiting claim.",
+        &[Change { file: "core/src/witness.rs", find: "if changed {", replace: "if false {" }],
+    ),
+    caught(
+        "dead-side-chosen-for-good",
+        "A witness that has chosen a dead node goes back to the survivor at once.",
+        &[Change {
+            file: "core/src/partition.rs",
+            find: "self.eligible.intersection(alive)",
+            replace: "self.eligible.intersection(chosen)",
+        }],
+    ),
+    caught(
         "side-by-hearsay",
         "Nodes are on one side only if they hear each other both ways.",
         &[Change {

@@ -46,10 +46,12 @@ pub(super) fn demand_kept<const M: usize, const E: usize, const G: usize, const 
     }
 }
 
-/// A witness supports one side.
+/// A witness supports one side. While others have promises, it may go back only to the `recent`
+/// nodes: those that it has favoured at some time since it last made or renewed a promise.
 pub(super) fn demand_one_side<const M: usize, const E: usize, const G: usize, const L: usize>(
     before: &Witness<M, E, G, L>,
     after: &Witness<M, E, G, L>,
+    recent: &mut NodeSet,
     now: Instant,
 ) {
     let promised = |it: &Witness<M, E, G, L>| -> Vec<Option<Promise>> {
@@ -62,7 +64,11 @@ pub(super) fn demand_one_side<const M: usize, const E: usize, const G: usize, co
         .filter_map(|(_, new)| Some(new.as_ref()?.to.node))
         .collect();
     assert!(given.difference(either).is_empty(), "{given:?} is promised, {either:?} favoured");
-    if !after.favoured().difference(before.favoured()).is_empty() {
+    let has_promised_others = !given.difference(after.favoured()).is_empty();
+    let kept =
+        if has_promised_others { before.favoured() } else { recent.union(before.favoured()) };
+    *recent = if given.is_empty() { recent.union(either) } else { either };
+    if !after.favoured().difference(kept).is_empty() {
         let all: NodeSet = new.iter().flatten().map(|promise| promise.to.node).collect();
         assert!(
             all.difference(after.favoured()).is_empty(),

@@ -27,7 +27,8 @@ use super::script::{Bytes, Step, frame_around, frame_of, steps};
 ///   the start, nor beyond the tokens that are saved.
 /// - A server holds nothing without support of a quorum that is fresh enough, claims under tokens
 ///   that grow, and says in its frames no more than it is.
-/// - A witness promises to its favoured side alone, and favours nobody while others are promised.
+/// - A witness promises to its favoured side alone, and favours nobody new while others are
+///   promised.
 /// - When all that is due is done, each waits for a later moment.
 pub fn member(input: &[u8]) {
     let Some((form, script)) = input.split_first() else { return };
@@ -44,6 +45,8 @@ struct Bench {
     engine: Box<Engine>,
     witness: Box<Witness>,
     small: Box<SmallWitness>,
+    /// For each of the two witnesses, see [`demand_one_side`].
+    recently_favoured: [NodeSet; 2],
     now: Instant,
     sequence: u64,
     /// The newest frame of each of the three.
@@ -132,6 +135,7 @@ impl Bench {
                 Token(1000),
                 now,
             )),
+            recently_favoured: [NodeSet::EMPTY; 2],
             small: Box::new(Witness::new(
                 &witness_config(1),
                 keyring.clone(),
@@ -222,11 +226,11 @@ impl Bench {
         let before = self.witness.clone();
         let _heard = self.witness.handle_frame(link, bytes, now);
         demand_kept(before.member(), self.witness.member(), sender, now);
-        demand_one_side(&before, &self.witness, now);
+        demand_one_side(&before, &self.witness, &mut self.recently_favoured[0], now);
         let before = self.small.clone();
         let _heard = self.small.handle_frame(link, bytes, now);
         demand_kept(before.member(), self.small.member(), sender, now);
-        demand_one_side(&before, &self.small, now);
+        demand_one_side(&before, &self.small, &mut self.recently_favoured[1], now);
     }
 
     fn pass_time(&mut self) {
@@ -238,11 +242,11 @@ impl Bench {
         let before = self.witness.clone();
         self.witness.handle_timeout(now);
         demand_kept(before.member(), self.witness.member(), None, now);
-        demand_one_side(&before, &self.witness, now);
+        demand_one_side(&before, &self.witness, &mut self.recently_favoured[0], now);
         let before = self.small.clone();
         self.small.handle_timeout(now);
         demand_kept(before.member(), self.small.member(), None, now);
-        demand_one_side(&before, &self.small, now);
+        demand_one_side(&before, &self.small, &mut self.recently_favoured[1], now);
     }
 
     fn order(&mut self, what: u8, bytes: &mut Bytes<'_>) {
