@@ -34,6 +34,9 @@ pub enum ChangeObstacle {
     Unfenced(NodeId),
     /// They would stop this group, which is in maintenance.
     Maintenance(GroupId),
+    /// They would move this group, and its next holder would fence a node that they add.
+    #[cfg(feature = "__internal")]
+    FencesNewNode(GroupId),
 }
 
 impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS: usize>
@@ -98,14 +101,45 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
         let stopped = self.group_of_lock().map_or(stopped, |_| stopped.with(LOCK));
         let kept = GroupId::all().zip(&next.config.groups).filter(|it| !next.absent.contains(it.0));
         let mut stops = kept.filter(|(id, group)| {
-            let own = self.group(*id).is_some_and(|it| it.role.is_up()).then_some(self.config.me);
-            let holder = own.or_else(|| Some(self.holder(*id)?.0));
+            let holder = self.any_holder(*id);
             holder.is_some_and(|holder| stopped.contains(*id) || group.rank(holder).is_none())
         });
         let stays_down = stops.find(|(id, _)| self.maintenance_end(*id).is_some());
         let stays_down = stays_down.filter(|_| self.member.founding.is_on);
         let maintenance = stays_down.map(|(id, _)| ChangeObstacle::Maintenance(id));
-        silent.map(ChangeObstacle::Unfenced).or(maintenance)
+        let obstacle = silent.map(ChangeObstacle::Unfenced).or(maintenance);
+        #[cfg(feature = "__internal")]
+        let obstacle = obstacle.or_else(|| {
+            let new = quorum.nodes().difference(self.config.quorum.nodes());
+            self.fence_of_new_nodes(next, new.difference(peers.alive().union(expected)))
+        });
+        obstacle
+    }
+
+    /// Returns the node that holds `group`, which may be this one.
+    fn any_holder(&self, group: GroupId) -> Option<NodeId> {
+        let own = self.group(group).is_some_and(|it| it.role.is_up()).then_some(self.config.me);
+        own.or_else(|| Some(self.holder(group)?.0))
+    }
+
+    /// Returns an obstacle if `next` adds the `silent` nodes and moves a group with the guard
+    /// `fence`. The next holder would fence them, and so reboot a node that is being renamed.
+    #[cfg(feature = "__internal")]
+    #[must_use]
+    pub fn fence_of_new_nodes(
+        &self,
+        next: &Candidate<GROUPS, LINKS>,
+        silent: NodeSet,
+    ) -> Option<ChangeObstacle> {
+        if silent.is_empty() || !self.member.founding.is_on || self.has_rules_of_0_2 {
+            return None;
+        }
+        let moved = GroupId::all().zip(&next.config.groups).find(|(id, group)| {
+            group.guard == Guard::Fence
+                && !next.absent.contains(*id)
+                && self.any_holder(*id).is_some_and(|holder| group.rank(holder).is_none())
+        });
+        moved.map(|(id, _)| ChangeObstacle::FencesNewNode(id))
     }
 
     /// Returns the servers that could still hold a group with the guard `fence`, and that nobody

@@ -46,7 +46,8 @@ impl Member {
     }
 
     /// Returns what the status of a server advises, with the hosts that it names.
-    pub(crate) fn advice(&self) -> Vec<(Remedy, Vec<usize>)> {
+    #[must_use]
+    pub fn advice(&self) -> Vec<(Remedy, Vec<usize>)> {
         let Some(Server { agreement, node, config, .. }) = self.running_server() else {
             return Vec::new();
         };

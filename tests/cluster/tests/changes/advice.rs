@@ -3,6 +3,8 @@
 use lifesign_cluster_tests::advice::{STORIES, play};
 use lifesign_node::advice::Remedy::*;
 
+use super::{Guard, THREE, TWO_AND_WITNESS, reload_all, running, serves};
+
 fn follow(seeds: std::ops::Range<u64>) {
     let (mut followed, mut wrong) = (Vec::new(), Vec::new());
     for story in &STORIES {
@@ -37,4 +39,14 @@ fn a_copy_of_a_node_gives_no_second_holder() {
 #[test]
 fn many_more_operators() {
     follow(1000..1300);
+}
+
+#[test]
+fn a_removed_node_knows_it_although_the_others_did_not_wait_for_its_vote() {
+    let mut world = running(THREE, Guard::Address);
+    world.hosts[2].is_full = true;
+    reload_all(&mut world, TWO_AND_WITNESS);
+    serves(&mut world, 1000, 1);
+    assert!(!world.hosts[2].node().unwrap().engine().member().change.has_accepted());
+    assert_eq!(world.hosts[2].advice(), [(StopOrAdd, Vec::new())]);
 }

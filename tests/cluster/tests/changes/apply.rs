@@ -93,6 +93,18 @@ fn a_file_whose_new_members_never_answer_is_taken_back_and_the_next_one_is_appli
 }
 
 #[test]
+fn the_holder_is_not_replaced_while_the_new_node_would_be_fenced() {
+    let mut world = running(TWO_AND_WITNESS, Guard::Fence);
+    (2..4).for_each(|server| world.restart(server, FOR_EVER));
+    let refusals = applied(&mut world, FIRST_LEFT).refusals;
+    assert!(matches!(refusals[..], [(_, Refusal::Cluster(ChangeObstacle::FencesNewNode(_)))]));
+    reload_all(&mut world, FIRST_LEFT);
+    serves(&mut world, 500, 0);
+    world.hosts[2].repair(world.now);
+    serves(&mut world, 1000, 1);
+}
+
+#[test]
 fn the_limit_of_a_witness_is_named() {
     let mut world = World::new(7, TWO_AND_WITNESS, Guard::Address);
     let [limit, needed] = [30, 50].map(Duration::from_millis);

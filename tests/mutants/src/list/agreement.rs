@@ -336,4 +336,13 @@ pub(super) const MUTANTS: &[Mutant] = &[
             replace: "self.gone()",
         }],
     ),
+    caught(
+        "renamed-holder-fenced",
+        "A change that adds a silent node moves no group whose next holder would fence that node.",
+        &[Change {
+            file: "core/src/engine/feasibility.rs",
+            find: "new.difference(peers.alive().union(expected))",
+            replace: "NodeSet::EMPTY",
+        }],
+    ),
 ];

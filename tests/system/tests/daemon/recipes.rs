@@ -1,5 +1,5 @@
-//! The recipes for lost machines, for a new witness and for keys, played as the pages print them.
-//! The nodes share one key file.
+//! The recipes for lost machines, for changes of members and for keys, played as the pages print
+//! them. The nodes share one key file.
 
 use std::fs;
 use std::path::PathBuf;
@@ -7,7 +7,9 @@ use std::path::PathBuf;
 use lifesign_control::report::AlertKind;
 use lifesign_system_tests::trial::{self, KEY, Setup, Trial, WITNESS};
 
-use super::agreement::{apply, await_good, epoch, file_of, path, start_apart, without_node};
+use super::agreement::{
+    apply, await_epoch, await_good, epoch, file_of, path, start_apart, without_node,
+};
 use crate::PROGRAM;
 
 const RECOVERY: &str = include_str!("../../../../linux/docs/recovery.md");
@@ -150,14 +152,47 @@ fn a_server_and_then_the_witness_are_replaced() {
     });
 }
 
+/// Nothing can fence here, so the group would stay down if it had to start after the change.
+#[test]
+fn the_holder_is_renamed_without_fencing() {
+    trial::run(PROGRAM, Setup::pair().with_guard("fence"), |trial| {
+        let text = begin(trial);
+        trial.order("beta", &["takeover"]);
+        trial.await_holder("beta");
+        let said = apply(trial, "alpha", &text.replace("beta", "gamma"), &[]);
+        assert!(epoch(trial, "alpha") == 0 && said.contains("`lifesign standby`"), "{said}");
+        play(trial, blocks(MEMBERS, "Rename a node")[0].trim_end());
+        assert_eq!(trial.peer("alpha", "gamma")["state"], "unmet");
+        trial.await_holder("alpha");
+        trial.expect_to_stay("alpha", 1000);
+    });
+}
+
+fn without_witness(text: &str) -> String {
+    text.replace(", \"witness\"", "")
+        .replace("[[witness]]\nname = \"quorum\"\n", "")
+        .replace(", quorum = \"10.77.0.9\"", "")
+}
+
+#[test]
+fn the_witness_is_removed() {
+    trial::run(PROGRAM, Setup::pair(), |trial| {
+        let text = begin(trial);
+        let since = trial.lab().now_us();
+        apply(trial, "alpha", &without_witness(&text), &[]);
+        await_epoch(trial, 1);
+        trial.stop(WITNESS);
+        await_good(trial);
+        assert_eq!(trial.status("alpha")["summary"]["next_failure"]["survived"], false);
+        assert_eq!(trial.seen_since(since).len(), 1, "the group has stayed");
+    });
+}
+
 #[test]
 fn two_nodes_get_a_witness_later() {
     trial::run(PROGRAM, Setup::pair(), |trial| {
         let with_witness = fs::read_to_string(trial.settings()).unwrap();
-        let without = with_witness
-            .replace(", \"witness\"", "")
-            .replace("[[witness]]\nname = \"quorum\"\n", "")
-            .replace(", quorum = \"10.77.0.9\"", "");
+        let without = without_witness(&with_witness);
         for name in ["alpha", "beta"] {
             trial.write(&format!("{name}.toml"), &without);
             start(trial, name);

@@ -3,6 +3,7 @@
 use lifesign_control::view::View;
 use lifesign_core::change::LOCK;
 use lifesign_core::engine::{ChangeObstacle, RecoveryRefusal};
+use lifesign_core::group::GroupId;
 use lifesign_core::node::NodeSet;
 use lifesign_host::agreement::Known;
 use lifesign_host::config::Config;
@@ -21,6 +22,7 @@ fn names(members: NodeSet, settings: &Config) -> String {
 /// Returns what keeps a file from coming into force, and what to do.
 pub(crate) fn obstacle(obstacle: ChangeObstacle, settings: &Config) -> String {
     let name = |member| settings.name_of(member);
+    let group = |id: GroupId| settings.groups.get(id.index()).map_or("a group", |it| &it.name);
     match obstacle {
         ChangeObstacle::Outdated => {
             "it does not have the active configuration: see `lifesign why` there".to_owned()
@@ -51,17 +53,21 @@ pub(crate) fn obstacle(obstacle: ChangeObstacle, settings: &Config) -> String {
             names(missing, settings)
         ),
         ChangeObstacle::NoNextQuorum(missing) => format!(
-            "the new configuration has no quorum without {}, and a witness that moves has no vote \
-             on its own move: start the missing members first",
+            "the new configuration has no quorum without {}: start the missing members first; a \
+             witness counts only in a tie, and not if the change moves it",
             names(missing, settings)
         ),
         ChangeObstacle::Unfenced(server) => format!(
             "{} is silent and could still run a guarded group: start it, or have it fenced",
             name(server)
         ),
-        ChangeObstacle::Maintenance(group) => format!(
-            "{} would stop: end its maintenance first",
-            settings.groups.get(group.index()).map_or("a group", |group| &group.name)
+        ChangeObstacle::Maintenance(id) => {
+            format!("{} would stop: end its maintenance first", group(id))
+        }
+        ChangeObstacle::FencesNewNode(id) => format!(
+            "{} would move, and its next holder would fence the new or renamed node, which is not \
+             running yet: move the group first, with `lifesign standby` on its holder",
+            group(id)
         ),
         _ => "a member runs an earlier lifesign or firmware that cannot take part: upgrade it \
               first, or stop the cluster to change the configuration"

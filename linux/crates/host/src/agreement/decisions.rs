@@ -1,9 +1,9 @@
 //! What becomes of a file that a node has read, of a text from another node, and of a recovery.
 
 use lifesign_core::change::Version;
-use lifesign_core::engine::{ChangeObstacle, Engine};
-use lifesign_core::group::GroupId;
-use lifesign_core::node::NodeSet;
+use lifesign_core::engine::{Candidate, ChangeObstacle, Engine};
+use lifesign_core::group::{GroupId, MAX_GROUPS};
+use lifesign_core::node::{MAX_LINKS, NodeSet};
 use lifesign_core::time::{Duration, Instant};
 use lifesign_node::Node;
 use lifesign_node::advice::Advice;
@@ -49,18 +49,26 @@ impl Agreement {
         }
         let candidate = file.candidate(self.me, self.overshoot).map_err(Refusal::Said)?;
         let obstacle = node.obstacle_to(self.in_force.compare(file), &candidate);
-        let obstacle = obstacle.or_else(|| self.lack_of_renamed(&file.agreed, node.engine()));
+        let obstacle =
+            obstacle.or_else(|| self.lack_of_renamed(&file.agreed, &candidate, node.engine()));
         obstacle.map_or(Ok(()), |obstacle| Err(Refusal::Cluster(obstacle)))
     }
 
-    /// A new node cannot vote while a living one has its address.
-    fn lack_of_renamed(&self, next: &Config, engine: &Engine) -> Option<ChangeObstacle> {
+    /// A new node stays silent while a living one has its address.
+    fn lack_of_renamed(
+        &self,
+        next: &Config,
+        candidate: &Candidate<MAX_GROUPS, MAX_LINKS>,
+        engine: &Engine,
+    ) -> Option<ChangeObstacle> {
         let (alive, active) = (engine.member().peers.alive().with(self.me), &self.in_force.agreed);
         let renamed = active.renamed_in(next).filter(|(old, _)| alive.contains(*old));
         let renamed: NodeSet = renamed.map(|(_, new)| new).collect();
         let new = next.quorum.members().difference(active.quorum.members());
         let has_quorum = next.quorum.is_met_by(alive.union(new).difference(renamed));
-        (!renamed.is_empty() && !has_quorum).then_some(ChangeObstacle::NoNextQuorum(renamed))
+        (!renamed.is_empty() && !has_quorum)
+            .then_some(ChangeObstacle::NoNextQuorum(renamed))
+            .or_else(|| engine.fence_of_new_nodes(candidate, renamed))
     }
 
     /// Returns what an operator should do.
@@ -70,11 +78,11 @@ impl Agreement {
 
     /// Returns whether the configuration has this node.
     pub fn is_listed(&self, node: &Node<impl Driven>) -> bool {
-        // Nobody tells a removed node that the change is over.
+        // Nobody tells a removed node that the change is over, and the others need not wait until
+        // it has accepted the change.
         let member = node.engine().member();
-        let is_left = member.change.has_accepted() && member.peers.alive().is_empty();
-        let next =
-            self.read.as_ref().filter(|it| is_left && node.next_settings() == Some(it.digest()));
+        let last = member.change.latest().filter(|_| member.peers.alive().is_empty());
+        let next = last.and_then(|last| self.read.as_ref().filter(|it| it.digest() == last.digest));
         next.unwrap_or(&self.in_force).file.settings.node(&self.name).is_some()
     }
 
