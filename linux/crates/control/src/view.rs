@@ -247,16 +247,15 @@ impl View<'_> {
                 explained.would_change.extend(self.failback(group, *holder));
             }
             Obstacle::Waiting(_) => {
-                if let Some((Reason::Unfenced(node), _)) =
-                    self.engine.group(group).map(State::reason)
-                {
-                    explained = self.explained(group, &Obstacle::Unfenced(node));
-                }
+                explained = self.failed_fence(group).unwrap_or(explained);
                 explained.what = self.around.unpromotable(group).unwrap_or(explained.what);
             }
             Obstacle::Unready => {
                 let why = self.around.unready(group);
                 explained.what += &why.map(|why| format!(": {why}")).unwrap_or_default();
+                if let Some(unfenced) = self.failed_fence(group) {
+                    explained.would_change = unfenced.would_change;
+                }
             }
             Obstacle::Unable => {
                 let leader = self.settings.groups.get(group.index()).and_then(|it| it.with);
@@ -266,6 +265,15 @@ impl View<'_> {
             _ => {}
         }
         explained
+    }
+
+    /// Explains the failed fence for which this node has withdrawn its claim, while it is needed.
+    fn failed_fence(&self, group: GroupId) -> Option<explain::Explanation> {
+        let (Reason::Unfenced(node), _) = self.engine.group(group)?.reason() else { return None };
+        let start = (node, self.engine.condition(node).start_to_fence()?);
+        self.engine
+            .needs_fence(group, start)
+            .then(|| self.explained(group, &Obstacle::Unfenced(node)))
     }
 
     fn enabling(&self, group: GroupId) -> Vec<String> {

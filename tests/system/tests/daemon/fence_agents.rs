@@ -263,6 +263,11 @@ fn nodes_that_cannot_fence_take_turns_and_each_accepts_a_confirmation() {
         assert!(trial.lab().holders(0).is_empty());
         trial.order("gamma", &["fence", "confirm", "--yes", "alpha"]);
         trial.await_holder("gamma");
+        trial.await_that("beta names the command that would let it hold the group", |trial| {
+            let www = trial.status("beta")["groups"][0].take();
+            www["holder"] == "gamma"
+                && www["would_change"].to_string().contains("fence confirm alpha")
+        });
         trial.order("beta", &["fence", "confirm", "--yes", "alpha"]);
         trial.order("beta", &["takeover", "www"]);
         trial.await_holder("beta");

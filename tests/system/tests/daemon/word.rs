@@ -77,7 +77,7 @@ fn in_maintenance_what_fails_is_shown_and_nothing_is_done_about_it() {
             trial,
             "alpha",
             &["status"],
-            "MAINTENANCE of www: no automatic actions for another ",
+            "MAINTENANCE of www: served groups do not move for another ",
         );
         expect_said(
             trial,

@@ -9,5 +9,5 @@ pub fn sentence(report: &Status) -> Option<String> {
     let word = report.word.as_ref()?;
     let left = span(word.maintenance_left_ms?);
     let names: Vec<&str> = word.maintenance.iter().map(String::as_str).collect();
-    Some(format!("maintenance of {}: no automatic actions for another {left}", list(&names)))
+    Some(format!("maintenance of {}: served groups do not move for another {left}", list(&names)))
 }
