@@ -109,7 +109,10 @@ fn slow_agents_leave_the_last_node_its_turn() {
     expect_holder(&mut world, 5000, Some(0));
     (1..4).for_each(|host| world.set_mishap(host, Mishap::Fence, true));
     world.crash(0);
-    expect_holder(&mut world, 80_000, None);
+    expect_holder(&mut world, 200_000, None);
+    // In the first round a node that has not failed yet has precedence anyway.
+    let turns: Vec<u8> = world.fencings.iter().map(|(host, _)| *host).collect();
+    assert!(turns.starts_with(&[1, 2, 3, 1, 2, 3]), "{:?}", world.fencings);
     world.set_mishap(3, Mishap::Fence, false);
     expect_holder(&mut world, 100_000, Some(3));
 }
