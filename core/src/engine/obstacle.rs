@@ -4,7 +4,7 @@
 use super::Engine;
 use super::local_admin::Standby;
 use crate::frame::{Flags, Phase};
-use crate::group::{Claim, GroupId, Guard, Role, Token};
+use crate::group::{Claim, GroupId, Guard, Reason, Role, Token};
 use crate::node::{BootId, NodeId, NodeSet};
 use crate::peer::Ending;
 use crate::promise::Promise;
@@ -123,7 +123,7 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
         let since = self.head_start_end(group, None).map_or(since, |end| end.max(since));
         let mut claim_at = since + timing.heartbeat.times(before);
         if yields && self.has_company(group) {
-            claim_at = claim_at + self.yield_span(group);
+            claim_at = claim_at + self.yield_span(group) + self.collision_delay(group);
         }
         (!self.now.has_reached(claim_at)).then_some(Obstacle::Rank(claim_at))
     }
@@ -138,6 +138,20 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
             Duration::from_micros(offer.as_micros() / 2)
         } else {
             offer
+        }
+    }
+
+    /// Two nodes that yield both withdraw if they claim `group` at once, and would collide again.
+    /// So the less preferred one then waits longer, by more than their clocks drift meanwhile.
+    fn collision_delay(&self, group: GroupId) -> Duration {
+        let rank = |node| self.settings(group).and_then(|it| it.rank(node));
+        match self.group(group).map(|state| state.reason) {
+            Some(Reason::BetterClaim(other))
+                if rank(other) < rank(self.config.me) && !self.has_rules_of_0_2 =>
+            {
+                Duration::from_micros(self.config.timing.offer.as_micros() / 8)
+            }
+            _ => Duration::ZERO,
         }
     }
 
