@@ -1,6 +1,8 @@
 //! What has happened before the operator asks for advice.
 
+use lifesign_core::engine::ChangeObstacle;
 use lifesign_core::group::Guard;
+use lifesign_node::apply::Refusal;
 
 use super::{FOR_EVER, Site};
 use crate::files::{CROWDED, FILES, NO_WITNESS, RENAMED, RENUMBERED, Settings};
@@ -69,6 +71,13 @@ impl Site {
         self.wait()?;
         Ok(self.world.hosts[0].active_file() == Some(file))
     }
+
+    /// Returns whether the last `apply` was refused for that reason.
+    fn would_fence_new_node(&self) -> bool {
+        let Some(node) = self.world.hosts[0].node() else { return false };
+        let mut refusals = node.application().into_iter().flat_map(|it| &it.refusals);
+        refusals.any(|(_, why)| matches!(why, Refusal::Cluster(ChangeObstacle::FencesNewNode(_))))
+    }
 }
 
 fn limit(site: &mut Site) -> Played {
@@ -81,10 +90,17 @@ fn renamed(site: &mut Site) -> Played {
     site.wait()?;
     let is_bare = site.wanted == NO_WITNESS;
     site.wanted = RENAMED[usize::from(is_bare)];
-    // Without a witness the refusal says to remove the node first.
+    // The refusal says to move the node's groups first, or without a witness to remove the node.
     if (is_bare || site.random.chance(50)) && !site.apply(site.wanted)? {
         let is_untouched = site.world.hosts[..2].iter().all(|it| it.disk.file == NO_WITNESS);
-        if !is_untouched || !site.apply(ONE)? {
+        let is_done = if site.would_fence_new_node() {
+            site.world.hosts[1].order(|node, _, now| node.order_standby(None, now));
+            site.wait()?;
+            site.apply(site.wanted)?
+        } else {
+            is_untouched && site.apply(ONE)?
+        };
+        if !is_done {
             return Err(format!("the node cannot be renamed {}", site.world.told()));
         }
     }

@@ -265,7 +265,8 @@ fn nodes_that_cannot_fence_take_turns_and_each_accepts_a_confirmation() {
         trial.await_holder("gamma");
         trial.await_that("beta names the command that would let it hold the group", |trial| {
             let www = trial.status("beta")["groups"][0].take();
-            www["holder"] == "gamma"
+            // It offers a takeover only after the pause that follows its turn.
+            www["obstacle"].to_string().contains("lifesign takeover www")
                 && www["would_change"].to_string().contains("fence confirm alpha")
         });
         trial.order("beta", &["fence", "confirm", "--yes", "alpha"]);
