@@ -266,6 +266,9 @@ impl Oracle {
         let place = self.terms.place(host);
         let up = self.book.get(group, place);
         self.book.up(group, place, up.token, at.min(up.until), at);
+        if self.running.has(host, group) {
+            self.places.freeze(host, group);
+        }
     }
 
     fn role(&mut self, host: u8, group: u8, role: Role, reason: Reason, at: Micros) {

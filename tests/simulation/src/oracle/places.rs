@@ -20,6 +20,8 @@ pub(super) struct Places {
     parted: Vec<(u8, u8, Reason)>,
     /// What came up since then: server, group and when.
     risen: Vec<(u8, u8, Micros)>,
+    /// The guarded services that run on a machine that stands still: server and group.
+    frozen: Vec<(u8, u8)>,
     /// How often each group was started since everything was repaired.
     starts: Vec<u32>,
 }
@@ -32,6 +34,7 @@ impl Places {
             said: None,
             parted: Vec::new(),
             risen: Vec::new(),
+            frozen: Vec::new(),
             starts: vec![0; terms.groups.into()],
         }
     }
@@ -75,9 +78,22 @@ impl Places {
         matches!(role, Some(Role::Holding { .. }))
     }
 
-    /// A server answers for a group for which it did not.
+    /// A server answers for a group for which it did not. A frozen service that goes on has not
+    /// been started.
     pub(super) fn rises(&mut self, host: u8, group: u8, at: Micros) {
-        self.risen.push((host, group, at));
+        if !self.unfreeze(host, group) {
+            self.risen.push((host, group, at));
+        }
+    }
+
+    /// A server is silent for a group whose guarded service runs, so its machine stands still.
+    pub(super) fn freeze(&mut self, host: u8, group: u8) {
+        self.frozen.push((host, group));
+    }
+
+    /// A service goes on or ends. Returns whether it was frozen.
+    pub(super) fn unfreeze(&mut self, host: u8, group: u8) -> bool {
+        self.frozen.extract_if(.., |it| *it == (host, group)).count() > 0
     }
 
     /// Returns what has come up before `at`: server, group and when.

@@ -356,3 +356,27 @@ fn where_nothing_happens_nothing_moves() {
         story.stop(0).free(0).free(16).pass(silence).hold(1, 2).end(expected);
     }
 }
+
+#[test]
+fn a_follower_may_thaw_beside_a_dead_leader_but_not_start() {
+    let setup = Setup::wired(2, 1, Wiring::Dongle);
+    let setup = Setup { guard: Guard::Fence, groups: 2, with: vec![(0, 1)], ..setup };
+    for (is_restarted, expected) in [(false, &[][..]), (true, &[Rule::Together])] {
+        let (mut story, host, leader) = (Story::new(&setup), 0, 1);
+        let promise = Some(Promise { to: host, boot: boot(host), token: 1, until: ENDLESS });
+        for voter in [host, 16] {
+            story.see(Seen::Promised { voter, group: leader, promise });
+        }
+        let role = Role::Holding { token: Token(1), offered_until: None };
+        story.see(Seen::Role { host, group: leader, role, reason: Reason::Started });
+        story.see(Seen::Answers { host, group: leader, token: 1, until: ENDLESS });
+        let service = |runs| Seen::Service { host, group: 0, runs };
+        story.hold(host, 1).see(service(true)).answers(host, 1, ENDLESS).pass(1);
+        story.see(Seen::Silent { host, group: leader }).pass(1);
+        story.see(Seen::Silent { host, group: 0 }).pass(1);
+        if is_restarted {
+            story.see(service(false)).see(service(true));
+        }
+        story.answers(host, 1, ENDLESS).pass(5).end(expected);
+    }
+}

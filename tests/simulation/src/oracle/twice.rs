@@ -11,9 +11,16 @@ use crate::world::Micros;
 #[derive(Clone, Debug, Default)]
 pub(super) struct Running(BTreeSet<(u8, u8)>);
 
+impl Running {
+    pub(super) fn has(&self, host: u8, group: u8) -> bool {
+        self.0.contains(&(group, host))
+    }
+}
+
 impl Oracle {
     pub(super) fn judge_service(&mut self, host: u8, group: u8, runs: bool, at: Micros) {
         self.running.0.remove(&(group, host));
+        self.places.unfreeze(host, group);
         if !runs || self.terms.guard == Guard::Address {
             return;
         }
