@@ -99,7 +99,8 @@ fn an_address_stays_while_no_server_is_ready() {
         });
         for name in ["alpha", "beta"] {
             let next = &trial.status(name)["summary"]["next_failure"];
-            assert_eq!(next["effects"][0], "if alpha fails, beta takes www, but beta is not ready");
+            let effect = "if alpha fails, beta is next in line for www, but beta is not ready";
+            assert_eq!(next["effects"][0], effect);
             assert_eq!(next["survived"], false);
         }
         trial.write("bad.alpha", "");

@@ -94,7 +94,7 @@ fn prospect(group: &GroupReport) -> Option<(&str, &FailoverReport)> {
 fn effect(holder: &str, groups: &str, failover: &FailoverReport) -> String {
     match (&failover.successor, &failover.obstacle) {
         (Some(successor), Some(why)) => {
-            format!("if {holder} fails, {successor} takes {groups}, but {why}")
+            format!("if {holder} fails, {successor} is next in line for {groups}, but {why}")
         }
         (Some(successor), None) => format!("if {holder} fails, {successor} takes {groups}"),
         (None, Some(why)) => format!("if {holder} fails, no node takes {groups}: {why}"),
