@@ -44,7 +44,7 @@ pub(crate) fn obstacle(obstacle: ChangeObstacle, settings: &Config) -> String {
             names(missing.intersection(settings.quorum.nodes()), settings)
         ),
         ChangeObstacle::NoQuorum(missing) => format!(
-            "there is no quorum without {}: start them, or see `lifesign status`",
+            "there is no quorum without {}: start the missing members, or see `lifesign status`",
             names(missing, settings)
         ),
         ChangeObstacle::NoNextQuorum(missing) if settings.witnesses.is_empty() => format!(
