@@ -42,7 +42,7 @@ fn number(variable: &str) -> Option<u64> {
 
 /// Plays seeds until so many changes have come into force, and returns what has happened.
 fn play_until(changes: u64, first: u64) -> Tally {
-    let (mut tally, first) = (Tally::default(), number("LIFESIGN_SEED").unwrap_or(first));
+    let mut tally = Tally::default();
     for seed in first..first + changes.div_ceil(3) {
         let played = catch_unwind(AssertUnwindSafe(|| play(seed, &mut tally)));
         let played = played.unwrap_or_else(|_| Err("a panic".to_owned()));
@@ -56,12 +56,36 @@ fn play_until(changes: u64, first: u64) -> Tally {
 
 #[test]
 fn no_address_is_answered_twice_while_settings_change() {
-    play_until(600, 0);
+    play_until(600, number("LIFESIGN_SEED").unwrap_or(0));
 }
 
-#[test]
-fn ten_thousand_changes_of_an_operator_who_makes_mistakes() {
-    let tally = play_until(number("LIFESIGN_CHANGES").unwrap_or(10_000), 1000);
+/// In four parts, because the whole would take most of the time that the runner allows a test.
+mod ten_thousand_changes_of_an_operator_who_makes_mistakes {
+    #[test]
+    fn first_quarter() {
+        super::play_quarter(0);
+    }
+
+    #[test]
+    fn second_quarter() {
+        super::play_quarter(1);
+    }
+
+    #[test]
+    fn third_quarter() {
+        super::play_quarter(2);
+    }
+
+    #[test]
+    fn fourth_quarter() {
+        super::play_quarter(3);
+    }
+}
+
+/// Plays a quarter of the changes, with seeds that no other quarter has.
+fn play_quarter(quarter: u64) {
+    let changes = number("LIFESIGN_CHANGES").unwrap_or(10_000).div_ceil(4);
+    let tally = play_until(changes, number("LIFESIGN_SEED").unwrap_or(1000) + quarter * changes);
     let Tally { moved_witnesses, strays, lost_disks, restored_disks, .. } = tally;
     let rarest = moved_witnesses.min(strays).min(lost_disks).min(restored_disks);
     assert!(rarest * 100 >= tally.changes, "{tally:?}");
