@@ -66,7 +66,7 @@ impl Tree {
 
     fn compile(&self, targets: &str) -> Result<Vec<Test>, Error> {
         let output = Command::new("cargo")
-            .args(["test", "--offline", "--no-run", "--color=never", "--target-dir=target"])
+            .args(["test", "--locked", "--no-run", "--color=never", "--target-dir=target"])
             .arg("--message-format=json-render-diagnostics,json-diagnostic-short")
             .args(targets.split(' '))
             .current_dir(&self.top)
