@@ -27,5 +27,7 @@ mod survivor;
 mod types;
 #[path = "released/web.rs"]
 mod web;
+#[path = "released/webhooks.rs"]
+mod webhooks;
 #[path = "released/wire.rs"]
 mod wire;

@@ -13,8 +13,8 @@ use serde::de::DeserializeOwned;
 use serde_json::Value;
 
 use crate::kept::{
-    D06D988, D77F294, FB7C311, PROGRAM, RELEASES, Release, WEB_PROGRAM, assert_kept, lifesign,
-    measured,
+    BA488D9, D06D988, D77F294, FB7C311, PROGRAM, RELEASES, Release, WEB_PROGRAM, assert_kept,
+    lifesign, measured,
 };
 
 /// Reads `then` as a program of now does and writes it again: nothing may be lost or changed.
@@ -83,6 +83,26 @@ fn reports_are_read_whole() {
     }
 }
 
+/// The public types lack the newer fields, so these are the types by which the commands read.
+#[test]
+fn the_commands_read_all_that_the_last_release_says() {
+    let files = ["control.txt", "control-orders.txt", "control-quorum.txt", "watch.json"];
+    let said = files.map(|name| BA488D9.text(&format!("answers/{name}"))).concat();
+    for line in said.lines().filter(|line| !line.starts_with("> ")) {
+        let answer = line.trim_start_matches("< ").replacen("\"version\":1,", "", 1);
+        assert_same::<lifesign_control::protocol::Response>(&answer);
+    }
+    for name in BA488D9.files("answers", "status-") {
+        let mut then = BA488D9.json(&format!("answers/{name}"));
+        then.as_object_mut().unwrap().retain(|field, _| field != "summary" && field != "overview");
+        if name == "status-quorum.json" {
+            assert_same::<lifesign_control::report::witness::WitnessReport>(&then.to_string());
+        } else {
+            assert_same::<lifesign_control::report::Status>(&then.to_string());
+        }
+    }
+}
+
 #[test]
 fn the_demonstration_answers_with_every_field() {
     needs::user_namespaces();
@@ -111,6 +131,7 @@ fn hooks_find_every_variable() {
         assert_variables(release, "network", Kind::Network);
         assert_variables(release, "peer", Kind::Peer);
     }
+    assert_variables(BA488D9, "network", Kind::Network);
 }
 
 fn assert_variables(release: Release, event: &str, kind: Kind) {
@@ -147,7 +168,7 @@ fn assert_variables(release: Release, event: &str, kind: Kind) {
 /// Help is asked for last: what stands before it must have been understood by then.
 #[test]
 fn every_command_takes_every_flag() {
-    for (release, count) in [(D77F294, 32), (D06D988, 41), (FB7C311, 55)] {
+    for (release, count) in [(D77F294, 32), (D06D988, 41), (FB7C311, 55), (BA488D9, 4)] {
         let commands = release.text("commands.txt");
         for line in commands.lines() {
             let (program, words) = match line.split_once(' ') {

@@ -10,12 +10,13 @@ use nix::mount::{MsFlags, mount};
 use nix::sched::{CloneFlags, unshare};
 use serde_json::Value;
 
-use crate::kept::{FB7C311, Folder, PROGRAM, Release, wait_until};
+use crate::kept::{BA488D9, FB7C311, Folder, PROGRAM, Release, wait_until};
 
 /// What the settings name in `/usr/local/sbin`. Each leaves what it finds in its environment.
-const PROGRAMS: [(&str, &str); 8] = [
+const PROGRAMS: [(&str, &str); 9] = [
     ("hook", "leave event-$LIFESIGN_NODE-$LIFESIGN_SEQUENCE"),
     ("web", "leave service-$1"),
+    ("proxy", PROXY),
     ("ready", "leave ready"),
     ("action", "leave action-$1"),
     ("replica", REPLICA),
@@ -29,6 +30,14 @@ const LEAVE: &str = "leave() {
 new=FOLDER/new.$LIFESIGN_NODE.$$
 env | grep ^LIFESIGN_ >$new && mv $new FOLDER/calls/$1
 }";
+
+const PROXY: &str = "leave proxy-$1
+runs=FOLDER/proxy-$LIFESIGN_NODE
+case $1 in
+start) touch $runs ;;
+stop) rm -f $runs ;;
+status) test -e $runs ;;
+esac";
 
 const REPLICA: &str = "leave replica-$1
 role=FOLDER/role-$LIFESIGN_NODE
@@ -83,7 +92,7 @@ pub(crate) fn machines(folder: &Folder) -> Cluster {
 pub(crate) fn start(release: Release, file: &str, folder: &Folder) -> Cluster {
     let mut cluster = machines(folder);
     folder.copy(release, "keys/key", "key");
-    if release == FB7C311 {
+    if [FB7C311, BA488D9].contains(&release) {
         folder.copy(release, "keys/witness", "witness.key");
     }
     cluster.write("power.password", "example\n").unwrap();

@@ -11,6 +11,7 @@ use lifesign::settings::Settings;
 use lifesign::settings::key::KeyFile;
 use lifesign::settings::routing::Routing;
 use lifesign_core::seal::Keyring;
+use lifesign_host::config::Config;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
@@ -31,13 +32,20 @@ pub(crate) struct Release(&'static str);
 pub(crate) const D77F294: Release = Release("d77f294");
 pub(crate) const D06D988: Release = Release("d06d988");
 pub(crate) const FB7C311: Release = Release("fb7c311");
+/// It has left what was new in it, and shares the keys and the token file of [`FB7C311`].
+pub(crate) const BA488D9: Release = Release("ba488d9");
 /// It has left a recording and nothing else.
 pub(crate) const RECORDING_2: Release = Release("5d38804");
 /// Those that have left files of every kind.
 pub(crate) const RELEASES: [Release; 3] = [D77F294, D06D988, FB7C311];
+/// Those that have left settings and answers.
+pub(crate) const ANSWERING: [Release; 4] = [D77F294, D06D988, FB7C311, BA488D9];
 
 impl Release {
     pub(crate) fn path(self, name: &str) -> PathBuf {
+        if self == BA488D9 && (name.starts_with("keys/") || name == "web/token") {
+            return FB7C311.path(name);
+        }
         Path::new(env!("CARGO_MANIFEST_DIR")).join("../tests/released").join(self.0).join(name)
     }
 
@@ -67,6 +75,11 @@ impl Release {
     /// Returns the digest that the configuration in `file` has now, as reports write it.
     pub(crate) fn digest(self, file: &str) -> String {
         let text = self.text(file);
+        if self == BA488D9 {
+            // The public types cannot hold its new keys.
+            let config = Config::parse(file, &text).unwrap_or_else(|wrong| panic!("{wrong}"));
+            return format!("{:08x}", config.digest());
+        }
         let settings = Settings::parse(file, &text).unwrap_or_else(|wrong| panic!("{wrong}"));
         let routing = Routing::parse(file, &text).unwrap_or_else(|wrong| panic!("{wrong}"));
         format!("{:08x}", routing.digest(settings.digest()))
@@ -138,8 +151,9 @@ pub(crate) fn assert_kept(what: &str, then: &Value, now: &Value) {
 
 fn compare(path: &str, then: &Value, now: &Value, lost: &mut Vec<String>) {
     match (then, now) {
-        // It names only what has been counted.
-        (Value::Object(_), Value::Object(_)) if path.ends_with(".rejected") => {}
+        // These name only what has been counted.
+        (Value::Object(_), Value::Object(_))
+            if path.ends_with(".rejected") || path.ends_with(".unheld_ms") => {}
         (Value::Object(then), Value::Object(now)) => {
             for (name, then) in then {
                 let path = format!("{path}.{name}");

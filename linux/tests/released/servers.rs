@@ -15,8 +15,8 @@ use serde_json::Value;
 
 use crate::cluster::{self, await_status};
 use crate::kept::{
-    self, D06D988, D77F294, FB7C311, Folder, PROGRAM, Release, TIMEOUT, answer, assert_kept,
-    measured, wait_until,
+    self, BA488D9, D06D988, D77F294, FB7C311, Folder, PROGRAM, Release, TIMEOUT, answer,
+    assert_kept, measured, wait_until,
 };
 use crate::web;
 
@@ -42,10 +42,11 @@ fn asked(cluster: &Cluster, name: &str, request: &str) -> Value {
 }
 
 /// Calls for which something has to go wrong.
-const RARE: [&str; 9] = [
+const RARE: [&str; 10] = [
     "alert-over",
     "alert-raised",
     "group-stuck",
+    "network-fail_standby",
     "network-join_standby",
     "network-network_down",
     "network-network_up",
@@ -157,6 +158,39 @@ fn servers_go_on_from_marked_settings_and_floors() {
     assert_transcript(&cluster, "alpha", &FB7C311.text("answers/control-orders.txt"));
     assert_agreed(FB7C311, &cluster, &folder);
     assert_bindings(&mut cluster);
+}
+
+#[test]
+fn servers_go_on_from_standby_mode_and_open_incidents() {
+    let test = "servers::servers_go_on_from_standby_mode_and_open_incidents";
+    if namespace::enter(test, Users::New).unwrap().is_none() {
+        return;
+    }
+    let folder = Folder::new("servers");
+    for state_dir in ["alpha", "beta", "."] {
+        folder.copy(BA488D9, "state", state_dir);
+    }
+    let cluster = cluster::start(BA488D9, "servers.toml", &folder);
+    let (then, now) = (BA488D9.json("answers/status-fenced.json"), await_holder(&cluster));
+    assert_eq!((&now["settings"]["epoch"], &now["digest"]), (&1.into(), &then["digest"]));
+    let standby = |status: &Value| Some(group(&status["evidence"], "read")?["standby"].clone());
+    await_status(&cluster, "alpha", |status| standby(status) == standby(&then));
+    assert!(!cluster.journal("alpha").contains("alpha.incidents"), "{}", cluster.journal("alpha"));
+
+    wait_until(|| folder.0.join("calls/replica-follow").exists(), || cluster.journal("beta"));
+    order(&cluster, &["apply", &folder.0.join("servers.toml").to_string_lossy()]);
+    order(&cluster, &["restart", "www/proxy"]);
+    let is_ready =
+        |status: &Value| group(status, "www").is_some_and(|www| www["readiness"]["ready"] == true);
+    await_status(&cluster, "alpha", is_ready);
+    order(&cluster, &["move", "www", "alpha"]);
+    let rehearsal = cluster.ask("alpha", &["rehearse", "--json"]).unwrap().stdout;
+    let rehearsal = serde_json::from_slice(&rehearsal).unwrap();
+    assert_kept("rehearse", &BA488D9.json("answers/rehearse.json"), &rehearsal);
+    assert_kept("summary", &then["summary"], &cluster.status("alpha").unwrap()["summary"]);
+    web::assert_served(BA488D9, &cluster, &folder);
+    assert_transcript(&cluster, "alpha", &BA488D9.text("answers/control-orders.txt"));
+    assert_sockets_and_programs(BA488D9, &cluster);
 }
 
 /// Demands that alpha still knows who has held the groups.

@@ -11,6 +11,8 @@ use lifesign::settings::witness::WitnessSettings;
 use lifesign::state::agreed::AgreedFile;
 use lifesign::state::promises::LongestPromise;
 use lifesign::watchdog::note::{self, Note};
+use lifesign_control::incident::Incident;
+use lifesign_control::notice::Kind;
 use lifesign_core::decree::{Decree, Maintenance, Stamp};
 use lifesign_core::group::{GroupId, GroupSet, Token};
 use lifesign_core::node::{ClusterId, NodeId};
@@ -18,8 +20,8 @@ use lifesign_core::time::{Duration, Instant};
 use serde_json::Value;
 
 use crate::kept::{
-    D06D988, D77F294, FB7C311, Folder, RECORDING_2, RELEASES, Release, answer, assert_kept,
-    lifesign,
+    ANSWERING, BA488D9, D06D988, D77F294, FB7C311, Folder, RECORDING_2, RELEASES, Release, answer,
+    assert_encoded_alike, assert_kept, lifesign,
 };
 
 /// Nodes of a cluster refuse each other unless they have the same digest, also where some of them
@@ -38,12 +40,14 @@ fn settings_mean_what_they_meant() {
         let settings = release.settings(name);
         assert_eq!(settings.digest(), digest, "{release:?} {name}:\n{}", settings.agreement());
     }
-    for name in FB7C311.files("settings", "").iter().filter(|name| *name != "quorum.toml") {
-        let then = FB7C311.json(&format!("answers/check-{}", name.replace(".toml", ".json")));
-        assert_eq!(then["digest"], FB7C311.digest(&format!("settings/{name}")), "{name}");
+    for release in [FB7C311, BA488D9] {
+        for name in release.files("settings", "").iter().filter(|name| *name != "quorum.toml") {
+            let then = release.json(&format!("answers/check-{}", name.replace(".toml", ".json")));
+            assert_eq!(then["digest"], release.digest(&format!("settings/{name}")), "{name}");
+        }
     }
     assert_eq!(safety::cluster_id("web"), ClusterId(0xbd8c_22cc));
-    for release in RELEASES {
+    for release in ANSWERING {
         let quorum = WitnessSettings::load(&release.path("settings/quorum.toml")).unwrap();
         assert_eq!((quorum.listen.len(), quorum.clusters.len()), (1, 1));
     }
@@ -51,7 +55,7 @@ fn settings_mean_what_they_meant() {
 
 #[test]
 fn checks_answer_with_every_field() {
-    for release in RELEASES {
+    for release in ANSWERING {
         for name in release.files("settings", "") {
             let file = release.path(&format!("settings/{name}"));
             let now = answer(&["check", "--json", &file.to_string_lossy()]);
@@ -156,20 +160,31 @@ fn expect_agreed(release: Release, digest: u32) {
 }
 
 #[test]
-fn a_recording_is_decided_alike() {
-    expect_decided_alike(D77F294);
-    expect_decided_alike(RECORDING_2);
-    expect_decided_alike(D06D988);
-    expect_decided_alike(FB7C311);
+fn open_incidents_are_read_whole() {
+    let file = fs::read(BA488D9.path("state/alpha.incidents")).unwrap();
+    let bytes = file.strip_prefix(b"lifesign incidents, version 1\n").unwrap();
+    assert_encoded_alike::<Vec<Incident>>(bytes);
+    let incidents: Vec<Incident> = postcard::from_bytes(bytes).unwrap();
+    let kinds: Vec<_> = incidents.iter().map(|incident| incident.kind).collect();
+    assert_eq!(kinds, [Kind::Alert, Kind::Alert, Kind::Peer, Kind::Alert]);
+    assert_eq!(incidents[2].subject, "beta");
 }
 
-fn expect_decided_alike(release: Release) {
-    let recording = release.path("state/alpha.record");
+#[test]
+fn a_recording_is_decided_alike() {
+    for release in ANSWERING.into_iter().chain([RECORDING_2]) {
+        expect_decided_alike(release, "state", "replay");
+    }
+    expect_decided_alike(BA488D9, "pair", "replay-pair");
+}
+
+fn expect_decided_alike(release: Release, state: &str, answer: &str) {
+    let recording = release.path(&format!("{state}/alpha.record"));
     let said = lifesign(&["replay", "--json", &recording.to_string_lossy()]);
     let (out, err) = (String::from_utf8(said.stdout).unwrap(), said.stderr);
     assert!(said.status.success(), "{out}{}", String::from_utf8_lossy(&err));
     let now: Vec<Value> = out.lines().map(|line| serde_json::from_str(line).unwrap()).collect();
-    let then = release.text("answers/replay.json");
+    let then = release.text(&format!("answers/{answer}.json"));
     for line in then.lines() {
         let then: Value = serde_json::from_str(line).unwrap();
         let same = |now: &&Value| {

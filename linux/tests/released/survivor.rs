@@ -11,7 +11,7 @@ use lifesign::namespace::{self, Users};
 use serde_json::Value;
 
 use crate::cluster::{self, await_status};
-use crate::kept::{self, FB7C311, Folder, PROGRAM, wait_until};
+use crate::kept::{self, BA488D9, FB7C311, Folder, PROGRAM, wait_until};
 
 /// Starts alpha with the settings `file`. It has to take `group` under a new token, with the
 /// configuration that was active in the status `then`.
@@ -91,4 +91,25 @@ fn a_dongle_keeps_its_vote_and_its_floors() {
     wait_until(|| ports.join("port1").exists(), || cluster.journal("quorum"));
     assert_serves(&mut cluster, "serial.toml", "cache", "dongle");
     await_promotion(&cluster);
+}
+
+#[test]
+fn a_node_of_a_fenced_pair_serves_alone_once_the_operator_confirms() {
+    let test = "survivor::a_node_of_a_fenced_pair_serves_alone_once_the_operator_confirms";
+    if namespace::enter(test, Users::New).unwrap().is_none() {
+        return;
+    }
+    let folder = Folder::new("pair");
+    folder.copy(BA488D9, "pair", "alpha");
+    folder.copy(BA488D9, "keys/key", "key");
+    let mut cluster = cluster::machines(&folder);
+    let settings = cluster.write("pair.toml", &BA488D9.text("settings/pair.toml")).unwrap();
+    cluster.start_node("alpha", &settings).unwrap();
+    await_status(&cluster, "alpha", |status| status["fencing"][0].is_object());
+    let confirmed = cluster.ask("alpha", &["fence", "confirm", "--yes", "beta"]).unwrap();
+    assert!(confirmed.status.success(), "{confirmed:?}");
+    let now = await_status(&cluster, "alpha", |status| status["groups"][0]["holder"] == "alpha");
+    let then = BA488D9.json("answers/status-pair.json");
+    assert!(now["groups"][0]["token"].as_u64() > then["groups"][0]["token"].as_u64(), "{now}");
+    assert_eq!(now["digest"], then["digest"]);
 }

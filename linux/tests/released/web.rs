@@ -7,24 +7,28 @@ use std::process::Command;
 
 use lifesign::demo::cluster::Cluster;
 
-use crate::kept::{Folder, Release, Running, TIMEOUT, WEB_PROGRAM, assert_kept, wait_until};
+use crate::kept::{
+    BA488D9, Folder, Release, Running, TIMEOUT, WEB_PROGRAM, assert_kept, wait_until,
+};
 
 /// A web server, in a network namespace in which every port is free.
 struct Server {
     address: String,
     token: String,
+    /// The header that chooses the format of the metrics, if any.
+    accept: &'static str,
     _process: Running,
 }
 
 impl Server {
     /// Returns the head of the response in lower case, and its body unless that is a stream.
     fn request(&self, method: &str, path: &str, body: &str) -> (String, String) {
-        let (Self { address, token, .. }, len) = (self, body.len());
+        let (Self { address, token, accept, .. }, len) = (self, body.len());
         let mut stream = TcpStream::connect(address).unwrap();
         stream.set_read_timeout(Some(TIMEOUT)).unwrap();
         let request = format!(
             "{method} {path} HTTP/1.1\r\nHost: {address}\r\nAuthorization: Bearer {token}\r\n\
-             Content-Type: application/x-www-form-urlencoded\r\nContent-Length: {len}\r\n\r\n{body}"
+             {accept}Content-Type: application/x-www-form-urlencoded\r\nContent-Length: {len}\r\n\r\n{body}"
         );
         stream.write_all(request.as_bytes()).unwrap();
         let (mut stream, mut head) = (BufReader::new(stream), String::new());
@@ -59,7 +63,13 @@ pub(crate) fn assert_served(release: Release, cluster: &Cluster, folder: &Folder
         command.args(["--listen", &address, "--control"]).arg(cluster.control(name));
         let process = Running(command.arg("--token-file").arg(&file).spawn().unwrap());
         wait_until(|| TcpStream::connect(&address).is_ok(), || format!("{address} is closed"));
-        Server { address, token: release.text("web/token").trim().to_owned(), _process: process }
+        let accept = if release == BA488D9 { "Accept: */*\r\n" } else { "" };
+        Server {
+            address,
+            accept,
+            token: release.text("web/token").trim().to_owned(),
+            _process: process,
+        }
     });
     alpha.await_metrics(&release.text("web/metrics"));
     quorum.await_metrics(&release.text("web/metrics-quorum"));

@@ -10,12 +10,14 @@ use lifesign::namespace::{self, Users, cable};
 use lifesign::net::texts;
 use lifesign::settings::safety::cluster_id;
 use lifesign_core::auth::{HEAD_LEN, KeyId, TAG_LEN};
-use lifesign_core::frame::{self, Frame, LinkClass};
+use lifesign_core::frame::{self, Frame, LinkClass, attachment};
 use lifesign_core::time::Instant;
+use lifesign_node::rehearsal::condition::Condition;
+use lifesign_node::rehearsal::evidence::Summary;
 use lifesign_node::replication::Report;
 use serde_json::Value;
 
-use crate::kept::{self, D06D988, D77F294, FB7C311, RELEASES, wait_until};
+use crate::kept::{self, BA488D9, D06D988, D77F294, FB7C311, RELEASES, wait_until};
 
 #[test]
 fn a_note_of_connections_is_read() {
@@ -105,4 +107,39 @@ fn frames_under_the_keys_of_a_witness_are_read() {
         seen.insert((header.sender.is_witness(), keys.encrypts(header.key)));
     }
     assert_eq!(seen.len(), 4, "to and from the witness, signed and encrypted: {seen:?}");
+}
+
+/// Demands that a page of conditions is written as it was, and returns how many it has.
+fn assert_conditions(page: &[u8]) -> usize {
+    type Page = (Summary, u16, Vec<Vec<u8>>);
+    kept::assert_encoded_alike::<Page>(page);
+    let (summary, _, rows): Page = postcard::from_bytes(page).unwrap();
+    assert!(
+        summary.voters.len() <= 3 && summary.started.covers(summary.unconfirmed),
+        "{summary:?}"
+    );
+    rows.iter().for_each(|row| kept::assert_encoded_alike::<Condition>(row));
+    rows.len()
+}
+
+#[test]
+fn conditions_in_notes_and_frames_are_read_and_written_alike() {
+    let keys = BA488D9.keyring("key", "web");
+    let mut conditions = 0;
+    for bytes in BA488D9.text("frames/conditions.txt").lines().map(kept::bytes) {
+        let (message, tag) = bytes.split_last_chunk::<TAG_LEN>().unwrap();
+        assert_eq!(texts::keys(&keys).verify(KeyId(1), message, tag), Some(true));
+        let (_, page): (u8, &[u8]) = postcard::from_bytes(&message[HEAD_LEN..]).unwrap();
+        conditions += assert_conditions(page);
+    }
+    let mut summaries = 0;
+    for bytes in BA488D9.text("frames/heartbeats.txt").lines().map(kept::bytes) {
+        let _: Frame = frame::read(&bytes, cluster_id("web"), &keys).unwrap();
+        if let Some(attached) = attachment::read(&bytes, &keys, &mut heapless::Vec::new()) {
+            let (kind, page): (u8, &[u8]) = postcard::from_bytes(attached).unwrap();
+            assert_eq!((kind, assert_conditions(page)), (2, 0));
+            summaries += 1;
+        }
+    }
+    assert_eq!((conditions, summaries), (223, 6));
 }
