@@ -38,12 +38,14 @@ mod holder;
 mod lapse;
 mod local_admin;
 mod obstacle;
+mod pair;
 mod quorum_disk;
 mod readiness;
 mod recovery;
 mod resumption;
 mod settings;
 mod snapshot;
+mod storage_fences;
 mod terms;
 mod turns;
 
@@ -116,6 +118,12 @@ pub struct Engine<
     /// Whether it replays a recording up to version 5.
     #[serde(skip)]
     has_rules_of_0_2: bool,
+    /// Whether it replays a recording up to version 6.
+    #[serde(skip)]
+    has_rules_of_0_3: bool,
+    /// Whether a node that is fenced may keep running. Left out of snapshots, like `is_impaired`.
+    #[serde(skip)]
+    has_storage_fences: bool,
     /// What it knows of other settings than those that it runs with.
     #[serde(skip)]
     settings: settings::Settings<MEMBERS, GROUPS, LINKS>,
@@ -172,6 +180,8 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
             pending: PendingFrame::default(),
             is_impaired: false,
             has_rules_of_0_2: false,
+            has_rules_of_0_3: false,
+            has_storage_fences: false,
             settings: settings::Settings::default(),
             terms: terms::TermsState::default(),
             floors: floors::GroupFloors::default(),
@@ -312,6 +322,21 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
     pub fn handle_reserved(&mut self, reserved: Token, now: Instant) {
         self.check_authority(now);
         self.member.voter.handle_reserved(reserved);
+        self.decide();
+    }
+
+    /// Makes all claims under tokens above `least` from now on. That is for a node that goes on
+    /// without any voter that knows the tokens of the last holders.
+    #[cfg(feature = "__internal")]
+    pub fn raise_tokens(&mut self, least: Token, now: Instant) {
+        self.check_authority(now);
+        for group in GroupId::all().take(self.groups.len()) {
+            self.member.voter.learn_token(group, least);
+            self.with(group, |state| state.largest = state.largest.max(least));
+            if self.group(group).is_some_and(|state| matches!(state.role, Role::Claiming(_))) {
+                self.withdraw(group, Reason::Unanswered);
+            }
+        }
         self.decide();
     }
 

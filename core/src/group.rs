@@ -195,7 +195,8 @@ pub struct Claim {
     pub since: Instant,
     /// Whether the administrator has asked for the claim, so that a holder gives way.
     pub asked: bool,
-    /// Since when the claim has a quorum but lacks the consent of a living peer.
+    /// Since when the claim has a quorum but lacks the consent of a living peer. With storage
+    /// fences, a silent node counts too.
     pub disputed_since: Option<Instant>,
 }
 

@@ -101,7 +101,7 @@ pub struct Voter<const GROUPS: usize = MAX_GROUPS> {
 }
 
 /// How many tokens are saved as used in advance, so that a claim need not wait for a disk.
-const AHEAD: u32 = 1000;
+pub(crate) const AHEAD: u32 = 1000;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 struct Slot {
@@ -249,11 +249,16 @@ impl<const GROUPS: usize> Voter<GROUPS> {
     /// tokens are always left.
     #[must_use]
     pub fn poll_reserve(&mut self, seen: Token) -> Option<Token> {
+        self.poll_reserve_of(AHEAD, seen)
+    }
+
+    /// Does the same, and saves `count` tokens in advance.
+    pub(crate) fn poll_reserve_of(&mut self, count: u32, seen: Token) -> Option<Token> {
         self.seen = self.seen.max(seen);
-        if self.asked.0.saturating_sub(self.seen.0) >= AHEAD / 2 {
+        if self.asked.0.saturating_sub(self.seen.0) >= count / 2 {
             return None;
         }
-        let ahead = Token(self.seen.0.saturating_add(AHEAD));
+        let ahead = Token(self.seen.0.saturating_add(count));
         // After the last token there is nothing left to save.
         if ahead <= self.asked {
             return None;

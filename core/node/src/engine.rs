@@ -58,6 +58,12 @@ pub enum Call {
     /// [`Engine::handle_fence_failed`].
     #[cfg(feature = "__internal")]
     FenceFailed(GroupId, lifesign_core::time::Duration),
+    /// [`Engine::handle_storage_fences`].
+    #[cfg(feature = "__internal")]
+    StorageFences(bool),
+    /// [`Engine::raise_tokens`].
+    #[cfg(feature = "__internal")]
+    RaiseTokens(Token),
 }
 
 /// An engine that a node drives. For reading it is the engine itself.
@@ -157,6 +163,10 @@ impl Driven for Unrecorded {
             Call::Recover(digest) => engine.handle_recovery(digest, now),
             #[cfg(feature = "__internal")]
             Call::FenceFailed(group, took) => engine.handle_fence_failed(group, took, now),
+            #[cfg(feature = "__internal")]
+            Call::StorageFences(are_used) => engine.handle_storage_fences(are_used),
+            #[cfg(feature = "__internal")]
+            Call::RaiseTokens(least) => engine.raise_tokens(least, now),
         }
     }
 

@@ -16,7 +16,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 
 use lifesign_core::engine::{Condition, Engine};
-use lifesign_core::fence::{AgentAnswer, FenceAction, FenceOperation, Stage};
+use lifesign_core::fence::{AgentAnswer, FenceAction, FenceOperation, Order, Stage};
 use lifesign_core::group::{GroupId, GroupSet, Role, Token};
 use lifesign_core::node::{BootId, LinkSet, NodeId, NodeSet};
 use lifesign_core::reset::{self, Arm, ResetAnswer};
@@ -83,11 +83,19 @@ pub struct Target {
     failing_since: Option<Instant>,
     /// The groups that still need it here, and of which a claim was withdrawn because it failed.
     withdrawn: GroupSet,
+    /// The places of the server's storage fences among its devices.
+    storage: Vec<u8>,
+    /// Whether the server has left. Then only those are used, which cost it nothing.
+    has_left: bool,
 }
 
 fn new_operation((server, boot): Start, config: &Config) -> FenceOperation {
     let devices = config.fences.get(server.index()).map_or(&[][..], |it| &it.devices);
     FenceOperation::new(server, boot, devices.iter().copied())
+}
+
+fn storage_fences(server: NodeId, config: &Config) -> Vec<u8> {
+    config.fences.get(server.index()).map(|it| it.storage.clone()).unwrap_or_default()
 }
 
 impl Target {
@@ -103,6 +111,44 @@ impl Target {
             is_cancelled: false,
             failing_since: None,
             withdrawn: GroupSet::EMPTY,
+            storage: storage_fences(start.0, config),
+            has_left: false,
+        }
+    }
+
+    /// Returns the server's condition. One with a storage fence that has left counts as lost.
+    fn condition(&self, engine: &Engine) -> Condition {
+        match engine.condition(self.operation.target()) {
+            Condition::Left(boot) if !self.storage.is_empty() => Condition::Lost(boot),
+            condition => condition,
+        }
+    }
+
+    /// Begins anew with the storage fences alone, if the server has some and has left.
+    fn spare_if_left(&mut self, engine: &Engine, config: &Config) {
+        let (server, boot) = self.start();
+        let has_left = matches!(engine.condition(server), Condition::Left(_));
+        if has_left && !self.storage.is_empty() && !self.has_left && !self.is_running {
+            let devices = config.fences.get(server.index()).map_or(&[][..], |it| &it.devices);
+            let storage = self.storage.iter().filter_map(|at| devices.get(usize::from(*at)));
+            self.operation = FenceOperation::new(server, boot, storage.copied());
+            self.has_left = true;
+        }
+    }
+
+    /// Returns an order of the operation with the place of its device among all of the server.
+    fn for_device(&self, order: Order) -> Order {
+        let place = self.storage.get(usize::from(order.means)).filter(|_| self.has_left);
+        Order { means: place.copied().unwrap_or(order.means), ..order }
+    }
+
+    /// Returns the stage of the operation, with an order as its agent has got it.
+    #[cfg(feature = "__internal")]
+    #[must_use]
+    pub fn stage(&self) -> Stage {
+        match self.operation.stage() {
+            Stage::Running(order, since) => Stage::Running(self.for_device(order), since),
+            stage => stage,
         }
     }
 
@@ -139,7 +185,7 @@ impl Target {
     }
 
     fn is_meant(&self, engine: &Engine) -> bool {
-        engine.condition(self.operation.target()).start_to_fence() == Some(self.operation.boot())
+        self.condition(engine).start_to_fence() == Some(self.operation.boot())
     }
 }
 
@@ -196,6 +242,7 @@ impl Fencing {
             let at = target.operation.target().index();
             if before.fences.get(at) != config.fences.get(at) {
                 target.failures.clear();
+                target.storage = storage_fences(target.operation.target(), config);
             }
         }
     }
@@ -212,7 +259,10 @@ impl Fencing {
         let devices = config.fences.get(server.index()).map_or(&[][..], |it| &it.devices);
         let dongles = || config.dongles.iter().filter(|dongle| dongle.resets.contains(server));
         let is_up = |dongle: &&DongleConfig| self.links_up.contains(dongle.link);
-        if let Some(dongle) = dongles().find(is_up).or_else(|| dongles().next()) {
+        let has_left = matches!(engine.condition(server), Condition::Left(_));
+        if let Some(dongle) =
+            dongles().find(is_up).or_else(|| dongles().next()).filter(|_| !has_left)
+        {
             let claim = (engine.config().me, group, token);
             self.lines.begin(dongle.link, claim, (server, boot), dongle.interval, engine.now());
             if devices.len() == 1 {
@@ -258,7 +308,7 @@ impl Fencing {
         out.abandon(|_, job| matches!(*job, Job::Fence(_, it, ..) if it == server));
         for target in self.targets.iter_mut().filter(|target| target.start().0 == server) {
             target.operation = new_operation(target.start(), config);
-            target.is_running = false;
+            (target.is_running, target.has_left) = (false, false);
         }
     }
 
@@ -273,6 +323,7 @@ impl Fencing {
             self.target(start, group, config, now);
         }
         self.forget_needless(engine, out);
+        self.targets.iter_mut().for_each(|target| target.spare_if_left(engine, config));
         for at in 0..self.targets.len() {
             self.run_agent(at, engine, out, now);
         }
@@ -346,7 +397,7 @@ impl Fencing {
         let (server, boot) = target.start();
         target.group = target.claims.first().map_or(target.group, |(group, _)| *group);
         (target.is_running, target.is_cancelled) = (true, false);
-        out.run(Job::Fence(target.group, server, boot, order));
+        out.run(Job::Fence(target.group, server, boot, target.for_device(order)));
         if order.deed != FenceAction::Status {
             target.since = now;
         }
@@ -375,7 +426,8 @@ impl Fencing {
         if stage == Stage::Ready && matches!(answer, AgentAnswer::Done | AgentAnswer::IsOff) {
             return None;
         }
-        let attempt = target.attempt(Means::Agent(order.means), stage == Stage::Done, said, now);
+        let by = Means::Agent(target.for_device(order).means);
+        let attempt = target.attempt(by, stage == Stage::Done, said, now);
         remember(&mut self.attempts, &attempt);
         if target.is_cancelled && outcome == Outcome::Cancelled {
             out.tell(News::FenceCancelled(attempt));
@@ -385,11 +437,12 @@ impl Fencing {
             target.fail(&attempt);
             return None;
         }
+        let condition = target.condition(engine);
         let Target { operation, request, .. } = self.targets.swap_remove(at);
         for device in operation.to_switch_on() {
             out.run(Job::PowerOn(start.0, device));
         }
-        let proof = operation.proof(engine.condition(start.0));
+        let proof = operation.proof(condition);
         out.tell(if proof.is_some() || request.is_some() {
             News::Fenced(attempt)
         } else {

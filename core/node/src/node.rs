@@ -408,6 +408,8 @@ impl<E: Driven> Node<E> {
         self.fencing.configure(&self.config, &config);
         self.configure_quorum_disk(&config);
         self.config = config;
+        #[cfg(feature = "__internal")]
+        self.tell_storage_fences();
         self.ids().for_each(|id| self.assess(id));
         self.allow_unsaved_tokens();
     }

@@ -183,7 +183,10 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
             return self.withdraw(group, Reason::Unanswered);
         }
         let dissenter = dissenters.iter().next();
-        if dissenter.is_some() && claim.disputed_since.is_none() {
+        let lacks_consent = dissenter.is_some()
+            || self.unheard_since_quorum(group, &claim).is_some()
+            || (self.has_storage_fences && self.unfenced(group).next().is_some());
+        if lacks_consent && claim.disputed_since.is_none() {
             let disputed = Claim { disputed_since: Some(self.now), ..claim };
             self.with(group, |state| state.role = Role::Claiming(disputed));
         }

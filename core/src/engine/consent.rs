@@ -44,6 +44,7 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
         next.is_some_and(|next| {
             next.0.quorum.is_met_by(by_next) && self.unfenced_by(next).is_empty()
         }) && self.has_settings()
+            && accepted.covers(self.needed_acceptors())
             && self.config.quorum.is_met_by(accepted)
     }
 

@@ -1,6 +1,6 @@
 //! What the engine reports to its caller.
 
-use super::{Engine, Obstacle};
+use super::{Engine, Obstacle, pair};
 use crate::admin::Stamp;
 use crate::change::{Record, Version};
 use serde::{Deserialize, Serialize};
@@ -9,6 +9,7 @@ use crate::floor::Revision;
 use crate::group::{GroupId, Reason, Role, Token};
 use crate::node::{BootId, NodeId, NodeSet};
 use crate::peer::Ending;
+use crate::promise;
 
 /// The condition of a peer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -133,7 +134,8 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
     fn poll_reserve(&mut self) -> Option<Event> {
         let groups = self.groups.iter().map(|state| state.largest);
         let largest = groups.chain([self.settings.lock.largest()]).max()?;
-        self.member.voter.poll_reserve(largest).map(Event::Reserve)
+        let ahead = if self.is_fenced_pair() { pair::TOKENS_AHEAD } else { promise::AHEAD };
+        self.member.voter.poll_reserve_of(ahead, largest).map(Event::Reserve)
     }
 
     fn poll_fence(&mut self) -> Option<Event> {

@@ -143,7 +143,8 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
     }
 
     /// Returns the servers that could still hold a group with the guard `fence`, and that nobody
-    /// would fence for it by the `next` settings, which have the `stopped` groups down.
+    /// would fence for it by the `next` settings, which have the `stopped` groups down. In a
+    /// [pair](super::pair), no promise keeps a silent one from anything that they give to others.
     pub(super) fn unfenced_by(
         &self,
         (next, stopped): (&Config<GROUPS, LINKS>, GroupSet),
@@ -154,9 +155,11 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
             let is_forgotten = move |node: &NodeId| {
                 let is_unguarded =
                     kept.is_none_or(|it| it.guard != Guard::Fence && !alive.contains(*node));
-                (is_on && is_unguarded) || !next.quorum.nodes().contains(*node)
+                let is_unbound = self.is_fenced_pair() && !alive.contains(*node);
+                (is_on && is_unguarded) || is_unbound || !next.quorum.nodes().contains(*node)
             };
-            self.unfenced(group).map(|(node, _)| node).filter(is_forgotten)
+            let nodes = self.unfenced(group).map(|(node, _)| node);
+            nodes.filter(move |node| !self.has_left_for_good(*node, group)).filter(is_forgotten)
         };
         GroupId::all().take(self.groups.len()).flat_map(of_group).collect()
     }

@@ -1,4 +1,5 @@
-//! A *fork*: `recover` has run on both sides, and members with different settings meet.
+//! A *fork*: `recover` has run on both sides, or each node of a [pair](super::pair) has changed the
+//! settings alone, and members with different settings meet.
 //!
 //! Everybody takes over a later epoch, whoever was declared gone, so members in contact end with
 //! one epoch. These rules make it one configuration, and keep groups and data where they are:
@@ -22,14 +23,14 @@ use crate::node::NodeId;
 impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS: usize>
     Engine<MEMBERS, ECHOES, GROUPS, LINKS>
 {
-    /// Returns the settings in force if they follow a recovery, no change is under way, and this
+    /// Returns the settings in force if they may have forked, no change is under way, and this
     /// server has authority over a group that is up.
     pub(super) fn served_version(&self) -> Option<Version> {
         let change = &self.member.change;
         let serves = |(id, state): (GroupId, &super::Group<MEMBERS>)| {
             state.role.needs_authority() && self.has_authority(id)
         };
-        let is_served = change.follows_recovery()
+        let is_served = self.may_have_forked()
             && change.latest().is_none()
             && GroupId::all().zip(&self.groups).any(serves);
         is_served.then(|| change.version())
@@ -39,7 +40,7 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
     /// before that frame.
     pub(super) fn end_fork(&mut self, node: NodeId, served: Option<Version>) {
         let told = self.member.peers.settings(node).filter(|it| !it.1.progress.has(Progress::NEW));
-        let Some((digest, told)) = told.filter(|_| self.member.change.follows_recovery()) else {
+        let Some((digest, told)) = told.filter(|_| self.may_have_forked()) else {
             return;
         };
         let own = served.unwrap_or_else(|| self.member.change.version());
@@ -69,7 +70,7 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
             member.peers.settings(*node).is_some_and(|(_, told)| told.progress.is_outside())
                 || member.counted_by(*node).is_none_or(|counted| !change.admits(true, &counted))
         };
-        let sessions = member.peers.sessions().filter(|_| change.follows_recovery());
+        let sessions = member.peers.sessions().filter(|_| self.may_have_forked());
         let holders = sessions.filter(|(_, it)| it.body.wants.iter().any(|it| it.phase.is_held()));
         holders.map(|(node, _)| node).find(is_other)
     }

@@ -6,7 +6,7 @@ use super::local_admin::Standby;
 use crate::frame::{Flags, Phase};
 use crate::group::{Claim, GroupId, Guard, Reason, Role, Token};
 use crate::node::{BootId, NodeId, NodeSet};
-use crate::peer::Ending;
+use crate::peer::{Ending, Session};
 use crate::promise::Promise;
 use crate::time::{Duration, Instant};
 
@@ -228,6 +228,9 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
                 return Some(Obstacle::Consent(node, until));
             }
         }
+        if let Some((node, session)) = self.unheard_since_quorum(group, claim) {
+            return Some(Obstacle::Consent(node, session.heard + self.config.timing.dead));
+        }
         let unfenced = self.unfenced(group).next().map(|(node, _)| Obstacle::Unfenced(node));
         unfenced.or_else(|| self.holder_of_other_side().map(Obstacle::HeldBy))
     }
@@ -308,20 +311,50 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
         self.takers(group).chain(coming).filter(better).fold(0, |count, _| count + 1)
     }
 
-    /// Returns the living servers that withhold their consent: those that have not promised `group`
-    /// to this node's claim. A server that has just started cannot promise, and is not asked.
-    pub(super) fn dissenters(&self, group: GroupId) -> NodeSet {
+    /// Returns the living servers that have not promised `group` to this node's claim.
+    fn without_promise(
+        &self,
+        group: GroupId,
+    ) -> impl Iterator<Item = (NodeId, &Session<ECHOES, GROUPS>)> {
         let token = self.group(group).and_then(|state| state.role.token());
-        let dissents = |(node, session): (NodeId, &crate::peer::Session<ECHOES, GROUPS>)| {
+        self.member.peers.sessions().filter(move |(node, session)| {
             let status = session.body.voter_status(group);
             let agrees = status.is_some_and(|status| {
                 status.to == Some(self.config.me) && Some(status.token) == token
             });
-            let is_voter = self.config.quorum.nodes().contains(node);
-            let asked = is_voter && !session.body.flags.has(Flags::BOOTING);
-            (asked && !agrees).then_some(node)
-        };
-        self.member.peers.sessions().filter_map(dissents).collect()
+            self.config.quorum.nodes().contains(*node) && !agrees
+        })
+    }
+
+    /// Returns those of them that withhold their consent. A server that has just started cannot
+    /// promise, and is asked only in a [pair](super::pair).
+    pub(super) fn dissenters(&self, group: GroupId) -> NodeSet {
+        let asked = self.without_promise(group).filter(|(_, session)| {
+            !session.body.flags.has(Flags::BOOTING) || self.asks_starting_peer(group)
+        });
+        asked.map(|(node, _)| node).collect()
+    }
+
+    /// Returns a living server that has neither promised `group` nor answered a frame that was sent
+    /// since `claim` had a quorum, if the guard is `fence`. It may have started the group after its
+    /// last frame, and a session can outlast a promise.
+    pub(super) fn unheard_since_quorum(
+        &self,
+        group: GroupId,
+        claim: &Claim,
+    ) -> Option<(NodeId, &Session<ECHOES, GROUPS>)> {
+        if !self.is_guarded_by_fence(group) || self.has_rules_of_0_3 {
+            return None;
+        }
+        self.without_promise(group).find(|(_, session)| {
+            let echo = session.body.echo_of(self.config.me);
+            let sent = echo.and_then(|echo| self.member.sequence.sent(&echo));
+            sent.zip(claim.disputed_since).is_none_or(|(sent, since)| sent < since)
+        })
+    }
+
+    pub(super) fn is_guarded_by_fence(&self, group: GroupId) -> bool {
+        self.settings(group).is_some_and(|settings| settings.guard == Guard::Fence)
     }
 
     /// Returns the voters whose support of this node's claim of `group` is recent enough.
@@ -342,7 +375,7 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
         &self,
         group: GroupId,
     ) -> impl Iterator<Item = (NodeId, Option<BootId>)> {
-        let guarded = self.settings(group).is_some_and(|settings| settings.guard == Guard::Fence);
+        let guarded = self.is_guarded_by_fence(group);
         let others = self.config.quorum.nodes().difference(NodeSet::EMPTY.with(self.config.me));
         let (member, fenced) = (&self.member, &self.fenced);
         others.iter().filter(move |_| guarded).filter_map(move |node| {
@@ -352,7 +385,7 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
                     let holds = session.body.want(group).is_some_and(|want| want.phase.is_held());
                     holds.then_some((node, Some(session.boot)))
                 }
-                (None, Some(Ending::Left(_))) => None,
+                (None, Some(Ending::Left(_))) if !self.has_storage_fences => None,
                 // A person has said that it is off, and it has not been heard since.
                 (None, None) if member.founding.gone.contains(node) => None,
                 (None, ending) => {
@@ -360,7 +393,7 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
                     let place = member.others().place(node)?;
                     let acknowledged = fenced.get(place).copied().flatten();
                     let is_fenced = acknowledged == Some(super::Fenced { boot });
-                    (!is_fenced).then_some((node, boot))
+                    (!is_fenced || !self.are_fences_current(group)).then_some((node, boot))
                 }
             }
         })

@@ -46,7 +46,14 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
     #[must_use]
     pub fn with_rules_of_0_2(mut self) -> Self {
         (self.has_rules_of_0_2, self.member.peers.admits_copies) = (true, true);
-        self
+        self.with_rules_of_0_3()
+    }
+
+    /// Returns an engine that decides as release 0.3 did, to replay recordings of version 6.
+    #[cfg(feature = "__internal")]
+    #[must_use]
+    pub fn with_rules_of_0_3(self) -> Self {
+        Self { has_rules_of_0_3: true, ..self }
     }
 
     /// Checks an engine that was written and read again, and gives it keys, with which it goes on.

@@ -157,7 +157,7 @@ impl Site {
     fn mend_fence(&mut self, server: usize, hosts: &[usize]) -> bool {
         let waiting = &mut self.world.hosts[server];
         match hosts.iter().find(|host| self.destroyed.contains(host)) {
-            Some(host) => waiting.confirm_fenced(*host),
+            Some(host) => waiting.confirm_fenced(*host, 0),
             None => std::mem::take(&mut waiting.cannot_fence),
         }
     }

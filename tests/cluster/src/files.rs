@@ -24,6 +24,10 @@ pub struct File {
     pub services: [u8; GROUPS],
     /// How many times slower than most it is.
     pub slowness: u64,
+    /// After which silence a member is lost, in milliseconds, unless it is slower.
+    pub dead: u64,
+    /// Whether its servers are a fenced pair, if the guard is `fence`.
+    pub is_fenced_pair: bool,
     /// How long promises last beyond the time for stopping, in milliseconds.
     pub promise: u64,
     /// How many groups, of which nothing is judged, stand between the two.
@@ -53,6 +57,8 @@ const fn file(name: &'static str, servers: &'static [usize], witness: Option<usi
         addresses,
         services,
         slowness: 1,
+        dead: DEAD,
+        is_fenced_pair: false,
         promise: PROMISE,
         fillers: 0,
         moved: None,
@@ -65,6 +71,11 @@ const fn pair(name: &'static str) -> File {
 
 const fn crowded(name: &'static str, servers: &'static [usize]) -> File {
     File { fillers: 30, ..file(name, servers, None) }
+}
+
+/// Its sessions outlast its promises, as the manual advises.
+const fn fenced_pair(name: &'static str) -> File {
+    File { is_fenced_pair: true, dead: 3 * PROMISE, ..file(name, &[0, 1], None) }
 }
 
 const fn disk(name: &'static str) -> File {
@@ -81,9 +92,13 @@ pub const CROWDED: usize = 27;
 pub const RENAMED: [usize; 2] = [32, 33];
 /// A file in which the second server has another address.
 pub const RENUMBERED: usize = 34;
+/// The first of four files of a fenced pair.
+pub const FENCED_PAIR: usize = 35;
+/// Three servers whose sessions outlast promises and disputes.
+pub const PATIENT: usize = 39;
 
 /// All files.
-pub static FILES: [File; 35] = [
+pub static FILES: [File; 40] = [
     pair("two and a witness"),
     file("three", &[0, 1, 2], None),
     file("four", &[0, 1, 2, 3], None),
@@ -123,6 +138,18 @@ pub static FILES: [File; 35] = [
     File { servers: &[0, 2], moved: Some((2, 1)), ..pair("the second was renamed") },
     File { moved: Some((2, 1)), ..file("two, and the second was renamed", &[0, 2], None) },
     File { moved: Some((1, 20)), ..pair("the second has another address") },
+    fenced_pair("a fenced pair"),
+    File {
+        addresses: [0b10, 0b01],
+        ..fenced_pair("a fenced pair, and the addresses change groups")
+    },
+    File { services: [0b10, 0b01], ..fenced_pair("a fenced pair, and the services change groups") },
+    File {
+        addresses: [0b00, 0b11],
+        services: [0b00, 0b11],
+        ..fenced_pair("a pair with one group")
+    },
+    File { dead: 10 * PROMISE, ..file("three that are patient", &[0, 1, 2], None) },
 ];
 
 /// How often most send a heartbeat, in milliseconds.

@@ -137,6 +137,13 @@ impl World {
         self.hosts[host].end(self.now.saturating_add(pause));
     }
 
+    /// Runs `lifesign fence confirm` for `host` on `server`, and returns whether a group has waited
+    /// for that. A server starts about as fast here as a real one does in 5 s.
+    pub fn confirm_fenced(&mut self, server: usize, host: usize) -> bool {
+        const TIME_OF_DAY: u64 = 1_800_000_000;
+        self.hosts[server].confirm_fenced(host, TIME_OF_DAY + self.now / 10)
+    }
+
     /// Cuts the network between the hosts of `side`, one bit each, and the others.
     pub fn part(&mut self, side: u64) {
         let is_in = |host: usize| side >> host & 1 == 1;

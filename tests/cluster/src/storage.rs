@@ -46,6 +46,8 @@ pub struct Initiator {
     pub is_busy: [bool; GROUPS],
     /// Whether it cannot register.
     pub is_refused: bool,
+    /// Whether it tries to reset others before it takes the disk from them, from its next start on.
+    pub has_power_fence: bool,
 }
 
 impl Initiator {
@@ -60,7 +62,8 @@ impl Initiator {
     }
 
     pub(super) fn lose_power(&mut self) {
-        *self = Self { delay: self.delay, ..Self::default() };
+        *self =
+            Self { delay: self.delay, has_power_fence: self.has_power_fence, ..Self::default() };
     }
 
     fn run(&mut self, command: Command, me: usize, disk: &mut SharedDisk) -> Outcome {
@@ -144,7 +147,7 @@ pub fn play(seed: u64, file: usize) -> Result<u64, String> {
     let mut world = World::with_shared_disk(random.bits(), file);
     for _ in 0..40 {
         let (server, span) = (random.pick(world.in_force().text().servers), random.below(300));
-        match random.below(12) {
+        match random.below(14) {
             0 => world.restart(server, span),
             1 | 2 => world.part(random.below(1 << super::HOSTS)),
             3 => world.cut_between(server, random.pick(&[0, 1, 2])),
@@ -153,6 +156,7 @@ pub fn play(seed: u64, file: usize) -> Result<u64, String> {
             7 => _ = world.hosts[server].order(|it, id, now| it.order_takeover(Some(id), now)),
             8 => world.initiator(server).delay = random.below(20),
             9 => world.initiator(server).is_busy = [random.chance(50), random.chance(50)],
+            10 | 11 => world.hosts[server].leave_until(world.now + span),
             _ => world.part(0),
         }
         let longest = random.pick(&[10, 60, 200]);

@@ -33,7 +33,7 @@ pub(crate) fn parsed(guard: Guard) -> &'static [Loaded] {
         let config = Config::parse(file.name, &text);
         let mut config = config.unwrap_or_else(|error| panic!("{error}\n{text}"));
         // The simulated quorum disk is faster than any that a file may count on.
-        config.timing.dead = Duration::from_millis(DEAD * file.slowness);
+        config.timing.dead = Duration::from_millis(file.dead * file.slowness);
         Loaded::new(config, text)
     };
     PARSED[guard as usize].get_or_init(|| FILES.iter().map(parse).collect())
@@ -103,10 +103,14 @@ fn text(file: &File, guard: Guard) -> String {
     let dead = if file.has_disk { DEAD_WITH_DISK } else { settle };
     let wait = file.promise + if guard == Guard::Stop { STOP_TIME + 2 } else { 0 };
     let (name, promise, error) = (file.name, file.promise, CLOCK_ERROR / 10_000);
-    let witness = if file.has_witness() { ", 'witness'" } else { "" };
+    let (tie, delay) = if file.is_fenced_pair && guard == Guard::Fence {
+        (", 'two-nodes'", "fence_delay = '10ms'\n")
+    } else {
+        (if file.has_witness() { ", 'witness'" } else { "" }, "")
+    };
     let top = format!(
         "# {name}\nversion = 1\ncluster = '{CLUSTER}'\nkey_file = '/key'\n\
-         quorum = ['majority'{witness}]\n\
+         quorum = ['majority'{tie}]\n{delay}\
          [timing]\nheartbeat = '{heartbeat}ms'\ndead = '{dead}ms'\nsettle = '{settle}ms'\n\
          promise = '{promise}ms'\ndispute = '{wait}ms'\noffer = '{wait}ms'\n\
          clock_error = '{error}%'\n"

@@ -3,6 +3,7 @@
 mod advice;
 mod apply;
 mod disaster;
+mod fenced_pair;
 mod keys;
 mod limit;
 mod mistakes;
@@ -11,6 +12,7 @@ mod witness;
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
+use lifesign_cluster_tests::files::PATIENT;
 use lifesign_cluster_tests::{Tally, WITNESS, World, play, play_with};
 use lifesign_core::group::Guard;
 
@@ -100,6 +102,25 @@ fn play_files(files: &[usize], seeds: std::ops::Range<u64>) {
         played.unwrap_or_else(|wrong| panic!("seed {seed}: {wrong}"));
     }
     assert!(tally.changes * 2 >= seeds.end - seeds.start, "{tally:?}");
+}
+
+/// A server starts the group, and hangs, while another still has its last frame from before.
+#[test]
+fn an_old_frame_does_not_stand_in_for_a_fence() {
+    let mut world = World::new(7, PATIENT, Guard::Fence);
+    live(&mut world, 200, "a calm start");
+    world.hosts[2].order(|node, id, now| node.order_takeover(Some(id), now));
+    live(&mut world, 300, "the third takes the group");
+    world.cut_between(0, 1);
+    world.hosts[2].order(|node, _, now| node.order_standby(None, now));
+    while world.running(0).iter().all(|server| *server == 2) {
+        live(&mut world, 1, "until another has it");
+        assert!(world.now < 2000, "{}", world.told());
+    }
+    let holder = world.running(0)[0];
+    world.hosts[holder].pause(FOR_EVER);
+    live(&mut world, 1500, "it hangs");
+    assert_eq!(world.running(0).len(), 1, "{}", world.told());
 }
 
 /// Returns a calm cluster that has met and serves.

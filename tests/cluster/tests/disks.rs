@@ -2,12 +2,13 @@
 //! lock manager requests.
 
 use lifesign_cluster_tests::{World, storage};
+use lifesign_core::admin::AdminCommand;
 use lifesign_core::group::{GroupId, Guard, Role};
 use lifesign_core::time::Duration;
 use lifesign_node::Refusal;
 use lifesign_node::alert::Alert;
 
-use crate::changes::{FOR_EVER, GROUP_LEFT, THREE, TWO_AND_WITNESS};
+use crate::changes::{FOR_EVER, GROUP_LEFT, ONE, THREE, TWO_AND_WITNESS};
 
 #[track_caller]
 fn live(world: &mut World, millis: u64) {
@@ -83,6 +84,86 @@ fn a_fence_does_not_count_for_a_later_claim() {
     // The third may have been fenced itself, and tries again after a pause.
     live(world, 5000);
     expect(world, Some(2));
+}
+
+/// Returns a cluster in which the first server knows only that the second has left. That one has
+/// started again, has taken the group, and hangs.
+fn with_a_holder_that_had_left() -> World {
+    let mut world = running(GROUP_LEFT);
+    world.hosts[1].leave_until(world.now + 50);
+    live(&mut world, 40);
+    world.part(0b01);
+    expect(&mut world, Some(1));
+    world.hosts[1].pause(FOR_EVER);
+    world.part(0);
+    world
+}
+
+#[test]
+fn a_server_that_has_left_is_fenced_too() {
+    expect(&mut with_a_holder_that_had_left(), Some(0));
+}
+
+#[test]
+fn a_server_that_has_left_is_not_switched_off() {
+    let world = &mut World::with_shared_disk(7, GROUP_LEFT);
+    (0..2).for_each(|server| world.initiator(server).has_power_fence = true);
+    expect(world, Some(0));
+    world.hosts[0].order(|node, _, now| node.order_standby(None, now));
+    expect(world, Some(1));
+    world.hosts[0].leave_until(world.now + 50);
+    live(world, 40);
+    world.cut_between(0, 1);
+    live(world, 20);
+    world.hosts[0].pause(FOR_EVER);
+    let start = |world: &World| world.hosts[0].node().unwrap().engine().member().sequence.boot();
+    let before = start(world);
+    for command in [AdminCommand::Disable, AdminCommand::Enable] {
+        world.hosts[1].order(|node, id, now| node.order_cluster(&command(id), now).unwrap());
+        live(world, 50);
+    }
+    expect(world, Some(1));
+    assert!(!is_registered(world, 0));
+    assert_eq!(start(world), before);
+}
+
+#[test]
+fn a_server_that_has_left_is_removed_only_while_another_holds_its_groups() {
+    let is_removed = |world: &mut World| {
+        world.hosts[0].apply(ONE);
+        live(world, 600);
+        world.hosts[0].node().unwrap().engine().config().quorum.nodes().len() == 1
+    };
+    let world = &mut with_a_holder_that_had_left();
+    world.initiator(0).is_refused = true;
+    live(world, 100);
+    assert!(!is_removed(world), "{}", world.told());
+    let world = &mut running(GROUP_LEFT);
+    world.hosts[1].leave_until(FOR_EVER);
+    live(world, 100);
+    assert!(is_removed(world), "{}", world.told());
+}
+
+/// The first server claims both groups, and has a quorum for the second alone.
+#[test]
+fn a_fence_does_not_count_for_a_claim_that_had_no_quorum() {
+    let (world, second) = (&mut running(THREE), GroupId::at(1).unwrap());
+    world.hosts[1].order(|node, id, now| node.order_takeover(Some(id), now));
+    world.hosts[1].order(|node, _, now| node.order_standby(Some(second), now));
+    world.hosts[2].order(|node, _, now| node.order_standby(None, now));
+    world.hosts[0].order(|node, _, now| node.order_cluster(&AdminCommand::Disable(second), now));
+    expect(world, Some(1));
+    world.cut_between(0, 1);
+    live(world, 100);
+    world.hosts[0].order(|node, _, now| node.order_cluster(&AdminCommand::Enable(second), now));
+    while is_registered(world, 1) {
+        live(world, 1);
+        assert!(world.now < 2000, "{}", world.told());
+    }
+    live(world, 5);
+    world.shared.as_mut().unwrap().registered[1] = true;
+    world.hosts[1].pause(FOR_EVER);
+    expect(world, Some(0));
 }
 
 #[test]

@@ -105,7 +105,7 @@ impl Pair {
     }
 
     /// Returns whether only the operator can vouch for this start.
-    pub(super) const fn is_unmet(&self, (_, boot): Start) -> bool {
+    pub(crate) const fn is_unmet(&self, (_, boot): Start) -> bool {
         self.delay.is_some() && boot.is_none()
     }
 

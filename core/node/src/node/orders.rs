@@ -232,6 +232,34 @@ impl<E: Driven> Node<E> {
         self.tell_fenced(fenced);
     }
 
+    /// Does the same at a time of day, in seconds since 1970. The other node of a pair may have
+    /// served since this one last heard it, under tokens that nobody can tell.
+    #[cfg(feature = "__internal")]
+    pub fn confirm_fenced_at(&mut self, server: NodeId, time_of_day: u64, now: Instant) {
+        self.begin_input(now);
+        let fenced = self.fencing.confirm(server, &self.engine, &mut self.out);
+        if fenced.is_some_and(|start| self.fencing.pair.is_unmet(start)) {
+            self.raise_tokens(time_of_day, now);
+        }
+        self.tell_fenced(fenced);
+    }
+
+    /// Has tokens go on from the time of day, in seconds since 1970, because no voter is left that
+    /// knows the last ones.
+    #[cfg(feature = "__internal")]
+    pub fn raise_tokens(&mut self, time_of_day: u64, now: Instant) {
+        /// The beginning of 2025.
+        const ORIGIN: u64 = 1_735_689_600;
+        const PER_SECOND: u64 = 2;
+        /// A clock that is far ahead must not use up the tokens.
+        const MOST: u32 = 4_000_000_000;
+        self.begin_input(now);
+        let least = u32::try_from(time_of_day.saturating_sub(ORIGIN).saturating_mul(PER_SECOND));
+        if let Some(least) = least.ok().filter(|least| *least <= MOST) {
+            self.call(Call::RaiseTokens(lifesign_core::group::Token(least)));
+        }
+    }
+
     pub(super) fn leave(&mut self) {
         if !self.engine.is_leaving() {
             self.out.tell(News::Leaving(self.reload.restart));

@@ -19,6 +19,8 @@ impl<E: Driven> Node<E> {
         self.note_state(id, role);
         if self.has_fence_guard(id) && matches!(role, Role::Claiming(_)) {
             self.renew_fences();
+        } else if self.has_fence_guard(id) && role == Role::Idle && reason != Reason::Settings {
+            self.forget_fences(self.engine.config().quorum.nodes());
         }
         let (state, now) = (self.interfaces.state_of(id), self.now);
         let is_lost = matches!(reason, Reason::AuthorityLost | Reason::HeldBy(_));

@@ -7,8 +7,9 @@
 //!   up on it. So no mount from before its fencing can write again.
 //! - **U2** A group starts only when a quorum has answered a frame that was sent after that. A
 //!   virtual machine that was paused has no other way to know that its authority is current.
-//! - **U3** A storage fence counts only for the claims that were made before it began. In between,
-//!   the server may have been unfenced without a new start.
+//! - **U3** A storage fence counts only for the claims that had a quorum before it began. In
+//!   between, the server may have been unfenced without a new start. For a change of the settings,
+//!   it counts until this server lets a group go.
 //!
 //! A server can be fenced for one group while it has a quorum for another. So one that uses the
 //! disks asks now and then whether it is still registered, and gives its groups up if it is not.
@@ -73,6 +74,14 @@ impl<E: Driven> Node<E> {
     /// Returns the storage fences among the devices of a server.
     fn storage_fences(&self, server: NodeId) -> &[u8] {
         self.config.fences.get(server.index()).map_or(&[], |it| &it.storage)
+    }
+
+    #[cfg(feature = "__internal")]
+    pub(super) fn tell_storage_fences(&mut self) {
+        let are_used = !self.storage_fences(self.me()).is_empty();
+        if are_used != self.engine.has_storage_fences() {
+            self.call(Call::StorageFences(are_used));
+        }
     }
 
     fn fenced_groups(&self) -> impl Iterator<Item = (GroupId, &Group)> {
@@ -198,7 +207,8 @@ impl<E: Driven> Node<E> {
         }
     }
 
-    /// Has every storage fence done again, because a group that waits for them is claimed.
+    /// Has every storage fence done again, because a group that waits for them is claimed, or its
+    /// claim has got a quorum.
     pub(super) fn renew_fences(&mut self) {
         let servers = self.engine.config().quorum.nodes();
         self.forget_fences(servers);
@@ -209,7 +219,7 @@ impl<E: Driven> Node<E> {
         }
     }
 
-    fn forget_fences(&mut self, servers: NodeSet) {
+    pub(super) fn forget_fences(&mut self, servers: NodeSet) {
         for server in self.unfencing.fenced.intersection(servers).iter() {
             self.unfencing.fenced.remove(server);
             if !self.storage_fences(server).is_empty() {

@@ -3,6 +3,7 @@
 use lifesign_control::protocol::Response;
 use lifesign_core::node::NodeSet;
 use lifesign_host::agreement::{Known, Unrecoverable};
+use lifesign_os::clock;
 use lifesign_os::text::unknown;
 
 use super::{Daemon, wording};
@@ -21,7 +22,10 @@ impl Daemon {
         };
         let (agreement, running) = self.agreeing();
         match agreement.offer(known, None, running) {
-            Ok(true) => self.node.core.recover(self.node.now),
+            Ok(true) => {
+                self.node.core.raise_tokens(clock::wall_us() / 1_000_000, self.node.now);
+                self.node.core.recover(self.node.now);
+            }
             Ok(false) => {
                 return Response::refused(
                     "the configuration has just changed; check `lifesign status` and try again",

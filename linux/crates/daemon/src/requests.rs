@@ -13,6 +13,7 @@ use lifesign_host::config::{Config, Group, Link};
 use lifesign_node::Refusal;
 use lifesign_node::fencing::REQUEST_LIFE;
 use lifesign_node::input::Input;
+use lifesign_os::clock;
 
 use super::report::stamp_name;
 use super::wake_ups::Source;
@@ -307,7 +308,7 @@ impl Daemon {
                 "{name} has restarted since you were asked; check it, and confirm again"
             ));
         }
-        self.node.core.confirm_fenced(server, self.node.now);
+        self.node.core.confirm_fenced_at(server, clock::wall_us() / 1_000_000, self.node.now);
         Response::Accepted { wait_ms: 0 }
     }
 

@@ -48,13 +48,13 @@ impl Member {
     }
 
     /// Runs `lifesign fence confirm`, and returns whether a group has waited for that.
-    pub(crate) fn confirm_fenced(&mut self, host: usize) -> bool {
+    pub(crate) fn confirm_fenced(&mut self, host: usize, time_of_day: u64) -> bool {
         let now = self.now();
         let Some(server) = self.server() else { return false };
         let named = server.config.node(NAMES[host]);
         let node = &mut server.node;
         let awaited = named.filter(|it| node.fencing().awaited(*it, node.engine()).is_some());
-        awaited.map(|it| node.confirm_fenced(it, now)).is_some()
+        awaited.map(|it| node.confirm_fenced_at(it, time_of_day, now)).is_some()
     }
 
     /// Has the process leave in good order, and start again.
@@ -115,6 +115,7 @@ impl Member {
         let read = read.expect("the parts of a state fit together").with_lapses(true);
         let read = read.with_steadiness(engine.member().steadiness()).with_agreement(agreement);
         let read = read.with_impaired(engine.is_impaired()).with_floors(floors);
+        let read = read.with_storage_fences(engine.has_storage_fences());
         assert!(read == *engine, "{read:#?} instead of {engine:#?}");
         *engine = read;
     }

@@ -335,6 +335,7 @@ impl Member {
         let is_later = |server: &NodeId| host_of(config, *server) > Some(self.host);
         node.outranked = NodeId::all().filter(is_later).collect();
         node.quorum_disk = config.quorum_disk().map(|_| Default::default());
+        node.set_fence_delay(config.fence_delay);
         self.with_storage_fences(node)
     }
 }

@@ -1,6 +1,6 @@
 //! What a server does with a [shared disk](crate::storage).
 
-use lifesign_core::fence::{FenceAction, FenceMethod};
+use lifesign_core::fence::{FenceAction, FenceDevice, FenceMethod};
 use lifesign_core::time::Duration;
 use lifesign_node::config::Config;
 use lifesign_node::effect::{Effect, Job};
@@ -15,10 +15,16 @@ use crate::texts::host_of;
 impl Member {
     /// Makes the fences of all servers storage fences, if there is a disk.
     pub(super) fn with_storage_fences(&self, mut config: Config) -> Config {
-        if self.initiator.is_some() {
+        if let Some(initiator) = &self.initiator {
             config.retry = Duration::from_millis(10);
             for fence in &mut config.fences {
                 (fence.devices[0].manner, fence.storage) = (FenceMethod::Off, vec![0]);
+                if initiator.has_power_fence {
+                    let power =
+                        FenceDevice { manner: FenceMethod::Reboot, level: 0, ..fence.devices[0] };
+                    fence.devices.insert(0, power);
+                    fence.storage = vec![1];
+                }
             }
         }
         config
@@ -33,6 +39,11 @@ impl Member {
             }
             Effect::Run(id, Job::Service(it, _)) if it.action == Action::Stop => {
                 initiator.begin(id, Command::Unmount(it.group.index()));
+            }
+            Effect::Run(_, Job::Fence(.., order))
+                if initiator.has_power_fence && order.means == 0 =>
+            {
+                return false;
             }
             Effect::Run(id, Job::Fence(.., order)) if order.deed == FenceAction::Status => {
                 initiator.begin(id, Command::Status);

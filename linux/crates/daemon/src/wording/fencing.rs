@@ -281,7 +281,7 @@ fn target_text(target: &Target, node: &Node) -> String {
             span(turn.since(now).as_millis())
         );
     }
-    match target.operation.stage() {
+    match target.stage() {
         _ if is_unmet => format!("{name} {}", unmet(&name)),
         _ if !target.operation.has_devices() => unfenceable(&name),
         _ if target.is_withdrawn() => format!("this node could not fence {name}{last}"),
@@ -305,7 +305,7 @@ fn target_text(target: &Target, node: &Node) -> String {
 
 fn target_report(target: &Target, node: &Node) -> FenceReport {
     let server = target.operation.target();
-    let (by, state) = match target.operation.stage() {
+    let (by, state) = match target.stage() {
         _ if !target.operation.has_devices() || node.core.fencing().restraint(target).1 => {
             ("a person".to_owned(), "asked")
         }

@@ -271,7 +271,10 @@ impl Recorder {
         let settings = self.settings.clone();
         let addition = Addition { supplement: engine.supplement(), settings };
         let rest = (engine.member().steadiness(), engine.agreement(), engine.floor_snapshot());
-        if let Some(len) = self.sender.put(Kind::Start, &(start, addition, rest)) {
+        let has_storage_fences = engine.has_storage_fences();
+        if let Some(len) =
+            self.sender.put(Kind::Start, &(start, addition, rest, has_storage_fences))
+        {
             self.state = State::Open;
             self.written = len.into();
             self.now = now;

@@ -38,6 +38,8 @@ impl<'f> Segment<'f> {
         let (mut start, addition) = read_start(said, version).ok_or_else(not_understood)?;
         if version <= 5 {
             start.engine = start.engine.with_rules_of_0_2();
+        } else if version == 6 {
+            start.engine = start.engine.with_rules_of_0_3();
         }
         let (supplement, settings) = match addition {
             Some(Addition { supplement, settings }) => (Some(supplement), settings),
@@ -58,6 +60,12 @@ fn read_start(said: &[u8], version: u32) -> Option<(Start, Option<Addition>)> {
     match version {
         1 => whole(said).map(|start| (start, None)),
         2 => whole(said).map(|(start, addition)| (start, Some(addition))),
+        7.. => {
+            let (has_storage_fences, earlier) = said.split_last()?;
+            let (start, addition) = read_start(earlier, 6)?;
+            let engine = start.engine.with_storage_fences(whole(&[*has_storage_fences])?);
+            Some((Start { engine, ..start }, addition))
+        }
         _ => {
             let (((start, addition, steadiness), agreement), floors): (((Start, _, _), _), _) =
                 match version {

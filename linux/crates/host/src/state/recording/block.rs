@@ -7,7 +7,7 @@
 //! | offset | bytes | field |
 //! |---|---|---|
 //! | 0 | 12 | `lifesign-rec` |
-//! | 12 | 4 | version, 5 |
+//! | 12 | 4 | version, 7 |
 //! | 16 | | blocks, without a gap |
 //!
 //! and a block:
@@ -23,8 +23,9 @@
 //! The first block is the [`Origin`], the second the [`Start`](super::entry::Start), and behind it
 //! in the same block the [`Addition`](super::entry::Addition), which version 1 lacks, and since
 //! version 3 the [`Steadiness`](lifesign_core::steady::Steadiness), since 4 the
-//! [`Agreement`](lifesign_core::engine::Agreement), and since 5 the
-//! [floors](lifesign_core::engine::FloorSnapshot); then come blocks of
+//! [`Agreement`](lifesign_core::engine::Agreement), since 5 the
+//! [floors](lifesign_core::engine::FloorSnapshot), and since 7 whether there are storage fences;
+//! then come blocks of
 //! [`Entry`](super::entry::Entry)s, and an end if the daemon has left in good order. What is
 //! written while a machine crashes is torn: it ends before its length says, or in zeros.
 
@@ -38,7 +39,7 @@ use super::entry::check;
 ///
 /// It has to grow whenever an entry or the state of the engine is written in another way, or the
 /// engine decides otherwise.
-pub const VERSION: u32 = 6;
+pub const VERSION: u32 = 7;
 
 /// What a file begins with.
 pub const MAGIC: [u8; 12] = *b"lifesign-rec";

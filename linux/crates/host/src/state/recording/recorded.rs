@@ -344,7 +344,12 @@ impl Driven for Recorded {
                 self.input(now, |after| Entry::Frame { after, link: FLOOR_INPUT, packed, tag: 0 });
                 self.engine.call(call, now);
             }
-            Call::Unfenced(_) | Call::FenceFailed(..) | Call::Wish(_) | Call::Recover(_) => {
+            Call::Unfenced(_)
+            | Call::FenceFailed(..)
+            | Call::StorageFences(_)
+            | Call::RaiseTokens(_)
+            | Call::Wish(_)
+            | Call::Recover(_) => {
                 self.unrecorded().call(call, now);
             }
         }
