@@ -27,7 +27,8 @@ pub(crate) const PROGRAMS: &[Program] = &[
     program("daemon/lib/", "-p lifesign-daemon --lib", &["linux/"]),
     program("host/lib/", "-p lifesign-host --lib", &["linux/"]),
     program("tools/lib/", "-p lifesign-tools --lib", &["linux/"]),
-    program("net/lib/", "-p lifesign-net --lib", &["linux/crates/net/"]),
+    program("net/lib/", "-p lifesign-net --lib", &["linux/crates/net/", "linux/crates/os/"]),
+    program("os/lib/", "-p lifesign-os --lib", &["linux/crates/os/"]),
     program("simulation/all/", "-p lifesign-tests --test all", &["core/", "firmware/"]),
     program(
         "cluster/all/",
@@ -40,7 +41,7 @@ pub(crate) const PROGRAMS: &[Program] = &[
 pub(crate) const ALL_TARGETS: [&str; 2] = [
     "--lib --test all -p lifesign-core -p lifesign-node -p lifesign-agents -p lifesign-control \
      -p lifesign-daemon -p lifesign-host -p lifesign-tools -p lifesign-net -p lifesign-tests \
-     -p lifesign-cluster-tests",
+     -p lifesign-os -p lifesign-cluster-tests",
     "--manifest-path firmware/Cargo.toml --lib --test stories",
 ];
 

@@ -147,6 +147,8 @@ pub fn judge_witness(report: &WitnessReport) -> (Health, String) {
     let gone: Vec<&str> = gone.map(|cluster| cluster.name.as_str()).collect();
     if left > 0 {
         (Health::Degraded, format!("makes no promises for another {} to {clusters}", span(left)))
+    } else if let Some(alert) = report.alerts.first() {
+        (Health::Degraded, alert.text.clone())
     } else if gone.is_empty() {
         (Health::Good, format!("makes promises to {clusters}"))
     } else {

@@ -116,6 +116,8 @@ pub(super) enum Alert {
     SupervisorDead,
     /// The executor has ended.
     ExecutorDead,
+    /// A time daemon changes the rate of the kernel's clock.
+    ClockSlewed,
     /// The kernel refuses to wait for events.
     CannotWait,
 }

@@ -1,5 +1,6 @@
 //! The files in `state_dir`: what earlier starts have left, and what the executor writes there.
 
+use lifesign_core::admin::AdminState;
 use lifesign_core::engine::Engine;
 use lifesign_core::floor::{GroupName, Mark};
 use lifesign_core::group::Token;
@@ -18,6 +19,7 @@ use lifesign_host::state::tokens::Reservation;
 use lifesign_node::effect::Save;
 use lifesign_node::input::Input;
 use lifesign_node::stamp::Stamp;
+use lifesign_os::clock;
 use lifesign_os::log::Level;
 
 use super::jobs::{Job, Jobs};
@@ -61,7 +63,9 @@ impl Disk {
         let machine =
             admin::machine().map_err(|error| format!("read the boot id of this host: {error}"))?;
         let admin_file = Keep::new(&settings.state_dir, name, &machine);
-        let admin_state = admin_file.load(settings).map_err(|error| error.to_string())?;
+        let mut admin_state = admin_file.load(settings).map_err(|error| error.to_string())?;
+        let from_file = |until: Instant| clock::from_kernel_us(until.as_micros());
+        admin_state.decree = admin_state.decree.map(|state| with_maintenance_end(state, from_file));
         let floor_files = FloorFiles::new(&settings.state_dir, name);
         let floors = floor_files.load().map_err(|error| error.to_string())?;
         let stamps = floor_files.load().map_err(|error| error.to_string())?;
@@ -115,7 +119,10 @@ impl Disk {
                 Some(self.active_config.file(&agreement.to_save(record, node.core.last_read())))
             }
             Save::AdminState(_) => {
-                node.engine().admin_state().map(|state| self.admin_file.file(state, &node.settings))
+                let for_file = |until| Instant::from_micros(clock::to_kernel_us(until));
+                let state =
+                    node.engine().admin_state().map(|state| with_maintenance_end(*state, for_file));
+                state.map(|state| self.admin_file.file(&state, &node.settings))
             }
             Save::TestedLines(servers) => {
                 let names: Vec<String> =
@@ -154,4 +161,12 @@ impl Disk {
 /// Returns whether the executor has taken the file.
 fn write(job: Job, (path, contents): (String, Vec<u8>), jobs: &mut Jobs) -> bool {
     jobs.submit(job, |id| Request::Persist { id, path, contents }).is_ok()
+}
+
+/// Puts the end of a maintenance on another clock. The file has it on the kernel's.
+fn with_maintenance_end(mut state: AdminState, convert: impl Fn(Instant) -> Instant) -> AdminState {
+    if let Some(maintenance) = &mut state.maintenance {
+        maintenance.until = convert(maintenance.until);
+    }
+    state
 }

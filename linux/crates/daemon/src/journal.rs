@@ -12,6 +12,7 @@ use std::fmt;
 use lifesign_control::notice::Notice;
 use lifesign_core::time::{Duration, Instant};
 use lifesign_os::clock;
+use lifesign_os::clock::SlewMeter;
 use lifesign_os::log::{Level, Logger, WallTime};
 
 use super::alert::Alert;
@@ -39,6 +40,7 @@ pub(super) struct Journal {
     notices: VecDeque<Announcement>,
     /// How many lines of the log were lost when that was last looked at.
     lost_lines: u64,
+    slew_meter: SlewMeter,
 }
 
 /// An alert that is raised.
@@ -85,6 +87,7 @@ impl Journal {
             alerts: VecDeque::new(),
             notices: VecDeque::new(),
             lost_lines: 0,
+            slew_meter: SlewMeter::default(),
         }
     }
 
@@ -146,13 +149,19 @@ impl Journal {
         self.end_raised(|raised| is_over(&raised.alert));
     }
 
-    /// Ends the alerts on events that are long ago, and raises one when lines of the log are lost.
+    /// Ends the alerts on events that are long ago, and raises one when lines of the log are lost,
+    /// or the clock is slewed.
     pub(super) fn look(&mut self, now: Instant) {
         self.end_raised(|raised| raised.until.is_some_and(|until| now.has_reached(until)));
         let lost = self.logger.lost();
         if std::mem::replace(&mut self.lost_lines, lost) < lost {
             let text = "log records were lost: the log cannot keep up, or the executor is dead";
             self.raise_event(Alert::LogLost, text.to_owned(), now);
+        }
+        self.slew_meter.look(now);
+        match self.slew_meter.slew() {
+            Some(slew) => self.raise(Alert::ClockSlewed, slew.to_string(), now),
+            None => self.end(|alert| *alert == Alert::ClockSlewed),
         }
     }
 

@@ -31,7 +31,7 @@ use lifesign_host::process::executor::Executor;
 use lifesign_host::process::executor::message::Reply;
 use lifesign_net::connections::note;
 use lifesign_os::account::Account;
-use lifesign_os::clock::{self, Timer};
+use lifesign_os::clock::{self, Slew, SlewMeter, Timer};
 use lifesign_os::error_text;
 use lifesign_os::log::{Level, Logger};
 use lifesign_os::realtime::{self, Obtained, ObtainedExt};
@@ -113,6 +113,9 @@ struct Server {
     notifier: Option<Notifier>,
     signals: SignalFd,
     timer: Timer,
+    slew_meter: SlewMeter,
+    /// How the kernel's clock is slewed, and since when.
+    slewed: Option<(Slew, Instant)>,
     epoll: Epoll,
     notify_at: Instant,
     is_ready: bool,
@@ -170,6 +173,8 @@ impl Server {
             notifier,
             signals,
             timer,
+            slew_meter: SlewMeter::default(),
+            slewed: None,
             epoll,
             notify_at: now,
             is_ready: false,
@@ -219,6 +224,7 @@ impl Server {
             if has(CONTROL) || self.control.poll_timeout().is_some_and(|due| now.has_reached(due)) {
                 self.control.handle_ready(now);
             }
+            self.look_for_slew(now);
             self.handle_requests(now);
             self.serve_clusters(now);
             self.tell_watchers(now);
@@ -240,6 +246,19 @@ impl Server {
             if ready[..count].iter().any(|event| event.data() == TIMER) {
                 self.timer.expire();
             }
+        }
+    }
+
+    fn look_for_slew(&mut self, now: Instant) {
+        self.slew_meter.look(now);
+        let since = self.slewed.map(|(_, since)| since);
+        self.slewed = self.slew_meter.slew().map(|slew| (slew, since.unwrap_or(now)));
+        match (since, self.slewed) {
+            (None, Some((slew, _))) => self.logger.write(Level::Warning, format_args!("{slew}")),
+            (Some(_), None) => {
+                self.logger.write(Level::Info, format_args!("the clock is not slewed any more"))
+            }
+            _ => {}
         }
     }
 

@@ -1,22 +1,31 @@
 //! The only place where a clock is read.
 //!
-//! Every decision uses `CLOCK_BOOTTIME`: it never steps, it does not depend on the wall clock, and
-//! it keeps counting while the machine sleeps, so a promise cannot outlive a suspend. The wall
-//! clock is only read for the time stamps of log lines. The kernel's tick is only read to set the
-//! packet filter's timeouts.
+//! Every decision uses [`now`]: `CLOCK_MONOTONIC_RAW` plus the time that the machine has slept. It
+//! never steps, no time daemon changes its rate, and a promise cannot outlive a suspend.
+//!
+//! The kernel keeps no deadline on that clock. Its timers, its ticks and the clocks of BPF programs
+//! all run like `CLOCK_BOOTTIME`, the *kernel's clock* here, which a time daemon may *slew* by up
+//! to a tenth (`ADJ_TICK` in adjtimex(2)). A slew can begin while nobody is there to see it. So
+//! where the kernel must not be late, it is always given [a tenth less](despite_slew).
+
+mod slew;
 
 use std::os::fd::{AsFd, BorrowedFd};
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use lifesign_core::time::Instant;
+use lifesign_core::time::{Duration, Instant};
 use nix::errno::Errno;
 use nix::sys::timerfd::{ClockId, TimerFd, TimerFlags};
 use nix::time::ClockId as Clock;
+use rustix::time::ClockId::{Boottime, Monotonic, MonotonicRaw};
 use rustix::time::{Itimerspec, TimerfdTimerFlags, Timespec, timerfd_settime};
 
-/// Returns the time since the machine started, sleep included.
+pub use self::slew::{Slew, SlewMeter};
+
+/// Returns the time since the machine started, sleep included, as its oscillator counts it.
 ///
-/// Costs a few tens of nanoseconds: the kernel answers from a page mapped into the process.
+/// Costs about a hundred nanoseconds: the kernel answers from a page mapped into the process.
 ///
 /// # Panics
 ///
@@ -25,12 +34,46 @@ use rustix::time::{Itimerspec, TimerfdTimerFlags, Timespec, timerfd_settime};
 #[must_use]
 #[inline]
 pub fn now() -> Instant {
-    let time = rustix::time::clock_gettime(rustix::time::ClockId::Boottime);
-    Instant::from_micros(micros(time.try_into().expect("the boot is in the past")))
+    /// Each reading gives a little too little, so the largest counts.
+    static SLEPT_US: AtomicU64 = AtomicU64::new(0);
+    let slept_us = read_us(Boottime).saturating_sub(read_us(Monotonic));
+    let known_us = SLEPT_US.load(Ordering::Relaxed);
+    if slept_us > known_us {
+        SLEPT_US.fetch_max(slept_us, Ordering::Relaxed);
+    }
+    Instant::from_micros(read_us(MonotonicRaw).saturating_add(slept_us.max(known_us)))
 }
 
-/// Returns the microseconds since 1970 by the wall clock, for log lines alone; 0 if it is set
-/// before that.
+#[inline]
+fn read_us(clock: rustix::time::ClockId) -> u64 {
+    micros(rustix::time::clock_gettime(clock).try_into().expect("the boot is in the past"))
+}
+
+/// Returns by how many microseconds the kernel's clock is ahead of [`now`], or a little less.
+fn kernel_lead_us() -> i64 {
+    read_us(Boottime).wrapping_sub(now().as_micros()).cast_signed()
+}
+
+/// Returns the microseconds on the kernel's clock at `moment`, unless that is slewed in between.
+#[must_use]
+pub fn to_kernel_us(moment: Instant) -> u64 {
+    moment.as_micros().saturating_add_signed(kernel_lead_us())
+}
+
+/// Returns the moment of these microseconds on the kernel's clock, likewise.
+#[must_use]
+pub fn from_kernel_us(kernel_us: u64) -> Instant {
+    Instant::from_micros(kernel_us.saturating_add_signed(kernel_lead_us().saturating_neg()))
+}
+
+/// Returns a span on the kernel's clock that is over within `span`, however that is slewed.
+#[must_use]
+pub fn despite_slew(span: Duration) -> Duration {
+    span.scaled(9, 10)
+}
+
+/// Returns the microseconds since 1970 by the wall clock, on which no authority rests; 0 if it is
+/// set before that.
 #[must_use]
 pub fn wall_us() -> u64 {
     let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
@@ -60,7 +103,8 @@ fn micros(since: std::time::Duration) -> u64 {
 /// One absolute deadline on the clock of [`now`], as a descriptor for epoll.
 ///
 /// Readable from the deadline on, until [`consume`](Self::consume) or the next [`arm`](Self::arm).
-/// A deadline that has already passed makes it readable at once.
+/// A deadline that has already passed makes it readable at once. While the kernel's clock is
+/// slewed, that comes up to a ninth of the wait earlier or later.
 #[derive(Debug)]
 pub struct Timer {
     descriptor: TimerFd,
@@ -92,7 +136,7 @@ impl Timer {
         }
         // Zero would disarm, so the earliest deadline is one microsecond after the start of the
         // machine.
-        let since = std::time::Duration::from_micros(at.as_micros().clamp(1, FURTHEST_US));
+        let since = std::time::Duration::from_micros(to_kernel_us(at).clamp(1, FURTHEST_US));
         let it_value = since.try_into().map_err(|_| Errno::EINVAL)?;
         let time = Itimerspec { it_interval: Timespec::default(), it_value };
         timerfd_settime(&self.descriptor, TimerfdTimerFlags::ABSTIME, &time)
@@ -125,10 +169,10 @@ impl Timer {
     /// The kernel's, other than "not yet" and an interruption, which are both `false`.
     pub fn consume(&mut self) -> Result<bool, Errno> {
         match self.descriptor.wait() {
-            Ok(()) => {
-                self.armed = None;
-                Ok(true)
-            }
+            Ok(()) => match self.armed.take().filter(|at| now() < *at) {
+                Some(at) => self.arm(at).map(|()| false),
+                None => Ok(true),
+            },
             Err(Errno::EAGAIN | Errno::EINTR) => Ok(false),
             Err(errno) => Err(errno),
         }
@@ -152,7 +196,6 @@ impl AsFd for Timer {
 
 #[cfg(test)]
 mod tests {
-    use lifesign_core::time::Duration;
     use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 
     use super::*;
@@ -166,6 +209,24 @@ mod tests {
             before = now;
         }
         assert!(before > Instant::ZERO);
+    }
+
+    /// The two differ on most machines: the raw clock begins to count later in the boot.
+    #[test]
+    fn the_clock_is_the_one_that_no_time_daemon_slews() {
+        let unslewed =
+            || read_us(MonotonicRaw) + read_us(Boottime).saturating_sub(read_us(Monotonic));
+        let (before, read) = (unslewed(), now().as_micros());
+        let slept_at_most = read_us(Monotonic);
+        let slept_at_most = read_us(Boottime) - slept_at_most + 1;
+        assert!(before <= read + 1000 && read <= read_us(MonotonicRaw) + slept_at_most);
+    }
+
+    #[test]
+    fn a_moment_is_found_on_the_clock_of_the_kernel() {
+        let (earlier, moment) = (now(), from_kernel_us(read_us(Boottime)));
+        let at_most = to_kernel_us(now());
+        assert!(at_most <= read_us(Boottime) + 1 && earlier <= moment + Duration::from_micros(2));
     }
 
     #[test]
@@ -187,7 +248,9 @@ mod tests {
         let mut timer = Timer::new().unwrap();
         let deadline = now() + Duration::from_millis(20);
         timer.arm(deadline).unwrap();
-        assert!(is_readable(&timer, PollTimeout::NONE));
+        while !timer.consume().unwrap() {
+            assert!(is_readable(&timer, PollTimeout::NONE));
+        }
         assert!(now() >= deadline, "never early");
     }
 

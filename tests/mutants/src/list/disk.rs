@@ -211,4 +211,41 @@ pub(super) const MUTANTS: &[Mutant] = &[
             replace: "self.link == Link::StandAlone",
         }],
     ),
+    caught(
+        "left-node-keeps-its-disks",
+        "With storage fences, a node that has left is fenced too.",
+        &[Change {
+            file: "core/src/engine/obstacle.rs",
+            find: "if !self.has_storage_fences => None",
+            replace: "if !self.has_storage_fences || true => None",
+        }],
+    ),
+    caught(
+        "left-node-switched-off",
+        "A node that has left is fenced by its storage fences alone.",
+        &[Change {
+            file: "core/node/src/fencing.rs",
+            find: "&& !self.has_left && !self.is_running",
+            replace: "&& !self.has_left && false",
+        }],
+    ),
+    caught(
+        "left-node-removed-unfenced",
+        "With storage fences, a change forgets a node that has left only while another \
+         holds the group.",
+        &[Change {
+            file: "core/src/engine/storage_fences.rs",
+            find: "&& self.has_last_holder(group)\n",
+            replace: "&& (self.has_last_holder(group) || true)\n",
+        }],
+    ),
+    caught(
+        "storage-fence-before-the-quorum",
+        "U3: A storage fence does not count for a claim that had no quorum yet.",
+        &[Change {
+            file: "core/src/engine/storage_fences.rs",
+            find: "!self.has_storage_fences || self.group(group)",
+            replace: "true || self.group(group)",
+        }],
+    ),
 ];

@@ -96,4 +96,68 @@ pub(super) const MUTANTS: &[Mutant] = &[
             replace: "it.has_data() && false",
         }],
     ),
+    caught(
+        "pair-skips-a-starting-peer",
+        "In a fenced pair, a peer that has just started must consent too.",
+        &[Change {
+            file: "core/src/engine/pair.rs",
+            find: "self.is_fenced_pair() && self.is_guarded_by_fence(group)",
+            replace: "self.is_fenced_pair() && self.is_guarded_by_fence(group) && false",
+        }],
+    ),
+    caught(
+        "pair-changes-in-a-split",
+        "A change in a fenced pair waits until a silent peer is fenced.",
+        &[Change {
+            file: "core/src/engine/feasibility.rs",
+            find: "|| is_unbound ||",
+            replace: "|| (is_unbound && false) ||",
+        }],
+    ),
+    caught(
+        "pair-changes-unaccepted",
+        "A change in a fenced pair waits until a live peer has accepted it.",
+        &[Change {
+            file: "core/src/engine/pair.rs",
+            find: "if self.is_fenced_pair() { living }",
+            replace: "if self.is_fenced_pair() && false { living }",
+        }],
+    ),
+    caught(
+        "pair-stays-forked",
+        "Nodes of a pair that have each changed the settings alone end with the same ones.",
+        &[Change {
+            file: "core/src/engine/pair.rs",
+            find: "&& change.version().epoch > 0)",
+            replace: "&& false)",
+        }],
+    ),
+    caught(
+        "pair-tokens-go-back",
+        "A node of a pair that starts alone takes its tokens from the time of day.",
+        &[Change {
+            file: "core/node/src/node/orders.rs",
+            find: "self.fencing.pair.is_unmet(start))",
+            replace: "self.fencing.pair.is_unmet(start) && false)",
+        }],
+    ),
+    caught(
+        "pair-tokens-outrun-the-clock",
+        "A start of a node of a pair skips only a few tokens.",
+        &[Change {
+            file: "core/src/engine/event.rs",
+            find: "if self.is_fenced_pair() {",
+            replace: "if self.is_fenced_pair() && false {",
+        }],
+    ),
+    caught(
+        "old-frame-stands-for-a-fence",
+        "A live node that does not consent is passed over only by a frame from after the \
+         quorum.",
+        &[Change {
+            file: "core/src/engine/obstacle.rs",
+            find: ".is_none_or(|(sent, since)| sent < since)",
+            replace: ".is_none_or(|(sent, since)| sent < since) && false",
+        }],
+    ),
 ];

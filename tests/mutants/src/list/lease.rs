@@ -363,4 +363,31 @@ pub(super) const MUTANTS: &[Mutant] = &[
             replace: "",
         }],
     ),
+    caught(
+        "lease-trusts-a-slewed-clock",
+        "A lease ends in time although a time daemon slows the clock of the kernel.",
+        &[Change {
+            file: "linux/crates/net/src/virtual_ip/lease.rs",
+            find: "let deadline_us = deadline_us - spared_us;",
+            replace: "let spared_us = spared_us * 0;",
+        }],
+    ),
+    caught(
+        "slew-not-allowed-for",
+        "The kernel may count a tenth less than has passed.",
+        &[Change {
+            file: "linux/crates/os/src/clock.rs",
+            find: "span.scaled(9, 10)",
+            replace: "span.scaled(99, 100)",
+        }],
+    ),
+    caught(
+        "decisions-on-a-slewed-clock",
+        "Promises and authority count on a clock that no time daemon slews.",
+        &[Change {
+            file: "linux/crates/os/src/clock.rs",
+            find: "Instant::from_micros(read_us(MonotonicRaw)",
+            replace: "Instant::from_micros(read_us(Monotonic)",
+        }],
+    ),
 ];

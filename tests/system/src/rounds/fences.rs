@@ -64,7 +64,11 @@ impl Stage {
             let done = match (asker, asked(self.shape, &text)) {
                 // It has been ended meanwhile, as somebody is back.
                 (None, Some(_)) => Ok(()),
-                (Some(asker), Some((target, at_us))) => self.serve_fence(asker, target, at_us),
+                (Some(asker), Some((target, at_us))) => self.serve_fence(
+                    asker,
+                    target,
+                    lifesign_os::clock::from_kernel_us(at_us).as_micros(),
+                ),
                 (_, None) => Err(format!("the agent asks for {text:?}")),
             };
             // The agent waits for this.

@@ -110,6 +110,7 @@ pub enum AlertKind {
     SupervisorDead,
     ExecutorDead,
     CannotWait,
+    ClockSlewed,
     /// The daemon is of an earlier or a later release.
     #[default]
     #[serde(other)]

@@ -25,6 +25,9 @@ pub struct WitnessReport {
     pub scheduling: String,
     /// The clusters it serves, by name.
     pub clusters: Vec<ClusterReport>,
+    /// What is wrong with the server itself.
+    #[serde(default)]
+    pub alerts: Vec<super::alert::Alert>,
 }
 
 /// One cluster of a quorum server.

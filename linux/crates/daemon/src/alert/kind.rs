@@ -73,10 +73,10 @@ pub(crate) fn of(alert: &Alert, settings: &Config) -> (Kind, String) {
         Alert::Client(name) => (Kind::ClientFailed, name.clone()),
         Alert::Undelivered(_, name) => (Kind::NotifyFailed, name.clone()),
         Alert::RecordingGaps | Alert::RecordingLost => (Kind::RecordingIncomplete, String::new()),
+        Alert::ClockSlewed => (Kind::ClockSlewed, String::new()),
         Alert::LogLost => (Kind::LogIncomplete, String::new()),
-        Alert::Unsupervised | Alert::SupervisorUnaware => {
-            (Kind::SupervisorUninformed, String::new())
-        }
+        Alert::Unsupervised => (Kind::SupervisorUninformed, String::new()),
+        Alert::SupervisorUnaware => (Kind::SupervisorUninformed, String::new()),
         Alert::SupervisorDead => (Kind::SupervisorDead, String::new()),
         Alert::ExecutorDead => (Kind::ExecutorDead, String::new()),
         Alert::CannotWait => (Kind::CannotWait, String::new()),

@@ -1,6 +1,7 @@
 //! The answers of the quorum server on its control socket.
 
 use lifesign_control::protocol::{Command, Request, Response};
+use lifesign_control::report::alert::{Alert, AlertKind};
 use lifesign_control::report::witness::{ClusterReport, LivePromise, WitnessReport, WitnessedNode};
 use lifesign_control::report::{RELEASE, VERSION, millis};
 use lifesign_core::group::GroupId;
@@ -9,6 +10,7 @@ use lifesign_core::node::{LinkId, NodeId};
 use lifesign_core::peer::Ending;
 use lifesign_core::time::Instant;
 use lifesign_host::config::witness::{NodeNames, place_of_witness};
+use lifesign_os::clock::Slew;
 
 use super::Server;
 use super::served::ServedCluster;
@@ -53,6 +55,12 @@ impl Server {
         let mut clusters: Vec<ClusterReport> =
             self.clusters.all.iter().map(|served| served.report(&self.names, now)).collect();
         clusters.sort_by(|one, other| one.name.cmp(&other.name));
+        let alert = |(slew, since): &(Slew, Instant)| Alert {
+            kind: AlertKind::ClockSlewed,
+            subject: String::new(),
+            text: slew.to_string(),
+            since_ms: now.since(*since).as_millis(),
+        };
         WitnessReport {
             version: VERSION,
             release: Some(RELEASE.to_owned()),
@@ -61,6 +69,7 @@ impl Server {
             strangers: self.strangers,
             scheduling: self.obtained.to_string(),
             clusters,
+            alerts: self.slewed.iter().map(alert).collect(),
         }
     }
 }

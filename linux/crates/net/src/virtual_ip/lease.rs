@@ -12,6 +12,9 @@
 //! Of the two ticks of nftables, one is for rounding, and one because a tick may be late where the
 //! machine is virtual.
 //!
+//! All three count on a clock that a time daemon may slow down, so each is given a tenth less time
+//! than there is.
+//!
 //! Every address starts closed. A *grant* opens it. A *renewal* moves the deadline of one that is
 //! open and refuses one whose deadline has passed, so a renewal that comes late opens nothing. What
 //! the kernel holds stays when every process is killed, and runs out there.
@@ -33,6 +36,9 @@ mod mechanism;
 mod places;
 
 use std::net::IpAddr;
+
+use lifesign_core::time::Duration;
+use lifesign_os::clock;
 
 use self::mechanism::Mechanism;
 use self::places::Editions;
@@ -391,6 +397,9 @@ impl Lease {
         only_open: bool,
     ) -> Result<(), Error> {
         let (closed_until_us, is_closed_longer) = self.close_longer(slots);
+        let remaining_us = deadline_us.saturating_sub(now_us);
+        let spared_us = remaining_us - self.enforcer().timeout_us(remaining_us);
+        let deadline_us = deadline_us - spared_us;
         let to = Extension { deadline_us, closed_until_us, is_closed_longer };
         let is_nftables = matches!(self.mechanism, Mechanism::Nftables(_));
         let subjects = if is_nftables { self.subjects_of(slots) } else { Vec::new() };
@@ -399,10 +408,10 @@ impl Lease {
                 for slot in slots {
                     let Some(term) = self.terms.get_mut(*slot) else { continue };
                     term.written_us = if now_us < term.until_us {
-                        records.extend(*slot, term.written_us, (deadline_us, term.span_us))
+                        let span_us = term.span_us.saturating_sub(spared_us);
+                        records.extend(*slot, term.written_us, (deadline_us, span_us))
                     } else {
-                        records.set_time(*slot, Field::Deadline, deadline_us);
-                        deadline_us
+                        records.set_time(*slot, Field::Deadline, deadline_us)
                     };
                 }
                 Ok(())
@@ -454,6 +463,16 @@ impl Lease {
 }
 
 impl Enforcer {
+    /// Returns the timeout on the kernel's clock after which an address is silent within
+    /// `remaining_us` and the overshoot, however that clock is slewed. It is not less than the
+    /// enforcer can count, unless `remaining_us` is.
+    fn timeout_us(self, remaining_us: u64) -> u64 {
+        let silent = Duration::from_micros(remaining_us.saturating_add(self.overshoot_us()));
+        let timeout_us =
+            clock::despite_slew(silent).as_micros().saturating_sub(self.overshoot_us());
+        timeout_us.max(self.least_us()).min(remaining_us)
+    }
+
     /// Returns the lifetime with which an address is installed, in seconds.
     ///
     /// Where that is the lease, it is not longer than the lease. Else it is the second line, and a
@@ -461,7 +480,7 @@ impl Enforcer {
     /// the address only for so long.
     pub(super) fn lifetime_s(self, deadline_us: u64, now_us: u64) -> u32 {
         let seconds = match self {
-            Self::ValidLifetime => deadline_us.saturating_sub(now_us) / SECOND_US,
+            Self::ValidLifetime => self.timeout_us(deadline_us.saturating_sub(now_us)) / SECOND_US,
             Self::Bpf | Self::Nftables => {
                 deadline_us.saturating_sub(now_us).div_ceil(SECOND_US) + BEYOND_S
             }
@@ -484,6 +503,25 @@ const STEP_US: u64 = SECOND_US / 4;
 mod tests {
     use super::super::nftables;
     use super::*;
+
+    #[test]
+    fn an_address_is_silent_in_time_on_a_clock_that_is_slowed_as_far_as_the_kernel_allows() {
+        for enforcer in Enforcer::ALL {
+            for remaining_us in [1_300_000, 2_100_000, 11_760_000, 600_000_000] {
+                let timeout_us = match enforcer {
+                    Enforcer::ValidLifetime => {
+                        u64::from(enforcer.lifetime_s(remaining_us, 0)) * SECOND_US
+                    }
+                    Enforcer::Bpf | Enforcer::Nftables => enforcer.timeout_us(remaining_us),
+                };
+                let silent_us = (timeout_us + enforcer.overshoot_us()) * 10 / 9;
+                assert!(
+                    timeout_us > 0 && silent_us <= remaining_us + enforcer.overshoot_us(),
+                    "{enforcer:?} {remaining_us}"
+                );
+            }
+        }
+    }
 
     #[test]
     fn nftables_may_be_two_ticks_late_and_the_most_exact_comes_first() {

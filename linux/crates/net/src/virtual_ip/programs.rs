@@ -7,6 +7,8 @@ use std::ffi::CStr;
 use std::net::IpAddr;
 use std::os::fd::OwnedFd;
 
+use lifesign_core::time::Instant;
+use lifesign_os::clock;
 use lifesign_os::sys::bpf as sys;
 use lifesign_os::sys::shared::SharedWords;
 use nix::errno::Errno;
@@ -37,17 +39,27 @@ impl Records {
         Ok(Self { words, map })
     }
 
-    /// Sets a time of the subject in `place`, in microseconds of `CLOCK_BOOTTIME`: one store.
-    pub(super) fn set_time(&self, place: usize, field: Field, time_us: u64) {
-        self.set(place, field, time_us.saturating_mul(1000));
+    /// Sets a time of the subject in `place`, in microseconds of [`clock::now`]: one store. Returns
+    /// the same on the kernel's clock.
+    pub(super) fn set_time(&self, place: usize, field: Field, time_us: u64) -> u64 {
+        let kernel_us = clock::to_kernel_us(Instant::from_micros(time_us));
+        self.set(place, field, kernel_us.saturating_mul(1000));
+        kernel_us
     }
 
     pub(super) fn set(&self, place: usize, field: Field, value: u64) {
         self.words.store(field.of(place), value);
     }
 
-    /// Moves the deadline of the subject in `place`, as [`word::extend`] does.
-    pub(crate) fn extend(&self, place: usize, written_us: u64, to: (u64, u64)) -> u64 {
+    /// Moves the deadline of the subject in `place`, as [`word::extend`] does. `written_us` and
+    /// the result are on the kernel's clock.
+    pub(crate) fn extend(
+        &self,
+        place: usize,
+        written_us: u64,
+        (deadline_us, span_us): (u64, u64),
+    ) -> u64 {
+        let to = (clock::to_kernel_us(Instant::from_micros(deadline_us)), span_us);
         let deadline = self.words.word(Field::Deadline.of(place));
         deadline.map_or(written_us, |deadline| word::extend(deadline, written_us, to))
     }

@@ -18,11 +18,8 @@ use super::line::LineCheck;
 use super::watchdog;
 use crate::import::cluster::is_stand_in;
 
-/// No clock is more exact than this, in millionths: even ntpd slews a clock by 500 (adjtimex(2)),
-/// and the error of a quartz is 100.
-const HONEST_CLOCK_ERROR: u32 = 600;
-/// The same with the default `maxslewrate` of chrony, which is a twelfth (chrony.conf(5)).
-const CHRONY_CLOCK_ERROR: u32 = 83_434;
+/// The error of a quartz, in millionths.
+const HONEST_CLOCK_ERROR: u32 = 100;
 
 /// Returns the warnings for `settings`.
 pub(super) fn warnings(settings: &Config) -> Vec<String> {
@@ -49,9 +46,7 @@ pub(super) fn warnings(settings: &Config) -> Vec<String> {
         warn("one link: its switch or cable is a single point of failure");
     }
     if settings.clock_error < HONEST_CLOCK_ERROR {
-        warn(
-            "clock_error below 0.06 %: NTP may slew a clock by 0.05 % or more; quartz adds 0.01 %",
-        );
+        warn("clock_error below 0.01 %: a quartz can be off by as much");
     }
     if settings.groups.len() > lifesign_host::config::numbers::MOST_GROUPS {
         warn("32 groups: the last one stops for a moment in each change of the configuration");
@@ -342,17 +337,6 @@ fn multicast(settings: &Config) -> impl Iterator<Item = String> {
     })
 }
 
-/// Returns what the time daemons of all members must keep to.
-fn slewing(settings: &Config) -> Option<String> {
-    (settings.clock_error < CHRONY_CLOCK_ERROR).then(|| {
-        format!(
-            "no time daemon puts the rate of a member's clock off by more than {:.2} %; by default \
-             chrony may slew by 8.3 %, so write `maxslewrate 500` in chrony.conf",
-            f64::from(settings.clock_error) / 10_000.0
-        )
-    })
-}
-
 /// Returns assumptions about switches, watchdogs, dongles and clocks, which cannot be checked from
 /// here.
 pub(super) fn assumptions(settings: &Config) -> Vec<String> {
@@ -388,6 +372,5 @@ pub(super) fn assumptions(settings: &Config) -> Vec<String> {
         .chain(disk)
         .chain(multicast(settings))
         .chain(watchdog::assumption(settings))
-        .chain(slewing(settings))
         .collect()
 }

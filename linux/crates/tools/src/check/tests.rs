@@ -35,22 +35,11 @@ group www, guard address, on alpha, beta
 
 assumes: the switches of link lan forward multicast; those with IGMP snooping remember a member \
 for more than a minute (260 s is usual); delivery = \"unicast\" needs neither
-assumes: no time daemon puts the rate of a member's clock off by more than 1.00 %; by default \
-chrony may slew by 8.3 %, so write `maxslewrate 500` in chrony.conf
 
 warning: one link: its switch or cable is a single point of failure
 
 SAFE: no two nodes can answer for one virtual IP";
     assert_eq!(check.to_string(), page.replace("DIGEST", &digest));
-}
-
-#[test]
-fn chrony_is_named_unless_clock_error_covers_its_slewing() {
-    for (clock_error, is_named) in [(83_000, true), (84_000, false)] {
-        let mut settings = example();
-        settings.clock_error = clock_error;
-        assert_eq!(advice::assumptions(&settings).concat().contains("chrony"), is_named);
-    }
 }
 
 #[test]
@@ -110,7 +99,7 @@ fn what_is_not_wise_is_said() {
     };
     assert_eq!(checked(EXAMPLE, Enforcer::Bpf).warnings.len(), 1, "one link");
     warned("votes = 1", "votes = 2", "cannot tie");
-    warned("[[witness]]", "[timing]\nclock_error = \"0.01%\"\n[[witness]]", "clock_error");
+    warned("[[witness]]", "[timing]\nclock_error = \"0.005%\"\n[[witness]]", "clock_error");
     warned("prefer = [\"alpha\", \"beta\"]", "prefer = [\"beta\"]", "can run on only one node");
     let elsewhere = "10.77.0.100/24 is in the subnet of alpha, and no link of beta is";
     warned("beta = \"10.77.0.2\"", "beta = \"10.78.0.2\"", elsewhere);
@@ -174,8 +163,6 @@ assumes: the clock of dongle is accurate to 1.00 %, as every clock must be: a qu
 oscillator of an STM32F405 can be 4 % off, and needs clock_error = \"4%\"
 assumes: dongle has its own power supply, or power from every node: with power from only one \
 node, it dies with that node
-assumes: no time daemon puts the rate of a member's clock off by more than 1.00 %; by default \
-chrony may slew by 8.3 %, so write `maxslewrate 500` in chrony.conf
 
 SAFE";
     assert!(page.contains(expected), "{page}");

@@ -106,6 +106,7 @@ mod tests {
             longest_promise_ms: 10_000,
             strangers: 3,
             scheduling: "real-time (FIFO 50)".to_owned(),
+            alerts: Vec::new(),
             clusters: vec![ClusterReport {
                 name: "web".to_owned(),
                 witness: 1,

@@ -46,6 +46,7 @@ fn quorum_server() -> WitnessReport {
         longest_promise_ms: 10_000,
         strangers: 3,
         scheduling: String::new(),
+        alerts: Vec::new(),
         clusters: vec![ClusterReport {
             name: "web".to_owned(),
             witness: 1,

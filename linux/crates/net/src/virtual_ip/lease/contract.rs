@@ -120,6 +120,23 @@ fn without_authority_the_host_is_silent_on_every_way_in() {
     });
 }
 
+/// This machine's clock is left alone. At the deadline, a slewed one has counted a tenth less.
+#[test]
+fn a_lease_ends_in_time_on_a_clock_that_is_slewed() {
+    play("a_lease_ends_in_time_on_a_clock_that_is_slewed", |site, enforcer| {
+        let (mut addresses, question) = (open(enforcer), questions(&SERVICES[..1], &[80]));
+        site.pin_neighbours();
+        let (now, span) = (clock::now(), Duration::from_millis(8_000));
+        addresses.acquire(0, now + span, now).unwrap();
+        site.expect(&question, Server::Host);
+        sleep_until(now + (span + Duration::from_micros(enforcer.overshoot_us())).scaled(91, 100));
+        if enforcer == Enforcer::ValidLifetime {
+            await_deletion();
+        }
+        site.expect_silence(&question);
+    });
+}
+
 /// The kernel remembers what DNAT has done to a connection, and gives the container's later packets
 /// the service address as their source.
 #[test]
