@@ -15,6 +15,7 @@ mod everywhere;
 mod executor_loss;
 mod failed_stop;
 mod fitness;
+mod former_stamps;
 mod group;
 mod leases;
 mod orders;
@@ -124,6 +125,7 @@ pub struct Node<E> {
     rehearsing: Rehearsing,
     strangers: Strangers,
     reports: Reports,
+    former_stamps: Vec<(GroupName, Stamp)>,
     serial_notes: SerialNotes,
     interfaces: Interfaces,
     fencing: Fencing,
@@ -169,6 +171,7 @@ impl<E: Driven> Node<E> {
             rehearsing: Rehearsing::default(),
             strangers: Strangers::default(),
             reports: Reports::default(),
+            former_stamps: Vec::new(),
             serial_notes: SerialNotes::default(),
             fencing: Fencing::new(boot, start.tested_lines),
             unfencing: Unfencing::default(),
@@ -398,6 +401,7 @@ impl<E: Driven> Node<E> {
 
     fn configure(&mut self, mut config: Config) {
         let me = self.me();
+        let stamps = self.stamps();
         let mut groups = core::mem::take(&mut config.groups);
         // A group that has gone may still have something to stop.
         groups.resize_with(groups.len().max(self.groups.len()), Default::default);
@@ -405,6 +409,7 @@ impl<E: Driven> Node<E> {
         for ((id, group), new) in GroupId::all().zip(&mut self.groups).zip(groups) {
             group.configure(id, new, me, &mut self.out, self.now);
         }
+        self.take_in_stamps(&stamps);
         self.fencing.configure(&self.config, &config);
         self.configure_quorum_disk(&config);
         self.config = config;

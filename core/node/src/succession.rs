@@ -1,10 +1,16 @@
 //! By what right a replica may be promoted, or for whom its group waits.
 
 use lifesign_core::engine::Right;
+use lifesign_core::floor::Mark;
 use lifesign_core::node::{NodeId, NodeSet};
 
-use crate::replication::{Peer, Report};
+use crate::config::ReplicaConfig;
+use crate::replication::{Data, Peer, Report};
 use crate::stamp::Source;
+use crate::timeline;
+
+/// The score of a database that has only been initialised, at most.
+const BLANK: u64 = 1;
 
 /// Why a replica that runs is not promoted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -22,22 +28,54 @@ pub enum Bar {
     Behind(NodeId),
     /// The replica of this server is of another database.
     Unrelated(NodeId),
+    /// Its service has a new name, and the former stamps do not show which replica has all writes.
+    #[cfg(feature = "__internal")]
+    Renamed,
+}
+
+#[cfg(feature = "__internal")]
+const RENAMED: Bar = Bar::Renamed;
+#[cfg(not(feature = "__internal"))]
+const RENAMED: Bar = Bar::Stale(NodeSet::EMPTY);
+
+/// What a report leaves out, since it may be about a former name of the service.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Past {
+    /// The floor under the present name.
+    pub(crate) floor: Mark,
+    /// Whether the stamp may be that of another service.
+    pub(crate) is_doubtful: bool,
 }
 
 /// Returns the right of the replica of which this server says `own`.
-pub(crate) fn right(own: &Report, peers: &[Peer<'_>], is_synchronous: bool) -> Result<Right, Bar> {
+pub(crate) fn right(
+    own: &Report,
+    peers: &[Peer<'_>],
+    config: &ReplicaConfig,
+    past: Past,
+) -> Result<Right, Bar> {
     let data = own.data.ok_or(Bar::Unmeasured)?;
     let reports = || peers.iter().filter_map(|peer| Some((peer.server, peer.report?)));
-    let floor = reports().map(|(_, it)| it.floor).fold(own.floor, Ord::max);
     let (mark, source) = own.stamp.unwrap_or_default();
     let is_founding = |it: &Report| it.stamp.unwrap_or_default().1 == Source::Founding;
     let is_founded = !is_founding(own) || reports().any(|(_, it)| !is_founding(it));
-    let all = reports().map(|(_, it)| it).chain([own]);
-    let best_stale = all.filter(|it| !it.reaches(floor)).filter_map(Report::score).max();
+    let is_blank = |report: &Report| {
+        let is_empty = |data: Data| !data.is_intact && data.origin.is_none() && data.score <= BLANK;
+        config.has_score && report.data.is_some_and(is_empty)
+    };
+    // The operator has put other data here, and emptied the rest. The past says nothing of that.
+    let is_replaced = !data.is_intact && peers.iter().all(|peer| peer.report.is_some_and(is_blank));
+    let is_outdated = |report: &Report| {
+        report.stamp.is_some() && is_founding(report) && (is_founded || is_replaced)
+    };
+    let all = || reports().map(|(_, it)| it).chain([own]);
+    let floors = all().filter(|report| !is_outdated(report)).map(|report| report.floor);
+    let floor = floors.fold(past.floor, Ord::max);
+    let best_stale = all().filter(|it| !it.reaches(floor)).filter_map(Report::score).max();
     // Of asynchronous replicas that have all lost something, the best is as good as promised.
     let is_eligible = |it: &Report| {
         let is_void = it.data.is_some_and(|data| !data.is_intact)
-            && (is_synchronous || it.score() < best_stale);
+            && (config.is_synchronous || it.score() < best_stale);
         it.reaches(floor) && !(is_founded && (is_founding(it) || is_void))
     };
     let servers = |is_meant: &dyn Fn(&Peer<'_>) -> bool| -> NodeSet {
@@ -48,7 +86,9 @@ pub(crate) fn right(own: &Report, peers: &[Peer<'_>], is_synchronous: bool) -> R
     } else if is_founded && data.is_intact {
         let mut rivals =
             peers.iter().filter(|it| data.needs_comparison && it.report.is_none_or(is_eligible));
-        return rivals.find_map(|it| objection(it, own)).map_or(Ok(Right::Stamp(mark)), Err);
+        return rivals
+            .find_map(|it| objection(it, own, config))
+            .map_or(Ok(Right::Stamp(mark)), Err);
     }
     // Servers of earlier releases say their scores in the election.
     let silent =
@@ -56,24 +96,44 @@ pub(crate) fn right(own: &Report, peers: &[Peer<'_>], is_synchronous: bool) -> R
     if !silent.is_empty() {
         return Err(Bar::Uncompared(silent));
     }
+    let is_renamed = own.floor > past.floor && !is_founded && !is_replaced;
     for (server, other) in reports() {
         let theirs = other.data.unwrap_or_default();
         let merit = (theirs.is_intact, other.stamp.unwrap_or_default().1);
         let wins_tie = is_founded && is_eligible(other) && merit > (false, source);
+        let [own_score, their_score] = comparable([data.score, theirs.score], config);
         if data.origin.zip(theirs.origin).is_some_and(|(one, other)| one != other) {
             return Err(Bar::Unrelated(server));
-        } else if (theirs.score, wins_tie) > (data.score, false) {
-            return Err(Bar::Behind(server));
+        } else if (their_score, wins_tie) > (own_score, false) {
+            return Err(if is_renamed && !is_eligible(other) {
+                RENAMED
+            } else {
+                Bar::Behind(server)
+            });
         }
+    }
+    // Data without a stamp may be that of a primary which has lost its `state_dir`.
+    let is_unknown = |peer: &Peer<'_>| {
+        let is_unstamped = |report: &Report| report.stamp.is_none() && !peer.is_remote;
+        peer.report
+            .is_some_and(|report| (past.is_doubtful || is_unstamped(report)) && !is_blank(report))
+    };
+    if is_renamed && peers.iter().any(is_unknown) {
+        return Err(RENAMED);
     }
     Ok(if is_founded { Right::Stamp(mark) } else { Right::Founding(mark) })
 }
 
+fn comparable(scores: [u64; 2], config: &ReplicaConfig) -> [u64; 2] {
+    if config.has_timelines { timeline::comparable(scores) } else { scores }
+}
+
 /// Compares two replicas that may both be current.
-fn objection(rival: &Peer<'_>, own: &Report) -> Option<Bar> {
+fn objection(rival: &Peer<'_>, own: &Report, config: &ReplicaConfig) -> Option<Bar> {
     let merit = |it: &Report| Some((it.score()?, it.stamp?.1));
-    match rival.fresh_report().and_then(merit) {
-        None => Some(Bar::Uncompared(NodeSet::EMPTY.with(rival.server))),
-        theirs => (theirs > merit(own)).then_some(Bar::Behind(rival.server)),
-    }
+    let Some(((score, source), own)) = rival.fresh_report().and_then(merit).zip(merit(own)) else {
+        return Some(Bar::Uncompared(NodeSet::EMPTY.with(rival.server)));
+    };
+    let [own_score, score] = comparable([own.0, score], config);
+    ((score, source) > (own_score, own.1)).then_some(Bar::Behind(rival.server))
 }

@@ -116,6 +116,17 @@ impl Database {
         self.log.truncate(self.rows() - count);
     }
 
+    /// Gets writes that nobody has acknowledged, as a primary does that is cut off.
+    pub fn gain_rows(&mut self, count: u64) {
+        self.log.extend((0..count).map(|at| (at, SERVERS)));
+    }
+
+    /// Is put in place by the operator, with the first `count` of its writes.
+    pub fn restore(&mut self, count: usize) {
+        self.log.truncate(count);
+        self.copy += 1;
+    }
+
     /// Returns how many writes it has.
     #[must_use]
     pub const fn rows(&self) -> usize {

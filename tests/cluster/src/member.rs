@@ -60,7 +60,8 @@ pub struct Disk {
     flash: Option<Box<Flash>>,
     /// The floors of a server or a quorum server.
     pub floors: Vec<(GroupName, Mark)>,
-    stamps: Vec<(GroupName, Stamp)>,
+    /// The stamps of its replicas.
+    pub stamps: Vec<(GroupName, Stamp)>,
 }
 
 /// One host.
@@ -108,6 +109,8 @@ pub struct Member {
     pub database: Database,
     /// The hosts of the database's second site, one bit each, from its next start on.
     pub remote: u8,
+    /// Stands for the names of the database's group and service, likewise; 0 if it has no floor.
+    pub floor_name: u32,
     /// Whether the second group avoids the first and checks its replica, likewise.
     pub has_readers: bool,
     /// For how long a failure of the database counts, likewise.
@@ -169,6 +172,7 @@ impl Member {
             mode: None,
             database: Database::default(),
             remote: 0,
+            floor_name: 7,
             has_readers: false,
             failure_window: Duration::ZERO,
             keeps_floors: true,

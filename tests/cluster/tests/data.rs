@@ -2,6 +2,7 @@
 
 mod readers;
 mod remote;
+mod renaming;
 mod upkeep;
 
 use lifesign_cluster_tests::database::{LAG_LIMIT, Mode};

@@ -187,7 +187,6 @@ impl Group {
         }
         let name =
             |it: &GroupConfig| it.replica.and_then(|_| it.services.first()).map(|it| it.name);
-        let stamp = self.stamp().filter(|_| name(&old) == name(new));
         if !self.is_ours || name(&old) != name(new) {
             self.replica = None;
             out.abandon(|_, job| matches!(job, Job::Replica(group, ..) if *group == id));
@@ -195,8 +194,6 @@ impl Group {
         if self.is_ours && new.replica.is_some() {
             self.replica.get_or_insert_default();
         }
-        self.set_stamp(stamp);
-        let new = &self.config;
         let earlier = |new: &ServiceConfig| old.services.iter().position(|it| it.name == new.name);
         self.failures
             .set_limits(new.budget, new.services.iter().map(|it| (it.restarts, earlier(it))));

@@ -112,10 +112,7 @@ impl<E: Driven> Node<E> {
         let objection = group.replica.as_ref().and_then(|replica| replica.objection);
         let mut all: Vec<_> = objection.map(|it| Alert::Objection(id, it)).into_iter().collect();
         all.extend(self.is_overruled(id).then_some(Alert::Overruled(id)));
-        let is_barred = matches!(
-            self.bar(id),
-            Some(Bar::Stale(_) | Bar::Unrelated(_) | Bar::Unfollowed | Bar::Uncompared(_))
-        );
+        let is_barred = !matches!(self.bar(id), None | Some(Bar::Unmeasured | Bar::Behind(_)));
         let waits = is_barred && !self.is_booting() && holder(&self.engine, id).is_none();
         all.extend(waits.then_some(Alert::Barred(id)));
         if config.floor.is_none() {

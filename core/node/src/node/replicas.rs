@@ -5,7 +5,6 @@ use alloc::boxed::Box;
 use alloc::vec::Vec;
 
 use lifesign_core::engine::{Engine, FloorInput, Replicated, Right};
-use lifesign_core::floor::GroupName;
 use lifesign_core::frame::LinkClass;
 use lifesign_core::group::{GroupId, Token};
 use lifesign_core::node::{NodeId, NodeSet};
@@ -20,9 +19,9 @@ use crate::outlook;
 use crate::replica::task::{Found, Task};
 use crate::replica::{Replica, Situation};
 use crate::replication::{Peer, PrimaryReport, Report, Reports, State};
-use crate::stamp::{Source, Stamp};
+use crate::stamp::Source;
 use crate::standing::{ReplicaRole, Standing};
-use crate::succession::{self, Bar};
+use crate::succession::{self, Bar, Past};
 
 /// After so many intervals without a note, the last one is old.
 const FRESH: u64 = 5;
@@ -54,19 +53,6 @@ pub(super) fn peers<'r>(
 }
 
 impl<E: Driven> Node<E> {
-    /// Returns the stamps that belong on the disk.
-    #[must_use]
-    pub fn stamps(&self) -> Vec<(GroupName, Stamp)> {
-        self.groups.iter().filter_map(|it| it.config.replica?.floor.zip(it.stamp())).collect()
-    }
-
-    pub(super) fn take_in_stamps(&mut self, stamps: &[(GroupName, Stamp)]) {
-        for group in &mut self.groups {
-            let name = group.config.replica.and_then(|config| config.floor);
-            group.set_stamp(stamps.iter().find(|it| Some(it.0) == name).map(|it| it.1));
-        }
-    }
-
     pub(super) fn replica(&self, id: GroupId) -> Option<(&Replica, ReplicaConfig)> {
         self.group(id).and_then(|group| group.replica.as_ref().zip(group.config.replica))
     }
@@ -90,6 +76,7 @@ impl<E: Driven> Node<E> {
         self.checkpoint_before_offer(id);
         self.begin_task(id);
         self.lead(id);
+        self.review_former_stamps(id);
         self.bound_loss(id);
         if self.group(id).is_some_and(|it| it.lifecycle.progress() == Progress::Acquiring) {
             self.resume_start(id);
@@ -219,13 +206,19 @@ impl<E: Driven> Node<E> {
         replica.copy.data(&config).ok_or(Bar::Unmeasured)?;
         let Some(own) = self.own_report(id) else { return Ok(Right::None) };
         let is_remote = self.group(id).is_some_and(|it| it.config.remote.contains(self.me()));
+        let past = Past {
+            floor: self.engine.floor(id).map(|floor| floor.highest()).unwrap_or_default(),
+            is_doubtful: self.former(id).is_some_and(|former| former.is_doubtful),
+        };
         match replica.copy.unstamped.filter(|floor| stamp.is_none() && *floor >= own.floor) {
             _ if replica.forced.is_some() => Ok(Right::Forced),
             Some(floor) if !config.is_synchronous => Ok(Right::Founding(floor)),
             _ if self.has_void_stamp(id) => Err(Bar::Stale(NodeSet::EMPTY)),
-            _ => match succession::right(&own, &self.peers(id), config.is_synchronous)? {
+            _ => match succession::right(&own, &self.peers(id), &config, past)? {
                 // The first promotion needs no stamp.
                 Right::Founding(_) if is_remote => Err(Bar::Stale(NodeSet::EMPTY)),
+                // No floor under this name is measured against a former stamp.
+                Right::Founding(_) => Ok(Right::Founding(stamp.unwrap_or_default().mark)),
                 right => Ok(right),
             },
         }
@@ -254,12 +247,14 @@ impl<E: Driven> Node<E> {
     /// Returns how the replica of a group with a floor is.
     pub(super) fn own_report(&self, id: GroupId) -> Option<Report> {
         let (replica, config) = self.replica(id)?;
+        let (former, floor) = (self.former(id), self.engine.floor(id)?.highest());
+        let stamp = replica.copy.stamp.or(former.map(|former| former.stamp));
         Some(Report {
             name: config.floor?,
-            floor: self.engine.floor(id)?.highest(),
-            stamp: replica.copy.stamp.map(|stamp| (stamp.mark, stamp.source)),
+            floor: former.map_or(floor, |former| former.floor),
+            stamp: stamp.map(|stamp| (stamp.mark, stamp.source)),
             is_saved: !replica.copy.is_dirty && !self.saving.has_stamps(),
-            data: replica.copy.data(&config).filter(|_| replica.obstacle().is_none()),
+            data: replica.copy.data_under(stamp, &config).filter(|_| replica.obstacle().is_none()),
             ticket: replica.copy.ticket(&config, self.engine.member().sequence.boot()),
             is_failing: replica.is_failing() || self.is_overruled(id),
             wants_proof: replica.proof_wanted.is_some(),

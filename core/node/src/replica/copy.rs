@@ -1,6 +1,8 @@
 //! The data of one replica: what its commands have said of it, whom it follows, and its stamp.
 
-use lifesign_core::floor::Mark;
+use alloc::vec::Vec;
+
+use lifesign_core::floor::{GroupName, Mark};
 use lifesign_core::group::Token;
 use lifesign_core::node::BootId;
 
@@ -23,19 +25,33 @@ pub(crate) struct DataCopy {
     pub(crate) is_unfollowed: bool,
     /// The floor while it followed a holder of an earlier release, which stamps nobody.
     pub(crate) unstamped: Option<Mark>,
+    /// The names under which it may have been stamped before its service got this one.
+    pub(crate) former_names: Vec<GroupName>,
+    /// Whether those no longer matter.
+    pub(crate) is_settled: bool,
 }
 
 impl DataCopy {
-    fn identity(&self, config: &ReplicaConfig) -> Option<Identity> {
+    pub(crate) fn identity(&self, config: &ReplicaConfig) -> Option<Identity> {
         if config.has_copy { self.identity } else { Some(Identity::default()) }
     }
 
     /// Returns how the data is, if the commands have said so.
     pub(crate) fn data(&self, config: &ReplicaConfig) -> Option<Data> {
+        self.data_under(self.stamp, config)
+    }
+
+    /// Does the same with another stamp.
+    pub(crate) fn data_under(&self, stamp: Option<Stamp>, config: &ReplicaConfig) -> Option<Data> {
         let Identity { copy, origin, needs_comparison } = self.identity(config)?;
         let score = if config.has_score { self.score? } else { 0 };
-        let is_intact = self.stamp.is_some_and(|stamp| stamp.copy == copy && score >= stamp.score);
+        let is_intact = stamp.is_some_and(|stamp| stamp.copy == copy && score >= stamp.score);
         Some(Data { score, origin, is_intact, needs_comparison })
+    }
+
+    /// Returns whether it has been the primary, or has begun to follow one.
+    pub(crate) fn has_taken_part(&self) -> bool {
+        self.follows > 0 || self.stamp.is_some_and(|stamp| stamp.source != Source::Founding)
     }
 
     pub(crate) fn ticket(&self, config: &ReplicaConfig, boot: BootId) -> Option<Ticket> {

@@ -39,6 +39,16 @@ impl Member {
     /// Gives the running node another second site.
     pub fn set_remote(&mut self, remote: u8) {
         self.remote = remote;
+        self.reconfigure();
+    }
+
+    /// Gives the database other names, at once if the node runs.
+    pub fn rename_database(&mut self, floor_name: u32) {
+        self.floor_name = floor_name;
+        self.reconfigure();
+    }
+
+    fn reconfigure(&mut self) {
         let Some(config) = self.server().map(|it| it.config.clone()) else { return };
         let input = Input::Config(self.node_config(&config));
         self.server().into_iter().for_each(|server| server.later(0, input.clone()));
@@ -49,6 +59,10 @@ impl Member {
         let is_remote =
             |it: &NodeId| host_of(config, *it).is_some_and(|it| self.remote >> it & 1 == 1);
         node.groups[0].set_remote(NodeId::all().filter(is_remote).collect());
+        if let Some(replica) = &mut node.groups[0].replica {
+            replica.floor =
+                replica.floor.and((self.floor_name > 0).then(|| self.floor_name.into()));
+        }
         node.groups[0].budget = Budget::new(self.failure_window, 1, 1);
         if let Some(readers) = node.groups.get_mut(1).filter(|_| self.has_readers) {
             let (mut check, database) = (CheckConfig::default(), GroupId::new(0));

@@ -48,6 +48,11 @@ pub(super) fn bar(id: GroupId, node: &Node) -> Option<String> {
             "and the replica on {} are unrelated databases; move the unwanted data away",
             node.settings.name_of(server)
         ),
+        Bar::Renamed => format!(
+            "has a new name, and it is not known which replica has all writes; run `lifesign \
+             takeover {} --lose-data` on the node that was the primary last",
+            node.group_name(id.index())
+        ),
         _ => return None,
     };
     Some(format!("the replica {} here {what}", node.settings.service_name(id, 0)))
