@@ -1,6 +1,7 @@
 //! The agents for replicated data.
 
 pub(crate) mod drbd;
+mod listeners;
 pub(crate) mod postgres;
 pub(crate) mod redis;
 

@@ -88,6 +88,11 @@ impl Request {
         variable(HOLDER).is_ok_and(|holder| holder == self.node)
     }
 
+    /// Returns the address of the holder, if that is another node.
+    pub(crate) fn holder_address(&self) -> Option<IpAddr> {
+        self.address_of(&variable(HOLDER).ok().filter(|holder| *holder != self.node)?).ok()
+    }
+
     /// Returns the server to `follow`.
     pub(crate) fn promoted(&self) -> Result<String, RequestError> {
         variable("LIFESIGN_PROMOTED")

@@ -176,9 +176,9 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "foreign-receiver-acknowledges",
         "No standby is current while another WAL receiver has its name.",
         &[Change {
-            file: "linux/crates/agents/src/database/postgres/readback.rs",
-            find: "name.to_ascii_lowercase().starts_with(STANDBY_PREFIX)",
-            replace: "name.starts_with(STANDBY_PREFIX)",
+            file: "linux/crates/agents/src/database/postgres/senders.rs",
+            find: "next().to_ascii_lowercase()",
+            replace: "next().to_owned()",
         }],
     ),
     caught(

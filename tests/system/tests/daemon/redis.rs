@@ -338,3 +338,102 @@ fn valkey_is_found_by_the_name_of_its_program() {
         }
     });
 }
+
+fn until(trial: &mut Trial, what: &str, mut condition: impl FnMut(&mut Trial) -> bool) {
+    let end = Instant::now() + Duration::from_secs(60);
+    while !condition(trial) {
+        assert!(Instant::now() < end, "{what}: {}", trial.ask("alpha", &["status"]));
+        trial::pause(100);
+    }
+}
+
+/// Starts another Redis on beta as `user`. It needs no directory of its own.
+fn start_stranger(trial: &mut Trial, user: &str, options: &str) {
+    let plain = "--dir / --daemonize yes --protected-mode no --repl-diskless-load swapdb";
+    trial.run_on("beta", &format!("setpriv --reuid {user} redis-server {plain} {options}"));
+    until(trial, "it runs", |trial| !servers(trial, "beta").is_empty());
+}
+
+#[test]
+fn a_redis_of_another_user_or_directory_is_sent_nothing_and_left_running() {
+    installed([ONE, ""], |trial| {
+        trial.start_all();
+        await_good(trial);
+        for user in ["nobody", "redis"] {
+            trial.stop("beta");
+            signal_redis(trial, "beta", Signal::SIGKILL);
+            until(trial, "it has ended", |trial| servers(trial, "beta").is_empty());
+            start_stranger(trial, user, "");
+            trial.start_again("beta");
+            trial.await_that("it says why", |trial| {
+                trial.alert_says("beta", AlertKind::ReplicaFailed, "port 6379")
+            });
+            let info = trial.said_on("beta", "redis-cli info everything");
+            assert!(info.contains("role:master") && !info.contains("cmdstat_auth"), "{info}");
+            assert!(!trial.is_good("alpha"));
+            signal_redis(trial, "beta", Signal::SIGKILL);
+            await_good(trial);
+        }
+    });
+}
+
+#[test]
+fn a_redis_whose_file_was_edited_since_its_start_is_still_known() {
+    installed([ONE, ""], |trial| {
+        trial.start_all();
+        await_good(trial);
+        let (file, before) = (path(trial, "alpha", "etc/redis.conf"), servers(trial, "alpha"));
+        fs::write(&file, fs::read_to_string(&file).unwrap() + "\ndir /var/log/redis\n").unwrap();
+        trial.order("beta", &["takeover", "www"]);
+        assert!(ask(trial, "10.77.0.1", "incr n").starts_with("READONLY"));
+        await_good(trial);
+        assert!(servers(trial, "alpha").iter().any(|id| before.contains(id)));
+    });
+}
+
+#[test]
+fn a_second_replica_on_the_machine_of_the_standby_acknowledges_nothing() {
+    installed([ONE, ""], |trial| {
+        trial.start_all();
+        await_good(trial);
+        ask(trial, SERVICE, "acl setuser backup on nopass +psync +replconf +ping");
+        let login = "--masteruser backup --masterauth any --replica-announce-port 6379";
+        let options = format!("--port 6380 --replicaof 10.77.0.1 6379 {login}");
+        start_stranger(trial, "nobody", &options);
+        until(trial, "both replicate", |trial| {
+            ask(trial, SERVICE, "info replication").matches("state=online").count() == 2
+        });
+        // lifesign's replica is logged out, and comes back only by a `follow`.
+        ask(trial, SERVICE, "acl deluser lifesign-beta");
+        assert_eq!(count(trial), "2");
+        until(trial, "it has followed anew", |trial| {
+            ask(trial, SERVICE, "client list type replica").contains("user=lifesign-beta")
+        });
+        await_good(trial);
+        assert_eq!(ask(trial, "10.77.0.2", "get n"), "2");
+    });
+}
+
+#[test]
+fn a_password_or_a_setting_that_was_undone_is_set_again() {
+    installed([ONE, ""], |trial| {
+        trial.start_all();
+        await_good(trial);
+        ask(trial, "10.77.0.2", "config set replica-read-only no");
+        let mut logged_in = connect(trial).unwrap();
+        for host in ["10.77.0.1", "10.77.0.2"] {
+            assert_eq!(ask(trial, host, "acl setuser default nopass"), "OK");
+        }
+        for host in ["10.77.0.1", "10.77.0.2"] {
+            let read = format!("redis-cli -h {host} get n");
+            until(trial, "it is closed", |trial| {
+                trial.said_on("client", &read).starts_with("NOAUTH")
+            });
+        }
+        until(trial, "its clients log in anew", |_| !is_done(&mut logged_in, "SELECT 0"));
+        until(trial, "the replica takes no writes", |trial| {
+            ask(trial, "10.77.0.2", "config get replica-read-only").ends_with("yes")
+        });
+        await_good(trial);
+    });
+}

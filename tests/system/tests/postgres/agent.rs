@@ -609,3 +609,113 @@ fn a_primary_whose_logins_wait_for_a_lock_is_degraded_and_has_not_failed() {
         assert_eq!(status, 191, "{said}");
     });
 }
+
+/// Starts a receiver on `node` with the name and the password of beta's standby.
+fn start_namesake(site: &mut Site, node: &str) {
+    let password = site.shell("beta", &format!("cut -d: -f5 {DATA}.lifesign/password"));
+    site.shell(
+        node,
+        &format!(
+            "mkdir -p /run/wal; PGAPPNAME=lifesign_beta PGPASSWORD={password} setsid -f \
+             /usr/lib/postgresql/15/bin/pg_receivewal --synchronous -D /run/wal -h 10.77.0.1 \
+             -U lifesign_replication </dev/null >/dev/null 2>&1"
+        ),
+    );
+    await_senders(site, "2");
+}
+
+fn await_senders(site: &mut Site, count: &str) {
+    let query = "SELECT count(*) FROM pg_stat_replication WHERE state = 'streaming'";
+    site.await_that("so many stream", |site| site.sql("alpha", query) == count);
+}
+
+#[test]
+fn a_replaced_machine_is_shut_out_once_its_successor_streams() {
+    installed(3, |site| {
+        site.shell("alpha", &format!("echo host replication all all trust >>{CONFIG}/pg_hba.conf"));
+        begin(site);
+        run(site, "beta", "follow");
+        start_namesake(site, "gamma");
+        assert_eq!(attempt(site, "alpha", "caught_up", "beta").0, 1);
+        assert_eq!(attempt(site, "alpha", "wait_for", "").0, 0);
+        await_senders(site, "1");
+        run(site, "beta", "follow");
+        run(site, "alpha", "caught_up");
+        run(site, "beta", "stop");
+        run(site, "alpha", "wait_for");
+        let login = "psql 'host=10.77.0.1 user=lifesign_replication replication=true' -wc ''";
+        assert!(site.shell("gamma", &format!("{login} 2>&1 || true")).contains("rejects"));
+        assert_eq!(attempt(site, "alpha", "caught_up", "beta").0, 7);
+    });
+}
+
+#[test]
+fn a_namesake_at_the_address_of_a_standby_does_not_count_when_it_is_left_alone() {
+    installed(2, |site| {
+        begin(site);
+        run(site, "beta", "follow");
+        start_namesake(site, "beta");
+        assert_eq!(attempt(site, "alpha", "caught_up", "beta").0, 1);
+        assert_eq!(attempt(site, "alpha", "monitor", "").0, 191);
+        run(site, "beta", "stop");
+        await_senders(site, "1");
+        assert_eq!(attempt(site, "alpha", "caught_up", "beta").0, 7);
+    });
+}
+
+#[test]
+fn a_standby_that_receives_nothing_says_so_and_its_password_is_set_again() {
+    installed(2, |site| {
+        begin(site);
+        run(site, "beta", "follow");
+        let monitor =
+            |site: &mut Site| attempt(site, "beta", "monitor", "alpha LIFESIGN_HOLDER=alpha").0;
+        assert_eq!(monitor(site), 0);
+        site.sql(
+            "alpha",
+            "ALTER ROLE lifesign_replication PASSWORD 'other'; \
+             SELECT pg_terminate_backend(pid, 5000) FROM pg_stat_replication",
+        );
+        site.await_that("it says so", |site| monitor(site) == 190);
+        assert_eq!(attempt(site, "alpha", "wait_for", "").0, 0);
+        site.await_that("it streams again", |site| monitor(site) == 0);
+    });
+}
+
+#[test]
+fn another_program_on_the_port_or_at_the_socket_is_named_and_not_spoken_to() {
+    installed(2, |site| {
+        let listen = |site: &mut Site, family: &str, address: &str| {
+            let script = format!(
+                "import socket, time; s = socket.socket(socket.{family}); s.bind({address}); \
+                 s.listen(); print(flush=True); s.accept(); open('/run/spoken', 'w'); time.sleep(999)"
+            );
+            site.shell("beta", &format!("setsid -f python3 -c \"{script}\" 2>&1 | head -1"));
+        };
+        listen(site, "AF_INET", "('0.0.0.0', 5432)");
+        expect_refusal(site, "beta", "start", "port 5432");
+        expect_refusal(site, "beta", "validate-all", "port 5432");
+        site.signal("beta", "socket.socket", Signal::SIGKILL);
+        site.await_that("it has ended", |site| site.processes("beta", "socket.socket").is_empty());
+        run(site, "beta", "start");
+        site.shell("beta", "rm /run/postgresql/.s.PGSQL.5432");
+        listen(site, "AF_UNIX", "'/var/run/postgresql/.s.PGSQL.5432'");
+        expect_refusal(site, "beta", "monitor", ".s.PGSQL.5432");
+        site.shell("beta", "test ! -e /run/spoken");
+    });
+}
+
+#[test]
+fn a_later_timeline_has_the_larger_score_however_much_the_old_primary_has_written() {
+    installed(2, |site| {
+        begin(site);
+        run(site, "beta", "follow");
+        promote(site, "beta");
+        site.sql("alpha", "INSERT INTO rows SELECT generate_series(1, 100000)");
+        let [old, new] = ["alpha", "beta"].map(|node| {
+            run(site, node, "demote");
+            run(site, node, "score").parse::<u64>().unwrap()
+        });
+        assert!(old < new, "{old} {new}");
+    });
+}

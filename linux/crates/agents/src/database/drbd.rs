@@ -55,7 +55,7 @@ pub(crate) fn run(operation: Operation, request: &Request) -> Result<Reply, Erro
             return Ok(Reply::code(ocf::UNIMPLEMENTED));
         }
         (_, None) => return Ok(Reply::code(ocf::NOT_RUNNING)),
-        (Operation::Monitor, Some(status)) => return monitor(resource, &status),
+        (Operation::Monitor, Some(status)) => return monitor(resource, &status, request),
         (Operation::Score, Some(status)) => {
             return Ok(Reply::text(score(resource, &status)?.to_string()));
         }
@@ -108,7 +108,7 @@ fn check_startable(name: &str, request: &Request) -> Result<(), Error> {
     }
 }
 
-fn monitor(resource: &Resource<'_>, status: &Status) -> Result<Reply, Error> {
+fn monitor(resource: &Resource<'_>, status: &Status, request: &Request) -> Result<Reply, Error> {
     notice_failed_disk(resource, status)?;
     match (status.disk, status.is_primary) {
         (Disk::Missing, true) => {
@@ -116,6 +116,12 @@ fn monitor(resource: &Resource<'_>, status: &Status) -> Result<Reply, Error> {
         }
         (Disk::Missing, false) => Err(Error::Diskless),
         (_, true) => Ok(Reply::code(ocf::PROMOTED)),
+        // The primary takes one peer, which may be another machine with this one's address.
+        (_, false)
+            if status.link == Link::Connecting && request.is_held() && !request.is_holder() =>
+        {
+            Ok(Reply { code: ocf::DEGRADED, text: Error::Unreachable.to_string() })
+        }
         (_, false) => Ok(Reply::DONE),
     }
 }

@@ -11,6 +11,8 @@
 //! | `volumes` | whether the data is mounted |
 //! | `processes` | finding and ending the server's processes |
 //! | `server` | `start`, `stop`, `demote` and `monitor` |
+//! | `sockets` | whether its port and its socket are its own |
+//! | `senders` | which WAL sender is that of a node |
 //! | `session` | SQL through `psql` |
 //! | `access` | the role and the rules that admit the other servers |
 //! | `replay` | the wait for the received WAL before a promotion |
@@ -45,9 +47,11 @@ mod processes;
 mod readback;
 mod replace;
 mod replay;
+mod senders;
 mod server;
 mod session;
 mod slots;
+mod sockets;
 mod source;
 mod validation;
 mod volumes;
@@ -56,6 +60,7 @@ mod warning;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
+use lifesign_node::timeline;
 use nix::unistd::geteuid;
 
 use self::data::Control;
@@ -145,7 +150,7 @@ fn carry_out(
     Ok(Reply::DONE)
 }
 
-/// Returns the end of the WAL that is on disk. A pristine database beats only none at all.
+/// Returns the timeline and the end of the WAL that is on disk. A pristine database beats only none at all.
 fn score(instance: &Instance, request: &Request) -> Result<u64> {
     const POSITION: &str = "SELECT CASE WHEN pg_is_in_recovery() \
         THEN greatest(pg_last_wal_receive_lsn(), pg_last_wal_replay_lsn()) \
@@ -155,13 +160,15 @@ fn score(instance: &Instance, request: &Request) -> Result<u64> {
     } else if data::is_pristine(instance)? {
         return Ok(1);
     }
+    let score =
+        |position| Ok(timeline::score(history::written_timeline(&instance.data)?, position));
     if server::await_ready(instance, request.deadline(60))? {
-        return Session::local(instance)?.value(POSITION);
+        return score(Session::local(instance)?.value(POSITION)?);
     }
     // A standby that lacks a full list of running transactions takes no queries, however long it
     // waits. It can be promoted all the same.
     let control = Control::read(instance)?;
-    if control.is_standby() { control.position() } else { Err(Error::Recovering) }
+    if control.is_standby() { score(control.position()?) } else { Err(Error::Recovering) }
 }
 
 /// Returns whether `is_so` has said yes by the deadline.

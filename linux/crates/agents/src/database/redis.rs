@@ -6,7 +6,9 @@ mod client;
 mod config;
 mod error;
 mod follow;
+mod owner;
 mod server;
+mod settings;
 mod spare;
 mod state;
 mod validation;
@@ -40,7 +42,7 @@ pub(crate) fn run(operation: Operation, request: &Request) -> Result<Reply, Erro
         Operation::Monitor => return Ok(monitor(&config, local(), request)),
         Operation::Score => return Ok(Reply::text(State::ask(&mut local()?)?.score().to_string())),
         Operation::Copy => return Ok(Reply::text(State::ask(&mut local()?)?.copy())),
-        Operation::CaughtUp => return caught_up(&mut local()?, request),
+        Operation::CaughtUp => return caught_up(&config, &mut local()?, request),
         Operation::WaitFor | Operation::Checkpoint | Operation::Discard | Operation::AddPath => {
             return Ok(Reply::code(ocf::UNIMPLEMENTED));
         }
@@ -69,7 +71,12 @@ fn monitor(config: &Config, client: Result<Client, Error>, request: &Request) ->
                 (Some(it), false) => Reply { code: ocf::DEGRADED_PROMOTED, text: it.to_string() },
             }
         }
-        Err(error) if error.is_nobody_there() && server::processes(config).is_empty() => {
+        // Then the start is tried, whose failure is the alert.
+        Err(Error::Foreign { .. }) => Reply::code(ocf::NOT_RUNNING),
+        Err(error)
+            if error.is_nobody_there()
+                && !owner::processes(config).is_ok_and(|all| !all.is_empty()) =>
+        {
             Reply::code(ocf::NOT_RUNNING)
         }
         // It serves the clients that it has. Without a spare connection its role cannot be asked.
@@ -83,6 +90,8 @@ fn monitor(config: &Config, client: Result<Client, Error>, request: &Request) ->
 
 /// Sees to the connections of a Redis that answers, and returns what is wrong with it.
 fn tend(config: &Config, mut client: Client, info: &Info, request: &Request) -> Option<Error> {
+    // Without a holder, the Redis may be one that lifesign has not adopted.
+    let unset = request.is_held().then(|| settings::configure(config, &mut client).err()).flatten();
     if !client.is_spare {
         let _next_time = spare::provide(config, request);
     } else if request.is_holder() {
@@ -91,6 +100,9 @@ fn tend(config: &Config, mut client: Client, info: &Info, request: &Request) -> 
     // The field is there only while the setting is in force.
     let needs_replicas = !info.text("min_slaves_good_slaves").is_empty();
     let warning = client.disk_error().or_else(|| needs_replicas.then_some(Error::NeedsReplicas));
+    let is_cut_off = info.text("master_link_status") == "down"
+        && request.holder_address().is_some_and(|ip| info.text("master_host").parse() == Ok(ip));
+    let warning = unset.or(warning).or(is_cut_off.then_some(Error::NotReceiving));
     warning.or_else(|| client.is_spare.then_some(Error::NoConnections))
 }
 
@@ -102,7 +114,7 @@ fn store_score(config: &Config) -> Result<(), Error> {
 }
 
 fn promote(config: &Config, client: &mut Client) -> Result<(), Error> {
-    server::configure(config, client)?;
+    settings::configure(config, client)?;
     let state = State::ask(client)?;
     client.call(&["REPLICAOF", "NO", "ONE"])?;
     state.mark(client)
@@ -115,18 +127,20 @@ fn demote(config: &Config, request: &Request) {
     }
 }
 
-fn caught_up(client: &mut Client, request: &Request) -> Result<Reply, Error> {
-    let address = request.address_of(&request.replicas()?.concat())?;
+fn caught_up(config: &Config, client: &mut Client, request: &Request) -> Result<Reply, Error> {
+    let node = request.replicas()?.concat();
+    let address = request.address_of(&node)?;
     let written = client.info()?.number("master_repl_offset");
     // To wait for more replicas than there are makes Redis ask each for its offset at once.
     client.call(&["WAIT", "1000", "1"])?;
     let until = Instant::now() + CONFIRMATION;
     loop {
         let info = client.info()?;
-        if info.replicas(address).next().is_none() {
+        // Any replica can announce that address, and the list does not show their users.
+        let least = info.replicas(address, config).min();
+        let (Some(confirmed), true) = (least, client.has_replica_of(&node)?) else {
             return Ok(Reply { code: ocf::NOT_RUNNING, text: "it is not connected".to_owned() });
-        }
-        let confirmed = info.replicas(address).flatten().max();
+        };
         let has_all = confirmed >= Some(written);
         if has_all || Instant::now() >= until {
             return Ok(Reply::positions(has_all, written, confirmed.unwrap_or_default()));
@@ -134,3 +148,6 @@ fn caught_up(client: &mut Client, request: &Request) -> Result<Reply, Error> {
         thread::sleep(POLL);
     }
 }
+
+#[cfg(test)]
+mod tests;

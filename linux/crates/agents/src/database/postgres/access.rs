@@ -9,6 +9,7 @@ use sha2::{Digest, Sha256};
 
 use super::error::Result;
 use super::instance::Instance;
+use super::senders::Senders;
 use super::session::Session;
 use super::{Request, files, processes};
 
@@ -39,13 +40,17 @@ pub(super) fn rules_file(instance: &Instance) -> PathBuf {
     instance.config.get("hba_file").map_or_else(default, PathBuf::from)
 }
 
-/// Returns what `pg_hba.conf` should have. The first rule that matches counts, so ours lead.
-pub(super) fn rules(instance: &Instance, request: &Request) -> Result<Vec<u8>> {
+/// Returns what `pg_hba.conf` should have. The first rule that matches counts, so ours lead. If
+/// it `is_closed`, no rule of the user admits our role from other addresses.
+pub(super) fn rules(instance: &Instance, request: &Request, is_closed: bool) -> Result<Vec<u8>> {
     let mut text = Vec::new();
     for (_, ip) in request.servers()? {
         let bits = if ip.is_ipv4() { 32 } else { 128 };
         let rule = format!("host replication,postgres {ROLE} {ip}/{bits} scram-sha-256 {MARK}\n");
         text.extend(rule.bytes());
+    }
+    if is_closed {
+        text.extend(format!("host replication,postgres {ROLE} all reject {MARK}\n").bytes());
     }
     text.extend(files::without_lines(&rules_file(instance), |it| it.trim_end().ends_with(MARK))?);
     Ok(text)
@@ -78,10 +83,12 @@ pub(super) fn admit(
     {
         session.ask(&format!("GRANT EXECUTE ON FUNCTION {SNAPSHOT} TO {ROLE}"))?;
     }
-    if files::write(&rules_file(instance), rules(instance, request)?)? {
+    let (senders, servers) = (Senders::ask(session)?, request.servers()?);
+    let is_closed = senders.are_all_direct(&request.node, &instance.own, &servers)?;
+    if files::write(&rules_file(instance), rules(instance, request, is_closed)?)? {
         processes::reload(instance)?;
     }
-    Ok(())
+    if is_closed { senders.end_strangers(session, &servers) } else { Ok(()) }
 }
 
 /// Returns what the server keeps of a password (RFC 5802), so that no statement has the password.

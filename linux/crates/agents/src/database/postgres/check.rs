@@ -46,7 +46,8 @@ pub(super) fn check(instance: &Instance, request: &Request) -> Result<String> {
     }
     let file = rules_file(instance);
     let directory = file.with_file_name("");
-    if fs::read(&file).ok() != Some(rules(instance, request)?)
+    let wanted = [rules(instance, request, false)?, rules(instance, request, true)?];
+    if !fs::read(&file).is_ok_and(|text| wanted.contains(&text))
         && access(&directory, AccessFlags::W_OK).is_err()
     {
         let directory = directory.display();

@@ -31,6 +31,8 @@ pub(crate) enum Error {
     Ended { said: String },
     Down,
     Foreign,
+    ForeignPort { port: u16, user: u32 },
+    ForeignSocket(PathBuf),
     Silent,
     Unkillable,
     Recovering,
@@ -77,6 +79,13 @@ impl fmt::Display for Error {
             Self::Ended { said } => write!(f, "PostgreSQL has ended: {said}"),
             Self::Down => f.write_str("PostgreSQL does not run"),
             Self::Foreign => f.write_str("PostgreSQL was not started by lifesign"),
+            Self::ForeignPort { port, user } => {
+                write!(
+                    f,
+                    "port {port} belongs to a program of user {user} that is not this PostgreSQL"
+                )
+            }
+            Self::ForeignSocket(path) => write!(f, "another program listens at {}", path.display()),
             Self::Silent => f.write_str("PostgreSQL does not answer"),
             Self::Unkillable => f.write_str("processes of PostgreSQL have outlived SIGKILL"),
             Self::Recovering => f.write_str("PostgreSQL is still replaying its WAL"),
@@ -130,10 +139,13 @@ impl Error {
                 "install the same major version"
             }
             Self::NoReplication => "restore their defaults, and start PostgreSQL once by hand",
+            Self::ForeignPort { .. } | Self::ForeignSocket(_) => {
+                "stop that program, or give it another port"
+            }
             Self::NotForced(_) => "lifesign restarts it, except in maintenance",
             Self::Namesake { .. } => {
                 "its receiver can acknowledge commits in the replica's place, so find it in \
-                 pg_stat_replication and give it another application_name"
+                 pg_stat_replication, and stop it or give it another application_name"
             }
             Self::Paused => "run `SELECT pg_wal_replay_resume()` here",
             Self::NotInForce => "see PostgreSQL's log",

@@ -46,6 +46,9 @@ pub(super) fn warning(
         all.push(differences(session, primary, VITAL)?);
         // This may use up the time of both sessions.
         all.push(archive::probe(instance, primary, request.deadline(70))?);
+    } else if let Some(ip) = request.holder_address() {
+        let is_told = format!("starts_with(current_setting('primary_conninfo'), 'host={ip} ')");
+        all.insert(0, session.is(&is_told)?.then_some(Warning::NotReceiving));
     }
     all.push((!pending.is_empty()).then_some(Warning::RestartPending(pending)));
     all.push(postmaster.is_replaced().then_some(Warning::ProgramReplaced));

@@ -114,6 +114,15 @@ fn history_files(instance: &Instance) -> Result<Vec<(u32, PathBuf)>> {
     Ok(files::entries(&instance.data.join("pg_wal"))?.into_iter().filter_map(numbered).collect())
 }
 
+/// Returns the latest timeline of which there is WAL here. A history file alone proves nothing: a
+/// standby fetches it even from a primary that it cannot follow.
+pub(super) fn written_timeline(data: &Path) -> Result<u32> {
+    let all = files::entries(&data.join("pg_wal"))?;
+    let segments = all.iter().map(|path| files::name(path)).filter(|name| name.len() == 24);
+    let timeline = |name: &str| u32::try_from(u128::from_str_radix(name, 16).ok()? >> 64).ok();
+    Ok(segments.filter_map(timeline).max().unwrap_or(1))
+}
+
 fn is_placeholder(path: &Path) -> bool {
     files::text(path).is_ok_and(|it| it == PLACEHOLDER)
 }
@@ -173,6 +182,16 @@ mod tests {
             let later = history.later_in_archive(|name| Ok(archive.contains(&name)));
             assert_eq!(later.unwrap(), archive[from..]);
         }
+    }
+
+    #[test]
+    fn a_timeline_counts_once_there_is_wal_of_it() {
+        let folder = lifesign_test_runner::files::Folder::new("timelines");
+        std::fs::create_dir(folder.path.join("pg_wal")).unwrap();
+        for name in ["000000010000000700000009", "0000000A0000000000000002", "0000000B.history"] {
+            files::write(&folder.path.join("pg_wal").join(name), "").unwrap();
+        }
+        assert_eq!(written_timeline(&folder.path).unwrap(), 10);
     }
 
     #[test]

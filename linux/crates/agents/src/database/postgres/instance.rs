@@ -129,6 +129,11 @@ impl Instance {
             .map_err(|_| Error::NotOwner(name.clone()))
     }
 
+    /// Returns the name that others find for the owner's number, which may have several.
+    pub(super) fn owner_name(&self) -> String {
+        User::from_uid(self.owner.uid).ok().flatten().map(|user| user.name).unwrap_or_default()
+    }
+
     pub(super) fn port(&self) -> u16 {
         self.config.number("port").unwrap_or(5432)
     }

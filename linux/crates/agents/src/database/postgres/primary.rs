@@ -5,14 +5,15 @@ use std::time::Instant;
 use super::data::{self, Control};
 use super::error::{Error, Result};
 use super::instance::Instance;
-use super::overlay::{self, Mode, PROMOTED, standby_name};
+use super::overlay::{self, Mode, PROMOTED};
 use super::processes::{self, Postmaster};
 use super::replay::{self, END_READERS, RECEIVED, REPLAYED};
+use super::senders::Senders;
 use super::server::{self, WAITING};
 use super::session::Session;
 use super::{
     Reply, Request, access, archive, files, in_seconds, ocf, poll, poll_while_advancing, readback,
-    slots,
+    slots, sockets,
 };
 
 /// A transaction that writes WAL, and leaves nothing.
@@ -30,6 +31,7 @@ fn check_managed(instance: &Instance) -> Result<Postmaster> {
 pub(super) fn promote(instance: &Instance, request: &Request) -> Result<()> {
     let postmaster = check_managed(instance)?;
     readback::check_arguments(instance, &postmaster)?;
+    sockets::check_port(instance)?;
     let patience = request.deadline(95).saturating_duration_since(Instant::now());
     // A server that takes no queries has completed no `follow` since its start. It has no recovery
     // target, so the promotion replays all that is on its disk.
@@ -162,17 +164,13 @@ fn open(instance: &Instance, session: &mut Session, nodes: &[String], end: Insta
 
 pub(super) fn caught_up(instance: &Instance, request: &Request) -> Result<Reply> {
     let mut session = Session::local(instance)?;
-    readback::check_receivers(&mut session)?;
-    let goal: u64 = session.value("SELECT pg_current_wal_flush_lsn() - '0/0'")?;
     let node = request.replicas()?.concat();
-    let sender = format!(
-        "pg_stat_replication WHERE application_name = '{}' AND usename = '{}'",
-        standby_name(&node),
-        access::ROLE
-    );
-    if !session.has(&sender)? {
+    let Some(pid) = Senders::ask(&mut session)?.of(&node, &instance.own, &request.servers()?)?
+    else {
         return Ok(Reply { code: ocf::NOT_RUNNING, text: format!("{node} is not connected") });
-    }
+    };
+    let goal: u64 = session.value("SELECT pg_current_wal_flush_lsn() - '0/0'")?;
+    let sender = format!("pg_stat_replication WHERE pid = {pid}");
     let flushed = format!("{sender} AND state = 'streaming' AND flush_lsn - '0/0' >= {goal}");
     let has_all = poll(in_seconds(1).min(request.deadline(80)), || session.has(&flushed))?;
     let replayed = format!("SELECT coalesce(max(replay_lsn - '0/0'), 0) FROM {sender}");

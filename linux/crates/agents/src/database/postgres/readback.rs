@@ -2,11 +2,11 @@
 //!
 //! An earlier release, or a person, may have started it with other arguments.
 
-use super::access::ROLE;
-use super::error::{Error, Result, parse};
-use super::instance::{Instance, STANDBY_PREFIX};
+use super::error::{Error, Result};
+use super::instance::Instance;
 use super::overlay::{self, COMMIT, STRICTER_COMMIT};
 use super::processes::{self, Postmaster};
+use super::senders::Senders;
 use super::session::Session;
 
 /// The sources in `pg_settings` that come from `ALTER ROLE` and `ALTER DATABASE`.
@@ -42,19 +42,10 @@ pub(super) fn warning(session: &mut Session) -> Result<Option<Error>> {
     if !reset.is_empty() {
         return Ok(Some(Error::CommitLowered { reset: reset.replace('\n', " ") }));
     }
-    match check_receivers(session) {
-        Err(namesake @ Error::Namesake { .. }) => return Ok(Some(namesake)),
-        outcome => outcome?,
+    if let Err(namesake) = Senders::ask(session)?.check() {
+        return Ok(Some(namesake));
     }
     Ok(is_paused(session)?.then_some(Error::Paused))
-}
-
-/// Fails if a WAL receiver that is not ours is named like a standby. PostgreSQL would let it
-/// acknowledge commits in the standby's place.
-pub(super) fn check_receivers(session: &mut Session) -> Result<()> {
-    compare_receivers(&session.ask(&format!(
-        "SELECT pid, application_name FROM pg_stat_replication WHERE usename <> '{ROLE}'"
-    ))?)
 }
 
 pub(super) fn is_paused(session: &mut Session) -> Result<bool> {
@@ -84,15 +75,6 @@ fn compare_rows(mut forced: impl Iterator<Item = Setting>, rows: &str) -> Result
             _ => Err(Error::NotForced(name)),
         }
     })
-}
-
-/// PostgreSQL ignores the case of a standby's name.
-fn compare_receivers(rows: &str) -> Result<()> {
-    let mut receivers = rows.lines().filter_map(|row| row.split_once('|'));
-    match receivers.find(|(_, name)| name.to_ascii_lowercase().starts_with(STANDBY_PREFIX)) {
-        Some((pid, _)) => Err(Error::Namesake { pid: parse(pid)? }),
-        None => Ok(()),
-    }
 }
 
 #[cfg(test)]
@@ -135,13 +117,5 @@ mod tests {
             let title = format!("postgres\0--synchronous_commit=on\0{rest}");
             assert_eq!(unforced(compare_arguments(FORCED.into_iter(), &title)), wrong, "{rest}");
         }
-    }
-
-    #[test]
-    fn a_foreign_receiver_with_the_name_of_a_standby_is_noticed() {
-        assert!(compare_receivers("").is_ok());
-        assert!(compare_receivers("7|barman\n8|\n9|not|lifesign_beta").is_ok());
-        let found = compare_receivers("7|barman\n8|Lifesign_beta");
-        assert!(matches!(found, Err(Error::Namesake { pid: 8 })), "{found:?}");
     }
 }

@@ -15,7 +15,8 @@ use super::processes::{self, Postmaster};
 use super::session::Session;
 use super::warning::Warning;
 use super::{
-    Reply, Request, files, health, history, in_seconds, ocf, poll, readback, slots, validation,
+    Reply, Request, files, health, history, in_seconds, ocf, poll, readback, senders, slots,
+    sockets, validation,
 };
 
 /// A file of ours: a replica without data counts as running.
@@ -69,6 +70,7 @@ pub(super) fn shut_down(instance: &Instance) -> Result<()> {
 
 /// Starts the server, and waits only until it can be found.
 pub(super) fn launch(instance: &Instance, mode: Mode<'_>) -> Result<()> {
+    sockets::check_port(instance)?;
     processes::remove_stale_locks(instance)?;
     history::remove_last_placeholders(instance)?;
     keep_standby(instance)?;
@@ -76,6 +78,7 @@ pub(super) fn launch(instance: &Instance, mode: Mode<'_>) -> Result<()> {
         files::rename(&instance.own.join(PROMOTED), &instance.own.join(slots::OF_PRIMARY))?;
     }
     files::remove(&instance.own.join(WAITING))?;
+    files::remove(&instance.own.join(senders::DIRECT))?;
     overlay::write(instance, mode)?;
     spawn(instance, &overlay::raised_capacities(instance)?)
 }
@@ -218,7 +221,7 @@ fn examine(
             Err(error) => return Err(error),
         };
     let mut warning = || {
-        let grave = readback::warning(&mut session)?;
+        let grave = sockets::check_port(instance).err().or(readback::warning(&mut session)?);
         let grave = grave.or(session.is(IS_FULL)?.then_some(Error::NoConnections));
         let other = health::warning(instance, request, (postmaster, &mut session), is_primary);
         let other = other.map_or_else(Some, |it| it.map(Error::Warning));

@@ -14,6 +14,7 @@ use super::config::quoted;
 use super::error::{At, Error, Result, complaint, parse};
 use super::instance::Instance;
 use super::processes::Postmaster;
+use super::sockets;
 
 /// With this option, our statements wait for no standby.
 pub(super) const ALONE: &str = "-c synchronous_commit=local";
@@ -48,8 +49,14 @@ impl Session {
     }
 
     fn local_with(instance: &Instance, options: &str) -> Result<Self> {
-        let Postmaster { host, port, .. } = Postmaster::find(instance).ok_or(Error::Down)?;
-        let connection = format!("host={} port={port} dbname=postgres", quoted(&host));
+        let postmaster = Postmaster::find(instance).ok_or(Error::Down)?;
+        // One that somebody has started with another group does not show its sockets.
+        if postmaster.is_managed(instance) {
+            sockets::check_local(&postmaster)?;
+        }
+        let (host, owner) = (quoted(&postmaster.host), quoted(&instance.owner_name()));
+        let connection =
+            format!("host={host} port={} dbname=postgres requirepeer={owner}", postmaster.port);
         Self::open(
             || instance.tool("psql"),
             &connection,

@@ -14,7 +14,7 @@ use super::instance::Instance;
 use super::processes::Postmaster;
 use super::session::Session;
 use super::warning::Warning;
-use super::{Reply, Request, archive, data, health, ocf, overlay};
+use super::{Reply, Request, archive, data, health, ocf, overlay, sockets};
 use crate::validation::{self, Unbound};
 
 const PROGRAMS: [&str; 7] =
@@ -39,6 +39,10 @@ pub(super) fn validate(instance: &Instance, request: &Request) -> Result<Reply> 
     check_settings(instance)?;
     check_rules_file(instance)?;
     check_disks(instance)?;
+    // A server may be starting or ending meanwhile, and somebody else's hides its sockets.
+    if Postmaster::find(instance).is_none_or(|running| running.is_managed(instance)) {
+        sockets::check_port(instance).or_else(|_| sockets::check_port(instance))?;
+    }
     let running = is_ready().map_or(Ok(()), |it| check_running(instance, &it, request));
     check_bound(instance.config.get("listen_addresses").unwrap_or("*"), request)?;
     match running {

@@ -61,13 +61,29 @@ impl<'f> Found<'f> {
 /// Fails if the data that this node has had is not in its place.
 pub(super) fn check(instance: &Instance, request: &Request) -> Result<()> {
     let Some(file) = request.state_file("volumes") else { return Ok(()) };
-    let read = || {
-        serde_json::from_str(&files::text(&file)?)
-            .map_err(|_| Error::Volume(VolumeError::Damaged { record: file.clone() }))
-    };
-    let record: Option<Record> = file.exists().then(read).transpose()?;
+    let found = Found::read(instance)?;
+    let file = former_file(&file, &request.node, found.directory)?.unwrap_or(file);
+    let record = file.exists().then(|| read(&file)).transpose()?;
     let is_stamped = record.is_none() && request.may_be_stamped();
-    Found::read(instance)?.compare(record.as_ref(), is_stamped, &file)
+    found.compare(record.as_ref(), is_stamped, &file)
+}
+
+fn read(file: &Path) -> Result<Record> {
+    serde_json::from_str(&files::text(file)?)
+        .map_err(|_| Error::Volume(VolumeError::Damaged { record: file.into() }))
+}
+
+/// Returns the record of this `directory` under another group's name, if `file` is missing.
+fn former_file(file: &Path, node: &str, directory: &str) -> Result<Option<PathBuf>> {
+    let Some(folder) = file.parent().filter(|_| !file.exists() && !directory.is_empty()) else {
+        return Ok(None);
+    };
+    let is_it = |path: &PathBuf| {
+        let name = files::name(path).strip_prefix(node).filter(|rest| rest.starts_with('.'));
+        name.is_some_and(|name| name.ends_with(".volumes"))
+            && read(path).is_ok_and(|record| record.directory == directory)
+    };
+    Ok(files::entries(folder)?.into_iter().find(is_it))
 }
 
 /// Records where the data is, if there is any. Only after [`check`] has passed, and as root.
@@ -76,6 +92,9 @@ pub(super) fn record(instance: &Instance, request: &Request) -> Result<()> {
         return Ok(());
     };
     let found = Found::read(instance)?;
+    if let Some(former) = former_file(&file, &request.node, found.directory)? {
+        files::rename(&former, &file)?;
+    }
     let mut places = files::entries(&instance.data.join("pg_tblspc"))?;
     places.extend([instance.data.clone(), instance.data.join("pg_wal")]);
     // Of the mount points above a path, the deepest sorts last.
@@ -123,6 +142,18 @@ mod tests {
         }
         compare(&[ROOT, VOLUME].concat(), true, had, false).unwrap();
         compare(ROOT, true, Some("/a b/earlier"), false).unwrap();
+    }
+
+    #[test]
+    fn a_record_is_found_under_the_former_name_of_its_group() {
+        let folder = lifesign_test_runner::files::Folder::new("volumes");
+        let [old, new] = ["db", "shop"].map(|group| folder.path.join(format!("a.{group}.volumes")));
+        files::write(&old, r#"{"directory":"/main","mount_points":[]}"#).unwrap();
+        let found = |node, directory| former_file(&new, node, directory).unwrap();
+        assert_eq!(
+            [found("a", "/main"), found("a", "/other"), found("b", "/main")],
+            [Some(old), None, None]
+        );
     }
 
     #[test]

@@ -7,6 +7,7 @@ use std::path::PathBuf;
 pub(crate) enum Warning {
     Slow,
     ReadOnly,
+    NotReceiving,
     PrimaryUnasked { said: String },
     ArchiveBehind(usize),
     ArchiveUnshared(String),
@@ -34,6 +35,9 @@ impl fmt::Display for Warning {
         match self {
             Self::Slow => f.write_str("PostgreSQL runs, but is too busy to answer in time"),
             Self::PrimaryUnasked { said } => write!(f, "the primary cannot be asked: {said}"),
+            Self::NotReceiving => {
+                f.write_str("this replica receives nothing from the primary; see PostgreSQL's log")
+            }
             Self::ReadOnly => f.write_str("default_transaction_read_only is on; turn it off"),
             Self::ArchiveUnshared(name) => write!(
                 f,

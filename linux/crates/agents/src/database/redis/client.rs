@@ -4,7 +4,7 @@ use std::io::{self, BufRead, BufReader, Read, Write};
 use std::net::{IpAddr, Ipv4Addr, SocketAddr, TcpStream};
 use std::time::{Duration, Instant};
 
-use super::{Config, Error, spare};
+use super::{Config, Error, owner, spare};
 
 /// What a replica follows that is attached to nobody.
 pub(super) const NOBODY: [&str; 2] = ["127.0.0.1", "0"];
@@ -42,17 +42,36 @@ impl Client {
         let failed = |error| Error::Unreachable(address, error);
         let stream = TcpStream::connect_timeout(&address, limit).map_err(failed)?;
         stream.set_read_timeout(Some(limit)).map_err(failed)?;
+        // Only now: somebody could take the port between a look and the connection.
+        if host == Ipv4Addr::LOCALHOST && owner::processes(config)?.is_empty() {
+            return Err(failed(io::ErrorKind::ConnectionRefused.into()));
+        }
         let mut client =
             Self { stream: BufReader::new(Box::new(stream)), address, is_spare: false };
         if let Some(password) = config.password() {
             // A Redis that has no password yet accepts any in this form.
             client.call(&["AUTH", "default", password])?;
         }
-        match client.call(&["CLIENT", "SETNAME", NAME]) {
-            // Only the admission of a replica at `maxclients` needs that command.
-            Err(Error::Refused(_, said)) if said.starts_with("ERR unknown command") => Ok(client),
-            named => named.map(|_| client),
+        client.call_if_known(&["CLIENT", "SETNAME", NAME]).map(|_| client)
+    }
+
+    /// Calls a command that may have been renamed away.
+    pub(super) fn call_if_known(&mut self, words: &[&str]) -> Result<Option<Vec<String>>, Error> {
+        match self.call(words) {
+            Err(Error::Refused(_, said)) if said.starts_with("ERR unknown command") => Ok(None),
+            answer => answer.map(Some),
         }
+    }
+
+    /// Returns whether just one replica is logged in as the user of `node`. Only its last `follow`
+    /// knows that password.
+    pub(super) fn has_replica_of(&mut self, node: &str) -> Result<bool, Error> {
+        let user = replica_user(node);
+        let Some(list) = self.call_if_known(&["CLIENT", "LIST", "TYPE", "replica"])? else {
+            return Ok(!self.call(&["ACL", "GETUSER", &user])?.is_empty());
+        };
+        let field = format!("user={user}");
+        Ok(list.concat().split_whitespace().filter(|word| *word == field).count() == 1)
     }
 
     /// Returns the strings and numbers of the answer in their order, however they are nested.
@@ -100,6 +119,11 @@ impl Client {
         self.set("replica-read-only", "yes")?;
         self.call(&["REPLICAOF", NOBODY[0], NOBODY[1]]).map(drop)
     }
+}
+
+/// Returns the user as whom the replica of `node` logs in.
+pub(super) fn replica_user(node: &str) -> String {
+    format!("{NAME}-{node}")
 }
 
 /// Returns words as a request or an answer.
@@ -165,12 +189,36 @@ impl Info {
         [(); 2].map(|()| parts.next().and_then(|part| part.parse().ok()).unwrap_or_default())
     }
 
-    /// Returns the offset that each connection from `address` has confirmed, once it has its copy.
-    pub(super) fn replicas(&self, address: IpAddr) -> impl Iterator<Item = Option<u64>> {
-        let start = format!(":ip={address},");
-        self.0.lines().filter(move |line| line.contains(&start)).map(|line| {
+    /// Returns the offset that each replica has confirmed which says that it is the one at `ip`,
+    /// once it has its copy.
+    pub(super) fn replicas(
+        &self,
+        ip: IpAddr,
+        config: &Config,
+    ) -> impl Iterator<Item = Option<u64>> {
+        // Under an earlier release, a replica announces what its file says.
+        let ports = [Some(&*config.port.to_string()), config.value("replica-announce-port")]
+            .map(|port| format!(":ip={ip},port={},", port.unwrap_or_default()));
+        let is_meant = move |line: &&str| ports.iter().any(|start| line.contains(start));
+        self.0.lines().filter(is_meant).map(|line| {
             let offset = line.split(',').find_map(|field| field.strip_prefix("offset="))?;
             offset.parse().ok().filter(|_| line.contains(",state=online,"))
         })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_replica_is_known_by_its_address_and_its_port() {
+        let folder = lifesign_test_runner::files::Folder::new("replicas");
+        let config = Config::of(&folder.path, "port 7");
+        let line = |port, offset| {
+            format!("slave0:ip=10.0.0.2,port={port},state=online,offset={offset},lag=0\r\n")
+        };
+        let info = Info(line(7, 1) + &line(77, 2));
+        assert_eq!(Vec::from_iter(info.replicas("10.0.0.2".parse().unwrap(), &config)), [Some(1)]);
     }
 }

@@ -38,6 +38,8 @@ pub(super) struct Config {
     pub(super) names: &'static Names,
     pub(super) path: PathBuf,
     pub(super) port: u16,
+    /// As whom Redis runs.
+    pub(super) user: String,
     secret: Option<String>,
     /// The last arguments of each directive.
     values: BTreeMap<String, String>,
@@ -55,7 +57,16 @@ impl Config {
         let port = values.get("port").map_or(Some(6379), |port| port.parse().ok());
         let port = port.filter(|port| *port != 0).ok_or_else(|| Error::NoPort(path.clone()))?;
         let secret = env::var(SECRET).ok().map(|it| it.trim_start_matches('\u{feff}').to_owned());
-        Ok(Self { names, path, port, secret, values })
+        let user = request.parameter("user").unwrap_or(names.user).to_owned();
+        Ok(Self { names, path, port, user, secret, values })
+    }
+
+    /// Returns the one with this `text`, which it writes into `folder`.
+    #[cfg(test)]
+    pub(super) fn of(folder: &Path, text: &str) -> Self {
+        let path = folder.join("redis.conf");
+        fs::write(&path, text).unwrap();
+        Self::read(&Request::of(&[format!("config={}", path.display())])).unwrap()
     }
 
     pub(super) fn value(&self, name: &str) -> Option<&str> {

@@ -18,6 +18,12 @@ pub(crate) enum Error {
     NotInstalled(PathBuf),
     NoPort(PathBuf),
     NoPassword,
+    /// Something else than the configured Redis has its port.
+    Foreign {
+        port: u16,
+        user: u32,
+    },
+    NotReceiving,
     /// The configuration file, and what Redis has said of it.
     Rejected(PathBuf, String),
     /// With its log.
@@ -83,6 +89,14 @@ impl fmt::Display for Error {
                 "Redis has no password, so no other host may connect; add `secrets = { \
                  REDISCLI_AUTH = \"/path/of/file\" }`",
             ),
+            Self::Foreign { port, user } => write!(
+                out,
+                "port {port} belongs to a program of user {user} that is not the configured Redis; \
+                 stop that program, or give it another port"
+            ),
+            Self::NotReceiving => {
+                out.write_str("this replica receives nothing from the primary; see Redis's log")
+            }
             Self::Rejected(path, said) => write!(out, "Redis refuses {}: {said}", path.display()),
             Self::Ended(log) => write!(out, "Redis has not started; see {}", log.display()),
             Self::Old(major) => write!(out, "this is Redis {major}; install version 7 or later"),

@@ -5,8 +5,8 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 use std::{fs, io, thread};
 
-use super::client::Info;
-use super::{Client, Config, Error, Request, State, server};
+use super::client::{Info, replica_user};
+use super::{Client, Config, Error, Request, State, settings};
 
 const POLL: Duration = Duration::from_millis(100);
 /// How long the primary may be silent, or not list the replica.
@@ -19,7 +19,7 @@ const KEPT: usize = 3;
 pub(super) fn follow(config: &Config, request: &Request) -> Result<(), Error> {
     let host = request.address_of(&request.promoted()?)?;
     let mut replica = Client::local(config, Instant::now() + LOCAL_PATIENCE)?;
-    server::configure(config, &mut replica)?;
+    settings::configure(config, &mut replica)?;
     let mut primary = connect(host, config)?;
     while replica.info()?.is("loading") {
         request.progress("loading");
@@ -40,7 +40,7 @@ pub(super) fn follow(config: &Config, request: &Request) -> Result<(), Error> {
         set_aside(&mut replica, &own, &folder)?;
     }
     attach([&mut replica, &mut primary], (host, config.port), request)?;
-    let copied = await_copy([&mut replica, &mut primary], &theirs, request);
+    let copied = await_copy([&mut replica, &mut primary], &theirs, config, request);
     if copied.as_ref().is_ok_and(|is_complete| *is_complete) {
         return Ok(());
     }
@@ -72,7 +72,7 @@ fn attach(
     (host, port): (IpAddr, u16),
     request: &Request,
 ) -> Result<(), Error> {
-    let user = format!("lifesign-{}", request.node);
+    let user = replica_user(&request.node);
     let password = replica.call(&["ACL", "GENPASS"])?.concat();
     let rules = ["reset", "on", &format!(">{password}"), "+psync", "+replconf", "+ping"];
     // This also closes an earlier connection, whose offset would be taken for that of the new one.
@@ -81,6 +81,7 @@ fn attach(
     replica.set("masteruser", &user)?;
     replica.set("masterauth", &password)?;
     replica.set("replica-announce-ip", &request.address_of(&request.node)?.to_string())?;
+    replica.set("replica-announce-port", &port.to_string())?;
     replica.call(&["REPLICAOF", &host.to_string(), &port.to_string()]).map(drop)
 }
 
@@ -88,6 +89,7 @@ fn attach(
 fn await_copy(
     [replica, primary]: [&mut Client; 2],
     before: &State,
+    config: &Config,
     request: &Request,
 ) -> Result<bool, Error> {
     let address = request.address_of(&request.node)?;
@@ -105,7 +107,7 @@ fn await_copy(
             seen = Instant::now();
         } else if theirs.number("sync_full") >= too_many || seen.elapsed() > PATIENCE {
             return Ok(false);
-        } else if theirs.replicas(address).next().is_some() {
+        } else if theirs.replicas(address, config).next().is_some() {
             request
                 .progress(&format!("copying, {} MiB", own.number("master_sync_read_bytes") >> 20));
             seen = Instant::now();

@@ -1,7 +1,7 @@
 //! The process of Redis: its start, its settings and its end.
 
 use std::os::unix::fs::chown;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::Command;
 use std::time::{Duration, Instant};
 use std::{fs, thread};
@@ -14,7 +14,9 @@ use nix::sys::signal::Signal;
 use nix::sys::stat::{Mode, umask};
 
 use super::client::{Client, NOBODY};
-use super::config::{Names, REDIS, VALKEY, quoted};
+use super::config::quoted;
+use super::owner::processes;
+use super::settings::configure;
 use super::{Config, Error, POLL, Request};
 
 /// The first with functions, and with replicas that stay through a demotion.
@@ -24,8 +26,8 @@ const OPENING: Duration = Duration::from_secs(10);
 
 pub(super) fn start(config: &Config, request: &Request) -> Result<(), Error> {
     config.check_access()?;
-    if processes(config).is_empty() {
-        launch(config, request)?;
+    if processes(config)?.is_empty() {
+        launch(config)?;
     }
     let (deadline, opened) = (request.deadline(90), Instant::now() + OPENING);
     let ended = || Error::Ended(config.value("logfile").unwrap_or("its log").into());
@@ -43,7 +45,7 @@ pub(super) fn start(config: &Config, request: &Request) -> Result<(), Error> {
     Ok(())
 }
 
-fn launch(config: &Config, request: &Request) -> Result<(), Error> {
+fn launch(config: &Config) -> Result<(), Error> {
     let mut more = format!("\ndaemonize yes\nsupervised no\nreplicaof {}\n", NOBODY.join(" "));
     if let Some(password) = config.password() {
         more += &format!("requirepass {}\n", quoted(password));
@@ -51,7 +53,7 @@ fn launch(config: &Config, request: &Request) -> Result<(), Error> {
     let failed = Error::file(Path::new(config.names.program));
     let mut command = Command::new(config.names.program);
     command.arg(&config.path).arg("-").stdin(stdin(more.as_bytes()).map_err(&failed)?);
-    let user = user(request)?;
+    let user = user(config)?;
     if let Some(user) = &user {
         sys::start_as(&mut command, user.ids(), user.all_groups());
     }
@@ -72,9 +74,8 @@ fn launch(config: &Config, request: &Request) -> Result<(), Error> {
     Err(rejection(config, &String::from_utf8_lossy(&output.stderr)))
 }
 
-pub(super) fn user(request: &Request) -> Result<Option<Identity>, Error> {
-    Identity::find(request.parameter("user").unwrap_or_else(|| Names::find(request).user))
-        .map_err(Error::User)
+pub(super) fn user(config: &Config) -> Result<Option<Identity>, Error> {
+    Identity::find(&config.user).map_err(Error::User)
 }
 
 /// Returns the error for what Redis has `said` of its configuration.
@@ -84,30 +85,9 @@ pub(super) fn rejection(config: &Config, said: &str) -> Error {
     Error::Rejected(config.path.clone(), lines.collect::<Vec<_>>().join(": "))
 }
 
-/// Gives a running Redis what replication needs, whoever has started it.
-pub(super) fn configure(config: &Config, client: &mut Client) -> Result<(), Error> {
-    config.check_access()?;
-    let [major, _] = client.info()?.version();
-    if major < OLDEST {
-        return Err(Error::Old(major));
-    }
-    if let Some(password) = config.password() {
-        // `CONFIG REWRITE` leaves a line for this user that overrides `requirepass`.
-        client.call(&["ACL", "SETUSER", "default", &format!(">{password}")])?;
-    }
-    if config.is_local() {
-        client.set("bind", "* -::*")?;
-    }
-    client.set("replica-read-only", "yes")?;
-    // Else a detached replica does not tell its origin.
-    client.set("replica-serve-stale-data", "yes")?;
-    // Without a backlog the offset stands still.
-    client.set("repl-backlog-ttl", "0")
-}
-
 /// Lets Redis save and end, and kills it at the `deadline`.
 pub(super) fn stop(config: &Config, deadline: Instant) {
-    let running = processes(config);
+    let Ok(running) = processes(config) else { return };
     // A signal makes it wait for replicas that lag, and a command needs the right password.
     let _no_answer =
         Client::local(config, deadline).and_then(|mut it| it.call(&["SHUTDOWN", "NOW"]));
@@ -116,25 +96,4 @@ pub(super) fn stop(config: &Config, deadline: Instant) {
         thread::sleep(POLL);
     }
     table::kill(|process| running.contains(process), |_, _| true);
-}
-
-/// Returns the Redis that listens where this agent connects. A PID file may be stale or shared.
-pub(super) fn processes(config: &Config) -> Vec<Process> {
-    const LISTEN: &str = "0A";
-    let hosts = [0, u32::from_ne_bytes([127, 0, 0, 1])];
-    let ends = hosts.map(|host| format!("{host:08X}:{:04X}", config.port));
-    let all = fs::read_to_string("/proc/self/net/tcp").unwrap_or_default();
-    let listener = |line: &str| match line.split_whitespace().collect::<Vec<_>>()[..] {
-        [_, end, _, LISTEN, _, _, _, _, _, inode, ..] if ends.iter().any(|it| it == end) => {
-            Some(PathBuf::from(format!("socket:[{inode}]")))
-        }
-        _ => None,
-    };
-    let sockets: Vec<_> = all.lines().filter_map(listener).collect();
-    let listens = |process: &Process| {
-        let mut open = process.entries("fd").filter_map(|link| fs::read_link(link).ok());
-        open.any(|file| sockets.contains(&file))
-    };
-    let is_server = |process: &Process| [REDIS, VALKEY].iter().any(|it| process.name == it.program);
-    table::families(|process| is_server(process) && listens(process), |_, _| true)
 }

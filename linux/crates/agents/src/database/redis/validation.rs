@@ -13,7 +13,7 @@ use nix::sys::stat::{Mode, umask};
 use nix::unistd::{User, geteuid};
 
 use super::server::{self, OLDEST};
-use super::{CONFIRMATION, Client, Config, Error, Reply, Request, ocf};
+use super::{CONFIRMATION, Client, Config, Error, Reply, Request, ocf, owner};
 use crate::validation::{self, Unbound};
 
 /// Redis has no dry run, but ends at the first wrong line. If that is this one, it took all others.
@@ -50,18 +50,18 @@ pub(super) fn validate(config: &Config, request: &Request) -> Result<Reply, Erro
 
 fn check(config: &Config, request: &Request) -> Result<Reply, Error> {
     config.check_access()?;
-    let owner =
-        User::from_name(request.parameter("user").unwrap_or(config.names.user)).ok().flatten();
+    let owner = User::from_name(&config.user).ok().flatten();
     if !geteuid().is_root() && owner.is_some_and(|owner| owner.uid != geteuid()) {
         return Ok(Reply::unverified(validation::NEEDS_ROOT));
     }
-    let version = run(Command::new(config.names.program).arg("--version"), request)?.stdout;
+    owner::processes(config)?;
+    let version = run(Command::new(config.names.program).arg("--version"), config)?.stdout;
     let major =
         || str::from_utf8(&version).ok()?.split_once("v=")?.1.split('.').next()?.parse().ok();
     if let Some(major) = major().filter(|major| *major < OLDEST) {
         return Err(Error::Old(major));
     }
-    check_file(config, request)?;
+    check_file(config)?;
     let [folder, log] = ["dir", "logfile"]
         .map(|name| config.value(name).map(Path::new).filter(|it| it.is_absolute()));
     // The start may create a directory in /run, and devices differ from process to process.
@@ -69,7 +69,7 @@ fn check(config: &Config, request: &Request) -> Result<Reply, Error> {
         .filter(|it| !["/run", "/var/run", "/dev", "/proc"].iter().any(|top| it.starts_with(top)));
     let log = log.and_then(|it| if it.exists() { Some(it) } else { it.parent() });
     for place in folder.into_iter().chain(log) {
-        if !run(Command::new("test").arg("-w").arg(place), request)?.status.success() {
+        if !run(Command::new("test").arg("-w").arg(place), config)?.status.success() {
             return Err(Error::Unwritable(place.to_owned()));
         }
     }
@@ -80,12 +80,12 @@ fn check(config: &Config, request: &Request) -> Result<Reply, Error> {
     Ok(Reply::DONE)
 }
 
-fn check_file(config: &Config, request: &Request) -> Result<(), Error> {
+fn check_file(config: &Config) -> Result<(), Error> {
     let more = stdin(format!("\n{LAST_LINE}\n").as_bytes()).map_err(Error::file(&config.path))?;
     // After an `include` it creates its log if that is missing.
     umask(Mode::S_IRWXO);
     let output =
-        run(Command::new(config.names.program).arg(&config.path).arg("-").stdin(more), request)?;
+        run(Command::new(config.names.program).arg(&config.path).arg("-").stdin(more), config)?;
     match &*String::from_utf8_lossy(&output.stderr) {
         said if said.contains(LAST_LINE) => Ok(()),
         // It tells of that only in its log.
@@ -95,8 +95,8 @@ fn check_file(config: &Config, request: &Request) -> Result<(), Error> {
 }
 
 /// Runs a program as the user of Redis.
-fn run(command: &mut Command, request: &Request) -> Result<Output, Error> {
-    if let Some(user) = server::user(request)? {
+fn run(command: &mut Command, config: &Config) -> Result<Output, Error> {
+    if let Some(user) = server::user(config)? {
         sys::start_as(command, user.ids(), user.all_groups());
     }
     command.output().map_err(|error| match error.kind() {
@@ -122,7 +122,8 @@ mod tests {
         let request =
             Request::of(&[format!("config={}", path.display()), format!("user={}", user.name)]);
         let with = |line: &str| {
-            fs::write(&path, format!("requirepass sesame\ndir {:?}\n{line}", folder.path)).unwrap();
+            fs::write(&path, format!("port 1\nrequirepass sesame\ndir {:?}\n{line}", folder.path))
+                .unwrap();
             check(&Config::read(&request).unwrap(), &request)
         };
         assert_eq!(with("appendonly yes").unwrap(), Reply::DONE);

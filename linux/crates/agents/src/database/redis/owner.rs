@@ -1,0 +1,55 @@
+//! Whether what listens on the port is the configured Redis. Nothing else is sent a password,
+//! adopted or stopped.
+
+use std::net::{Ipv4Addr, Ipv6Addr};
+use std::os::unix::fs::MetadataExt;
+use std::path::Path;
+
+use lifesign_host::process::process_tracking::table::{self, Process};
+use nix::unistd::{User, geteuid};
+
+use super::config::{REDIS, VALKEY};
+use super::{Config, Error, spare};
+use crate::database::listeners::{self, Listener};
+
+/// Returns the configured Redis with its children, or none if the port is free. A PID file may be
+/// stale or shared.
+pub(super) fn processes(config: &Config) -> Result<Vec<Process>, Error> {
+    let all = listeners::on_port(config.port).map_err(Error::file(Path::new("/proc/net/tcp")))?;
+    // A wildcard of IPv6 may take the connections of IPv4, unless a socket for those is there.
+    let reached = [Ipv4Addr::LOCALHOST.into(), Ipv6Addr::UNSPECIFIED.into()].map(|ip| {
+        let is_at = |it: &&Listener| it.overlaps(ip) && (ip.is_ipv4() || it.ip == ip);
+        all.iter().filter(is_at).collect::<Vec<_>>()
+    });
+    let mut found = Vec::new();
+    for listener in reached.into_iter().find(|some| !some.is_empty()).unwrap_or_default() {
+        let is_server = |process: &Process| {
+            [REDIS, VALKEY].iter().any(|names| process.name == names.program)
+                && listeners::has_open(&process.path(""), listener.inode)
+        };
+        let family = table::families(is_server, |_, _| true);
+        // The file may have been edited since the start of a Redis that was accepted then.
+        let is_ours = family.first().is_some_and(|server| {
+            is_trusted(listener.user, config) && works_in_dir(server, config)
+                || spare::is_connected(config)
+        });
+        if is_ours {
+            found.extend(family);
+        } else if listeners::on_port(config.port).is_ok_and(|now| now.contains(listener)) {
+            return Err(Error::Foreign { port: config.port, user: listener.user });
+        }
+    }
+    Ok(found)
+}
+
+pub(super) fn is_trusted(user: u32, config: &Config) -> bool {
+    let configured = User::from_name(&config.user).ok().flatten();
+    user == geteuid().as_raw() || configured.is_some_and(|it| it.uid.as_raw() == user)
+}
+
+/// Redis works in its `dir`. A relative one says nothing.
+fn works_in_dir(server: &Process, config: &Config) -> bool {
+    let file = |path: &Path| path.metadata().ok().map(|found| (found.dev(), found.ino()));
+    let folder = config.value("dir").map(Path::new).filter(|folder| folder.is_absolute());
+    folder.is_none_or(|folder| file(folder).is_some() && file(folder) == file(&server.path("cwd")))
+}
