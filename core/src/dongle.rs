@@ -19,6 +19,8 @@
 //! challenge of the last [`Info`], and a reset has a number of its own ([`reset`](crate::reset)).
 
 mod extension;
+#[cfg(feature = "__internal")]
+pub mod provisioning;
 pub mod settings;
 
 use heapless::{String, Vec};

@@ -67,7 +67,7 @@ pub mod store;
 use lifesign_core::stream::line_len;
 
 /// The version of this firmware: major, minor, patch.
-pub const VERSION: [u8; 3] = [0, 2, 0];
+pub const VERSION: [u8; 3] = [0, 4, 0];
 
 /// The longest frame that a [`Small`] dongle takes and passes on.
 const SMALL_FRAME: usize = 320;

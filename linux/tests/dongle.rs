@@ -278,3 +278,57 @@ fn a_frozen_holder_is_reset_before_its_service_starts_elsewhere() {
     frozen.signal(Signal::SIGSTOP);
     assert_eq!(story(3), "start\nreset\nstart\n");
 }
+
+#[test]
+fn another_dongle_or_machine_inherits_no_test_of_a_reset_line() {
+    let test = "another_dongle_or_machine_inherits_no_test_of_a_reset_line";
+    if namespace::enter(test, Users::New).unwrap().is_none() {
+        return;
+    }
+    let mut place = Place::new("dongle-replaced");
+    let device =
+        "device = { alpha = \"DIRECTORY/dongle/port1\", beta = \"DIRECTORY/dongle/port2\" }";
+    let text = WITH_DONGLE.replace("device = \"/dev/ttyS0\"", device);
+    fs::write(place.path("web.toml"), text.replace("DIRECTORY", &place.folder.to_string_lossy()))
+        .unwrap();
+    let provision = |place: &Place| {
+        let said = place.dongle(&[&PROVISION[..], &["--yes"]].concat());
+        assert_eq!(said.code, Some(0), "{}", said.err);
+    };
+    place.emulate(&[]);
+    provision(&place);
+    ["alpha", "beta"].iter().for_each(|node| fs::create_dir(place.path(node)).unwrap());
+    let read = |name: &str| fs::read_to_string(place.path(name)).unwrap_or_default();
+    let is_tested = || read("alpha/alpha.lines").contains("tested beta");
+    let await_that = |what: &str, is_so: &dyn Fn() -> bool| {
+        let begun = std::time::Instant::now();
+        while !is_so() {
+            assert!(begun.elapsed().as_secs() < 40, "{what}\n{}", read("alpha.log"));
+            std::thread::sleep(std::time::Duration::from_millis(20));
+        }
+    };
+    let is_noted = || {
+        let ends = read("alpha/alpha.wiring");
+        ends.contains("\"dongle\":[") && ends.contains("\"has_state\":true")
+    };
+    let test_line = || TestedLines::new(&place.path("alpha"), "alpha").set("beta", true).unwrap();
+
+    test_line();
+    let [alpha, beta] = ["alpha", "beta"].map(|node| Daemon::start(&place, node));
+    await_that("the ends are noted", &is_noted);
+    assert!(is_tested(), "a test from before there was a note holds");
+    drop(beta);
+    fs::remove_dir_all(place.path("beta")).unwrap();
+    fs::create_dir(place.path("beta")).unwrap();
+    let _beta = Daemon::start(&place, "beta");
+    await_that("the test of the old machine is forgotten", &|| !is_tested());
+    await_that("the new machine has joined", &|| {
+        place.path("beta/beta.settings").exists() && is_noted()
+    });
+
+    drop(alpha);
+    test_line();
+    provision(&place);
+    let _alpha = Daemon::start(&place, "alpha");
+    await_that("the test of the old provisioning is forgotten", &|| !is_tested());
+}

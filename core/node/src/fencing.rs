@@ -547,6 +547,13 @@ impl Fencing {
         Some(start)
     }
 
+    /// Returns the servers whose reset lines were seen to work.
+    #[cfg(feature = "__internal")]
+    #[must_use]
+    pub const fn tested(&self) -> NodeSet {
+        self.lines.tested
+    }
+
     /// Trusts a reset line no more whose server was believed to be reset and goes on in the same
     /// start. Returns the lines that are still trusted, if that has changed.
     pub(crate) fn distrust(&mut self, engine: &Engine) -> Option<NodeSet> {

@@ -2,6 +2,7 @@
 
 use heapless::String;
 use lifesign_core::auth::TAG_LEN;
+use lifesign_core::dongle::provisioning::{self, Provisioning};
 use lifesign_core::dongle::{
     self, Extension, Info, Lock, MAX_MESSAGE_LEN, MAX_NAME_LEN, NotAMessage, NotProvisioned,
     PortInfo, Provision, Reply, Request, SIGNED, Signed, VERSION, What,
@@ -66,6 +67,7 @@ impl<
                 self.reset(port, Step::Arm(arm), Some(name), signed);
             }
             Ok((Request::Fire(fire), [])) => self.reset(port, Step::Fire(fire), None, signed),
+            _ if body == [provisioning::KIND] => self.tell_provisioning(port),
             Ok(_) | Err(_) => return false,
         }
         true
@@ -93,6 +95,14 @@ impl<
             self.note(what);
         }
         self.reply(port, &Reply::Reset(answer), Signed::Yes);
+    }
+
+    fn tell_provisioning(&mut self, port: PortId) {
+        let salt = self.setup.as_ref().map(|setup| setup.extension.salt).unwrap_or_default();
+        let answer = Provisioning { boot: self.boot, challenge: self.challenge, salt };
+        let mut buffer = [0; MAX_MESSAGE_LEN];
+        let len = dongle::encode(&(provisioning::KIND, answer), &mut buffer);
+        self.answer(port, len.and_then(|len| buffer.get(..len)).unwrap_or_default());
     }
 
     fn lock(&self) -> Lock {
@@ -196,7 +206,10 @@ impl<
             (Signed::Yes, Some(control)) => dongle::encode_signed(reply, control, &mut buffer),
             (Signed::Yes | Signed::No, _) => dongle::encode(reply, &mut buffer),
         };
-        let message = len.and_then(|len| buffer.get(..len)).unwrap_or_default();
+        self.answer(port, len.and_then(|len| buffer.get(..len)).unwrap_or_default());
+    }
+
+    fn answer(&mut self, port: PortId, message: &[u8]) {
         // It has room: the longest reply of this dongle fits a slot.
         let _room = self.relay.send(Origin::Answer(port), message, PortSet::EMPTY.with(port));
     }

@@ -24,6 +24,7 @@ use lifesign_os::log::Level;
 
 use super::jobs::{Job, Jobs};
 use super::node::Node;
+use super::wiring::Wiring;
 
 const BUSY: &str = "the executor is busy";
 
@@ -34,6 +35,7 @@ pub(super) struct Disk {
     pub(super) reserved: Token,
     /// The servers whose reset lines were seen to work.
     pub(super) tested_lines: NodeSet,
+    pub(super) wiring: Wiring,
     pub(super) promises: LongestPromise,
     pub(super) stamps: Vec<(GroupName, Stamp)>,
     standby: Standby,
@@ -75,6 +77,7 @@ impl Disk {
             standby_file,
             reserved,
             tested_lines,
+            wiring: Wiring::load(settings, name),
             promises,
             stamps,
             floors,
@@ -159,7 +162,7 @@ impl Disk {
 }
 
 /// Returns whether the executor has taken the file.
-fn write(job: Job, (path, contents): (String, Vec<u8>), jobs: &mut Jobs) -> bool {
+pub(super) fn write(job: Job, (path, contents): (String, Vec<u8>), jobs: &mut Jobs) -> bool {
     jobs.submit(job, |id| Request::Persist { id, path, contents }).is_ok()
 }
 

@@ -297,6 +297,7 @@ impl Daemon {
         // After the addresses are back, through which gateways are reached.
         self.groups.repair_routing(&mut self.node, now);
         self.look_at_routing();
+        self.review_wiring(now);
         wording::update_alerts(&mut self.node);
         while let Some((group, reason)) = self.groups.poll_reason(&self.node) {
             self.tell_servers(&Said::Reason(group, reason), now);

@@ -67,6 +67,10 @@ impl Daemon {
                 let Ok(id) = self.node.settings.known_group(&group) else { return };
                 return self.groups.handle_reason(id, reason);
             }
+            Said::Machine(identity) => {
+                self.disk.wiring.machines.insert(self.node.settings.name_of(from), identity);
+                return;
+            }
             Said::Group(group) => return self.elsewhere.handle_heard((from, boot), group, now),
             Said::Message(Message::Want { what, from }) => return self.send_text(what, from, now),
             Said::Message(Message::Piece { what, len, from, bytes }) => {

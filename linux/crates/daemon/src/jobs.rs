@@ -30,6 +30,8 @@ pub(super) enum Job {
     Save(Save),
     /// Save that promises are shorter than before.
     SavePromises,
+    /// Save the ends of the reset lines, or forget their tests.
+    SaveWiring,
     /// Tell a target what has happened.
     Notify { target: usize },
     /// List the connections of clients.

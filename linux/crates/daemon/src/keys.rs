@@ -1,6 +1,7 @@
 //! Reading the keys again, and which reset lines have been tested. The executor reads the files,
 //! since a disk may take longer than a lease lasts.
 
+use lifesign_core::node::NodeSet;
 use lifesign_host::config::key::{self, ServerKeys};
 use lifesign_node::input::Input;
 
@@ -62,6 +63,7 @@ impl Daemon {
         let settings = &self.node.settings;
         let tested =
             tested_lines.map(|all| all.iter().filter_map(|it| settings.node(it)).collect());
+        let tested = tested.map(|tested: NodeSet| tested.difference(self.disk.wiring.void));
         let lines = tested.map(|tested| self.node.handle(Input::TestedLines(tested)));
         let text =
             lines.err().map(|why| format!("the list of tested reset lines is not reloaded: {why}"));

@@ -83,6 +83,7 @@ pub mod startup;
 mod stop_time;
 mod test_run;
 mod wake_ups;
+mod wiring;
 pub mod witness_server;
 mod witnesses;
 mod wording;

@@ -3,6 +3,7 @@
 use lifesign_control::report::overview::GroupElsewhere;
 use lifesign_core::auth::Keyring;
 use lifesign_core::node::ClusterId;
+use lifesign_host::state::wiring::Identity;
 use lifesign_net::config_transfer::{FileId, Message, VERSION, cut, decode, encode, seal};
 use lifesign_net::connections::note::{self, NoteError, Origin};
 use lifesign_node::replication::Report;
@@ -21,6 +22,8 @@ const CLOSED: u8 = 67;
 const REPLICA: u8 = 68;
 /// The kind of a note with conditions.
 const EVIDENCE: u8 = 69;
+/// The kind of a note on the sender's machine.
+const MACHINE: u8 = 70;
 
 /// The longest reason, in bytes.
 const REASON_LEN: usize = 500;
@@ -31,6 +34,8 @@ pub(super) enum Said {
     Message(Message),
     /// A page of the sender's conditions. Behind [`EVIDENCE`].
     Evidence(Vec<u8>),
+    /// Which machine the sender is. Behind [`MACHINE`].
+    Machine(Identity),
     /// How a replica is on the sender. Behind [`REPLICA`].
     Replica(Box<Report>),
     /// How a group is on the sender. It comes behind [`GROUP`], where a message has its kind, so a
@@ -70,6 +75,7 @@ impl Said {
             }
             Self::Replica(report) => return seal(origin, cluster, &(REPLICA, report), keys),
             Self::Evidence(page) => return seal(origin, cluster, &(EVIDENCE, page), keys),
+            Self::Machine(identity) => return seal(origin, cluster, &(MACHINE, identity), keys),
             Self::Group(group) => group.clone(),
         };
         let mut most = note::MAX_NOTE_LEN;
@@ -102,6 +108,7 @@ impl Said {
                 open(EVIDENCE, note, Self::Evidence)
                     .or_else(|| open(GROUP, note, Self::Group))
                     .or_else(|| open(REPLICA, note, Self::Replica))
+                    .or_else(|| open(MACHINE, note, Self::Machine))
                     .or_else(|| open(REASON, note, |(group, reason)| Self::Reason(group, reason)))
                     .or_else(|| open(CLOSE, note, |(file, stays)| Self::Close { file, stays }))
                     .or_else(|| {

@@ -65,6 +65,9 @@ impl Daemon {
                 (Job::SavePromises, Reply::Persisted { failure, .. }) => {
                     self.disk.handle_promises_saved(failure, node);
                 }
+                (Job::SaveWiring, Reply::Persisted { failure, .. }) => {
+                    self.disk.wiring.handle_saved(failure.is_none(), node.now);
+                }
                 (Job::ListConnections, Reply::Listed { list, .. }) => {
                     let links = &mut self.reachability.links;
                     self.companions.connections.handle_listed(list, links, node);

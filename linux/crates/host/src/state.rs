@@ -7,6 +7,7 @@
 //! | [`promises`] | the longest promise that may have been made |
 //! | `floors` | which replicas have all data |
 //! | [`tested_lines`] | the reset lines that were seen to work |
+//! | [`wiring`] | the dongle and the machine at the ends of those lines |
 //! | [`admin`] | maintenance, disabled groups and moves |
 //! | `standby` | whether this node is on standby |
 //! | `history` | who has held each group in the last 30 days |
@@ -21,3 +22,4 @@ pub mod recording;
 pub mod standby;
 pub mod tested_lines;
 pub mod tokens;
+pub mod wiring;

@@ -4,6 +4,7 @@ use std::os::unix::net::UnixStream;
 
 use lifesign_control::report::{DongleReport, FLASH_FAILS, millis};
 use lifesign_core::auth::Keyring;
+use lifesign_core::dongle::provisioning::{self, Provisioning};
 use lifesign_core::dongle::{
     self, Info, Lock, MAX_MESSAGE_LEN, Reply, Request, Signed, VERSION, decode, encode,
     encode_signed,
@@ -15,6 +16,7 @@ use lifesign_core::time::{Duration, Instant};
 use lifesign_host::config::Config;
 use lifesign_host::config::safety::cluster_id;
 use lifesign_host::config::witness::place_of_witness;
+use lifesign_host::state::wiring::Identity;
 use lifesign_net::link::Link;
 use lifesign_net::link::serial::line_time;
 
@@ -46,6 +48,16 @@ struct Dongle {
     /// What it said last, and when.
     said: Option<(Instant, Box<Info>)>,
     rate: Rate,
+    /// What it said last of its provisioning.
+    provisioning: Option<Provisioning>,
+}
+
+impl Dongle {
+    /// Returns whether it is heard, and may be another dongle than the one that was asked last.
+    fn is_unknown(&self, node: &Node) -> bool {
+        let session = node.engine().member().peers.session(self.witness);
+        session.is_some_and(|heard| self.provisioning.is_none_or(|known| known.boot != heard.boot))
+    }
 }
 
 /// How fast a dongle's clock goes, as seen from here.
@@ -123,7 +135,15 @@ impl Dongles {
             Some(
                 match before.extract_if(.., |it| (it.link, it.witness) == (link, witness)).next() {
                     Some(known) => Dongle { every, ..known },
-                    None => Dongle { link, witness, every, next: now, said: None, rate },
+                    None => Dongle {
+                        link,
+                        witness,
+                        every,
+                        next: now,
+                        said: None,
+                        rate,
+                        provisioning: None,
+                    },
                 },
             )
         }));
@@ -209,6 +229,10 @@ impl Dongles {
         now: Instant,
     ) {
         let dongle = self.all.iter().find(|dongle| dongle.link == link);
+        // The step is repeated, and by then a test of another dongle is forgotten.
+        if dongle.is_some_and(|dongle| dongle.is_unknown(node)) {
+            return;
+        }
         let session = dongle.and_then(|it| node.engine().member().peers.session(it.witness));
         let knows_names = session.is_some_and(|it| it.body.flags.has(Flags::SPEAKS_2));
         let (keys, mut buffer) = (self.keys_on(link), [0; MAX_MESSAGE_LEN]);
@@ -233,13 +257,18 @@ impl Dongles {
     pub(crate) fn poll_answer(&mut self, links: &mut [Link], now: Instant) -> Option<ResetAnswer> {
         for (id, link) in LinkId::all().zip(links) {
             while let Some(answer) = link.poll_reply() {
+                let dongle = self.all.iter_mut().find(|dongle| dongle.link == id);
+                if let Ok(((provisioning::KIND, told), _)) = decode(&answer.bytes, None) {
+                    dongle.into_iter().for_each(|dongle| dongle.provisioning = Some(told));
+                    continue;
+                }
                 self.copy(id, &answer.bytes);
                 match decode::<Reply>(&answer.bytes, Some(self.keys_on(id))) {
                     Ok((Reply::Reset(answer), Signed::Yes)) => {
                         self.resets_until = now;
                         return Some(answer);
                     }
-                    Ok((Reply::Info(info), _)) => self.handle_info(id.index(), info, now),
+                    Ok((Reply::Info(info), _)) => self.handle_info((id, link), info, now),
                     // An answer that was not asked for, or that has no right tag.
                     Ok(_) | Err(_) => {}
                 }
@@ -248,17 +277,34 @@ impl Dongles {
         None
     }
 
-    fn handle_info(&mut self, at: usize, info: Info, now: Instant) {
-        if let Some(dongle) = self.all.iter_mut().find(|dongle| dongle.link.index() == at) {
-            dongle.rate.note(info.boot, info.uptime, now);
-            dongle.said = Some((now, Box::new(info)));
+    fn handle_info(&mut self, (id, link): (LinkId, &mut Link), info: Info, now: Instant) {
+        let Some(dongle) = self.all.iter_mut().find(|dongle| dongle.link == id) else { return };
+        let Info { boot, challenge, .. } = info;
+        if info.firmware < provisioning::SINCE {
+            // All that it shows is whether it has settings.
+            let salt = [u8::from(info.lock == Lock::Unprovisioned); 8];
+            dongle.provisioning = Some(Provisioning { boot, challenge, salt });
+        } else if dongle.provisioning.is_none_or(|it| (it.boot, it.challenge) != (boot, challenge))
+        {
+            link.ask(&[dongle::OPEN, provisioning::KIND], now);
         }
+        dongle.rate.note(boot, info.uptime, now);
+        dongle.said = Some((now, Box::new(info)));
+    }
+
+    /// Returns which provisioning the dongle on `link` has, once it has said so.
+    pub(crate) fn identity(&self, link: LinkId) -> Option<Identity> {
+        let dongle = self.all.iter().find(|dongle| dongle.link == link)?;
+        Some(Identity(dongle.provisioning?.salt))
     }
 
     /// Raises an alert for whatever is wrong with a dongle, and ends the others.
-    pub(crate) fn look(&self, node: &mut Node) {
+    pub(crate) fn look(&mut self, node: &mut Node) {
         let mut wrong = Vec::new();
-        for dongle in &self.all {
+        for dongle in &mut self.all {
+            if dongle.is_unknown(node) {
+                dongle.next = node.now;
+            }
             let name = node.dongle_name(dongle.link);
             let faults = faults(dongle, &Demands::of(&node.settings)).into_iter();
             let alert =
@@ -441,6 +487,7 @@ mod tests {
                 next: at(0),
                 said: Some((at(0), Box::new(info))),
                 rate: Rate { begun: None, off },
+                provisioning: None,
             };
             let demands = Demands { cluster, clock_error: 10_000, nodes: 2, groups: 3, frame: 130 };
             faults(&dongle, &demands).join("; ")
