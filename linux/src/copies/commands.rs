@@ -205,7 +205,7 @@ pub fn import(
     choices: &Choices,
     surroundings: &dyn Surroundings,
 ) -> Result<Imported, ImportError> {
-    let linux_ha::Imported { text, settings, keys, node, warnings } =
+    let linux_ha::Imported { text, settings, keys, node, warnings, .. } =
         linux_ha::import(directory, choices, surroundings)?;
     Ok(Imported { text, settings: Settings::from_inner(settings), keys, node, warnings })
 }

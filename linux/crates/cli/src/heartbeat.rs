@@ -42,7 +42,7 @@ pub(super) fn import(args: ImportArgs) -> ExitCode {
             }
         }
     }
-    print_text(imported.text.trim_end());
+    print_text(imported.printable.trim_end());
     ExitCode::SUCCESS
 }
 

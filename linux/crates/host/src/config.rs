@@ -88,7 +88,7 @@ mod placement;
 pub mod profile;
 pub mod programs;
 pub mod quorum_disk;
-pub(crate) mod redact;
+pub mod redact;
 mod replica;
 pub mod reservation;
 pub mod routing;

@@ -11,6 +11,7 @@ pub(super) mod lateness;
 pub mod line;
 mod ownership;
 pub mod page;
+mod secrets;
 pub mod watchdog;
 pub mod witness;
 
@@ -231,6 +232,7 @@ impl Check {
         Places::here().settle(&mut settings);
         self.warnings.extend(inspect(&mut settings, me, file, Lack::Noted)?);
         self.warnings.extend(ownership::warnings(&settings, me));
+        self.warnings.extend(secrets::warning(file.0, file.1));
         self.test_preconditions(&settings, me, false);
         Ok(self)
     }

@@ -113,6 +113,8 @@ impl Choices {
 pub struct Imported {
     /// The text of the settings.
     pub text: String,
+    /// The same without passwords, to be saved in a file.
+    pub printable: String,
     /// The parsed settings.
     pub settings: Config,
     /// The keys of authkeys, if that file was read.
@@ -190,7 +192,9 @@ pub fn import(
     if !faults.is_empty() {
         return Err(ImportError::Faults(faults));
     }
-    let (text, settings) = lengthened(&translation)?;
+    let (promise, settings) = lengthened(&translation)?;
+    let [text, printable] =
+        [true, false].map(|keeps_secrets| translation.text(promise, keeps_secrets));
     let mut warnings = authkeys.as_ref().map_or_else(Vec::new, |keys| keys.warnings.clone());
     if translation.is_undecided() && ha.nodes.len() == 2 {
         warnings.push(NO_WITNESS.to_owned());
@@ -198,14 +202,14 @@ pub fn import(
     // They stay in the text: with `--ha-d`, an earlier release has to get the same digest.
     warnings.extend(hazards(&settings).iter().map(ToString::to_string));
     let keys = authkeys.map(|authkeys| authkeys.keys);
-    Ok(Imported { text, settings, keys, node, warnings })
+    Ok(Imported { text, printable, settings, keys, node, warnings })
 }
 
-/// Returns the settings, as text and parsed, with promises that are long enough.
-fn lengthened(translation: &Translation<'_>) -> Result<(String, Config), ImportError> {
+/// Returns a promise that is long enough, and the settings with it.
+fn lengthened(translation: &Translation<'_>) -> Result<(Duration, Config), ImportError> {
     let mut promise = whole_millis(translation.ha.dead());
     loop {
-        let text = translation.text(promise);
+        let text = translation.text(promise, true);
         let settings = Config::parse("settings.toml", &text).map_err(ImportError::Settings)?;
         let enforcer = expected(settings.enforcer);
         let overshoot = Duration::from_micros(enforcer.overshoot_us());
@@ -219,7 +223,7 @@ fn lengthened(translation: &Translation<'_>) -> Result<(String, Config), ImportE
                 let check = Check::new(&settings, enforcer);
                 let is_good = check.accepted;
                 return if is_good {
-                    Ok((text, settings))
+                    Ok((promise, settings))
                 } else {
                     Err(ImportError::Unsafe(check.errors))
                 };

@@ -108,7 +108,7 @@ fn read_told(
 ) -> [Vec<Parameter>; 2] {
     let parameters =
         read_pairs(table, ("parameters", is_plug_in), mistakes, |name, text, mistakes| {
-            if is_secret(name) {
+            if is_refused(name) {
                 mistakes
                 .add(text.span(), format!("`{}` does not belong in the \
                     configuration", printable(name)))
@@ -171,9 +171,8 @@ fn read_pairs(
     pairs
 }
 
-/// Returns whether a parameter of this name is a password, by its name.
-#[must_use]
-pub fn is_secret(name: &str) -> bool {
+/// Returns whether a parameter must be in `secrets`. A longer list would refuse files that have run.
+pub fn is_refused(name: &str) -> bool {
     let name = name.to_ascii_lowercase();
     let is_known = ["pass", "secret", "secret_key", "apikey", "token", "api_token"];
     ["passwd", "password", "_pass"].iter().any(|end| name.ends_with(end))

@@ -1,60 +1,10 @@
 //! What of the settings may be a password or a token, and is therefore not shown: arguments,
 //! parameters, and all of a URL but its server.
 
-pub(super) mod source;
+pub mod looks;
+pub mod source;
 
 use core::ops::Range;
-
-/// Returns what a program is told that looks like a password or a token, for it may repeat that in
-/// its output. To hide all arguments there would leave little of an error message.
-pub(crate) fn likely_secrets<'w>(
-    words: &'w [String],
-    parameters: impl Iterator<Item = (&'w str, &'w str)>,
-) -> Vec<&'w str> {
-    let arguments = words.iter().skip(1).map(String::as_str);
-    let mut found = Vec::new();
-    let mut texts: Vec<&str> = arguments.collect();
-    for (name, value) in parameters {
-        found.extend(names_secret(name).then_some(value));
-        texts.push(value);
-    }
-    // One argument may be a whole script, a header or a connection string.
-    let parts = texts.iter().flat_map(|text| text.split([' ', '\n', '"', '\'', ';', ',']));
-    let parts: Vec<&str> = parts.filter(|part| !part.is_empty()).collect();
-    for list in [&texts, &parts] {
-        for (before, word) in [""].iter().chain(list).zip(list) {
-            found.extend(secrets_in(before, word));
-        }
-    }
-    found
-}
-
-/// Returns what looks like a secret in a `word`, which comes after the word `before`.
-fn secrets_in<'w>(before: &str, word: &'w str) -> Vec<&'w str> {
-    let is_label = before.starts_with('-') && !before.contains('=') || before.ends_with(':');
-    let is_announced = is_label && names_secret(before)
-        || ["-p", "-P", "-a", "-w", "Bearer", "Basic"].contains(&before);
-    let assigned = word.split_once('=').filter(|(name, _)| names_secret(name));
-    let login = word.split_once(':').filter(|_| ["-u", "--user"].contains(&before));
-    let values = [
-        is_announced.then_some(word).filter(|word| !word.starts_with(['-', '/'])),
-        assigned.or(login).map(|(_, value)| value),
-        word.strip_prefix("-p"),
-    ];
-    let mut found: Vec<&str> = values.into_iter().flatten().collect();
-    if word.contains("://") {
-        let [login, path] = private_parts(word).map(|part| &word[part]);
-        found.extend([login.split_once(':').map_or(login, |(_, password)| password), path]);
-    }
-    found
-}
-
-/// Returns whether something of this name may be a secret.
-fn names_secret(name: &str) -> bool {
-    let name = name.to_ascii_lowercase();
-    let signs = ["pass", "pw", "secret", "token", "key", "auth", "credential", "community"];
-    signs.iter().any(|sign| name.contains(sign)) && !name.ends_with("file")
-}
 
 /// Returns where a URL, which may be malformed, has its login, and all that follows its server.
 fn private_parts(url: &str) -> [Range<usize>; 2] {

@@ -1,13 +1,17 @@
 //! Writes the text of settings, with comments.
 
+use core::cmp::Reverse;
 use core::fmt::Write;
 
+use lifesign_host::config::redact::looks::{self, Look};
 use lifesign_os::text::is_steering;
 
 /// The text of settings while it is written.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Text {
     text: String,
+    /// Whether it is for a daemon, which needs the secrets, and not for a file.
+    pub(crate) keeps_secrets: bool,
 }
 
 impl Text {
@@ -36,6 +40,39 @@ impl Text {
         let _ = writeln!(self.text, "{key} = {value}");
     }
 
+    /// Writes a command or its arguments, without their secrets.
+    pub(crate) fn words<T: AsRef<str>>(&mut self, key: &str, words: &[T]) {
+        let words = self.without_secrets(words);
+        self.key(key, &listed(&words));
+    }
+
+    /// Returns `words` with a placeholder for each secret, and remarks on that.
+    pub(crate) fn without_secrets<T: AsRef<str>>(&mut self, words: &[T]) -> Vec<String> {
+        let words: Vec<&str> = words.iter().map(AsRef::as_ref).collect();
+        self.clean(&words, &[])
+    }
+
+    /// Does the same for the values of `parameters`, which it returns behind the `words`.
+    pub(crate) fn clean(&mut self, words: &[&str], parameters: &[(&str, &str)]) -> Vec<String> {
+        let mut found = looks::secrets(words, parameters);
+        found.retain(|found| found.look == Look::Likely && !self.keeps_secrets);
+        // One may be a part of another.
+        found.sort_by_key(|found| Reverse(found.text.len()));
+        if !found.is_empty() {
+            self.remark(&format!(
+                "{} {LEFT_OUT} stands for a password that was not copied. Let the program read it \
+                 from `secrets`, or write it here and give this file mode 0600.",
+                super::account::OPEN
+            ));
+        }
+        let clean = |(place, word): (usize, &&str)| {
+            let own = found.iter().filter(|found| found.place == place);
+            own.fold((*word).to_owned(), |word, found| word.replace(found.text, LEFT_OUT))
+        };
+        let values = parameters.iter().map(|(_, value)| value);
+        words.iter().chain(values).enumerate().map(clean).collect()
+    }
+
     /// Begins a table with a heading such as `[[node]]`.
     pub(crate) fn table(&mut self, heading: &str) {
         if !self.text.ends_with("\n\n") {
@@ -61,6 +98,7 @@ impl Text {
 }
 
 const WIDTH: usize = 100;
+const LEFT_OUT: &str = "$LEFT_OUT";
 
 /// Returns `text` as a string of TOML.
 pub(crate) fn quoted(text: &str) -> String {

@@ -7,7 +7,7 @@ use lifesign_host::config::client::is_user;
 use lifesign_host::config::keepalived::{Fault, FaultExt, Statement, words};
 
 use crate::import::account::{Account, Remark, open, settled};
-use crate::import::text::{Text, listed, quoted};
+use crate::import::text::{Text, quoted};
 use crate::linux_ha::surroundings::Surroundings;
 
 /// As whom keepalived runs scripts if there is such a user and the file names none.
@@ -125,7 +125,7 @@ impl Command {
     }
 
     pub(super) fn write(&self, text: &mut Text) {
-        text.key("command", &listed(&self.words));
+        text.words("command", &self.words);
         self.user.iter().for_each(|user| text.key("user", &quoted(user)));
     }
 }

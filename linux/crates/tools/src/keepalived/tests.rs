@@ -318,3 +318,12 @@ fn what_only_worked_within_keepalived_needs_a_decision() {
     assert_eq!(open_lines(&file(&check("/bin/false"), tracked)), "");
     assert_parts(&[&file(balancer, "")], &["process = \"keepalived\""]);
 }
+
+#[test]
+fn a_password_in_a_script_is_not_copied() {
+    let top = "vrrp_script db { script \"/usr/bin/mysqladmin -phush ping\" }";
+    let inside = "track_script { db }\nnotify_master \"/usr/bin/curl http://me:hush@web/\"";
+    let said =
+        imported_with(&[&file(top, inside), &backup(top, inside)], &Choices::default()).unwrap();
+    assert!(!said.contains("hush") && said.contains("\"ping\""), "{said}");
+}

@@ -5,7 +5,7 @@ use lifesign_host::config::client::{MOST, is_user};
 use super::fault::{Faults, Place};
 use super::ha_cf::{HaCf, Located};
 use super::line::Line;
-use crate::import::text::{Text, listed, quoted};
+use crate::import::text::{Text, quoted};
 
 /// A program that is kept running.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -112,7 +112,7 @@ pub(super) fn write(text: &mut Text, clients: &[Located<Respawned>]) {
         text.table("[[client]]");
         remark(text, *place);
         text.key("name", &quoted(name));
-        text.key("command", &listed(command));
+        text.words("command", command);
         text.key("user", &quoted(user));
     }
 }

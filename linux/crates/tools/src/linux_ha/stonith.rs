@@ -5,7 +5,8 @@
 //! the line is refused with a hint what to write, because settings contain no passwords. No message
 //! shows a password.
 
-use lifesign_host::config::fence::is_secret;
+use lifesign_host::config::fence::is_refused;
+use lifesign_host::config::redact::looks::is_secret;
 
 use super::fault::{Faults, Place, shown};
 use super::ha_cf::{HaCf, Located};
@@ -170,7 +171,7 @@ fn add(
         Same::PlugIn(name) => Some((*name).to_owned()),
     };
     let is_whole = parameters.iter().any(|(_, value)| !value.is_empty());
-    if plug_in.names.iter().any(|name| is_secret(name)) || !is_whole {
+    if plug_in.names.iter().any(|name| is_refused(name)) || !is_whole {
         let what =
             if is_whole { "it needs a password" } else { "its parameters are in another file" };
         let agent = agent.as_deref().unwrap_or("a person");
@@ -301,8 +302,10 @@ fn write_device(text: &mut Text, node: &str, place: Place, device: &Device) {
     text.table("[[node.fence]]");
     text.remark(&format!("{place}"));
     text.key("agent", &quoted(agent));
-    let pair = |(name, value): &(String, String)| format!("{} = {}", quoted(name), quoted(value));
-    let pairs: Vec<String> = device.parameters.iter().map(pair).collect();
+    let told: Vec<_> = device.parameters.iter().map(|(name, value)| (&**name, &**value)).collect();
+    let named = told.iter().map(|(name, _)| name).zip(text.clean(&[], &told));
+    let pairs: Vec<String> =
+        named.map(|(name, value)| format!("{} = {}", quoted(name), quoted(&value))).collect();
     text.key("parameters", &format!("{{ {} }}", pairs.join(", ")));
 }
 

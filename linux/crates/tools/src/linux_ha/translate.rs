@@ -42,8 +42,9 @@ pub(super) const NO_WITNESS: &str = "two nodes and no witness: if one node crash
 
 impl Translation<'_> {
     /// Returns the settings, with promises of this length.
-    pub(super) fn text(&self, promise: Duration) -> String {
+    pub(super) fn text(&self, promise: Duration, keeps_secrets: bool) -> String {
         let mut text = Text::default();
+        text.keeps_secrets = keeps_secrets;
         write_head(&mut text, &self.directory.to_string_lossy());
         self.write_top(&mut text);
         self.write_timing(&mut text, promise);
@@ -233,14 +234,15 @@ impl Translation<'_> {
         ));
         text.key("name", &quoted(&service.name));
         let script = self.script(&service.script);
-        if let Some(parameters) = ocf_parameters(&script, &service.arguments) {
+        let arguments = text.without_secrets(&service.arguments);
+        if let Some(parameters) = ocf_parameters(&script, &arguments) {
             // The script of Linux-HA only passed these on.
             text.key("agent", &quoted(&format!("ocf:heartbeat:{script}")));
             text.key("parameters", &format!("{{ {} }}", parameters.join(", ")));
         } else {
             text.key("agent", &quoted(&format!("heartbeat:{script}")));
-            if !service.arguments.is_empty() {
-                text.key("arguments", &listed(&service.arguments));
+            if !arguments.is_empty() {
+                text.key("arguments", &listed(&arguments));
             }
         }
         text.remark(&format!(

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use lifesign_core::time::Duration;
-use lifesign_host::config::fence::is_secret;
+use lifesign_host::config::redact::looks::{self, Look};
 
 use super::pairs::Pairs;
 use super::resource::{Mode, Resource};
@@ -11,7 +11,7 @@ use super::value::{self, INFINITY};
 use super::write::Cluster;
 use super::xml::Element;
 use crate::import::account::{OPEN, open, settled};
-use crate::import::text::{Text, inline, listed, quoted};
+use crate::import::text::{Text, inline, quoted};
 
 /// Pacemaker's timeout for an operation that has none, whatever the agent advises.
 const TIMEOUT: Duration = Duration::from_millis(20_000);
@@ -108,7 +108,7 @@ impl<'c> Cluster<'c> {
             let arguments: Vec<_> =
                 numbered.map_while(|at: u32| it.parameters.get(&at.to_string())).collect();
             if !arguments.is_empty() {
-                text.key("arguments", &listed(&arguments));
+                text.words("arguments", &arguments);
             }
             return;
         }
@@ -179,14 +179,16 @@ fn write_built_in(text: &mut Text, it: &Resource<'_>) -> bool {
 
 /// Writes the parameters of `owner`, whose values are TOML. Passwords become paths in `secrets`.
 pub(super) fn write_parameters(text: &mut Text, owner: Element<'_>, all: BTreeMap<&str, String>) {
+    // Quotes and the names of nodes only part the words.
+    let pairs: Vec<(&str, &str)> =
+        all.iter().map(|(name, value)| (*name, value.trim_matches('"'))).collect();
+    let found = looks::secrets(&[], &pairs).into_iter().filter(|found| found.look == Look::Likely);
+    let secret: Vec<String> = found.map(|found| pairs[found.place].0.to_owned()).collect();
+    // That is what `cibsecret` leaves.
     let is_hidden = |(name, value): &(&str, String)| {
-        let name = name.to_ascii_lowercase();
-        // `cibsecret` leaves the last of these.
-        is_secret(&name)
-            || ["secret", "token", "community", "pwd", "pass", "api_key"]
-                .iter()
-                .any(|it| name.ends_with(it))
-            || ["password=", "lrm://"].iter().any(|it| value.contains(it))
+        secret.iter().any(|other| other == name)
+            || looks::is_secret(name)
+            || value.contains("lrm://")
     };
     let key = |name: &str| {
         if value::name(name) == name && !name.contains('.') {

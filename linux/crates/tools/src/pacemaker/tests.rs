@@ -154,3 +154,12 @@ fn a_password_is_in_no_result_and_no_message() {
         assert!(!said.contains("hunter22"), "{said}");
     }
 }
+
+#[test]
+fn a_password_inside_a_value_is_not_copied() {
+    for value in ["-e ROOT_PASSWORD=hunter22", "user=a,pass=hunter22", "http://me:hunter22@web/"] {
+        let cib = PAIR.replace("password", "options").replace("hunter22", value);
+        let said = imported(&cib).unwrap();
+        assert!(!said.contains("hunter22") && said.contains("secrets = { options"), "{said}");
+    }
+}

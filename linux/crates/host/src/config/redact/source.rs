@@ -6,7 +6,8 @@ use core::ops::Range;
 use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 
-use super::{URLS, names_secret, private_parts, starred};
+use super::looks::{self, Look};
+use super::{URLS, private_parts, starred};
 use crate::config::model::command::COMMAND_KEYS;
 
 /// The tables that name programs.
@@ -29,6 +30,40 @@ pub(in crate::config) fn redacted(source: &str) -> String {
         start += line.len();
     }
     starred(source, finder.hidden)
+}
+
+/// Returns the number of a line of `source` that is likely to have a secret.
+pub fn line_of_secret(source: &str) -> Option<usize> {
+    let at = secret_in(DeTable::parse(source).ok()?.get_ref(), "")?;
+    Some(source.get(..at)?.matches('\n').count() + 1)
+}
+
+/// Returns where one begins in a `table`, which is the value of the key `outer`.
+fn secret_in(table: &DeTable<'_>, outer: &str) -> Option<usize> {
+    let likely = |words: &[&str], parameters: &[(&str, &str)]| {
+        let mut all = looks::secrets(words, parameters).into_iter();
+        all.find(|found| found.look == Look::Likely).map(|found| found.place)
+    };
+    table.iter().find_map(|(key, value)| {
+        let key: &str = key.get_ref();
+        match value.get_ref() {
+            _ if key == "secrets" => None,
+            // A parameter may have a value for each node.
+            DeValue::String(text) => {
+                likely(&[], &[(key, text), (outer, text)]).map(|_| value.span().start)
+            }
+            DeValue::Table(inner) => secret_in(inner, key),
+            DeValue::Array(items) => {
+                let words: Vec<&str> =
+                    items.iter().filter_map(|item| item.get_ref().as_str()).collect();
+                let own = likely(&words, &[]).and_then(|place| items.get(place));
+                let mut tables = items.iter().filter_map(|item| item.get_ref().as_table());
+                own.map(|item| item.span().start)
+                    .or_else(|| tables.find_map(|inner| secret_in(inner, key)))
+            }
+            _ => None,
+        }
+    })
 }
 
 /// Returns a line of a text that is no TOML: its key or heading, and the punctuation of the rest.
@@ -70,7 +105,7 @@ impl Finder<'_> {
             let context = match value.get_ref() {
                 _ if matches!(outer, Context::Secret | Context::Command) => Context::Secret,
                 _ if is_own && key == "parameters" => Context::Plain,
-                _ if TOLD.contains(&key) || names_secret(key) => Context::Secret,
+                _ if TOLD.contains(&key) || looks::of_name(key).is_some() => Context::Secret,
                 _ if key == "command" || COMMAND_KEYS.contains(&key) => Context::Command,
                 _ if URLS.contains(&key) => Context::Url,
                 _ if PROGRAMS.contains(&key) => Context::Program,

@@ -86,23 +86,14 @@ fn a_wrong_value_is_quoted_without_its_secret() {
 }
 
 #[test]
-fn secrets_among_arguments_are_known_by_their_looks() {
-    let is_found = |line: &str, name: &str| {
-        let words: Vec<String> = format!("/ask|{line}").split('|').map(str::to_owned).collect();
-        likely_secrets(&words, [(name, "hush")].into_iter()).contains(&"hush")
-    };
-    for line in [
-        "--password=hush",
-        "--api-key|hush",
-        "-phush",
-        "-u|me:hush",
-        "-H|Authorization: Bearer hush",
-        "postgres://me:hush@db",
-        "-c|curl 'https://chat/hush'",
-        "host=db password=hush",
+fn the_line_of_a_likely_secret_is_found() {
+    for (text, line) in [
+        (EXAMPLE, None),
+        ("[[a]]\nsecrets = { password = \"/a\" }\nweight = 1", None),
+        ("[[a]]\ncommand = [\"/ask\",\n\"--password\",\n\"hush\"]", Some(4)),
+        ("[[a]]\nparameters = { passwd = { alpha = \"hush\" } }", Some(2)),
+        ("\u{feff}\r\nhttp = \"http://me:hush@web/\"", Some(2)),
     ] {
-        assert!(is_found(line, "state"), "{line}");
+        assert_eq!(source::line_of_secret(text), line, "{text}");
     }
-    assert!(is_found("start", "monitor_password"));
-    assert!(!is_found("hush|--keyfile=hush|--token=a|hush|http://hush/", "state"));
 }

@@ -23,10 +23,10 @@ pub(crate) use self::units::test_unit;
 use super::built_in;
 use super::metadata::Metadata;
 use super::{Agent, Kind, Parameter, ocf, pacemaker};
-use crate::config::fence::is_secret;
 use crate::config::health_check::Probe;
 use crate::config::mistake::{Mistakes, did_you_mean};
 use crate::config::model::built_in::BuiltIn;
+use crate::config::redact::looks::is_secret;
 use crate::config::{Config, Service};
 
 /// What it means that this machine lacks something.

@@ -7,7 +7,7 @@ use std::path::Path;
 use lifesign_os::private;
 
 use super::message::{Command, Place};
-use crate::config::redact::likely_secrets;
+use crate::config::redact::looks;
 
 /// A command's input and environment with its secrets in them.
 pub(super) struct Told {
@@ -56,8 +56,11 @@ fn guessed(command: &Command) -> Vec<String> {
         value.bytes().all(|byte| byte.is_ascii_digit())
             || "not running".contains(&value.to_ascii_lowercase())
     };
-    let likely = likely_secrets(&command.arguments, parameters).into_iter();
-    likely.filter(|value| value.len() >= SHORTEST && !is_answer(value)).map(str::to_owned).collect()
+    // To hide all arguments would leave little of an error message.
+    let words: Vec<&str> = command.arguments.iter().map(String::as_str).collect();
+    let found = looks::secrets(&words, &parameters.collect::<Vec<_>>());
+    let texts = found.into_iter().map(|found| found.text);
+    texts.filter(|value| value.len() >= SHORTEST && !is_answer(value)).map(str::to_owned).collect()
 }
 
 /// Anything shorter would be found in ordinary words.

@@ -85,3 +85,14 @@ fn what_is_refused_is_written_as_it_should_be_and_without_its_password() {
         Config::parse("test.toml", &whole).unwrap_or_else(|error| panic!("{fence}: {error}"));
     }
 }
+
+#[test]
+fn a_password_is_not_printed_and_a_daemon_gets_it() {
+    let lines = "respawn root /usr/bin/feed --password hush\n\
+                 stonith_host * external/rackpdu one,two 10.0.0.9 hush\n";
+    let groups = "one 10.0.0.100/24 Filesystem:://files/a::/srv::cifs::pass=hush\n";
+    let imported = good(&format!("{HA_CF}{lines}"), groups);
+    assert!(!imported.printable.contains("hush"), "{}", imported.printable);
+    assert_eq!(imported.text.matches("hush").count(), 4, "{}", imported.text);
+    Config::parse("test.toml", &imported.printable).unwrap();
+}
