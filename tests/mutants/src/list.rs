@@ -9,6 +9,7 @@ mod dongle;
 mod fence;
 mod floor;
 mod frame;
+mod identity;
 mod lease;
 mod liveness;
 mod mac;
@@ -30,14 +31,14 @@ use crate::mutant::Mutant;
 /// Returns all mutants, in the order in which the rules are met: from the bytes of a frame to the
 /// end of authority, to the operator's word, and from there to the dongle, to services, to the
 /// watchdog, to clients, to what leads them, to the kernel lease, to hardware addresses, to
-/// networks, to changes of the settings, to replicas and their floors, to the node, to its
+/// networks, to changes of the settings, to replicas and their floors, to identities, to the node, to its
 /// rehearsal, to liveness, and to trust.
 pub(crate) fn all() -> impl Iterator<Item = &'static Mutant> {
     KINDS.into_iter().flatten()
 }
 
 /// The mutants of each kind of rule.
-const KINDS: [&[Mutant]; 24] = [
+const KINDS: [&[Mutant]; 25] = [
     frame::MUTANTS,
     voter::MUTANTS,
     authority::MUTANTS,
@@ -58,6 +59,7 @@ const KINDS: [&[Mutant]; 24] = [
     agreement::MUTANTS,
     replica::MUTANTS,
     floor::MUTANTS,
+    identity::MUTANTS,
     node::MUTANTS,
     rehearsal::MUTANTS,
     liveness::MUTANTS,

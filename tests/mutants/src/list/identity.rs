@@ -1,0 +1,223 @@
+//! Rules by which a name is no identity: of a replica, its data, its server, a dongle or a machine.
+//! And those by which no password reaches a stranger.
+
+use crate::mutant::{Change, Mutant, caught};
+
+pub(super) const MUTANTS: &[Mutant] = &[
+    caught(
+        "former-stamp-forgotten",
+        "A stamp outlasts the name of its service.",
+        &[Change {
+            file: "core/node/src/node/former_stamps.rs",
+            find: "self.former_stamps = left;",
+            replace: "drop(left);",
+        }],
+    ),
+    caught(
+        "former-floor-untold",
+        "Under a new name, a replica tells the floor of its former one.",
+        &[Change {
+            file: "core/node/src/node/replicas.rs",
+            find: "former.map_or(floor, |former| former.floor)",
+            replace: "floor",
+        }],
+    ),
+    caught(
+        "unstamped-data-overwritten",
+        "After a renaming, data without a stamp may be the current one.",
+        &[Change {
+            file: "core/node/src/succession.rs",
+            find: "report.stamp.is_none() && !peer.is_remote",
+            replace: "report.stamp.is_none() && peer.is_remote",
+        }],
+    ),
+    caught(
+        "doubtful-stamp-believed",
+        "A stamp that may be that of another service settles nothing.",
+        &[Change {
+            file: "core/node/src/node/former_stamps.rs",
+            find: "names.len() > 1 && !is_same_copy",
+            replace: "false && !is_same_copy",
+        }],
+    ),
+    caught(
+        "older-timeline-preferred",
+        "A later timeline beats any position.",
+        &[Change {
+            file: "core/node/src/timeline.rs",
+            find: "timeline << POSITION_BITS",
+            replace: "timeline >> POSITION_BITS",
+        }],
+    ),
+    caught(
+        "timeline-misread",
+        "The timeline of a replica is that of its latest WAL.",
+        &[Change {
+            file: "linux/crates/agents/src/database/postgres/history.rs",
+            find: "filter_map(timeline).max()",
+            replace: "filter_map(timeline).min()",
+        }],
+    ),
+    caught(
+        "volumes-forgotten-with-the-name",
+        "The mount points of the data outlast the name of its group.",
+        &[Change {
+            file: "linux/crates/agents/src/database/postgres/volumes.rs",
+            find: "into_iter().find(is_it)",
+            replace: "into_iter().take(0).find(is_it)",
+        }],
+    ),
+    caught(
+        "twin-acknowledges",
+        "No standby is current while two WAL senders have its name.",
+        &[Change {
+            file: "linux/crates/agents/src/database/postgres/senders.rs",
+            find: "|| is_shared(sender.name.as_str())",
+            replace: "|| is_shared(\"\")",
+        }],
+    ),
+    caught(
+        "last-twin-believed",
+        "The WAL sender that is left of two counts for nobody.",
+        &[Change {
+            file: "linux/crates/agents/src/database/postgres/senders.rs",
+            find: ".filter(|sender| !is_doubted(sender))",
+            replace: "",
+        }],
+    ),
+    caught(
+        "replaced-machine-acknowledges",
+        "A node that was seen at its address counts at no other.",
+        &[Change {
+            file: "linux/crates/agents/src/database/postgres/senders.rs",
+            find: "direct.as_ref().is_none_or(",
+            replace: "direct.as_ref().filter(|_| false).is_none_or(",
+        }],
+    ),
+    caught(
+        "foreign-port-shared",
+        "PostgreSQL does not run beside another program on its port.",
+        &[Change {
+            file: "linux/crates/agents/src/database/postgres/sockets.rs",
+            find: "listener.overlaps(ip)",
+            replace: "listener.ip == ip",
+        }],
+    ),
+    caught(
+        "foreign-socket-spoken-to",
+        "The local socket must be that of the postmaster.",
+        &[Change {
+            file: "linux/crates/agents/src/database/postgres/sockets.rs",
+            find: "!has_open(postmaster, *inode)",
+            replace: "*inode == 0",
+        }],
+    ),
+    caught(
+        "second-redis-acknowledges",
+        "A replica of Redis is known by its port too.",
+        &[Change {
+            file: "linux/crates/agents/src/database/redis/client.rs",
+            find: "ports.iter().any(|start| line.contains(start))",
+            replace: "!ports.is_empty() && line.contains(\":ip=\")",
+        }],
+    ),
+    caught(
+        "any-user-acknowledges",
+        "A replica of Redis counts only as the one user of its node.",
+        &[Change {
+            file: "linux/crates/agents/src/database/redis/client.rs",
+            find: "*word == field).count() == 1",
+            replace: "*word == field).count() <= 1",
+        }],
+    ),
+    caught(
+        "stranger-gets-the-password",
+        "The agent logs in only to the configured Redis.",
+        &[Change {
+            file: "linux/crates/agents/src/database/redis/client.rs",
+            find: "if host == Ipv4Addr::LOCALHOST &&",
+            replace: "if false &&",
+        }],
+    ),
+    caught(
+        "other-instance-adopted",
+        "A Redis in another directory is not the configured one.",
+        &[Change {
+            file: "linux/crates/agents/src/database/redis/owner.rs",
+            find: "&& works_in_dir(server, config)",
+            replace: "&& (works_in_dir(server, config) || true)",
+        }],
+    ),
+    caught(
+        "other-user-adopted",
+        "Nor is that of another user.",
+        &[Change {
+            file: "linux/crates/agents/src/database/redis/owner.rs",
+            find: "user == geteuid().as_raw() ||",
+            replace: "user >= geteuid().as_raw() ||",
+        }],
+    ),
+    caught(
+        "open-user-left",
+        "Whoever has come in without a password is logged out.",
+        &[Change {
+            file: "linux/crates/agents/src/database/redis/settings.rs",
+            find: "rules.contains(&\"nopass\")",
+            replace: "false",
+        }],
+    ),
+    caught(
+        "new-dongle-inherits",
+        "Another dongle inherits no test of a reset line.",
+        &[Change {
+            file: "linux/crates/host/src/state/wiring.rs",
+            find: "differs(self.dongle, seen.dongle)",
+            replace: "false",
+        }],
+    ),
+    caught(
+        "new-machine-inherits",
+        "Nor does another machine.",
+        &[Change {
+            file: "linux/crates/host/src/state/wiring.rs",
+            find: "differs(self.machine, seen.machine)",
+            replace: "false",
+        }],
+    ),
+    caught(
+        "provisioning-untold",
+        "A dongle tells each provisioning from the others.",
+        &[Change {
+            file: "firmware/src/dongle/request.rs",
+            find: ".map(|setup| setup.extension.salt)",
+            replace: ".map(|_| [0; 8])",
+        }],
+    ),
+    caught(
+        "password-imported",
+        "An import copies no password from a command.",
+        &[Change {
+            file: "linux/crates/tools/src/import/text.rs",
+            find: "&& !self.keeps_secrets",
+            replace: "&& false",
+        }],
+    ),
+    caught(
+        "password-in-a-value-imported",
+        "Nor one from the value of a parameter.",
+        &[Change {
+            file: "linux/crates/tools/src/pacemaker/service.rs",
+            find: "secret.iter().any(|other| other == name)",
+            replace: "secret.iter().any(String::is_empty)",
+        }],
+    ),
+    caught(
+        "readable-password-unsaid",
+        "`check` warns of a password that others can read.",
+        &[Change {
+            file: "linux/crates/tools/src/check/secrets.rs",
+            find: "file.mode() & readers != 0",
+            replace: "file.mode() & readers == 1",
+        }],
+    ),
+];
