@@ -280,7 +280,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "A fence group waits until every other node is certain not to hold it.",
         &[Change {
             file: "core/src/engine/obstacle.rs",
-            find: "(!is_fenced).then_some((node, boot))",
+            find: "(!is_fenced || !self.are_fences_current(group)).then_some((node, boot))",
             replace: "(is_fenced && !is_fenced).then_some((node, boot))",
         }],
     ),
