@@ -136,7 +136,7 @@ impl Server {
     fn timeout(&self) -> PollTimeout {
         let deadline = self.commands.iter().map(|owned| owned.running.poll_timeout()).min();
         let unreaped = (!self.unreaped.is_empty()).then_some(UNREAPED_PERIOD);
-        let wait = deadline.map(|deadline| deadline.since(clock::now()));
+        let wait = deadline.map(|deadline| clock::despite_slew(deadline.since(clock::now())));
         let Some(wait) = wait.into_iter().chain(unreaped).min() else {
             return PollTimeout::NONE;
         };

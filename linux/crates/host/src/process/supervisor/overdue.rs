@@ -19,6 +19,7 @@ use std::sync::atomic::Ordering;
 use lifesign_core::group::{GroupId, MAX_GROUPS};
 use lifesign_core::time::{Duration, Instant};
 use lifesign_net::virtual_ip::{ServiceAddress, TakeDown};
+use lifesign_os::clock;
 use lifesign_os::log::{Level, Logger};
 use lifesign_os::sys::shared::SharedWords;
 use nix::errno::Errno;
@@ -102,7 +103,7 @@ impl<'a> Overdue<'a> {
         }
         let ends = groups().filter_map(|group| self.ends.get(group));
         let left = ends.map(|end| if now.has_reached(end) { AGAIN } else { end.since(now) });
-        let left = left.min().unwrap_or(IDLE).min(IDLE);
+        let left = left.min().map_or(IDLE, clock::despite_slew).min(IDLE);
         PollTimeout::try_from(left.as_micros().div_ceil(1000)).unwrap_or(PollTimeout::MAX)
     }
 
@@ -144,7 +145,7 @@ mod tests {
     use lifesign_net::virtual_ip::lease::EnforcerChoice;
     use lifesign_net::virtual_ip::netlink::{Installed, Netlink};
     use lifesign_net::virtual_ip::route::HostRoute;
-    use lifesign_os::{clock, log};
+    use lifesign_os::log;
 
     use super::super::{Post, Supervisor, Untold, listen};
     use super::*;
