@@ -6,6 +6,7 @@
 //! | [`log`] | log lines that never make the daemon wait |
 //! | [`program`] | the program that has all commands |
 //! | [`realtime`] | real-time priority and locked memory |
+//! | `open_files` | the limit on open files |
 //! | `account` | giving up root |
 //! | [`service_manager`] | readiness and watchdog messages to systemd |
 //! | `persist`, `private` | files that survive a crash whole, and files that hold secrets |
@@ -33,6 +34,7 @@ pub mod clock;
 mod error_text;
 pub mod foreign;
 pub mod log;
+pub mod open_files;
 pub mod persist;
 pub mod private;
 pub mod program;

@@ -4,6 +4,7 @@
 pub mod bpf;
 pub mod scsi;
 pub mod shared;
+pub mod spawn;
 pub mod terminal;
 pub mod watchdog;
 
@@ -71,34 +72,39 @@ pub fn start_in_session(command: &mut Command) {
 /// A program inherits both. One that is started with SIGTERM blocked cannot be stopped in good
 /// order, and most programs do not expect to be.
 pub fn start_with_default_signals(command: &mut Command) {
-    let reset = || {
-        for signal in Signal::iterator() {
-            // SAFETY: no handler is installed. SIGKILL and SIGSTOP refuse, since they are as they
-            // should be anyway.
-            let _unchangeable = unsafe { nix::sys::signal::signal(signal, SigHandler::SigDfl) };
-        }
-        Ok(SigSet::empty().thread_set_mask()?)
-    };
     // SAFETY: between fork and exec the closure makes system calls only.
     unsafe {
-        command.pre_exec(reset);
+        command.pre_exec(|| Ok(restore_defaults()?));
     }
+}
+
+/// Undoes in a child what this process has changed for itself: signals and the limit of open files.
+fn restore_defaults() -> Result<(), Errno> {
+    for signal in Signal::iterator() {
+        // SAFETY: no handler is installed. SIGKILL and SIGSTOP refuse, since they are as they
+        // should be anyway.
+        let _unchangeable = unsafe { nix::sys::signal::signal(signal, SigHandler::SigDfl) };
+    }
+    crate::open_files::restore();
+    SigSet::empty().thread_set_mask()
 }
 
 /// Makes `command` start as a user with a first group, and in `groups`.
 ///
 /// Failure shows as an error of `spawn`: not permitted without the privilege to be somebody else.
 pub fn start_as(command: &mut Command, (user, group): (Uid, Gid), groups: Vec<Gid>) {
-    let become_it = move || {
-        setgroups(&groups)?;
-        setgid(group)?;
-        Ok(setuid(user)?)
-    };
+    let become_it = move || Ok(become_user(user, group, &groups)?);
     // SAFETY: between fork and exec the closure makes system calls only: it neither allocates nor
     // takes a lock, and what it reads is owned by it.
     unsafe {
         command.pre_exec(become_it);
     }
+}
+
+fn become_user(user: Uid, group: Gid, groups: &[Gid]) -> Result<(), Errno> {
+    setgroups(groups)?;
+    setgid(group)?;
+    setuid(user)
 }
 
 /// Makes `command` write its line of `/proc/self/stat` to `list`, if it can, before its program
