@@ -40,8 +40,9 @@ use crate::report::witness::WitnessReport;
 pub const VERSION: u32 = 1;
 /// The longest request, with its line end, in bytes.
 pub const LONGEST_REQUEST: usize = 4096;
-/// The longest response, with its line end, in bytes.
-pub const LONGEST_RESPONSE: usize = 1 << 20;
+/// The longest response, with its line end, in bytes. It has room for the status of the largest
+/// cluster while everything fails.
+pub const LONGEST_RESPONSE: usize = 32 << 20;
 
 /// A request.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
