@@ -3,8 +3,10 @@
 #![expect(clippy::unwrap_used, reason = "what fails here is a test's failure")]
 
 use std::fs;
+use std::io::Read;
 use std::os::fd::AsFd;
 use std::path::PathBuf;
+use std::process::Stdio;
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
@@ -13,6 +15,7 @@ use lifesign::process::executor::server::{serve, serve_with};
 use lifesign::process::executor::{
     Executor, INPUT_LEN_MAX, OUTPUT_LEN_MAX, SubmitError, pair, start,
 };
+use lifesign_test_runner::needs;
 use nix::poll::{PollFd, PollFlags, poll};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
@@ -100,6 +103,57 @@ fn commands_run_beside_one_another() {
     end(executor, server);
 }
 
+/// Holds a lease on a file, so that whoever opens it waits, as on a mount that hangs.
+const LEASE: &str = "import fcntl, signal, sys\nsignal.signal(signal.SIGIO, signal.SIG_IGN)\n\
+    file = open(sys.argv[1])\nfcntl.fcntl(file, fcntl.F_SETLEASE, fcntl.F_WRLCK)\n\
+    print(flush=True)\nsys.stdin.read()";
+
+#[test]
+fn a_program_that_cannot_be_loaded_holds_up_no_other() {
+    let directory = Directory::new("hung");
+    let program = directory.0.join("check").display().to_string();
+    let (mut executor, server) = one_client();
+    assert!(run(&mut executor, shell(&format!("cp /bin/sh {program}"))).0.is_success());
+    let mut holder = needs::command("python3");
+    holder.args(["-c", LEASE, &program]).stdin(Stdio::piped()).stdout(Stdio::piped());
+    let mut holder = holder.spawn().unwrap();
+    holder.stdout.as_mut().unwrap().read_exact(&mut [0]).unwrap();
+    submit(&mut executor, 1, Command { arguments: vec![program], ..shell("") });
+    assert!(run(&mut executor, shell("true")).0.is_success());
+    executor.submit(&Request::Cancel { id: 1 }).unwrap();
+    assert_eq!(reply(&mut executor), (1, Outcome::Cancelled, String::new()));
+    holder.wait().unwrap();
+    end(executor, server);
+}
+
+#[test]
+fn a_command_that_cannot_start_for_the_moment_is_not_called_missing() {
+    let directory = Directory::new("busy");
+    let program = directory.0.join("stop").display().to_string();
+    let (mut executor, server) = one_client();
+    assert!(run(&mut executor, shell(&format!("cp /bin/sh {program}"))).0.is_success());
+    // Linux runs no file that is being written.
+    let writer = fs::File::options().append(true).open(&program).unwrap();
+    let command = Command { arguments: vec![program], ..shell("") };
+    submit(&mut executor, 1, command.clone());
+    assert_eq!(run(&mut executor, Command { limit_us: 200_000, ..command }).0, Outcome::TimedOut);
+    drop(writer);
+    assert_eq!(reply(&mut executor), (1, Outcome::Exited(0), String::new()));
+    end(executor, server);
+}
+
+#[test]
+fn a_script_without_a_first_line_is_run_by_the_shell() {
+    let directory = Directory::new("plain");
+    let program = directory.0.join("stop").display().to_string();
+    let (mut executor, server) = one_client();
+    let write = format!("echo 'exit 4' >{program}; chmod 755 {program}");
+    assert!(run(&mut executor, shell(&write)).0.is_success());
+    let command = Command { arguments: vec![program], ..shell("") };
+    assert_eq!(run(&mut executor, command).0, Outcome::Exited(4));
+    end(executor, server);
+}
+
 #[test]
 fn at_its_limit_a_command_is_ended_with_all_its_processes() {
     let scripts = [
@@ -165,7 +219,8 @@ fn what_cannot_be_started_says_why() {
     ];
     for (arguments, expected) in cases {
         let arguments = arguments.iter().map(ToString::to_string).collect();
-        let (outcome, _) = run(&mut executor, Command { arguments, ..Command::default() });
+        let command = Command { arguments, limit_us: 60_000_000, ..Command::default() };
+        let (outcome, _) = run(&mut executor, command);
         let Outcome::NotStarted(reason) = outcome else { panic!("{outcome}") };
         assert!(reason.contains(expected), "{reason}");
     }

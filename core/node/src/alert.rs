@@ -112,6 +112,9 @@ pub enum Alert {
     /// Frames of two machines arrive in the name of a member.
     #[cfg(feature = "__internal")]
     Doubled(NodeId),
+    /// A service runs here in maintenance, and another node holds its group.
+    #[cfg(feature = "__internal")]
+    RunsTwice(GroupId, usize),
     /// The monitor of a service says that it is degraded.
     #[cfg(feature = "__internal")]
     ServiceDegraded(GroupId, usize),

@@ -191,6 +191,16 @@ pub struct ServiceConfig {
     pub start_limit: Duration,
     /// How often it may be restarted in place.
     pub restarts: u32,
+    /// Whether its start may have handed its work to a program that a cancellation does not reach.
+    pub(crate) may_delegate: bool,
+}
+
+#[cfg(feature = "__internal")]
+impl ServiceConfig {
+    /// Says whether its start can go on after it was cancelled, unnoticed by a stop.
+    pub const fn set_delegating(&mut self, may_delegate: bool) {
+        self.may_delegate = may_delegate;
+    }
 }
 
 /// One health check.

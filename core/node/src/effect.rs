@@ -203,6 +203,23 @@ pub struct Supervision {
     pub token: Option<Token>,
     /// The services that cannot run because their programs are missing, one bit each.
     pub missing: u64,
+    pub(crate) started: usize,
+    pub(crate) start_until: Option<Instant>,
+}
+
+#[cfg(feature = "__internal")]
+impl Supervision {
+    /// Returns how many of the group's first services may run.
+    #[must_use]
+    pub const fn started(&self) -> usize {
+        self.started
+    }
+
+    /// Returns until when a start may take effect that has not ended by itself.
+    #[must_use]
+    pub const fn start_until(&self) -> Option<Instant> {
+        self.start_until
+    }
 }
 
 /// Names a job while it runs.

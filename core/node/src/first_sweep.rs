@@ -21,6 +21,8 @@ pub struct FirstSweep {
     passes: Vec<Pass>,
     /// The groups of which others take a frame or the watchdog for proof that nothing runs.
     strict: Vec<GroupId>,
+    /// For each group by its number, the first of the groups that it follows, or else itself.
+    families: Vec<GroupId>,
     /// Those that start nowhere else before this server is fenced.
     fenced: GroupSet,
     swept: Swept,
@@ -36,7 +38,7 @@ impl FirstSweep {
     pub fn new(config: &Config, me: NodeId, reserved: Token) -> Self {
         let groups = GroupId::all().zip(&config.groups);
         let mut groups: Vec<_> = groups.filter(|(_, group)| group.nodes.contains(&me)).collect();
-        groups.sort_by_key(|(id, group)| (leaders(group, config), Reverse(*id)));
+        groups.sort_by_key(|(id, group)| (leaders(group, config).count(), Reverse(*id)));
         let pass = |(id, group): &(GroupId, &GroupConfig)| {
             let occasion = match group.guard {
                 Guard::Address => Occasion::Routine,
@@ -50,9 +52,31 @@ impl FirstSweep {
         Self {
             passes: groups.iter().map(pass).collect(),
             strict: strict.map(|(id, _)| *id).collect(),
+            families: GroupId::all()
+                .zip(&config.groups)
+                .map(|(id, group)| leaders(group, config).last().unwrap_or(id))
+                .collect(),
             fenced: groups.iter().filter(|it| it.1.guard == Guard::Fence).map(|it| it.0).collect(),
             swept: Swept::default(),
         }
+    }
+
+    /// Divides it into sweeps that can run side by side: one for each group with its followers.
+    #[cfg(feature = "__internal")]
+    #[must_use]
+    pub fn divided(&self) -> Vec<Self> {
+        let heads = GroupId::all().zip(&self.families).filter(|(id, head)| id == *head);
+        let part = |(head, _)| {
+            let is_in = |pass: &&Pass| self.families.get(pass.group.index()) == Some(&head);
+            Self { passes: self.passes.iter().filter(is_in).cloned().collect(), ..self.clone() }
+        };
+        heads.map(part).collect()
+    }
+
+    /// Takes in what such a part has found.
+    #[cfg(feature = "__internal")]
+    pub fn join(&mut self, part: Self) {
+        self.swept.0.extend(part.swept.0);
     }
 
     /// Returns the command that is to run now, until the sweep is over.
@@ -91,8 +115,8 @@ impl FirstSweep {
     }
 }
 
-/// Returns how many groups a group follows, one after the other.
-fn leaders(group: &GroupConfig, config: &Config) -> usize {
-    let leader = |it: &&GroupConfig| config.groups.get(it.with?.index());
-    core::iter::successors(Some(group), leader).skip(1).take(config.groups.len()).count()
+/// Returns the groups that a group follows, one after the other.
+fn leaders(group: &GroupConfig, config: &Config) -> impl Iterator<Item = GroupId> {
+    let leader = |id: &GroupId| config.groups.get(id.index())?.with;
+    core::iter::successors(group.with, leader).take(config.groups.len())
 }

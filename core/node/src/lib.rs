@@ -24,6 +24,7 @@
 //! | [`lifecycle`] | in which order a group starts and stops |
 //! | [`failures`] | whether a dead service is restarted, and when a server leaves a group alone |
 //! | [`sweep`], [`first_sweep`] | which services are stopped because they run without their group |
+//! | `teardown` | how the services are stopped that a dead daemon has started |
 //! | `everywhere` | when the services start and stop that run on every node |
 //! | [`checks`], [`damping`] | what health checks say, and when they flap too much to move a group |
 //! | [`actions`] | which command runs next when the state of a group has changed |
@@ -93,6 +94,8 @@ pub mod stamp;
 pub mod standing;
 pub mod succession;
 pub mod sweep;
+#[cfg(feature = "__internal")]
+pub mod teardown;
 #[cfg(feature = "__internal")]
 pub mod timeline;
 #[cfg(not(feature = "__internal"))]

@@ -148,6 +148,21 @@ impl Lifecycle {
         self.is_up() && (self.progress != Progress::Acquiring || self.started > 0)
     }
 
+    /// Returns how many of the first services may run. The rest has not started, or has stopped.
+    pub(crate) fn may_run(&self) -> usize {
+        let last = match self.progress {
+            Progress::Down | Progress::Probing => None,
+            Progress::Acquiring => self.started.checked_sub(1),
+            Progress::Starting(at) if self.paused_at().is_some() => at.checked_sub(1),
+            Progress::Up => self.services.len().checked_sub(1),
+            Progress::Starting(at) | Progress::Cancelling(at) | Progress::Stopping(at) => {
+                self.unstopped.max(Some(at))
+            }
+            Progress::Releasing | Progress::Stuck => self.unstopped,
+        };
+        last.map_or(0, |at| at + 1)
+    }
+
     /// Returns whether the addresses have to fall silent before the next step of a stop.
     pub(crate) const fn is_time_for_silence(&self) -> bool {
         let is_early = matches!(self.progress, Progress::Stopping(at) if at < self.early);

@@ -77,8 +77,13 @@ pub struct Service {
     transition: Transition,
     /// Whether it has ever said that it runs: if not, its script may know no `status`.
     has_answered: bool,
-    /// Whether its last start has done nothing, because its program is not here.
+    /// Whether it is down if its program is not here: its last start has done nothing for that
+    /// reason, or it has been stopped since.
     pub(crate) is_missing: bool,
+    /// Until when its last start may take effect, if that has not ended by itself.
+    pub(crate) start_until: Option<Instant>,
+    /// Whether its last stop has not told if it has succeeded.
+    is_stop_untold: bool,
     /// How often in a row its stop has been begun.
     pub(crate) stops: u32,
     /// The last words of its last stop. Only they tell why a demotion has failed.
@@ -103,6 +108,8 @@ impl Service {
             transition: Transition::default(),
             has_answered: false,
             is_missing: false,
+            start_until: None,
+            is_stop_untold: false,
             stops: 0,
             stop_words: String::new(),
             monitor_due: None,
@@ -191,7 +198,7 @@ impl Service {
     /// Notes that a command begins, and returns whether a change begins with it.
     pub(crate) fn begin(&mut self, action: Action) -> bool {
         if matches!(action, Action::Look | Action::Start) {
-            self.present = self.next;
+            (self.present, self.is_missing) = (self.next, false);
         }
         if action.is_change() {
             self.state = State::Busy(action);
@@ -231,12 +238,20 @@ impl Service {
             }
             // It never ran here, so there is nothing that could still run.
             (Action::Stop | Action::Verify, Outcome::Missing) => self.is_missing,
+            (Action::Stop, Outcome::Mute) => self.present.probes.is_verified,
+            (Action::Verify, Outcome::Mute) => !self.is_stop_untold,
             _ => is_changing || outcome.is_good(),
         };
         match action {
             Action::Monitor if outcome.is_good() => self.unconfirmed = None,
-            Action::Start => self.is_missing = outcome == Outcome::Missing,
-            Action::Stop => self.stop_words.clone_from(&said.rest),
+            Action::Start => {
+                self.is_missing = outcome == Outcome::Missing;
+                self.start_until.take_if(|_| outcome != Outcome::Cancelled);
+            }
+            Action::Stop => {
+                self.stop_words.clone_from(&said.rest);
+                self.is_stop_untold = outcome == Outcome::Mute;
+            }
             Action::Verify if said.rest.is_empty() => said.rest.clone_from(&self.stop_words),
             _ => {}
         }
@@ -255,6 +270,29 @@ impl Service {
         let news = (outcome != Outcome::Cancelled).then(|| said.whole());
         news.iter().for_each(|said| self.set_fault(Fault::Failed(action), said.clone()));
         Judged::Failed(news)
+    }
+
+    /// Takes in that a command of a stop has succeeded which began at `since`, and returns whether
+    /// that stands. It does not if a cancelled start could still take effect afterwards.
+    pub(crate) fn confirm_stop(&mut self, action: Action, since: Instant) -> bool {
+        if action == Action::Stop && self.present.probes.is_verified {
+            return true;
+        }
+        self.is_missing = true;
+        self.start_until.take_if(|until| since.has_reached(*until));
+        if self.start_until.is_some() {
+            let said = "is repeated until its cancelled start can no longer take effect";
+            self.state = State::Failed(Action::Stop, said.into());
+            self.set_fault(Fault::Failed(Action::Stop), said.into());
+        }
+        self.start_until.is_none()
+    }
+
+    /// Returns whether it was started in another way than it would be now.
+    #[cfg(feature = "__internal")]
+    #[must_use]
+    pub fn is_outdated(&self) -> bool {
+        self.present.program != self.next.program
     }
 
     fn handle_good(&mut self, action: Action, said: String) {
@@ -294,6 +332,23 @@ mod tests {
             service.arm_monitor(Instant::ZERO);
             service.configure(new, true, Instant::from_micros(1000));
             assert_eq!(service.monitor_due, Some(Instant::from_micros(due * 1000)));
+        }
+    }
+
+    #[test]
+    fn a_stop_that_tells_nothing_needs_an_answer_to_the_question() {
+        let config = ServiceConfig { probes: Probes::new(true, true), ..ServiceConfig::default() };
+        for (stop, question, is_proved) in [
+            (Outcome::Good, Outcome::Mute, true),
+            (Outcome::Mute, Outcome::Good, true),
+            (Outcome::Mute, Outcome::Mute, false),
+        ] {
+            let mut service = Service::new(config);
+            let mut end = |action, outcome| {
+                service.handle_ended(action, outcome, Said::default(), Instant::ZERO)
+                    == Judged::Good
+            };
+            assert_eq!(end(Action::Stop, stop) && end(Action::Verify, question), is_proved);
         }
     }
 

@@ -1,9 +1,10 @@
-//! Finding and stopping the services of a group that run where the group is not: left by a daemon
-//! that was killed with all its processes, or started by somebody else.
+//! Finding and stopping the services of a group that run where the group is not: started by
+//! somebody else, or left by a daemon that has kept no record of them.
 //!
 //! Services are asked from the last to the first, the order in which they stop.
 
 pub(crate) mod finding;
+pub(crate) mod stop;
 
 use alloc::vec::Vec;
 
@@ -15,10 +16,13 @@ use crate::effect::ServiceCommand;
 use crate::service::action::{Action, Probes};
 
 pub use self::finding::{Fate, Finding};
+use self::stop::Stop;
 
 /// Why a sweep is made, which decides what counts as a reason to stop a service.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum Occasion {
+    /// The operator may be working on the services. They are asked, and nothing is stopped.
+    Maintenance,
     /// The group is elsewhere. Only what says that it runs is stopped.
     Routine,
     /// The first daemon of this node starts. What gives no answer is stopped too.
@@ -33,56 +37,55 @@ struct Sweep {
     occasion: Occasion,
     /// Those that are not done with, each with its place in the group. The last has its turn.
     services: Vec<(usize, Probes)>,
-    action: Action,
+    /// Those that have been found, and could not be stopped.
+    stuck: Vec<usize>,
+    /// The stop of the one that has its turn, once it has been asked.
+    stop: Option<Stop>,
 }
 
 impl Sweep {
     /// Begins a pass over `services`, which are in the order of their start.
     const fn new(occasion: Occasion, services: Vec<(usize, Probes)>) -> Self {
-        Self { occasion, services, action: Action::Look }
+        Self { occasion, services, stuck: Vec::new(), stop: None }
     }
 
     /// Returns which command of which service is to run, until the pass is over.
     fn command(&self) -> Option<(usize, Action)> {
-        self.services.last().map(|(at, _)| (*at, self.action))
+        self.services.last().map(|(at, _)| (*at, self.stop.map_or(Action::Look, Stop::action)))
     }
 
     /// Takes in what that command has shown, and returns what has become of its service.
     fn handle(&mut self, finding: Finding) -> Option<Fate> {
-        let (_, probes) = self.services.last()?;
-        let fate = match (self.action, finding) {
-            (Action::Look, _) if self.is_suspect(finding) => {
-                self.action = Action::Stop;
+        let (at, probes) = self.services.last()?;
+        let has_run = finding == Finding::Runs || self.stuck.contains(at);
+        let is_suspect = self.is_suspect(finding.without_doubt(has_run));
+        let fate = match &mut self.stop {
+            Some(stop) => Some(stop.handle(finding)?),
+            None if is_suspect => {
+                self.stop = Some(Stop::new(*probes, has_run));
                 return None;
             }
-            (Action::Look, _) => None,
-            (Action::Stop, Finding::Down) => {
-                self.action = Action::Verify;
-                return None;
-            }
-            (Action::Stop, _) => Some(Fate::Stuck),
-            (_, Finding::Runs | Finding::Unknown) if probes.is_verified => Some(Fate::Stuck),
-            (_, Finding::Runs) => Some(Fate::AlwaysWell),
-            _ => Some(Fate::Stopped),
+            None => None,
         };
         self.services.pop();
-        self.action = Action::Look;
+        self.stop = None;
         fate
     }
 
     /// Ends the pass, because the group is to start. A stop that has begun is brought to its end,
     /// and the start has to wait while there is a [`command`](Self::command).
     fn interrupt(&mut self) {
-        let stopping = self.services.pop().filter(|_| self.action != Action::Look);
+        let stopping = self.services.pop().filter(|_| self.stop.is_some());
         self.services = stopping.into_iter().collect();
     }
 
     fn is_suspect(&self, finding: Finding) -> bool {
         match finding {
-            Finding::Down => false,
+            _ if self.occasion == Occasion::Maintenance => false,
             Finding::Runs => true,
             Finding::Unknown => self.occasion != Occasion::Routine,
             Finding::Mute => self.occasion == Occasion::Suspicion,
+            _ => false,
         }
     }
 }
@@ -113,6 +116,16 @@ impl Pass {
         Self { group, sweep, mute, since: Instant::ZERO }
     }
 
+    /// Has a failing monitor or a missing program prove nothing about these `stuck` services.
+    pub(crate) fn distrusting(mut self, stuck: &[usize]) -> Self {
+        self.sweep.stuck = stuck.into();
+        self
+    }
+
+    pub(crate) const fn occasion(&self) -> Occasion {
+        self.sweep.occasion
+    }
+
     /// Returns the command that is to run now, until the pass is over.
     pub(crate) fn poll_command(&mut self, now: Instant) -> Option<ServiceCommand> {
         while self.asked().is_some_and(|service| self.mute.contains(&service)) {
@@ -140,6 +153,10 @@ impl Pass {
     /// Returns the service that is being asked whether it runs, before any stop.
     pub(crate) fn asked(&self) -> Option<usize> {
         self.sweep.command().filter(|(_, action)| *action == Action::Look).map(|(at, _)| at)
+    }
+
+    pub(crate) const fn is_stopping(&self) -> bool {
+        self.sweep.stop.is_some()
     }
 
     /// Runs nothing more than the rest of a stop that has begun.
@@ -199,6 +216,29 @@ mod tests {
         assert_eq!(after(AGENT, &[Finding::Runs, Finding::Down, Finding::Runs]), Fate::Stuck);
         assert_eq!(after(AGENT, &[Finding::Runs, Finding::Down, Finding::Unknown]), Fate::Stuck);
         assert_eq!(after(PLAIN, &[Finding::Runs, Finding::Down, Finding::Runs]), Fate::AlwaysWell);
+    }
+
+    #[test]
+    fn a_doubt_counts_against_a_service_that_has_run() {
+        let doubt = Finding::Doubtful;
+        assert_eq!(fate(Occasion::Suspicion, PLAIN, &[doubt]), None);
+        let never_here = [Finding::Mute, doubt, Finding::Mute];
+        assert_eq!(fate(Occasion::Suspicion, PLAIN, &never_here), Some(Fate::Stopped));
+        assert_eq!(fate(Occasion::Routine, PLAIN, &[Finding::Runs, doubt]), Some(Fate::Stuck));
+        let mut again =
+            Sweep { stuck: vec![0], ..Sweep::new(Occasion::Suspicion, vec![(0, PLAIN)]) };
+        again.handle(doubt);
+        assert_eq!(again.command(), Some((0, Action::Stop)));
+    }
+
+    #[test]
+    fn a_stop_and_a_question_that_both_tell_nothing_prove_nothing() {
+        let after =
+            |answer| fate(Occasion::Routine, AGENT, &[Finding::Runs, Finding::Mute, answer]);
+        assert_eq!(
+            [Finding::Mute, Finding::Down].map(after),
+            [Some(Fate::Stuck), Some(Fate::Stopped)]
+        );
     }
 
     #[test]

@@ -10,6 +10,7 @@ use lifesign_host::process::executor::Executor;
 use lifesign_host::process::supervisor;
 use lifesign_host::process::supervisor::farewell::{self, Way};
 use lifesign_host::process::watchdog::feeder::Feeding;
+use lifesign_host::state::started::{Started, Terms};
 use lifesign_net::virtual_ip::{ServiceAddress, TakeDown};
 use lifesign_os::log::Logger;
 use nix::unistd::Pid;
@@ -33,11 +34,12 @@ impl Supervisor {
         group: GroupId,
         services: impl ExactSizeIterator<Item = &'s Service>,
     ) {
-        self.0.set_services(group, services.map(Service::inner).collect::<Vec<_>>().iter());
+        self.0.set_count(group, services.len());
+        services.enumerate().for_each(|(at, service)| self.set_service(group, at, service));
     }
 
     pub fn set_name(&mut self, group: GroupId, settings: &Group) {
-        self.0.set_name(group, &settings.inner());
+        self.0.set_terms(group, Terms::of(&settings.inner()));
     }
 
     pub fn set_service(&mut self, group: GroupId, at: usize, service: &Service) {
@@ -97,9 +99,22 @@ pub struct Post(supervisor::Post);
 impl Post {
     pub fn watch(self, tools: Tools, logger: &Logger) -> ! {
         let Tools { take_down, executor, node, groups, links, feeding } = tools;
-        let groups = groups.iter().map(Group::inner).collect();
-        self.0
-            .watch(supervisor::Tools { take_down, executor, node, groups, links, feeding }, logger)
+        let started = |group: lifesign_host::config::Group| Started {
+            terms: Terms::of(&group),
+            services: group.services,
+            ..Started::default()
+        };
+        let tools = supervisor::Tools {
+            groups: groups.iter().map(Group::inner).map(started).collect(),
+            executor_process: None,
+            record: None,
+            take_down,
+            executor,
+            node,
+            links,
+            feeding,
+        };
+        self.0.watch(tools, logger)
     }
 }
 

@@ -219,7 +219,7 @@ impl World {
         }
         let Some(host) = self.hosts.get_mut(number) else { return };
         (host.dies, host.stall, host.told_stamp) = (None, None, None);
-        host.tasks.clear();
+        host.tasks.retain(|task| how == End::Killed && task.outlives_process());
         host.sites.iter_mut().for_each(|site| site.role = host::Site::default().role);
         host.promised.fill(None);
         host.conditions.fill(Condition::Unmet);

@@ -6,6 +6,7 @@ mod fence_turns;
 mod fenced_pair;
 mod liveness;
 mod rehearsal;
+mod started;
 mod status;
 mod steady;
 mod turns;

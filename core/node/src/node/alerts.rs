@@ -92,6 +92,8 @@ impl<E: Driven> Node<E> {
         }
         let strays = group.strays.stuck.iter().filter(|_| !group.lifecycle.is_up());
         all.extend(strays.map(|at| (Alert::Stray(id, *at), "")));
+        #[cfg(feature = "__internal")]
+        all.extend(group.strays.doubled.iter().map(|at| (Alert::RunsTwice(id, *at), "")));
         all.extend(group.conflict.as_deref().map(|said| (Alert::Conflict(id), said)));
     }
 

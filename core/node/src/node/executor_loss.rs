@@ -1,13 +1,13 @@
 //! What follows when the executor has ended.
 //!
 //! Without it no monitor or health check runs, so a group could stay down here unnoticed. Only a
-//! new daemon has a new executor. This one exits once that costs no more than a failover, or a
-//! group is down because it cannot be stopped.
+//! new daemon has a new executor. This one exits once that costs no more than a failover, and
+//! at once if a service has to stop.
 
-use lifesign_core::group::GroupId;
+use lifesign_core::group::{GroupId, Guard};
 use lifesign_core::time::{Duration, Instant};
 
-use super::{Group, Node};
+use super::Node;
 use crate::engine::Driven;
 
 /// For how long the alert is shown first. The death of the supervisor is known by then.
@@ -32,9 +32,14 @@ impl<E: Driven> Node<E> {
         };
         let mut held = self.groups().filter(|(_, group)| group.lifecycle.is_up());
         let is_cheap = self.has_quorum_without_me() && held.all(|(id, _)| has_successor(id));
-        self.now.since(since) >= NOTICE
-            && !self.losses.supervisor
-            && (is_cheap || self.groups.iter().any(Group::is_stuck))
+        let stopping = self.groups().filter(|(_, group)| group.lifecycle.is_stopping());
+        let mut stopping = stopping.filter(|(_, group)| group.lifecycle.may_run() > 0);
+        if self.losses.supervisor {
+            // The next daemon stops all services by the record, which is better than never.
+            let is_lost = |id| self.engine.authority_end(id).is_none_or(|end| end <= self.now);
+            return stopping.any(|(id, group)| group.config.guard == Guard::Stop && is_lost(id));
+        }
+        stopping.next().is_some() || (is_cheap && self.now.since(since) >= NOTICE)
     }
 
     fn has_quorum_without_me(&self) -> bool {

@@ -372,6 +372,7 @@ impl<E: Driven> Node<E> {
             (group.is_ours && is_unfit && !self.engine.is_disabled(id))
                 || is_unserved
                 || !group.strays.stuck.is_empty()
+                || !group.strays.doubled.is_empty()
                 || !self.voters_without_floor(id).is_empty()
         };
         self.is_ailing

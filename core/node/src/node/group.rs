@@ -141,6 +141,23 @@ impl Group {
         self.strays.stuck.contains(&service)
     }
 
+    /// Returns those of its services that may run.
+    #[cfg(feature = "__internal")]
+    #[must_use]
+    pub fn running_services(&self) -> &[Service] {
+        self.services.get(..self.lifecycle.may_run()).unwrap_or(&self.services)
+    }
+
+    /// Returns until when a start may take effect that has not ended by itself.
+    pub(super) fn start_until(&self) -> Option<Instant> {
+        self.services.iter().filter_map(|service| service.start_until).max()
+    }
+
+    /// Returns whether no stop can be final yet because of such a start.
+    pub(super) fn awaits_start(&self, now: Instant) -> bool {
+        self.start_until().is_some_and(|until| now < until)
+    }
+
     /// Returns whether a failed health check forbids this server to hold it.
     pub(super) fn is_forbidden_by_check(&self) -> bool {
         (self.config.requires_ready && self.checks.has_failed())

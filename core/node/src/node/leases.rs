@@ -179,7 +179,7 @@ impl<E: Driven> Node<E> {
                 group.watchdog = End::default();
                 continue;
             }
-            let is_stopping = group.lifecycle.is_stopping();
+            let is_stopping = group.lifecycle.is_stopping() && !group.awaits_start(self.now);
             group.watchdog.look(is_stopping, self.engine.authority_end(id), self.now);
             let until = group.watchdog.fed_until(stop_time, self.config.granularity);
             if first.is_none_or(|first| until < first.until) {

@@ -1,6 +1,6 @@
 //! The commands of services, their monitors, and what is done about a service that is dead.
 
-use lifesign_core::group::GroupId;
+use lifesign_core::group::{GroupId, Guard};
 
 use super::Node;
 use super::promotion::MEANS_TO_STOP;
@@ -30,14 +30,22 @@ impl<E: Driven> Node<E> {
         if service.begin(action) {
             group.change_since = self.now;
         }
+        let is_guarded = group.config.guard != Guard::Address;
+        if action == Action::Start && is_guarded && service.present.may_delegate {
+            service.start_until = Some(group.change_since + service.present.start_limit);
+        }
         let elapsed = self.now.since(group.change_since);
         let command = ServiceCommand { group: id, service: at, action, elapsed, force };
+        self.supervise(id);
         self.out.run(Job::Service(command, token.unwrap_or_default()));
     }
 
-    /// Ends the start command of a group that runs, or returns the next step if none does.
+    /// Ends the start command of a group that runs, or returns the next step if none does. No timer
+    /// starts a fenced group elsewhere, so there a start that could go on is left to end by itself.
     pub(super) fn cancel_start(&mut self, id: GroupId) -> Option<Step> {
-        if self.out.cancel(|job| is_command(job, id, &[Action::Look, Action::Start])) {
+        let is_awaited = self.has_fence_guard(id) && self.group(id)?.start_until().is_some();
+        if is_awaited || self.out.cancel(|job| is_command(job, id, &[Action::Look, Action::Start]))
+        {
             return None;
         }
         self.groups.get_mut(id.index())?.lifecycle.nothing_to_cancel()
@@ -102,12 +110,15 @@ impl<E: Driven> Node<E> {
         } else if (action, &judged) == (Action::Stop, &Judged::Good) {
             group.strays.take_in(at, Some(Fate::Stopped));
         }
+        let is_stop = matches!(action, Action::Stop | Action::Verify);
+        let is_good = judged == Judged::Good
+            && (!is_stop || service.confirm_stop(action, group.change_since));
         let regular_due = service.regular_due.take();
         self.rehearsing.is_touched |= regular_due.is_some() || was_dead != service.is_dead();
         match judged {
             Judged::Unmonitored => {}
             _ if action != Action::Monitor => {
-                self.advance(id, |group| group.lifecycle.done(at, action, judged == Judged::Good));
+                self.advance(id, |group| group.lifecycle.done(at, action, is_good));
             }
             _ if regular_due.is_some() => service.monitor_due = regular_due,
             Judged::Failed(_) if !is_left_alone => self.handle_dead(id, at, outcome),

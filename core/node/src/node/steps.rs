@@ -62,16 +62,16 @@ impl<E: Driven> Node<E> {
 
     /// Takes one step after the other, until one has to be waited for.
     pub(super) fn take_steps(&mut self, id: GroupId, mut next: Option<Step>) {
-        let mut is_down = false;
+        let mut has_ended = false;
         while let Some(step) = next {
             self.rehearsing.is_touched = true;
-            is_down |= matches!(step, Step::Stopped | Step::StartFailed);
+            has_ended |= matches!(step, Step::Stopped | Step::StartFailed | Step::Restarted);
             self.supervise(id);
             next = self.take_step(id, step);
         }
         self.supervise(id);
         let is_paused = self.group(id).is_some_and(|it| it.lifecycle.paused_at().is_some());
-        if (is_down || is_paused) && self.reload.waits_for_group {
+        if (has_ended || is_paused) && self.reload.waits_for_group {
             self.out.push(Effect::TakeUp { is_new: false });
         }
     }
@@ -123,14 +123,16 @@ impl<E: Driven> Node<E> {
         None
     }
 
-    /// Tells the supervisor of a group before anything of it starts, and after all has stopped.
-    fn supervise(&mut self, id: GroupId) {
+    /// Has it recorded what may run of a group: before it starts, and after its stop is proved.
+    pub(super) fn supervise(&mut self, id: GroupId) {
         let token = self.engine.group(id).and_then(|state| state.role().token());
         let Some(group) = self.groups.get_mut(id.index()) else { return };
         let services = group.services.iter().zip(0..u64::BITS);
         let supervision = Supervision {
             token: group.lifecycle.is_up().then(|| token.unwrap_or_default()),
             missing: services.fold(0, |bits, (it, at)| bits | u64::from(it.is_missing) << at),
+            started: group.lifecycle.may_run(),
+            start_until: group.start_until(),
         };
         if core::mem::replace(&mut group.supervision, supervision) != supervision {
             self.out.push(Effect::Supervise(id, supervision));

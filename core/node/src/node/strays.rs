@@ -1,8 +1,8 @@
 //! Services that run here while their group does not: a standby sweeps them now and then.
 //!
-//! In maintenance it does not, and the operator may start one. So lifesign starts a service that
-//! must not run twice only after each living standby has swept again. In maintenance they do that
-//! when a holder is about to start.
+//! In maintenance the operator may start one, and the standby only says so. So lifesign starts a
+//! service that must not run twice only after each living standby has swept again. In maintenance
+//! they do that when a holder is about to start.
 
 use alloc::vec::Vec;
 
@@ -30,6 +30,8 @@ pub(super) struct Strays {
     pass: Option<Pass>,
     /// The services that could not be stopped. A start of their group does not mend that.
     pub(super) stuck: Vec<usize>,
+    /// Those that run here in maintenance, while another node holds their group.
+    pub(super) doubled: Vec<usize>,
     /// Those whose monitor succeeds whether or not they run.
     always_well: Vec<usize>,
     debt: Debt,
@@ -51,6 +53,7 @@ impl Strays {
     pub(super) fn forget(&mut self) {
         self.pass.iter_mut().for_each(Pass::clear);
         self.stuck.clear();
+        self.doubled.clear();
         self.always_well.clear();
         self.discard_pass();
     }
@@ -96,8 +99,11 @@ impl<E: Driven> Node<E> {
     /// Begins a sweep of a group that is not up here, if its time has come.
     pub(super) fn sweep(&mut self, id: GroupId) {
         let (is_worked_on, is_leaving) = (self.is_left_to_operator(id), self.engine.is_leaving());
+        let is_held = is_worked_on && outlook::holder(&self.engine, id).is_some();
         let Some(group) = self.groups.get_mut(id.index()) else { return };
         let (config, strays) = (&group.config, &mut group.strays);
+        let is_watched = is_held && config.has_exclusive_services() && !group.lifecycle.is_up();
+        strays.doubled.retain(|_| is_watched);
         if !group.is_ours || group.lifecycle.is_up() {
             if !group.is_ours || group.lifecycle.progress() == Progress::Up {
                 strays.debt = Debt::None;
@@ -116,17 +122,26 @@ impl<E: Driven> Node<E> {
         } else if is_worked_on && !is_leaving && strays.debt != Debt::Due {
             (strays.debt, self.rehearsing.is_touched) = (Debt::Due, true);
         }
-        let next = if strays.debt == Debt::Due { Some(Duration::ZERO) } else { interval };
-        let next = next.filter(|_| strays.pass.is_none() && !is_worked_on && !is_leaving);
+        let next = match strays.debt {
+            _ if is_worked_on => interval.filter(|_| is_watched),
+            Debt::Due => Some(Duration::ZERO),
+            Debt::None | Debt::Begun => interval,
+        };
+        let next = next.filter(|_| strays.pass.is_none() && !is_leaving);
         let due = next.map(|it| strays.due.map_or(self.now + it, |due| due.min(self.now + it)));
         if due.is_none_or(|due| !self.now.has_reached(due)) {
             strays.due = due;
             return;
         }
-        let is_routine = strays.stuck.is_empty() && strays.debt == Debt::None;
-        let occasion = if is_routine { Occasion::Routine } else { Occasion::Suspicion };
-        (strays.pass, strays.due) = (Some(Pass::new(id, config, occasion, is_swept)), None);
-        if strays.debt == Debt::Due {
+        let occasion = match strays.debt {
+            _ if is_worked_on => Occasion::Maintenance,
+            Debt::None if strays.stuck.is_empty() => Occasion::Routine,
+            _ => Occasion::Suspicion,
+        };
+        let stuck = if config.has_exclusive_services() { &*strays.stuck } else { &[] };
+        let pass = Pass::new(id, config, occasion, is_swept).distrusting(stuck);
+        (strays.pass, strays.due) = (Some(pass), None);
+        if strays.debt == Debt::Due && !is_worked_on {
             strays.debt = Debt::Begun;
         }
         self.continue_sweep(id);
@@ -175,12 +190,18 @@ impl<E: Driven> Node<E> {
         };
         let Some(strays) = self.groups.get_mut(id.index()).map(|it| &mut it.strays) else { return };
         let Some(pass) = &mut strays.pass else { return };
-        let asked = pass.asked();
-        match (pass.handle(finding), asked) {
+        let (asked, occasion) = (pass.asked(), pass.occasion());
+        let fate = pass.handle(finding);
+        let is_down = !pass.is_stopping() && finding.without_doubt(false) == Finding::Down;
+        match (fate, asked) {
+            (_, Some(service)) if occasion == Occasion::Maintenance => {
+                strays.doubled.retain(|other| *other != service);
+                strays.doubled.extend((finding == Finding::Runs).then_some(service));
+            }
             (Some((service, fate)), _) if strays.take_in(service, Some(fate)) => {
                 self.out.tell(News::Swept(id, service, fate));
             }
-            (None, Some(service)) if finding == Finding::Down => _ = strays.take_in(service, None),
+            (None, Some(service)) if is_down => _ = strays.take_in(service, None),
             _ => {}
         }
         self.continue_sweep(id);

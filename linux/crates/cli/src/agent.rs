@@ -48,9 +48,17 @@ fn run(AgentArgs { agent, action, parameters }: &AgentArgs, complain: fn(&str)) 
     }
 }
 
-/// Stops a unit; returns only if that is not even tried.
+/// Stops a unit.
 pub(super) fn stop_unit(args: &UnitArgs) -> ExitCode {
-    fail(&unit::stop(&args.unit))
+    match unit::stop(&args.unit) {
+        Ok(()) => ExitCode::SUCCESS,
+        // The last words are those of systemctl.
+        Err(unit::Unstopped::Refused(status)) => {
+            let code = status.code().and_then(|code| u8::try_from(code).ok());
+            code.map_or(ExitCode::FAILURE, ExitCode::from)
+        }
+        Err(error) => fail(&error.to_string()),
+    }
 }
 
 /// Runs a program as a user; returns only if it does not run.

@@ -108,6 +108,8 @@ pub(super) enum Alert {
     LogLost,
     /// The watchdog cannot be armed.
     Watchdog,
+    /// What this node has started cannot be recorded.
+    Unrecorded,
     /// The supervisor has not heard what is up.
     Unsupervised,
     /// The supervisor has not heard of a changed configuration.

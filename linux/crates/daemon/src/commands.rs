@@ -21,7 +21,6 @@ use lifesign_node::effect::{Job, ServiceCommand};
 use lifesign_node::input::{Outcome, Said};
 use lifesign_node::replica::{Found, Task};
 use lifesign_node::stamp::Identity;
-use lifesign_node::sweep::Finding;
 use lifesign_node::{LONGEST_CHECKPOINT, outlook};
 
 use super::jobs::Work;
@@ -157,7 +156,7 @@ pub(super) fn judge(
         (Job::Service(command, _), Some(service)) => judge_service(service, command.action, end),
         (Job::Everywhere(command), Some(service)) => judge_service(service, command.action, end),
         (Job::Sweep(command), Some(service)) => {
-            (Outcome::Shown(finding(service, command.action, end)), String::new())
+            (Outcome::Shown(agent::finding(service, command.action, end)), String::new())
         }
         _ if matches!(probe, Some(Probe::Unit(_))) && !unit::has_answered(ended) => {
             (Outcome::Unanswered, ended.to_string())
@@ -179,28 +178,6 @@ pub(super) fn judge(
         _ => (plain, ended.to_string()),
     };
     (outcome, Said::new(brief, last_words(output)))
-}
-
-/// Returns what the end of a command of a sweep shows.
-pub(super) fn finding(service: &Service, action: Action, end: End<'_>) -> Finding {
-    let as_if = |action| agent::judge(service, action, end);
-    if action == Action::Stop {
-        let stop = as_if(action);
-        return if stop.is_good || stop.is_missing { Finding::Down } else { Finding::Unknown };
-    }
-    let (up, down) = (as_if(Action::Monitor), as_if(Action::Verify));
-    // The monitor of plain commands has only one way to say no.
-    let has_failed =
-        service.convention == Convention::Command && matches!(end.0, message::Outcome::Exited(_));
-    if up.is_good {
-        Finding::Runs
-    } else if up.is_no_answer {
-        Finding::Mute
-    } else if down.is_good || down.is_missing || has_failed {
-        Finding::Down
-    } else {
-        Finding::Unknown
-    }
 }
 
 fn judge_task(task: Task, (ended, output): End<'_>) -> (Outcome, String) {
@@ -246,9 +223,9 @@ fn judge_service(service: &Service, action: Action, end: End<'_>) -> (Outcome, S
             Outcome::HardError
         }
         _ if judgement.is_changing => Outcome::Changing,
+        _ if judgement.is_no_answer => Outcome::Mute,
         _ if judgement.is_good => Outcome::Good,
         _ if judgement.is_missing => Outcome::Missing,
-        _ if judgement.is_no_answer => Outcome::Mute,
         _ => Outcome::Bad,
     };
     (outcome, judgement.said)

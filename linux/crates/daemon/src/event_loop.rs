@@ -194,7 +194,8 @@ impl Daemon {
         if ready.has(Source::Routing) {
             self.groups.gateway.handle_readable(now);
         }
-        if ready.has(Source::Executor) {
+        let is_due = self.jobs.poll_timeout(now).is_some() || !self.groups.are_records_saved();
+        if ready.has(Source::Executor) || is_due {
             self.handle_jobs();
         }
         if ready.has(Source::QuorumDisk) {
@@ -233,7 +234,7 @@ impl Daemon {
                     "the supervisor is dead: if the daemon is killed too, only the kernel lease \
                      silences its virtual IPs",
                 ),
-                pid if pid == Some(self.executor) => (
+                pid if pid == Some(self.jobs.process) => (
                     Alert::ExecutorDead,
                     "the executor is dead: no service can be started or stopped, no token saved; \
                      the daemon exits once other nodes can serve its groups, or else restart it",
@@ -294,6 +295,7 @@ impl Daemon {
     /// Does what no frame waits for, and tells the node when there is more to do.
     fn tell_all(&mut self) {
         let (now, answering) = (self.node.now, self.node.answering());
+        self.groups.save_records(&mut self.jobs, now);
         // After the addresses are back, through which gateways are reached.
         self.groups.repair_routing(&mut self.node, now);
         self.look_at_routing();
@@ -363,6 +365,7 @@ impl Daemon {
         let dues = [
             self.groups.addresses.poll_timeout(),
             self.groups.gateway.poll_timeout(),
+            self.jobs.poll_timeout(node.now),
             self.texts.poll_timeout(),
             self.elsewhere.poll_timeout(),
             dongles.poll_timeout(),

@@ -7,6 +7,7 @@ use lifesign_core::group::{GroupId, Token};
 use lifesign_core::node::NodeId;
 use lifesign_core::time::Duration;
 use lifesign_host::config::Config;
+use lifesign_host::process::agent;
 use lifesign_host::process::executor::message::Reply;
 use lifesign_node::config::Config as NodeConfig;
 use lifesign_node::effect::ServiceCommand;
@@ -20,7 +21,14 @@ use super::jobs::{Job, Jobs, Work};
 use super::stop_time::longest_end;
 use super::{commands, wording};
 
-/// Asks every service and stops what runs. This server has used tokens up to `reserved`.
+/// The sweep of one group with its followers.
+struct Part {
+    sweep: FirstSweep,
+    running: Option<ServiceCommand>,
+}
+
+/// Asks every service and stops what runs, the groups side by side. This server has used tokens
+/// up to `reserved`.
 ///
 /// # Errors
 /// In one line, that a service may still run of which others would believe that it does not.
@@ -32,13 +40,37 @@ pub(super) fn sweep(
 ) -> Result<Swept, String> {
     let name = |group: GroupId, service| settings.service_name(group, service);
     let mut sweep = FirstSweep::new(config, me, reserved);
-    while let Some(command) = sweep.poll_command(clock::now()) {
-        let finding = run(command, (settings, me), jobs).unwrap_or(Finding::Unknown);
-        if let Some(fate) = sweep.handle(finding) {
+    let part = |sweep| Part { sweep, running: None };
+    let mut parts: Vec<Part> = sweep.divided().into_iter().map(part).collect();
+    let handle = |part: &mut Part, command: ServiceCommand, finding| {
+        if let Some(fate) = part.sweep.handle(finding) {
             let text = wording::swept(&name(command.group, command.service), fate);
             logger.write(Level::Warning, format_args!("{text}"));
         }
+    };
+    loop {
+        for (index, part) in parts.iter_mut().enumerate() {
+            while part.running.is_none()
+                && let Some(command) = part.sweep.poll_command(clock::now())
+            {
+                part.running = begin(Job::FirstSweep(index), command, (settings, me), jobs);
+                if part.running.is_none() {
+                    handle(part, command, Finding::Unknown);
+                }
+            }
+        }
+        if parts.iter().all(|part| part.running.is_none()) {
+            break;
+        }
+        let ended = next_end(jobs);
+        for (index, part) in parts.iter_mut().enumerate() {
+            let is_ended = ended.as_ref().is_none_or(|(job, _)| *job == Job::FirstSweep(index));
+            if let Some(command) = part.running.take_if(|_| is_ended) {
+                handle(part, command, finding(command, ended.as_ref().map(|it| &it.1), settings));
+            }
+        }
     }
+    parts.into_iter().for_each(|part| sweep.join(part.sweep));
     sweep.finish().map_err(|(group, service)| {
         format!(
             "{} may be running here and cannot be stopped: stop it by hand, or fix its agent, and \
@@ -54,22 +86,38 @@ pub(super) fn longest(settings: &Config) -> Duration {
     services.fold(longest_end(settings), |sum, service| sum + service.monitor_limit)
 }
 
-/// Runs a command and waits for it. The executor ends it at its time limit.
-fn run(
+/// Hands a command to the executor, which ends it at its timeout. Returns it if that was possible.
+fn begin(
+    job: Job,
     command: ServiceCommand,
     (settings, me): (&Config, NodeId),
     jobs: &mut Jobs,
-) -> Option<Finding> {
+) -> Option<ServiceCommand> {
     let group = settings.groups.get(command.group.index())?;
     let (service, names) =
         (group.services.get(command.service)?, (group.name.clone(), settings.name_of(me)));
     let program = commands::of_service(service, command, Token(0), &names)?;
-    jobs.submit_work(Job::FirstSweep, Work::Run(program)).ok()?;
-    while !jobs.is_gone() {
-        let _events = poll(&mut [PollFd::new(jobs.as_fd(), PollFlags::POLLIN)], PollTimeout::NONE);
-        if let Some((_, Reply::Done { outcome, output, .. })) = jobs.poll_ended() {
-            return Some(commands::finding(service, command.action, (&outcome, &output)));
+    jobs.submit_work(job, Work::Run(program)).ok().map(|()| command)
+}
+
+/// Waits until a job ends, or the executor does.
+fn next_end(jobs: &mut Jobs) -> Option<(Job, Reply)> {
+    loop {
+        let ended = jobs.poll_ended();
+        if ended.is_some() || jobs.is_gone() {
+            return ended;
         }
+        let timeout = jobs.poll_timeout(clock::now()).map_or(PollTimeout::NONE, |_| 1u8.into());
+        let _events = poll(&mut [PollFd::new(jobs.as_fd(), PollFlags::POLLIN)], timeout);
     }
-    None
+}
+
+fn finding(command: ServiceCommand, reply: Option<&Reply>, settings: &Config) -> Finding {
+    let group = settings.groups.get(command.group.index());
+    match (group.and_then(|group| group.services.get(command.service)), reply) {
+        (Some(service), Some(Reply::Done { outcome, output, .. })) => {
+            agent::finding(service, command.action, (outcome, output))
+        }
+        _ => Finding::Unknown,
+    }
 }

@@ -1,10 +1,11 @@
 //! What the kernel and the supervisor have of each group on this node: addresses and their leases,
-//! routes and rules, and how its services are stopped.
+//! routes and rules, and the record of its services.
 
 mod interfaces;
 mod leases;
 mod moves;
 mod reconfiguration;
+mod record;
 mod routing;
 mod takeovers;
 mod timeline;
@@ -13,8 +14,8 @@ use lifesign_core::frame::MAX_FRAME_LEN;
 use lifesign_core::group::{GroupId, GroupSet};
 use lifesign_core::node::LinkId;
 use lifesign_core::time::Instant;
-use lifesign_host::config::{Config, Service};
 use lifesign_host::process::supervisor::Supervisor;
+use lifesign_host::state::started::Record;
 use lifesign_net::gateway::Gateway;
 use lifesign_net::virtual_ip::{Addresses, GroupInterfaces};
 use lifesign_node::effect::Supervision;
@@ -22,6 +23,8 @@ use lifesign_node::witness_keys::Room;
 
 pub(crate) use self::interfaces::creates_interface;
 use self::moves::Moves;
+use self::record::GroupRecord;
+pub(crate) use self::record::HeldStart;
 use self::routing::RoutingState;
 use self::timeline::Timeline;
 use super::alert::Alert;
@@ -34,6 +37,7 @@ pub(super) struct Groups {
     pub(super) gateway: Gateway,
     pub(super) supervisor: Supervisor,
     pub(super) timeline: Timeline,
+    pub(super) record: Record,
     /// By their numbers, up to the last that was ever in use.
     all: Vec<Group>,
     /// The interfaces that are gone or cannot be used, each with what is said of it.
@@ -47,8 +51,7 @@ pub(super) struct Groups {
 /// One group on this node.
 #[derive(Debug, Default)]
 struct Group {
-    /// The services that were started by other settings than would start them now, by index.
-    started_by: Vec<(usize, Service)>,
+    record: GroupRecord,
     supervision: Supervision,
     /// How it has come to this node.
     moves: Moves,
@@ -59,13 +62,6 @@ struct Group {
     routing: RoutingState,
 }
 
-impl Group {
-    /// Returns by which settings a service is asked and stopped, where `in_force` would start it.
-    fn service<'s>(&'s self, at: usize, in_force: &'s Service) -> &'s Service {
-        self.started_by.iter().find(|it| it.0 == at).map_or(in_force, |(_, started)| started)
-    }
-}
-
 impl Groups {
     /// Returns the groups of `node`, of which nothing is up.
     pub(super) fn new(
@@ -73,11 +69,22 @@ impl Groups {
         addresses: Addresses,
         gateway: Gateway,
         supervisor: Supervisor,
+        record: Record,
     ) -> Self {
         let all = node.settings.groups_in_use().iter().map(|_| Group::default()).collect();
         let (timeline, lost) = (Timeline::load(node), Vec::new());
         let (changing, is_unsupervised) = (GroupSet::EMPTY, false);
-        Self { addresses, gateway, supervisor, timeline, all, lost, changing, is_unsupervised }
+        Self {
+            addresses,
+            gateway,
+            supervisor,
+            timeline,
+            record,
+            all,
+            lost,
+            changing,
+            is_unsupervised,
+        }
     }
 
     /// Returns all groups.
@@ -85,32 +92,7 @@ impl Groups {
         GroupSet::first(self.all.len())
     }
 
-    /// Returns the settings of a service: what runs is asked and stopped as it was started.
-    pub(super) fn service<'s>(
-        &'s self,
-        id: GroupId,
-        at: usize,
-        settings: &'s Config,
-    ) -> Option<&'s Service> {
-        let in_force = settings.groups.get(id.index())?.services.get(at)?;
-        Some(self.all.get(id.index())?.service(at, in_force))
-    }
-
-    /// Returns whether a service of a group was started by other settings than would start it now.
-    pub(super) fn runs_old_services(&self, id: GroupId) -> bool {
-        self.all.get(id.index()).is_some_and(|group| !group.started_by.is_empty())
-    }
-
-    /// Notes that a service is started by the `settings` in force.
-    pub(super) fn start_anew(&mut self, id: GroupId, at: usize, settings: &Config) {
-        let in_force = settings.groups.get(id.index()).and_then(|group| group.services.get(at));
-        let Some((group, in_force)) = self.all.get_mut(id.index()).zip(in_force) else { return };
-        if group.started_by.extract_if(.., |it| it.0 == at).count() > 0 {
-            self.supervisor.set_service(id, at, in_force);
-        }
-    }
-
-    /// Tells the supervisor what is up of a group.
+    /// Tells the supervisor and the record what is up of a group.
     pub(super) fn supervise(&mut self, id: GroupId, supervision: Supervision, node: &mut Node) {
         let Some(group) = self.all.get_mut(id.index()) else { return };
         group.supervision = supervision;
@@ -118,6 +100,7 @@ impl Groups {
             group.awaiting_since = None;
             self.supervisor.set_end(id, None);
         }
+        self.revise_record(id, &node.settings);
         let is_told = self.supervisor.set_missing(id, supervision.missing)
             && self.supervisor.set_up(id, supervision.token);
         self.note_told(is_told, node);
@@ -153,7 +136,7 @@ impl Groups {
         if !self.is_unsupervised {
             node.set_alert(Alert::Unsupervised, None);
         }
-        let text = "the supervisor does not respond: it does not know the changed configuration";
+        let text = "the supervisor does not respond: it does not know what has changed";
         node.set_alert(
             Alert::SupervisorUnaware,
             (!self.supervisor.tell_rest()).then(|| text.into()),

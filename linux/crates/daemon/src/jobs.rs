@@ -4,16 +4,26 @@ use std::os::fd::{AsFd, BorrowedFd};
 use std::path::PathBuf;
 
 use lifesign_core::group::GroupId;
-use lifesign_core::time::Duration;
-use lifesign_host::process::executor::message::{Reply, Request, Run};
-use lifesign_host::process::executor::{Executor, ExecutorExt, SubmitError};
+use lifesign_core::time::{Duration, Instant};
+use lifesign_host::process::executor::backlog::{Backlog, Urgency, Waiting};
+use lifesign_host::process::executor::message::{Outcome, Reply, Request, Run};
+use lifesign_host::process::executor::{self, Executor, ExecutorExt, SubmitError};
+use lifesign_host::state::started::{Record, Started};
 use lifesign_node::config::Fingerprint;
 use lifesign_node::effect::{self, JobId, Save};
+use lifesign_node::everywhere;
+use lifesign_node::service::Action;
+use lifesign_os::clock;
+use nix::sys::signal::{Signal, kill};
+use nix::unistd::Pid;
 
 use crate::order::Order;
 
 /// How long something that failed waits until it is tried again.
 pub(super) const RETRY: Duration = Duration::from_millis(500);
+
+/// How soon an executor without room is tried again.
+const BUSY: Duration = Duration::from_millis(1);
 
 /// What the executor was asked to do.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -24,8 +34,10 @@ pub(super) enum Job {
     Test(Fingerprint),
     /// End one.
     CancelTest,
-    /// Ask or stop a service before there is a node.
-    FirstSweep,
+    /// Ask or stop a service before there is a node, for this part of the first sweep.
+    FirstSweep(usize),
+    /// Record what may run of a group.
+    Record(GroupId),
     /// Save something for the node.
     Save(Save),
     /// Save that promises are shorter than before.
@@ -64,6 +76,26 @@ pub(super) enum Job {
     Progress(GroupId),
 }
 
+impl Job {
+    const fn urgency(self) -> Urgency {
+        let Self::Node(_, job) = self else { return Urgency::Change };
+        match job {
+            effect::Job::Check(..) => Urgency::Check,
+            effect::Job::Service(effect::ServiceCommand { action: Action::Monitor, .. }, _)
+            | effect::Job::Sweep(effect::ServiceCommand { action: Action::Look, .. })
+            | effect::Job::Everywhere(everywhere::Command { action: Action::Monitor, .. }) => {
+                Urgency::Monitor
+            }
+            _ => Urgency::Change,
+        }
+    }
+
+    const fn is_stop(self) -> bool {
+        let Self::Node(_, effect::Job::Service(command, _)) = self else { return false };
+        matches!(command.action, Action::Stop)
+    }
+}
+
 /// What the executor does for a job.
 #[derive(Debug)]
 pub(super) enum Work {
@@ -76,6 +108,10 @@ pub(super) enum Work {
 /// The executor, and the jobs that it has not ended.
 pub(super) struct Jobs {
     executor: Executor,
+    pub(super) process: Pid,
+    backlog: Backlog,
+    /// The replies to jobs that have ended without the executor.
+    own_replies: Vec<Reply>,
     /// Each with its number.
     under_way: Vec<(u32, Job)>,
     /// The parts of replies that are not whole yet, by the numbers of their jobs.
@@ -92,8 +128,16 @@ impl std::fmt::Debug for Jobs {
 
 impl Jobs {
     /// Begins without a job.
-    pub(super) const fn new(executor: Executor) -> Self {
-        Self { executor, under_way: Vec::new(), parts: Vec::new(), last: 0 }
+    pub(super) fn new(executor: Executor, process: Pid) -> Self {
+        Self {
+            executor,
+            process,
+            backlog: Backlog::new(executor::places_for_questions()),
+            own_replies: Vec::new(),
+            under_way: Vec::new(),
+            parts: Vec::new(),
+            last: 0,
+        }
     }
 
     /// Hands a job to the executor, as the request that is made for its number.
@@ -105,18 +149,50 @@ impl Jobs {
         job: Job,
         request: impl FnOnce(u32) -> Request,
     ) -> Result<(), SubmitError> {
-        self.hand_over(job, |executor, id| executor.submit_long(&request(id)))
+        self.hand_over(job, |id| executor::packet(&request(id)))
     }
 
     fn hand_over(
         &mut self,
         job: Job,
-        submit: impl FnOnce(&mut Executor, u32) -> Result<(), SubmitError>,
+        packet: impl FnOnce(u32) -> Vec<u8>,
     ) -> Result<(), SubmitError> {
         self.last = self.last.wrapping_add(1);
-        submit(&mut self.executor, self.last)?;
-        self.under_way.push((self.last, job));
+        let (id, urgency) = (self.last, job.urgency());
+        let packet = packet(id);
+        // Only what the executor has no room for, or what needs a place, goes the long way.
+        let is_first = urgency == Urgency::Change && !self.backlog.has_changes();
+        match is_first.then(|| self.executor.submit_packet(&packet)) {
+            None if self.is_gone() => return Err(SubmitError::Gone),
+            None | Some(Err(SubmitError::Full)) => {
+                self.backlog.push(Waiting { id, urgency, packet });
+            }
+            Some(sent) => sent?,
+        }
+        self.under_way.push((id, job));
+        if job.is_stop() && !self.is_gone() {
+            // A signal may have stopped it.
+            let _woken = kill(self.process, Signal::SIGCONT);
+        }
+        self.flush();
         Ok(())
+    }
+
+    /// Hands over what waits, as far as it is its turn.
+    fn flush(&mut self) {
+        self.backlog.flush(clock::now(), |Waiting { id, packet, .. }| {
+            let sent = self.executor.submit_packet(packet);
+            if let Err(error @ SubmitError::TooLong) = sent {
+                self.own_replies.push(unrun(*id, Outcome::NotStarted(error.to_string())));
+            }
+            sent != Err(SubmitError::Full)
+        });
+    }
+
+    /// Returns when [`poll_ended`](Self::poll_ended) has work although nothing is readable.
+    pub(super) fn poll_timeout(&self, now: Instant) -> Option<Instant> {
+        let turn = self.backlog.next_turn().map(|turn| turn.max(now + BUSY));
+        if self.own_replies.is_empty() { turn } else { Some(now) }
     }
 
     /// Hands a program or an order to the executor.
@@ -125,7 +201,7 @@ impl Jobs {
     /// Nothing was asked for.
     pub(super) fn submit_work(&mut self, job: Job, work: Work) -> Result<(), SubmitError> {
         match work {
-            Work::Run(run) => self.hand_over(job, |executor, id| executor.submit_run(id, run)),
+            Work::Run(run) => self.hand_over(job, |id| run.packet(id)),
             Work::Order(order) => self.submit(job, |id| Request::Work { id, order }),
         }
     }
@@ -140,9 +216,20 @@ impl Jobs {
         self.submit_work(job, Work::Order(Order::Save(path, contents).to_bytes()))
     }
 
+    /// Has a `record` replace what it has of a group.
+    pub(super) fn submit_record(
+        &mut self,
+        record: &Record,
+        id: GroupId,
+        started: &Started,
+    ) -> Result<(), SubmitError> {
+        let order = Order::Record(record.clone(), id.index(), Box::new(started.clone()));
+        self.submit_work(Job::Record(id), Work::Order(order.to_bytes()))
+    }
+
     /// Returns a job that has ended, and how. A reply that has come in parts is whole.
     pub(super) fn poll_ended(&mut self) -> Option<(Job, Reply)> {
-        while let Some(mut reply) = self.executor.poll_reply() {
+        while let Some(mut reply) = self.own_replies.pop().or_else(|| self.executor.poll_reply()) {
             let (Reply::Done { id, .. }
             | Reply::Persisted { id, .. }
             | Reply::Listed { id, .. }
@@ -155,11 +242,13 @@ impl Jobs {
                 }
                 part.extend(self.parts.extract_if(.., |it| it.0 == id).flat_map(|it| it.1));
             }
+            self.backlog.handle_answered(id);
             // An abandoned job is not in the list.
             if let Some(at) = self.under_way.iter().position(|(other, _)| *other == id) {
                 return Some((self.under_way.swap_remove(at).1, reply));
             }
         }
+        self.flush();
         None
     }
 
@@ -176,22 +265,32 @@ impl Jobs {
     /// Asks for the end of a job, which still is to be waited for, and returns whether that was
     /// possible.
     pub(super) fn cancel(&mut self, id: u32) -> bool {
-        self.executor.submit(&Request::Cancel { id }).is_ok()
+        if self.backlog.withdraw(id) {
+            self.own_replies.push(unrun(id, Outcome::Cancelled));
+        } else {
+            let packet = executor::packet(&Request::Cancel { id });
+            self.backlog.push(Waiting { id: 0, urgency: Urgency::Change, packet });
+            self.flush();
+        }
+        !self.is_gone()
     }
 
     /// Asks for the end of the jobs that `are_void`, and forgets them: their results are dropped.
     pub(super) fn abandon(&mut self, are_void: impl Fn(&Job) -> bool) {
-        for (id, _) in self.under_way.iter().filter(|(_, job)| are_void(job)) {
-            // A job that cannot be cancelled ends by itself.
-            let _asked = self.executor.submit(&Request::Cancel { id: *id });
+        let void: Vec<_> = self.under_way.extract_if(.., |(_, job)| are_void(job)).collect();
+        for (id, _) in void {
+            self.cancel(id);
         }
-        self.under_way.retain(|(_, job)| !are_void(job));
     }
 
     /// Returns whether the executor has ended, and nothing will be done any more.
     pub(super) fn is_gone(&self) -> bool {
         self.executor.is_gone()
     }
+}
+
+const fn unrun(id: u32, outcome: Outcome) -> Reply {
+    Reply::Done { id, outcome, output: String::new(), took_us: 0 }
 }
 
 impl AsFd for Jobs {

@@ -41,7 +41,9 @@ impl Daemon {
             matches!(job, Job::Save(Save::Record(_) | Save::Standby(..)) | Job::SaveHistory)
         };
         self.save_history();
-        self.await_jobs(LAST_DELIVERIES, |daemon| daemon.jobs.find(is_record).is_none());
+        self.await_jobs(LAST_DELIVERIES, |daemon| {
+            daemon.jobs.find(is_record).is_none() && daemon.groups.are_records_saved()
+        });
         let now = clock::now();
         self.tell_watchers(now);
         self.operators.control.end("the daemon has left gracefully", now);

@@ -13,7 +13,7 @@
 //! | `Disk` | the files that outlive the daemon |
 //! | `Agreement`, `Reload` | the settings on which the servers agree, and the file that was read |
 //! | `Texts`, `Given` | files of settings from and to other servers |
-//! | `Groups` | addresses and their leases, routes, the way to the supervisor |
+//! | `Groups` | addresses and their leases, routes, the record, the way to the supervisor |
 //! | `Reachability` | links, dongles, pings, networks with several adapters |
 //! | `Rehearsal` | what the tests of the rehearsal stand for |
 //! | `Operators` | the control socket, notifications |
@@ -52,6 +52,7 @@ mod journal;
 mod keepalived;
 mod keys;
 mod leaving;
+mod leftovers;
 mod link_trial;
 mod loading;
 mod namesakes;
@@ -91,7 +92,6 @@ mod wording;
 use lifesign_core::node::NodeSet;
 use lifesign_core::time::Instant;
 use lifesign_host::agreement::Agreement;
-use nix::unistd::Pid;
 
 use self::companions::Companions;
 use self::config_transfer::Texts;
@@ -116,8 +116,6 @@ pub use self::startup::run;
 struct Daemon {
     node: Node,
     jobs: Jobs,
-    /// The process that runs the jobs.
-    executor: Pid,
     disk: Disk,
     agreement: Agreement,
     texts: Texts,

@@ -63,6 +63,9 @@ pub(super) fn work(order: &[u8]) -> Vec<u8> {
         Ok(Order::Progress(path)) => return progress::read(&path),
         Ok(Order::FindKeepalived(addresses)) => return written(&keepalived::find(&addresses)),
         Ok(Order::Save(path, contents)) => return written(&persist::persist(&path, &contents)),
+        Ok(Order::Record(record, group, started)) => {
+            return written(&record.save(group, &started).map_err(|error| error.to_string()));
+        }
         Ok(Order::Keys(order)) => return written(&order.read()),
         Ok(Order::Install(path, text)) => return written(&install(&path, text.as_bytes())),
         Ok(Order::Restore(path, file)) => return written(&restore(&path, file)),

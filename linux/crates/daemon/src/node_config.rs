@@ -13,6 +13,7 @@ use lifesign_host::config::model::fence::KindExt;
 use lifesign_host::config::model::service::floor_name;
 use lifesign_host::config::{Config, Group, Service};
 use lifesign_host::process::agent::built_in::route::RoutePlan;
+use lifesign_host::process::agent::convention::Convention;
 use lifesign_host::process::agent::fence::means_against;
 use lifesign_net::link::serial::line_time;
 use lifesign_node::config::{
@@ -165,6 +166,9 @@ fn service(service: &Service, group: &str) -> ServiceConfig {
     config.monitor_interval = service.monitor_interval;
     config.start_limit = service.start_limit;
     config.restarts = service.restarts;
+    // systemd cancels a unit's start at its stop, and lifesign ends all that works for a replica.
+    let is_known = service.convention == Convention::Systemd || service.built_in().is_some();
+    config.set_delegating(!is_known && service.replica.is_none());
     config
 }
 

@@ -6,6 +6,7 @@ use std::path::PathBuf;
 use lifesign_core::time::{Duration, Instant};
 use lifesign_host::config::witness_names::WitnessName;
 use lifesign_host::process::probe::Try;
+use lifesign_host::state::started::{Record, Started};
 use lifesign_net::config_transfer::FileId;
 use lifesign_net::link::LinkSpec;
 use lifesign_node::config::Fingerprint;
@@ -50,6 +51,8 @@ pub(super) enum Order {
     FindKeepalived(Vec<IpAddr>),
     /// Replace a file. Unlike `Request::Persist`, this keeps no token and no floor waiting.
     Save(PathBuf, Vec<u8>),
+    /// Record what may run of the group with this number.
+    Record(Record, usize, Box<Started>),
 }
 
 /// Why a file is loaded.

@@ -8,6 +8,7 @@ use lifesign_host::process::executor::{self, Started};
 use lifesign_host::process::supervisor::{self, Parted, Supervisor, Tools};
 use lifesign_host::process::watchdog::feeder::{self, FeederExt, Feeding};
 use lifesign_host::state::recording::writer::Writer;
+use lifesign_host::state::started::Record;
 use lifesign_net::gateway::Gateway;
 use lifesign_net::link::Link;
 use lifesign_net::virtual_ip::{Addresses, ServiceAddress};
@@ -81,6 +82,7 @@ impl Sockets {
 pub(super) fn start_supervisor(
     settings: &Config,
     me: NodeId,
+    record: &Record,
     (processes, sockets): (Processes, Sockets),
 ) -> Result<(Supervisor, Processes, Sockets), StartError> {
     let take_down = sockets.addresses.take_down().map_err(refused)?;
@@ -91,11 +93,17 @@ pub(super) fn start_supervisor(
             // What stays open here would neither close nor leave an epoll set when the daemon
             // closes it.
             drop((sockets, executor.daemon, watchdog, signals));
-            let groups = settings.groups.clone();
-            let links = supervisor::ways(settings, me);
-            let (node, executor, logger) =
-                (settings.name_of(me), executor.supervisor, executor.logger);
-            post.watch(Tools { take_down, executor, node, groups, links, feeding }, &logger)
+            let tools = Tools {
+                take_down,
+                executor: executor.supervisor,
+                executor_process: Some(executor.process),
+                node: settings.name_of(me),
+                groups: Vec::new(),
+                record: Some(record.clone()),
+                links: supervisor::ways(settings, me),
+                feeding,
+            };
+            post.watch(tools, &executor.logger)
         }
     }
 }

@@ -11,6 +11,7 @@ use lifesign_node::rehearsal::condition::Kind;
 
 use super::alert::Alert;
 use super::commands::{self, End};
+use super::groups::HeldStart;
 use super::history_file;
 use super::jobs::Job;
 use super::loading::read_answer;
@@ -23,8 +24,30 @@ impl Daemon {
         if let effect::Job::Service(command, _) = job
             && matches!(command.action, Action::Look | Action::Start)
         {
-            self.groups.start_anew(command.group, command.service, &self.node.settings);
+            self.groups.record_start(command.group, command.service, &self.node.settings);
+            let is_held =
+                self.groups.hold(command.group, HeldStart { id, job, since: self.node.now });
+            self.groups.save_records(&mut self.jobs, self.node.now);
+            if is_held {
+                return;
+            }
         }
+        self.submit_program(id, job);
+    }
+
+    /// Has what has changed recorded, and goes on with the starts that have waited for that.
+    pub(super) fn tend_record(&mut self) {
+        self.groups.save_records(&mut self.jobs, self.node.now);
+        while let Some((HeldStart { id, job, .. }, refusal)) = self.groups.poll_start(self.node.now)
+        {
+            match refusal.map(|why| format!("is not run, since it cannot be recorded: {why}")) {
+                Some(why) => self.end_job(id, job, Outcome::Missing, Said::new(why, String::new())),
+                None => self.submit_program(id, job),
+            }
+        }
+    }
+
+    fn submit_program(&mut self, id: JobId, job: effect::Job) {
         if let (effect::Job::Service(command, _), Some(service)) = (job, self.service_of(job))
             && lifesign_host::process::agent::is_empty(service, command.action)
         {
@@ -48,6 +71,14 @@ impl Daemon {
     }
 
     pub(super) fn cancel_program(&mut self, id: JobId) {
+        if let Some(HeldStart { job, .. }) = self.groups.withdraw_start(id) {
+            return self.end_job(
+                id,
+                job,
+                Outcome::Refused,
+                Said::new("cancelled".into(), String::new()),
+            );
+        }
         // Its own time limit ends a program that cannot be cancelled.
         if let Some(number) = self.jobs.find(|job| matches!(job, Job::Node(it, _) if *it == id)) {
             self.jobs.cancel(number);
@@ -57,66 +88,76 @@ impl Daemon {
     /// Hands the results of jobs to the parts that have asked for them.
     pub(super) fn handle_jobs(&mut self) {
         while let Some((job, reply)) = self.jobs.poll_ended() {
-            let (node, now) = (&mut self.node, lifesign_os::clock::now());
-            match (job, reply) {
-                (Job::Save(save), Reply::Persisted { failure, .. }) => {
-                    node.handle(Input::Saved(save, failure.map_or(Ok(()), Err)));
-                }
-                (Job::SavePromises, Reply::Persisted { failure, .. }) => {
-                    self.disk.handle_promises_saved(failure, node);
-                }
-                (Job::SaveWiring, Reply::Persisted { failure, .. }) => {
-                    self.disk.wiring.handle_saved(failure.is_none(), node.now);
-                }
-                (Job::ListConnections, Reply::Listed { list, .. }) => {
-                    let links = &mut self.reachability.links;
-                    self.companions.connections.handle_listed(list, links, node);
-                }
-                (Job::EndConnections, Reply::Destroyed { result, .. }) => {
-                    self.companions.connections.handle_ended(result, node, now);
-                }
-                (Job::Test(id), Reply::Worked { part, .. }) => self.handle_tested(id, &part),
-                (Job::LoadKeys, Reply::Worked { part, .. }) => self.handle_keys_loaded(&part),
-                (Job::LoadTestedLines, Reply::Worked { part, .. }) => {
-                    self.handle_tested_lines_loaded(&part);
-                }
-                (Job::LoadSettings, Reply::Worked { part, .. }) => self.handle_loaded(&part),
-                (Job::LoadText, Reply::Worked { part, .. }) => self.handle_text_loaded(&part),
-                (Job::LoadGiven, Reply::Worked { part, .. }) => self.handle_given_loaded(&part),
-                (Job::WriteFile, Reply::Worked { part, .. }) => self.handle_file_written(&part),
-                (Job::LookUp, Reply::Worked { part, .. }) => self.handle_looked_up(&part),
-                (Job::FindKeepalived, Reply::Worked { part, .. }) => {
-                    keepalived::handle_found(&part, node);
-                }
-                (Job::SaveHistory, Reply::Worked { part, .. }) => {
-                    history_file::handle_saved(&part, node);
-                }
-                (Job::SaveIncidents, Reply::Worked { part, .. }) => {
-                    self.operators.incidents.handle_saved(read_reply(&part).flatten(), node);
-                }
-                (Job::Progress(group), Reply::Worked { part, .. }) => {
-                    node.journal.progress.handle_read(group, &part);
-                }
-                (Job::Node(id, _), Reply::Worked { part, .. }) => {
-                    let (is_good, said) = read_answer(&part);
-                    let outcome = if is_good { Outcome::Good } else { Outcome::Bad };
-                    node.handle(Input::Ended(id, outcome, Said::new(said, String::new())));
-                }
-                (Job::Node(id, job), Reply::Done { outcome, output, .. }) => {
-                    self.handle_program_ended(id, job, (&outcome, &output));
-                }
-                (Job::Notify { target }, Reply::Done { outcome, output, .. }) => {
-                    let notifications = &mut self.operators.notifications;
-                    notifications.handle_ended(target, (&outcome, &output), node, now);
-                }
-                (Job::Client(at), Reply::Done { outcome, output, .. }) => {
-                    self.companions.clients.handle_ended(at, (&outcome, &output), node, now);
-                }
-                _ => {}
-            }
+            self.handle_reply(job, reply);
         }
+        self.tend_record();
         // What has failed is told before what follows from it.
         wording::update_alerts(&mut self.node);
+    }
+
+    fn handle_reply(&mut self, job: Job, reply: Reply) {
+        let (node, now) = (&mut self.node, lifesign_os::clock::now());
+        match (job, reply) {
+            (Job::Save(save), Reply::Persisted { failure, .. }) => {
+                node.handle(Input::Saved(save, failure.map_or(Ok(()), Err)));
+            }
+            (Job::SavePromises, Reply::Persisted { failure, .. }) => {
+                self.disk.handle_promises_saved(failure, node);
+            }
+            (Job::SaveWiring, Reply::Persisted { failure, .. }) => {
+                self.disk.wiring.handle_saved(failure.is_none(), node.now);
+            }
+            (Job::ListConnections, Reply::Listed { list, .. }) => {
+                let links = &mut self.reachability.links;
+                self.companions.connections.handle_listed(list, links, node);
+            }
+            (Job::EndConnections, Reply::Destroyed { result, .. }) => {
+                self.companions.connections.handle_ended(result, node, now);
+            }
+            (Job::Test(id), Reply::Worked { part, .. }) => self.handle_tested(id, &part),
+            (Job::LoadKeys, Reply::Worked { part, .. }) => self.handle_keys_loaded(&part),
+            (Job::LoadTestedLines, Reply::Worked { part, .. }) => {
+                self.handle_tested_lines_loaded(&part);
+            }
+            (Job::LoadSettings, Reply::Worked { part, .. }) => self.handle_loaded(&part),
+            (Job::LoadText, Reply::Worked { part, .. }) => self.handle_text_loaded(&part),
+            (Job::LoadGiven, Reply::Worked { part, .. }) => self.handle_given_loaded(&part),
+            (Job::WriteFile, Reply::Worked { part, .. }) => self.handle_file_written(&part),
+            (Job::LookUp, Reply::Worked { part, .. }) => self.handle_looked_up(&part),
+            (Job::FindKeepalived, Reply::Worked { part, .. }) => {
+                keepalived::handle_found(&part, node);
+            }
+            (Job::SaveHistory, Reply::Worked { part, .. }) => {
+                history_file::handle_saved(&part, node);
+            }
+            (Job::SaveIncidents, Reply::Worked { part, .. }) => {
+                self.operators.incidents.handle_saved(read_reply(&part).flatten(), node);
+            }
+            (Job::Record(group), reply) => {
+                let part = if let Reply::Worked { part, .. } = reply { part } else { Vec::new() };
+                let result: Result<(), String> = read_reply(&part).flatten();
+                self.groups.handle_recorded(group, result.err(), node);
+            }
+            (Job::Progress(group), Reply::Worked { part, .. }) => {
+                node.journal.progress.handle_read(group, &part);
+            }
+            (Job::Node(id, _), Reply::Worked { part, .. }) => {
+                let (is_good, said) = read_answer(&part);
+                let outcome = if is_good { Outcome::Good } else { Outcome::Bad };
+                node.handle(Input::Ended(id, outcome, Said::new(said, String::new())));
+            }
+            (Job::Node(id, job), Reply::Done { outcome, output, .. }) => {
+                self.handle_program_ended(id, job, (&outcome, &output));
+            }
+            (Job::Notify { target }, Reply::Done { outcome, output, .. }) => {
+                let notifications = &mut self.operators.notifications;
+                notifications.handle_ended(target, (&outcome, &output), node, now);
+            }
+            (Job::Client(at), Reply::Done { outcome, output, .. }) => {
+                self.companions.clients.handle_ended(at, (&outcome, &output), node, now);
+            }
+            _ => {}
+        }
     }
 
     fn handle_program_ended(&mut self, id: JobId, job: effect::Job, end: End<'_>) {

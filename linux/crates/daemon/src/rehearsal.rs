@@ -218,7 +218,8 @@ impl Daemon {
         let mut wanted =
             self.reload.file.settings.groups.iter().filter(|it| waits && it.name == group.name);
         let running = || group.services.iter().map(|service| &service.name);
-        self.groups.runs_old_services(id)
+        let started = self.node.core.group(id).map(lifesign_node::Group::running_services);
+        started.unwrap_or_default().iter().any(lifesign_node::service::Service::is_outdated)
             || wanted.any(|it| !it.services.iter().map(|it| &it.name).eq(running()))
     }
 

@@ -109,6 +109,11 @@ impl Daemon {
         // After the addresses, through which gateways are reached.
         self.groups.take_up_routing(&mut self.node);
         self.look_at_routing();
+        // Also for what is only proposed, so that the device is open when that becomes active.
+        let proposed = self.agreement.read.as_ref().map(|read| &read.agreed);
+        for settings in proposed.into_iter().chain([&self.node.settings]) {
+            self.companions.watchdog.open(settings, self.node.id);
+        }
         self.alert_hazards();
         has_gone
     }

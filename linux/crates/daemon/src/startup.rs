@@ -15,6 +15,7 @@ use lifesign_host::process::agent::inspect::Lack;
 use lifesign_host::state::active_config::{AgreedFile, Memory};
 use lifesign_host::state::recording::writer::Writer;
 use lifesign_host::state::recording::{Recorded, Recorder};
+use lifesign_host::state::started::Record;
 use lifesign_host::state::tokens::Reservation;
 use lifesign_net::virtual_ip::lease::{Enforcer, EnforcerChoice};
 use lifesign_node::Start;
@@ -32,6 +33,7 @@ use super::files::{Given, Reload};
 use super::groups::Groups;
 use super::jobs::Jobs;
 use super::journal::Journal;
+use super::leftovers::Tools;
 use super::node::Node;
 use super::operators::Operators;
 use super::options::{Options, StartError, choose_node, failed, failed_call, load, refused, wrong};
@@ -42,7 +44,7 @@ use super::reachability::Reachability;
 use super::rehearsal::Rehearsal;
 use super::single_instance::SingleInstance;
 use super::wake_ups::{Ready, Source, WakeUps};
-use super::{Daemon, first_sweep, node_config, preflight};
+use super::{Daemon, first_sweep, leftovers, node_config, preflight};
 
 /// Runs the daemon until it has left in good order.
 ///
@@ -136,24 +138,26 @@ fn prepare(
     options: &Options,
 ) -> Result<Daemon, StartError> {
     let (me, keyring, witness_keys) = (outset.me, keys.cluster, WitnessKeys::new(keys.witnesses));
+    let record = Record::new(&settings).map_err(failed("read the boot id of this host"))?;
     let processes = Processes::start(&settings, me, writer)?;
     let sockets = Sockets::open(&settings, me)?;
     let config = configure(&outset, sockets.addresses.enforcer())?;
-    let (supervisor, processes, sockets) = start_supervisor(&settings, me, (processes, sockets))?;
-    let Processes { executor, mut watchdog, feeding, signals } = processes;
+    let (supervisor, processes, sockets) =
+        start_supervisor(&settings, me, &record, (processes, sockets))?;
+    let Processes { mut executor, mut watchdog, feeding, signals } = processes;
     let Sockets { links, control, mut addresses, mut gateway } = sockets;
     drop((executor.supervisor, feeding));
     clean_up(&mut addresses, &mut gateway, &executor.logger)?;
-    let (mut jobs, files) = (Jobs::new(executor.daemon), [&file, &outset.in_force.file]);
-    let quorum_disk = QuorumDisk::start(files)?;
+    let tools = Tools { executor: &mut executor.daemon, logger: &executor.logger };
+    leftovers::stop(&record, (&settings, me), tools, notifier.as_mut()).map_err(refused)?;
+    let mut jobs = Jobs::new(executor.daemon, executor.process);
+    let quorum_disk = QuorumDisk::start([&file, &outset.in_force.file])?;
     let own = node_config::config(&settings, me, options.text.is_none(), quorum_disk.path());
     notifier.iter_mut().for_each(|it| _ = it.extend(first_sweep::longest(&settings)));
     let swept =
         first_sweep::sweep((&settings, &own, me), disk.reserved, &mut jobs, &executor.logger);
-    let mut start = Start::new(swept.map_err(refused)?);
-    (start.tested_lines, start.watchdog) = (disk.tested_lines, watchdog.open());
-    start.last_read = (outset.last_read.digest, outset.last_read.epoch);
-    start.stamps.clone_from(&disk.stamps);
+    let mut start = with_saved(Start::new(swept.map_err(refused)?), &disk, &outset);
+    start.watchdog = watchdog.open(&settings, me);
     let now = clock::now();
     let reachability = Reachability::new(links, (&settings, me), &keyring, now)
         .map_err(failed("prepare to ping"))?;
@@ -167,14 +171,13 @@ fn prepare(
     let mut node = run_node((settings, me), core, witness_keys, quorum_disk, executor.logger, now);
     let mut daemon = Daemon {
         jobs,
-        executor: executor.process,
         disk,
         agreement: Agreement::new(outset, &node.name(), overshoot_of(addresses.enforcer())),
         texts,
         elsewhere: Elsewhere::default(),
         rehearsal: Rehearsal::default(),
         given: Given::default(),
-        groups: Groups::new(&node, addresses, gateway, supervisor),
+        groups: Groups::new(&node, addresses, gateway, supervisor, record),
         reachability,
         operators: Operators::new(control, &mut node),
         companions,
@@ -187,6 +190,14 @@ fn prepare(
         ready: Ready::NOTHING,
     };
     daemon.begin().map(|()| daemon).map_err(failed_call("wait for events"))
+}
+
+/// Adds what earlier runs have saved.
+fn with_saved(mut start: Start, disk: &Disk, outset: &Outset) -> Start {
+    start.tested_lines = disk.tested_lines;
+    start.last_read = (outset.last_read.digest, outset.last_read.epoch);
+    start.stamps.clone_from(&disk.stamps);
+    start
 }
 
 /// Returns a node whose engine has a recorder, which begins if the settings want it to.

@@ -1,5 +1,6 @@
 //! How long a daemon may take to end.
 
+use lifesign_core::group::Guard;
 use lifesign_core::time::Duration;
 use lifesign_host::config::{Config, Service};
 use lifesign_host::process::executor::GRACE;
@@ -14,7 +15,7 @@ pub(super) const LAST_ACTIONS: Duration = Duration::from_millis(60_000);
 const ALL_ELSE: Duration = Duration::from_millis(10_000);
 
 /// Returns how long a daemon may take to end: each service and each client as long as its limit
-/// lets it, one after the other, as the supervisor of a killed daemon stops them.
+/// lets it, one after the other, as groups stop that follow each other.
 pub(super) fn longest_end(settings: &Config) -> Duration {
     let services = settings.groups.iter().flat_map(|group| &group.services);
     // After a demotion, the other replicas have to reach the last score.
@@ -23,12 +24,16 @@ pub(super) fn longest_end(settings: &Config) -> Duration {
     };
     let limits =
         services.map(|it| it.stop_limit + GRACE.times(4) + closing(it).unwrap_or_default());
+    // A guarded service has not stopped before its start has ended.
+    let guarded = settings.groups.iter().filter(|group| group.guard != Guard::Address);
+    let start = guarded.flat_map(|group| &group.services).map(|service| service.start_limit).max();
     // It votes on until the quorum disk supports the other server.
     let timing = &settings.timing;
     let ticket = settings.quorum_disk().map(|_| timing.longest_promise + timing.dead.times(2));
     let rest = timing.offer + longest_end_of_clients(settings) + ALL_ELSE;
     let actions = settings.groups.iter().any(|it| !it.actions.is_empty()).then_some(LAST_ACTIONS);
     limits
+        .chain(start)
         .chain(ticket)
         .chain(actions)
         .fold(rest + longest_end_everywhere(settings), |sum, limit| sum + limit)

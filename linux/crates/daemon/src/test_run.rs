@@ -1,5 +1,6 @@
 //! How the executor runs a test of the rehearsal, each in a thread of its own.
 
+use std::path::Path;
 use std::sync::{Mutex, PoisonError};
 
 use lifesign_core::auth::{KeyId, Keyring, TAG_LEN};
@@ -77,7 +78,12 @@ fn restart(options: &Options, cluster: &str, key: KeyProof) -> Result<(), StartE
         let file = settings.key_file.display();
         return Err(refused(format!("{file} lacks the key in use; copy it from another node")));
     }
-    let folder = &settings.state_dir;
+    has_room(&settings.state_dir)?;
+    // The record of started services lies there.
+    settings.control.parent().filter(|folder| folder.is_dir()).map_or(Ok(()), has_room)
+}
+
+fn has_room(folder: &Path) -> Result<(), StartError> {
     let room = access(folder, AccessFlags::W_OK)
         .and_then(|()| statvfs(folder).map_err(|it| Errno::from_raw(it.raw_os_error())));
     // A file system without a limit counts nothing.

@@ -66,9 +66,8 @@ fn alert(alert: Kind, said: &str, node: &Node) -> Option<String> {
         Kind::ServiceUnmonitored(id, at) => trouble(&service(id, at), Trouble::Unmonitored, said),
         Kind::ServiceDegraded(id, at) => trouble(&service(id, at), Trouble::Degraded, said),
         Kind::Everywhere(program, it) => trouble(&node.everywhere.name(program), it, said),
-        Kind::Stray(group, at) => {
-            format!("may run here without its group, and cannot be stopped: {}", service(group, at))
-        }
+        Kind::Stray(group, at) => format!("{STRAY}: {}", service(group, at)),
+        Kind::RunsTwice(group, at) => format!("{} {RUNS_TWICE}", service(group, at)),
         Kind::ServiceRestarted(group, at) => failures::restarted(group, at, node)?,
         Kind::GroupFailed(group) => failures::failed(group, node)?,
         Kind::Conflict(group) => conflict(group, said, node),
@@ -136,6 +135,9 @@ const fn unsaved(alert: Kind) -> &'static str {
     }
 }
 
+const STRAY: &str = "may run here without its group, and cannot be stopped";
+const RUNS_TWICE: &str =
+    "runs here although another node holds its group: stop it here, or end the maintenance";
 /// What is said of a server whose supervisor has said farewell for it.
 pub(super) const KILLED: &str = "its daemon was killed or has crashed";
 

@@ -8,6 +8,7 @@ mod decisions;
 mod loaded;
 mod numbered_config;
 mod startup_config;
+mod stop_time;
 #[cfg(test)]
 mod tests;
 

@@ -21,6 +21,7 @@ pub mod probe;
 pub mod process_tracking;
 pub mod quorum_disk;
 pub mod supervisor;
+pub mod teardown;
 pub mod watchdog;
 
 /// Why a process ends that may not go on.

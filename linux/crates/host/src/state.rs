@@ -10,6 +10,7 @@
 //! | [`wiring`] | the dongle and the machine at the ends of those lines |
 //! | [`admin`] | maintenance, disabled groups and moves |
 //! | `standby` | whether this node is on standby |
+//! | `started` | the services that may run; it ends with the boot, and lies elsewhere |
 //! | `history` | who has held each group in the last 30 days |
 //! | [`recording`] | what went into the engine and came out of it, in a bounded ring |
 
@@ -20,6 +21,7 @@ pub mod history;
 pub mod promises;
 pub mod recording;
 pub mod standby;
+pub mod started;
 pub mod tested_lines;
 pub mod tokens;
 pub mod wiring;

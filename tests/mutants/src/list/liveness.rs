@@ -349,8 +349,8 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "It stays if nothing would stop its services.",
         &[Change {
             file: "core/node/src/node/executor_loss.rs",
-            find: "&& !self.losses.supervisor",
-            replace: "",
+            find: "if self.losses.supervisor {",
+            replace: "if false {",
         }],
     ),
     caught(
@@ -367,8 +367,8 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "A daemon without its executor leaves a stop to its supervisor.",
         &[Change {
             file: "core/node/src/node/executor_loss.rs",
-            find: "iter().any(Group::is_stuck)",
-            replace: "iter().take(0).any(Group::is_stuck)",
+            find: "stopping.next().is_some() ||",
+            replace: "",
         }],
     ),
     caught(

@@ -99,7 +99,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "stray-called-stopped",
         "A service that runs without its group has stopped only if its agent says so.",
         &[Change {
-            file: "core/node/src/sweep.rs",
+            file: "core/node/src/sweep/stop.rs",
             find: "if probes.is_verified =>",
             replace: "if probes.is_verified && false =>",
         }],
@@ -109,7 +109,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "A start waits for the stop of a service that ran without its group.",
         &[Change {
             file: "core/node/src/sweep.rs",
-            find: ".filter(|_| self.action != Action::Look);",
+            find: ".filter(|_| self.stop.is_some());",
             replace: ".filter(|_| false);",
         }],
     ),
@@ -153,9 +153,9 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "stopped-as-another",
         "What runs is stopped as it was started, whatever a reload has changed since.",
         &[Change {
-            file: "linux/crates/daemon/src/groups.rs",
-            find: "find(|it| it.0 == at).map_or(in_force,",
-            replace: "find(|it| it.0 == at && false).map_or(in_force,",
+            file: "linux/crates/host/src/state/started.rs",
+            find: "service.program() == started.program()",
+            replace: "service.name == started.name",
         }],
     ),
     caught(

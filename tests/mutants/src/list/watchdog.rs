@@ -62,8 +62,8 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "A supervisor that cannot stop a service leaves the watchdog armed.",
         &[Change {
             file: "linux/crates/host/src/process/supervisor.rs",
-            find: "running.iter().find(|group| group.watchdog)?;",
-            replace: "running.iter().find(|group| group.watchdog && false)?;",
+            find: "groups.find(|group| group.watchdog)",
+            replace: "groups.find(|group| group.watchdog && false)",
         }],
     ),
     caught(

@@ -43,8 +43,18 @@ enum What {
     /// A fence agent that reboots a start of a server.
     Fence(JobId, NodeId, Option<BootId>),
     Everywhere(JobId, lifesign_node::everywhere::Command),
+    /// The start of a group's service by another program, which no cancellation reaches.
+    Delegated(GroupId),
+    /// A pause of a process that stops what is recorded.
+    Pause,
     Cancelled(JobId),
     Write(Save, bool),
+}
+
+impl Task {
+    pub(super) const fn outlives_process(&self) -> bool {
+        matches!(self.what, What::Delegated(_))
+    }
 }
 
 impl World {
@@ -102,7 +112,9 @@ impl World {
             self.disorder.push((self.now, Action::Start));
         }
         // From the first moment of its start a service may do its work.
-        if is_start && manner != Manner::FailStart && (is_good || manner != Manner::Honest) {
+        if is_start && self.setup.delegates_starts {
+            self.begin_task(place, boot, span, What::Delegated(command.group));
+        } else if is_start && manner != Manner::FailStart && (is_good || manner != Manner::Honest) {
             site.is_said_to_run = true;
             self.set_running(place, command.group, manner != Manner::LieStarted);
         }
@@ -136,8 +148,21 @@ impl World {
         self.see(Seen::Service { host: number, group, runs: true });
     }
 
+    /// Has the monitor of a service that runs say that it does not.
+    pub fn fail_monitor(&mut self, number: u8, group: u8) {
+        if let Some(host) = self.hosts.get_mut(number) {
+            host.sites[usize::from(group)].is_said_to_run = false;
+        }
+    }
+
+    /// Has a starting process go on after `span`.
+    pub(super) fn pause_start(&mut self, place: usize, boot: u64, span: Micros) {
+        self.begin_task(place, boot, span, What::Pause);
+    }
+
     pub(super) fn stop_by_supervisor(&mut self, place: usize, group: GroupId) {
-        self.hosts.at(place).sites[group.index()].is_said_to_run = false;
+        let site = &mut self.hosts.at(place).sites[group.index()];
+        (site.is_said_to_run, site.record) = (false, Default::default());
         self.release(place, group);
         self.set_running(place, group, false);
     }
@@ -226,6 +251,15 @@ impl World {
                     ended(id, Outcome::Fence(self.end_fence(place, server.number(), start)))
                 }
                 What::Everywhere(id, command) => ended(id, self.run_everywhere(place, command)),
+                What::Delegated(group) => {
+                    self.hosts.at(place).sites[group.index()].is_said_to_run = true;
+                    self.set_running(place, group, true);
+                    None
+                }
+                What::Pause => {
+                    self.continue_start(place, None);
+                    None
+                }
                 What::Cancelled(id) => ended(id, Outcome::Cancelled),
                 What::Write(save, is_good) => Some(self.end_write(place, save, is_good)),
             };

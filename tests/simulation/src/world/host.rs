@@ -6,6 +6,7 @@ use lifesign_core::group::{Reason, Role, Token};
 use lifesign_core::node::LinkId;
 use lifesign_core::promise::Promise;
 use lifesign_core::time::{Duration, Instant};
+use lifesign_node::effect::Supervision;
 
 use super::clock::Clock;
 use super::dongle::{Dongle, Store};
@@ -39,6 +40,8 @@ pub(super) struct Site {
     /// Whether the service runs, and whether its agent says so.
     pub(super) runs: bool,
     pub(super) is_said_to_run: bool,
+    /// What its processes have recorded as started in this boot.
+    pub(super) record: Supervision,
     pub(super) manner: Manner,
     pub(super) instances: [super::Instance; 2],
     /// Whether its replica is started. The service runs while that is promoted.
@@ -63,6 +66,7 @@ impl Default for Site {
             token: Token(0),
             runs: false,
             is_said_to_run: false,
+            record: Supervision::default(),
             manner: Manner::Honest,
             instances: Default::default(),
             has_replica: false,

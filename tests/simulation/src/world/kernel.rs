@@ -2,7 +2,7 @@
 
 use lifesign_core::group::{GroupId, Guard, Token};
 use lifesign_core::time::Instant;
-use lifesign_node::effect::{Lease, LeaseStep};
+use lifesign_node::effect::{Lease, LeaseStep, Supervision};
 use lifesign_node::input::Leased;
 
 use super::host::{Answering, Hosts, Standstill};
@@ -104,6 +104,7 @@ impl World {
         for group in GroupId::all().take(self.setup.groups.into()) {
             let site = &mut self.hosts.at(place).sites[group.index()];
             (site.lease, site.is_said_to_run, site.has_replica) = (None, false, false);
+            site.record = Supervision::default();
             site.instances.iter_mut().for_each(|it| (it.runs, it.is_started) = (false, false));
             self.set_running(place, group, false);
         }

@@ -125,12 +125,7 @@ impl World {
                 self.step(place, Step::Decision)?;
             }
             Effect::Exit(Exit::SetBack) => return Err(Ended::ByItself),
-            // Its supervisor stops the services.
-            Effect::Exit(Exit::ExecutorGone) => {
-                let groups = GroupId::all().take(self.setup.groups.into());
-                groups.for_each(|id| self.stop_by_supervisor(place, id));
-                return Err(Ended::ByItself);
-            }
+            Effect::Exit(Exit::ExecutorGone) => return Err(self.leave_to_supervisor(place)),
             Effect::Exit(_) => self.exit_after_stops(place, process),
             Effect::Send { link, len, is_for_witnesses } => {
                 let to = if is_for_witnesses { Audience::Everybody } else { Audience::Servers };
@@ -159,6 +154,7 @@ impl World {
                 let device = if is_needed { Device::Armed } else { Device::Open };
                 answer = is_news.then_some(Input::Watchdog(device));
             }
+            Effect::Supervise(group, it) => self.hosts.at(place).sites[group.index()].record = it,
             Effect::Run(id, job) => self.run_job(place, boot, id, job),
             Effect::Cancel(id) => self.cancel_job(place, id),
             Effect::Save(save) => answer = self.save(place, boot, save, process.node.engine()),
@@ -166,6 +162,13 @@ impl World {
         }
         answer.into_iter().for_each(|answer| process.node.handle(answer, began));
         Ok(())
+    }
+
+    /// Ends a daemon whose supervisor stops the services.
+    fn leave_to_supervisor(&mut self, place: usize) -> Ended {
+        let groups = GroupId::all().take(self.setup.groups.into());
+        groups.for_each(|id| self.stop_by_supervisor(place, id));
+        Ended::ByItself
     }
 
     fn send_frame(

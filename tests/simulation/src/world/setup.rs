@@ -130,6 +130,9 @@ pub struct Setup {
     /// Whether each group has two services on every node, before its own.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_everywhere: bool,
+    /// Whether a start takes effect only at its end, also if its command is killed before that.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub delegates_starts: bool,
     /// The `fence_delay` of a fenced pair, in milliseconds.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub fence_delay_ms: Option<u64>,
@@ -177,6 +180,7 @@ impl Setup {
             requires_ready: false,
             action_us: None,
             has_everywhere: false,
+            delegates_starts: false,
             fence_delay_ms: None,
             fence_us: None,
         }
@@ -273,6 +277,7 @@ impl Setup {
         (service.has_monitor, service.monitor_interval) = (true, heartbeat.times(8));
         (service.start_limit, service.restarts) =
             (Duration::from_micros(self.command_limit()), u32::from(!self.has_replicas));
+        service.set_delegating(self.delegates_starts);
         let mut check = CheckConfig::default();
         (check.interval, check.timeout) = (heartbeat.times(8), heartbeat.times(20));
         (check.rise, check.fall, check.can_watch) = (1, 1, true);

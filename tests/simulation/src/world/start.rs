@@ -2,7 +2,7 @@
 
 use lifesign_core::auth::{KEY_LEN, Key, KeyId, Keyring};
 use lifesign_core::frame::LinkClass;
-use lifesign_core::group::{GroupId, Guard};
+use lifesign_core::group::{GroupConfig, GroupId, Guard};
 use lifesign_core::member::Names;
 use lifesign_core::node::{BootId, ClusterId, MemberName, NodeId};
 use lifesign_core::time::Duration;
@@ -11,11 +11,12 @@ use lifesign_node::engine::Unrecorded;
 use lifesign_node::first_sweep::FirstSweep;
 use lifesign_node::input::Input;
 use lifesign_node::sweep::Finding;
+use lifesign_node::teardown::{Recorded, RecordedService, Teardown};
 use lifesign_node::watchdog::Device;
 use lifesign_node::{Node, Start};
 
 use super::dongle::Dongle;
-use super::host::{Brain, Hosts, Settings};
+use super::host::{Brain, Hosts, Settings, Site};
 use super::server::Process;
 use super::setup::Neighbours;
 use super::{Arbiter, Server, ServerConfig, World};
@@ -25,6 +26,10 @@ use crate::seen::Seen;
 /// A server that has no node yet.
 #[derive(Clone, Debug)]
 pub(super) struct Starting {
+    /// Until all is stopped that is recorded.
+    teardown: Option<Teardown>,
+    /// The group whose command of that runs.
+    stopping: usize,
     sweep: FirstSweep,
     config: ServerConfig,
     boot: u64,
@@ -69,9 +74,55 @@ impl World {
         change(&mut config);
         let config = ServerConfig::new(config).expect("a consistent configuration");
         let sweep = FirstSweep::new(&self.setup.node_config(&config), id, host.disk.reserved);
-        host.brain = Some(Brain::Sweeping(Box::new(Starting { sweep, config, boot })));
+        let recorded = |(site, group): (&Site, &GroupConfig)| Recorded {
+            services: vec![
+                RecordedService { is_promotable: own.has_replicas, ..Default::default() };
+                site.record.started()
+            ],
+            leader: group.with.map(GroupId::index),
+            is_fenced: own.guard == Guard::Fence,
+            start_until: site.record.start_until(),
+        };
+        let recorded = host.sites.iter().zip(&config.groups).map(recorded).collect();
+        let starting =
+            Starting { teardown: Some(Teardown::new(recorded)), stopping: 0, sweep, config, boot };
+        host.brain = Some(Brain::Sweeping(Box::new(starting)));
         self.continue_start(place, None);
         self.run_tasks(place);
+    }
+
+    /// Goes on stopping what is recorded, one command at a time. The last one has shown this.
+    fn continue_teardown(
+        &mut self,
+        place: usize,
+        mut starting: Box<Starting>,
+        finding: Option<Finding>,
+    ) {
+        let (host, boot) = (self.hosts.at(place), starting.boot);
+        let (number, local) = (host.number, host.clock.read(self.now));
+        let Some(teardown) = &mut starting.teardown else { return };
+        finding.into_iter().for_each(|finding| teardown.handle(starting.stopping, finding, local));
+        if let Some(command) = teardown.poll_command(local) {
+            starting.stopping = command.group.index();
+            host.brain = Some(Brain::Sweeping(starting));
+            return self.run_agent(place, boot, (None, true), command);
+        } else if let Some(due) = teardown.poll_timeout() {
+            let span = host.clock.when(due) - self.now;
+            host.brain = Some(Brain::Sweeping(starting));
+            return self.pause_start(place, boot, span.max(1));
+        }
+        for (group, site) in host.sites.iter_mut().enumerate() {
+            if teardown.unstopped(group).is_none() {
+                site.record = Default::default();
+            }
+        }
+        if self.setup.guard != Guard::Address && host.sites.iter().any(|it| it.record.started() > 0)
+        {
+            return self.note(format!("{number} cannot stop what it has started"));
+        }
+        starting.teardown = None;
+        host.brain = Some(Brain::Sweeping(starting));
+        self.continue_start(place, None);
     }
 
     /// Goes on with the first sweep of a server, whose last command has shown this.
@@ -79,13 +130,16 @@ impl World {
         let host = self.hosts.at(place);
         let (number, local) = (host.number, host.clock.read(self.now));
         let Some(Brain::Sweeping(mut starting)) = host.brain.take() else { return };
+        if starting.teardown.is_some() {
+            return self.continue_teardown(place, starting, finding);
+        }
         finding.and_then(|finding| starting.sweep.handle(finding));
         if let Some(command) = starting.sweep.poll_command(local) {
             let boot = starting.boot;
             host.brain = Some(Brain::Sweeping(starting));
             return self.run_agent(place, boot, (None, true), command);
         }
-        let Starting { sweep, config, boot } = *starting;
+        let Starting { sweep, config, boot, .. } = *starting;
         let Ok(swept) = sweep.finish() else { return self.note(format!("{number} cannot sweep")) };
         let mut start = Start::new(swept);
         start.tested_lines = config.quorum.nodes();

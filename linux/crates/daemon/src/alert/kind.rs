@@ -24,8 +24,7 @@ fn subject_of(condition: &Condition, settings: &Config) -> String {
 
 pub(crate) fn of(alert: &Alert, settings: &Config) -> (Kind, String) {
     let (group, member) = (|id| group_name(id, settings), |id| settings.name_of(id));
-    let link = |id: LinkId| settings.links.get(id.index()).map(|it| it.name.clone());
-    let link = |id| link(id).unwrap_or_default();
+    let link = |id: LinkId| settings.links.get(id.index()).iter().map(|link| &*link.name).collect();
     let network = |at| settings.networks.iter().skip(at).take(1).map(|it| &*it.name).collect();
     match alert {
         Alert::Node(alert) => of_node(*alert, settings),
@@ -70,6 +69,7 @@ pub(crate) fn of(alert: &Alert, settings: &Config) -> (Kind, String) {
         Alert::OtherSettings(id) => (Kind::ConfigDiffers, member(*id)),
         Alert::SettingsUnusable => (Kind::ConfigUnusable, String::new()),
         Alert::OldLines => (Kind::StateWrong, "lines".to_owned()),
+        Alert::Unrecorded => (Kind::StateUnsaved, "started".to_owned()),
         Alert::Client(name) => (Kind::ClientFailed, name.clone()),
         Alert::Undelivered(_, name) => (Kind::NotifyFailed, name.clone()),
         Alert::RecordingGaps | Alert::RecordingLost => (Kind::RecordingIncomplete, String::new()),
@@ -95,7 +95,7 @@ fn of_node(alert: N, settings: &Config) -> (Kind, String) {
         N::ServiceRestarted(id, at) => (Kind::ServiceRestarted, service(id, at)),
         N::ServiceDegraded(id, at) => (Kind::ServiceDegraded, service(id, at)),
         N::Everywhere(program, trouble) => of_everywhere(program, trouble, settings),
-        N::Stray(id, at) => (Kind::ServiceStray, service(id, at)),
+        N::Stray(id, at) | N::RunsTwice(id, at) => (Kind::ServiceStray, service(id, at)),
         N::GroupFailed(id) => (Kind::GroupFailed, group(id)),
         N::ActionBlocked(id) => (Kind::ActionBlocked, group(id)),
         N::CheckUnanswered(id, _) => (Kind::CheckUnanswered, group(id)),

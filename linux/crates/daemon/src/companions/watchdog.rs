@@ -6,7 +6,7 @@ use std::io;
 use lifesign_control::report::{WatchdogReport, WatchdogResetReport};
 use lifesign_core::node::NodeId;
 use lifesign_core::time::Instant;
-use lifesign_host::config::Config;
+use lifesign_host::config::{Config, Group};
 use lifesign_host::process::watchdog::Limit;
 use lifesign_host::process::watchdog::feeder::{self, Facts, Keeper, Plan, State};
 use lifesign_host::process::watchdog::note::{self, Note};
@@ -23,7 +23,7 @@ const WATCHDOG: &str = "watchdog: ";
 /// This machine's watchdog.
 #[derive(Debug, Default)]
 pub(crate) struct Watchdog {
-    /// The device, if there is one that is needed.
+    /// The device, if the configuration names one.
     device: Option<Device>,
 }
 
@@ -33,13 +33,15 @@ struct Device {
     /// The way to the feeder, while there is one.
     keeper: Option<Keeper>,
     state: State,
+    /// Whether the feeder was asked to open it. Until a group needs it, other programs may.
+    is_claimed: bool,
     /// Whether it is to be armed.
     is_needed: bool,
     /// How the last watchdog of this node that was not fed any more has bitten.
     last: Option<Note>,
 }
 
-/// Forks what feeds the watchdog of node `me`, if it has one that is needed.
+/// Forks what feeds the watchdog of node `me`, if it has one. A group may need it at any time.
 ///
 /// # Errors
 /// As [`feeder::part`].
@@ -51,8 +53,7 @@ pub(crate) fn part(settings: &Config, me: NodeId) -> io::Result<Option<(Plan, fe
 fn plan(settings: &Config, me: NodeId) -> Option<Plan> {
     let watchdog = settings.watchdog.as_ref()?;
     let device = watchdog.device(me)?.to_owned();
-    let is_needed = settings.groups.iter().any(|it| it.watchdog && it.prefer.contains(&me));
-    is_needed.then(|| Plan {
+    Some(Plan {
         device,
         timeout: watchdog.timeout,
         overshoot: watchdog.overshoot(),
@@ -104,7 +105,8 @@ impl Watchdog {
     pub(crate) fn new(keeper: Keeper, plan: &Plan) -> Self {
         let last = Note::load(&plan.note);
         let keeper = Some(keeper);
-        Self { device: Some(Device { keeper, state: State::Opening, is_needed: false, last }) }
+        let (state, is_claimed, is_needed) = (State::Opening, false, false);
+        Self { device: Some(Device { keeper, state, is_claimed, is_needed, last }) }
     }
 
     /// Returns the way to the feeder, which is readable when there is news.
@@ -139,19 +141,25 @@ impl Watchdog {
         node.handle(Input::Watchdog(device.condition()));
     }
 
-    /// Has the feeder open the device, and returns how it is. Until then, one that an earlier start
-    /// has left counting goes on doing so.
-    pub(crate) fn open(&mut self) -> watchdog::Device {
+    /// Has the feeder open the device if a group of node `me` needs it in these `settings`, and
+    /// returns how it is. Until then, one that an earlier start has left counting goes on doing so.
+    pub(crate) fn open(&mut self, settings: &Config, me: NodeId) -> watchdog::Device {
+        if let Some(device) = &mut self.device {
+            let is_needed = |group: &Group| group.watchdog && group.prefer.contains(&me);
+            device.is_claimed |= settings.groups.iter().any(is_needed);
+        }
         self.repeat_order();
         self.device.as_ref().map_or(watchdog::Device::Unusable, Device::condition)
     }
 
     /// Sets until when the machine is fed, and whether the device is armed.
     pub(crate) fn set(&mut self, limit: Option<watchdog::Limit>, is_needed: bool) {
-        let Some(Device { keeper: Some(keeper), is_needed: known, .. }) = &mut self.device else {
+        let Some(Device { keeper: Some(keeper), is_needed: known, is_claimed, .. }) =
+            &mut self.device
+        else {
             return;
         };
-        *known = is_needed;
+        (*known, *is_claimed) = (is_needed, true);
         keeper.set(limit.map(|it| Limit {
             until: it.until,
             group: it.group.index(),
@@ -162,7 +170,9 @@ impl Watchdog {
 
     /// Says whether the device is to be armed, if the feeder does not know.
     pub(crate) fn repeat_order(&mut self) {
-        if let Some(Device { keeper: Some(keeper), is_needed, .. }) = &mut self.device {
+        if let Some(Device { keeper: Some(keeper), is_claimed: true, is_needed, .. }) =
+            &mut self.device
+        {
             keeper.arm(*is_needed);
         }
     }
@@ -184,7 +194,8 @@ impl Watchdog {
 
     /// Returns what the status says of the watchdog, if there is one that is needed.
     pub(crate) fn report(&self, node: &Node, now: Instant) -> Option<WatchdogReport> {
-        let (settings, device) = (node.settings.watchdog.as_ref()?, self.device.as_ref()?);
+        let settings = node.settings.watchdog.as_ref()?;
+        let device = self.device.as_ref().filter(|device| device.is_claimed)?;
         let (state, why, facts) = match &device.state {
             State::Opening => ("opening", None, None),
             State::Unusable(why) => ("unusable", Some(why.clone()), None),

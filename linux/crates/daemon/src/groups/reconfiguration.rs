@@ -7,7 +7,7 @@
 use std::task::Poll;
 
 use lifesign_core::group::GroupId;
-use lifesign_host::config::{Config, Service};
+use lifesign_host::config::Config;
 use lifesign_net::virtual_ip::error::Error;
 use lifesign_net::virtual_ip::{ServiceAddress, StagedChange};
 
@@ -99,61 +99,15 @@ impl Groups {
         for (id, (old, new)) in GroupId::all().zip(known).filter(|(_, (old, new))| old != new) {
             let Some(group) = self.all.get_mut(id.index()) else { continue };
             if old.name != new.name {
-                self.supervisor.set_name(id, new);
                 group.moves = Default::default();
                 let events = [Alert::Disputed(id), Alert::Unguarded(id), Alert::Addresses(id)];
                 node.journal.end(|alert| events.contains(alert));
             }
-            let was_stopped_by = group.stopped_by(&old.services);
-            group.take_up(&old.services, &new.services, node.up().contains(id));
-            let is_stopped_by = group.stopped_by(&new.services);
-            if was_stopped_by != is_stopped_by {
-                self.supervisor.set_services(id, is_stopped_by.iter());
-            }
+            self.revise_services(id, &node.settings);
             if old.callers.refresh != new.callers.refresh {
                 // The group is there, as it has a number.
                 let _known = self.addresses.refresh(id.index(), &new.callers.refresh);
             }
         }
-    }
-}
-
-impl Group {
-    fn take_up(&mut self, old: &[Service], new: &[Service], is_up: bool) {
-        let running = self.stopped_by(old).into_iter().enumerate().zip(new).filter(|_| is_up);
-        let others = running.filter(|((_, runs), new)| runs.program() != new.program());
-        self.started_by = others.map(|(runs, _)| runs).collect();
-    }
-
-    /// Returns by which settings each service would be stopped now.
-    fn stopped_by(&self, services: &[Service]) -> Vec<Service> {
-        services.iter().enumerate().map(|(at, it)| self.service(at, it).clone()).collect()
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use lifesign_host::config::sample::EXAMPLE;
-
-    use super::*;
-
-    /// Returns how the example's service is stopped after a reload while it was up.
-    fn after(changes: &[(&str, &str)]) -> Vec<String> {
-        let changed =
-            changes.iter().fold(EXAMPLE.to_owned(), |text, (from, to)| text.replace(from, to));
-        let services =
-            |text: &str| Config::parse("test.toml", text).unwrap().groups.remove(0).services;
-        let (mut group, new) = (Group::default(), services(&changed));
-        group.take_up(&services(EXAMPLE), &new, true);
-        group.stopped_by(&new).remove(0).stop.words
-    }
-
-    #[test]
-    fn what_runs_is_stopped_as_it_was_started() {
-        let stop = ("\"nginx\", \"stop\"", "\"nginx\", \"halt\"");
-        let start = ("\"nginx\", \"start\"", "\"apache2\", \"start\"");
-        assert_eq!(after(&[]), ["/usr/sbin/service", "nginx", "stop"]);
-        assert_eq!(after(&[stop])[2], "halt", "a better way to stop the same");
-        assert_eq!(after(&[stop, start])[2], "stop", "another program");
     }
 }

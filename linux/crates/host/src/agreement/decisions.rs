@@ -13,6 +13,7 @@ use lifesign_node::input::Input;
 use lifesign_node::lifecycle::Lifecycle;
 use lifesign_node::reload::Proposal;
 
+use super::stop_time::WithStopTime;
 use super::{Agreement, Known, Loaded, Unfit, names};
 use crate::config::Config;
 use crate::config::change::{Change, Circumstances, Needs, Waiting, moves, needs_stop, restart};
@@ -46,6 +47,12 @@ impl Agreement {
         if let Some(what) = stop.filter(|_| file.digest() != self.in_force.digest()) {
             let why = format!("{what} can change only while lifesign is stopped on all nodes");
             return Err(Refusal::Said(why));
+        }
+        if let Some(name) = self.outlasting(file, node) {
+            return Err(Refusal::Said(format!(
+                "a service of {name} still runs as it was started, and needs its old stop_timeout: \
+                 change that after `lifesign restart {name}`"
+            )));
         }
         let candidate = file.candidate(self.me, self.overshoot).map_err(Refusal::Said)?;
         let obstacle = node.obstacle_to(self.in_force.compare(file), &candidate);
@@ -112,11 +119,19 @@ impl Agreement {
     ) -> Vec<Waiting> {
         let up = to.node.groups_that(Lifecycle::is_up);
         let has_removed_groups = self.in_force.forget_removed_groups(up);
+        let is_withheld = file.as_ref().is_ok_and(|file| self.outlasting(file, to.node).is_some());
         let merged = file.map(|file| self.merge_own(file, to.node));
         let mut waiting = merged.iter().flat_map(|(_, waiting)| waiting);
         let waits = has_removed_groups || waiting.any(|it| it.needs == Needs::GroupStart);
         to.node.handle(Input::WaitsForGroup(waits), to.now);
         match merged {
+            Ok((file, waiting)) if is_withheld => {
+                // No daemon can take it up while the group runs, so an earlier proposal ends too.
+                let mut withheld = self.in_force.compare(&file);
+                withheld.needs_stop = true;
+                to.node.propose(withheld);
+                waiting.into_iter().filter(|waiting| waiting.needs < Needs::Agreement).collect()
+            }
             Ok((file, waiting)) => self.propose(file, waiting, to),
             Err(whole_file) => vec![whole_file],
         }
@@ -132,6 +147,10 @@ impl Agreement {
         }
         let (own, moved) = moves::without_moves(&file.agreed, &self.in_force.agreed);
         let Change { settings, mut waiting } = self.change(&own, node, Change::new);
+        let needed = self.with_stop_time(&own, node);
+        let names = needed.longer.iter().filter_map(|id| own.groups.get(id.index()));
+        let what = names.map(|group| format!("group {}: stop_timeout", group.name));
+        waiting.extend(what.map(|what| Waiting { what, needs: Needs::GroupStart }));
         let in_force = &mut self.in_force;
         in_force.numbered.settings = settings;
         waiting.extend(moved.into_iter().map(|what| Waiting { what, needs: Needs::RestartOfEach }));
@@ -139,6 +158,16 @@ impl Agreement {
             (in_force.agreed, in_force.file) = (file.agreed.clone(), file.file.clone());
         }
         (file, waiting)
+    }
+
+    /// Returns the name of a group whose services here would outlast the promise of a changed file.
+    fn outlasting(&self, file: &Known, node: &Node<impl Driven>) -> Option<String> {
+        let needed = self.with_stop_time(&file.agreed, node);
+        needed.outlasting().filter(|_| file.digest() != self.in_force.digest()).map(str::to_owned)
+    }
+
+    fn with_stop_time(&self, wanted: &Config, node: &Node<impl Driven>) -> WithStopTime {
+        WithStopTime::new(wanted, &self.in_force.numbered.settings, node)
     }
 
     /// Compares a configuration with the active one on this node, by `compare`.
@@ -163,7 +192,7 @@ impl Agreement {
             overshoot: self.overshoot,
             authorities: &authorities,
         };
-        compare(active, with, &here)
+        compare(active, &self.with_stop_time(with, node).settings, &here)
     }
 
     /// Has the nodes agree on a file that this one has read, if it differs from the active

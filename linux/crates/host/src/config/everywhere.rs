@@ -5,7 +5,7 @@ use toml::Spanned;
 use super::health_check::{Check, Probe};
 use super::mistake::Mistakes;
 use super::table::{Table, printable};
-use super::{Group, Service};
+use super::{Config, Group, Service};
 
 /// Returns whether `service` runs on every node. `earlier` ones do so, or run on the holder.
 pub(super) fn read(
@@ -78,6 +78,28 @@ pub(super) fn check_name(
                 .hint(format!("let `prefer` of {} name only nodes of {group}", own.name));
         }
         Some(_) => {}
+    }
+}
+
+/// Takes out of a node's `file` the services on every node that could be among those which it has
+/// `lost` of the guarded ones. The holder runs those until the nodes have `agreed` on the file.
+pub(super) fn hold_back(file: &mut Config, agreed: &Config, lost: &[&Service]) {
+    let mut held = Vec::new();
+    for group in file.groups.iter_mut().filter(|_| !lost.is_empty()) {
+        let same = agreed.groups.iter().filter(|old| old.name == group.name);
+        let known: Vec<&Service> = same.flat_map(|old| &old.everywhere).collect();
+        let is_new = |service: &mut Service| {
+            let is_same = |other: &&Service| other.program() == service.program();
+            match known.iter().find(|old| old.name == service.name) {
+                Some(old) => !is_same(old) && lost.iter().any(is_same),
+                None => true,
+            }
+        };
+        let names = group.everywhere.extract_if(.., is_new).map(|service| service.name);
+        held.extend(names.map(|name| Probe::Service { group: group.name.clone(), name }));
+    }
+    for group in &mut file.groups {
+        group.ready.retain(|check| !held.contains(&check.probe));
     }
 }
 

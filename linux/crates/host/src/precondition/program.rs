@@ -23,6 +23,8 @@ const INTERPRETERS: [&str; 6] = ["sh", "bash", "dash", "perl", "python", "python
 /// How much of a script's first line Linux reads, and how many interpreters it follows.
 const FIRST_LINE_LEN: u64 = 256;
 const MOST_DEPTH: usize = 4;
+/// The most bytes of a command. Linux runs none with a longer argument.
+const LONGEST_COMMAND: usize = 128 * 1024;
 
 /// The commands of one service, health check, action, hook or client.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -41,6 +43,8 @@ pub(crate) enum Lack {
     Interpreter(PathBuf, Box<Self>),
     User(NoUser),
     Access(PathBuf, String),
+    /// The command of this program is too long.
+    Room(PathBuf),
 }
 
 impl Resource for Program<'_> {
@@ -102,6 +106,9 @@ pub(crate) fn may_be_mounted(path: &Path) -> bool {
 /// Fails if a command cannot be run.
 pub(crate) fn look_at(command: &Command) -> Result<(), Lack> {
     let words: Vec<&str> = command.words.iter().map(String::as_str).collect();
+    if words.iter().map(|word| word.len() + 1).sum::<usize>() > LONGEST_COMMAND {
+        return Err(Lack::Room(command.program().into()));
+    }
     let (path, Some(user)) = (find(&words, 0)?, &command.user) else { return Ok(()) };
     let (identity @ Some(_), Some(path)) = (Identity::find(user).map_err(Lack::User)?, path) else {
         return Ok(());
@@ -152,7 +159,7 @@ impl Lack {
         match self {
             Self::Program(path) => Some(path),
             Self::Interpreter(_, lack) => lack.missing(),
-            Self::Permission(_) | Self::User(_) | Self::Access(..) => None,
+            Self::Permission(_) | Self::User(_) | Self::Access(..) | Self::Room(_) => None,
         }
     }
 }
@@ -180,6 +187,11 @@ impl fmt::Display for Lack {
             Self::Interpreter(path, lack) => {
                 write!(out, "the interpreter of {}: {lack}", path.display())
             }
+            Self::Room(path) => write!(
+                out,
+                "a command of {} has more than {LONGEST_COMMAND} bytes; put it into a script",
+                path.display()
+            ),
             Self::User(error) => write!(out, "{error}: its commands fail until you add it"),
             Self::Access(path, user) => {
                 write!(out, "user {user} may not execute {}; `namei -l` shows why", path.display())

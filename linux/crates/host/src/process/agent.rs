@@ -46,6 +46,7 @@ use std::path::PathBuf;
 use lifesign_core::group::Token;
 use lifesign_core::node::NodeId;
 use lifesign_core::time::Duration;
+use lifesign_node::sweep::Finding;
 use lifesign_os::error_text;
 
 use self::convention::{Convention, Judgement};
@@ -211,6 +212,22 @@ pub fn judge(service: &Service, action: Action, how: (&Outcome, &str)) -> Judgem
     if service.replica.is_some() { promotable::judge(judgement, action, how.0) } else { judgement }
 }
 
+/// Returns what the end of a command shows of a service whose group is not up.
+pub fn finding(service: &Service, action: Action, how: (&Outcome, &str)) -> Finding {
+    let is_stop = action == Action::Stop;
+    let down = judge(service, if is_stop { Action::Stop } else { Action::Verify }, how);
+    let is_unwell = convention::is_unwell(service.convention, how.0, how.1);
+    match action {
+        _ if !is_stop && judge(service, Action::Monitor, how).is_good => Finding::Runs,
+        Action::Look if is_unwell && service.convention == Convention::Systemd => Finding::Unknown,
+        Action::Look if is_unwell => Finding::Doubtful,
+        _ if down.is_no_answer => Finding::Mute,
+        _ if down.is_good => Finding::Down,
+        _ if down.is_missing || (is_unwell && !is_stop) => Finding::Doubtful,
+        _ => Finding::Unknown,
+    }
+}
+
 /// Returns how long `action` of `service` may run, if the change that it is part of began
 /// `elapsed` ago: a change and the question that belongs to it share one limit.
 #[must_use]
@@ -371,6 +388,29 @@ mod tests {
         ] {
             let left = limit(&service, action, Duration::from_millis(elapsed_ms));
             assert_eq!(left, Duration::from_millis(expected_ms), "{action:?} after {elapsed_ms}");
+        }
+    }
+
+    #[test]
+    fn a_question_that_fails_is_no_proof_and_neither_is_a_stop_that_tells_nothing() {
+        let plain = "start = ['/up']\nstop = ['/down']\nmonitor = ['/ping']";
+        let (lsb, unit) = ("agent = 'lsb:db'", "agent = 'systemd:db'");
+        let (ocf, script) = ("agent = 'ocf:own:db'", "agent = 'heartbeat:db'");
+        for (lines, action, code, output, expected) in [
+            (plain, Action::Look, 1, "", Finding::Doubtful),
+            (lsb, Action::Look, 1, "", Finding::Doubtful),
+            (lsb, Action::Look, 3, "", Finding::Down),
+            (lsb, Action::Verify, 1, "", Finding::Down),
+            (unit, Action::Look, 3, "failed", Finding::Unknown),
+            (unit, Action::Look, 3, "inactive", Finding::Down),
+            (ocf, Action::Look, 7, "", Finding::Down),
+            (ocf, Action::Stop, 5, "", Finding::Doubtful),
+            (script, Action::Stop, 1, "", Finding::Mute),
+            (script, Action::Verify, 1, "cannot connect", Finding::Mute),
+            (script, Action::Verify, 3, "db is stopped", Finding::Down),
+        ] {
+            let found = finding(&service(lines), action, (&Outcome::Exited(code), output));
+            assert_eq!(found, expected, "{lines} {action} {code}");
         }
     }
 

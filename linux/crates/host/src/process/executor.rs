@@ -15,6 +15,8 @@
 //! supervisor still has it at hand to stop services with. It does not react to the signals that a
 //! terminal or a service manager sends to all processes at once, for stopping needs it most.
 
+mod attempt;
+pub mod backlog;
 pub mod identity;
 pub mod message;
 mod running;
@@ -30,20 +32,19 @@ use std::{fmt, io, thread};
 use lifesign_core::time::Duration;
 use nix::errno::Errno;
 use nix::sys::signal::{SigSet, Signal};
-use nix::sys::socket::sockopt::{SndBuf, SndBufForce};
-use nix::sys::socket::{MsgFlags, recv, send, setsockopt};
+use nix::sys::socket::{MsgFlags, recv};
 use nix::unistd::Pid;
 
 pub use lifesign_os::socket_pair::pair;
 
 use self::message::{Command, Outcome, Reply, Request, Run};
-use self::running::Running;
 pub use self::running::run_to_end;
 pub use self::running::stdin;
 pub(crate) use self::running::{bare, has_exited};
 use lifesign_net::connections::{MAX_CONNECTION_LEN, MOST_LISTED};
 use lifesign_os::log::{self, Drain, Logger};
-use lifesign_os::{clock, error_text, sys};
+use lifesign_os::socket_pair::send_packet;
+use lifesign_os::{error_text, open_files, sys};
 
 use self::work::Work;
 use crate::state::recording::writer::Writer;
@@ -104,6 +105,7 @@ fn run(clients: Vec<OwnedFd>, drain: Drain, recording: Option<Writer>, work: Wor
     blocked.extend([Signal::SIGTERM, Signal::SIGINT, Signal::SIGHUP, Signal::SIGQUIT]);
     let _blocked = blocked.thread_block();
     let _named = nix::sys::prctl::set_name(c"lifesign-exec");
+    open_files::raise();
     let logging = thread::Builder::new().name("log".into()).spawn(move || drain.run());
     let is_over = Arc::new(AtomicBool::new(false));
     let waker = recording.as_ref().map(Writer::waker);
@@ -156,7 +158,7 @@ impl Executor {
     pub fn submit(&mut self, request: &Request) -> Result<(), SubmitError> {
         let bytes =
             postcard::to_slice(request, &mut self.buffer).map_err(|_| SubmitError::TooLong)?;
-        let sent = send(self.socket.as_raw_fd(), bytes, AT_ONCE);
+        let sent = send_packet(&self.socket, bytes);
         self.submitted(sent)
     }
 
@@ -207,34 +209,34 @@ impl Executor {
 
 /// What [`Executor`] offers to the inner crates alone.
 pub trait ExecutorExt {
-    /// Does what [`Executor::submit`] does, also for a request that has whole files in it.
-    fn submit_long(&mut self, request: &Request) -> Result<(), SubmitError>;
-
-    /// Does what [`Executor::submit`] does, for a command that may wait for its turn.
-    fn submit_run(&mut self, id: u32, run: Run) -> Result<(), SubmitError>;
+    /// Does what [`Executor::submit`] does, for the packet of a request of any length.
+    fn submit_packet(&mut self, packet: &[u8]) -> Result<(), SubmitError>;
 }
 
 impl ExecutorExt for Executor {
-    fn submit_run(&mut self, id: u32, Run { command, turn }: Run) -> Result<(), SubmitError> {
-        let request = Request::Run { id, command };
-        let Some(turn) = turn else { return self.submit(&request) };
-        let bytes = postcard::to_slice(&(request, turn), &mut self.buffer);
-        let sent = send(self.socket.as_raw_fd(), bytes.map_err(|_| SubmitError::TooLong)?, AT_ONCE);
-        self.submitted(sent)
+    fn submit_packet(&mut self, packet: &[u8]) -> Result<(), SubmitError> {
+        self.submitted(send_packet(&self.socket, packet))
     }
+}
 
-    fn submit_long(&mut self, request: &Request) -> Result<(), SubmitError> {
-        let result = self.submit(request);
-        let has_files = matches!(request, Request::Persist { .. } | Request::Work { .. });
-        if !(has_files && matches!(result, Err(SubmitError::TooLong))) {
-            return result;
-        }
-        let bytes = postcard::to_extend(request, Vec::new()).map_err(|_| SubmitError::TooLong)?;
-        // Past the machine's limit where that is allowed. Where neither works, the send says so.
-        let _grown = setsockopt(&self.socket, SndBufForce, &LONG_BUFFER)
-            .or_else(|_| setsockopt(&self.socket, SndBuf, &LONG_BUFFER));
-        self.submitted(send(self.socket.as_raw_fd(), &bytes, AT_ONCE))
+/// Returns a request as the executor reads it.
+pub fn packet(request: &Request) -> Vec<u8> {
+    postcard::to_extend(request, Vec::new()).unwrap_or_default()
+}
+
+impl Run {
+    /// Returns the request to run it, as the executor reads that.
+    pub fn packet(self, id: u32) -> Vec<u8> {
+        let request = packet(&Request::Run { id, command: self.command });
+        let Some(turn) = self.turn else { return request };
+        postcard::to_extend(&turn, request).unwrap_or_default()
     }
+}
+
+/// Returns how many health checks and monitors an executor can run at once. Each takes three
+/// descriptors, and most descriptors are left for all else.
+pub fn places_for_questions() -> usize {
+    open_files::obtainable() / 8
 }
 
 impl AsFd for Executor {
@@ -269,10 +271,6 @@ impl std::error::Error for SubmitError {}
 /// The longest request or reply.
 pub const MESSAGE_LEN_MAX: usize = 32 * 1024;
 
-/// Room in the socket for the longest settings, several times.
-const LONG_BUFFER: usize = 4 << 20;
-
-const AT_ONCE: MsgFlags = MsgFlags::MSG_DONTWAIT.union(MsgFlags::MSG_NOSIGNAL);
 /// The most that is kept of a command's output.
 pub const OUTPUT_LEN_MAX: usize = 8 * 1024;
 /// The most that a command finds on its standard input: what every pipe takes at once.
@@ -297,19 +295,8 @@ pub fn run_unless(command: &Command, is_cancelled: &dyn Fn() -> bool) -> (Outcom
     if is_cancelled() {
         return (Outcome::Cancelled, String::new());
     }
-    let mut running = match Running::start(command, None, clock::now()) {
-        Ok(running) => running,
-        Err(error) => return (Outcome::NotStarted(error_text(&error)), String::new()),
-    };
-    loop {
-        if is_cancelled() {
-            running.cancel(clock::now());
-        }
-        if let Some(outcome) = running.step(clock::now()) {
-            return (outcome, running.take_output());
-        }
-        thread::sleep(std::time::Duration::from_millis(LOOK_MS));
-    }
+    running::run_until(command, is_cancelled, LOOK_MS)
+        .unwrap_or_else(|error| (Outcome::NotStarted(error_text(&error)), String::new()))
 }
 
 /// How often to look whether a command has ended that somebody waits for, in milliseconds.

@@ -1,9 +1,9 @@
 //! The supervisor: a process that outlives a killed daemon and cleans up behind it.
 //!
-//! It waits at one end of a socket. While the daemon runs, it reports there which groups are up,
+//! It waits at one end of a socket. While the daemon runs, it reports there what it has started,
 //! and leaves its farewell frames, signed in advance. If the daemon's end closes without a notice
 //! of orderly exit, the daemon is dead. The supervisor then takes the service addresses down with
-//! the routes and rules of groups, stops the services of the groups that were up, and sends the
+//! the routes and rules of groups, [stops](super::teardown) those services, and sends the
 //! farewell last, so that peers need not wait for promises to expire. If a service does not stop,
 //! no farewell is sent. If the executor is dead as well, the supervisor starts a new one.
 //!
@@ -15,33 +15,31 @@ mod overdue;
 mod routing;
 mod update;
 
-use std::cmp::Reverse;
 use std::io;
 use std::os::fd::{AsRawFd, OwnedFd};
 
-use lifesign_core::group::{GroupId, Guard, MAX_GROUPS, Token};
-use lifesign_core::time::{Duration, Instant};
+use lifesign_core::group::{GroupId, MAX_GROUPS, Token};
+use lifesign_core::time::Instant;
 use lifesign_net::virtual_ip::take_down::TakeDownExt;
 use nix::errno::Errno;
-use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
-use nix::sys::signal::{SigSet, Signal};
-use nix::sys::socket::{MsgFlags, recv, send};
+use nix::poll::{PollFd, PollFlags, poll};
+use nix::sys::signal::{SigSet, Signal, kill};
+use nix::sys::socket::{MsgFlags, send};
 use nix::unistd::Pid;
 use serde::{Deserialize, Serialize};
 
 pub use self::farewell::{Way, way, ways};
 use lifesign_net::virtual_ip::TakeDown;
 use lifesign_os::log::{Level, Logger};
+use lifesign_os::socket_pair::receive_packet;
 use lifesign_os::{clock, realtime, sys};
 
 use self::overdue::{Ends, Overdue};
 use self::update::{Untold, Update};
-use crate::config::{Group, Service};
-use crate::process::agent::promotable::Task;
-use crate::process::agent::{self, Action, Call};
-use crate::process::executor::message::{Outcome, Reply, Request, Run};
-use crate::process::executor::{self, Executor, ExecutorExt, GRACE, MESSAGE_LEN_MAX, Started};
+use crate::process::executor::{self, Executor};
+use crate::process::teardown::{Unstopped, stop_all};
 use crate::process::watchdog::feeder::Feeding;
+use crate::state::started::{Record, Started};
 
 /// What the daemon tells its supervisor.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -54,8 +52,8 @@ enum Word {
     Up { group: u8, token: Option<u32> },
     /// The settings have changed.
     Update(Update),
-    /// Which services of the group with this number have never run here, as their programs are not
-    /// here, one bit each.
+    /// Which services of the group with this number are down if their programs are missing, one bit
+    /// each.
     Missing { group: u8, services: u64 },
     /// The daemon ends in good order: there is nothing left to do.
     GoodOrder,
@@ -85,10 +83,14 @@ pub struct Tools {
     pub take_down: TakeDown,
     /// Runs the stop commands.
     pub executor: Executor,
+    /// Its process, if that is known.
+    pub executor_process: Option<Pid>,
     /// The name of this node.
     pub node: String,
-    /// The groups, by number.
-    pub groups: Vec<Group>,
+    /// What has to be stopped of each group that is up, by number.
+    pub groups: Vec<Started>,
+    /// Where the daemon records the same.
+    pub record: Option<Record>,
     /// For each link, how a farewell goes over it.
     pub links: Vec<Way>,
     /// The way to what feeds the watchdog, if this node has one.
@@ -100,11 +102,47 @@ impl Tools {
     fn replace_executor(&mut self) -> Option<Logger> {
         while self.executor.poll_reply().is_some() {}
         if !self.executor.is_gone() {
+            // A signal may have stopped it.
+            let _woken = self.executor_process.map(|process| kill(process, Signal::SIGCONT));
             return None;
         }
-        let Started { supervisor, logger, .. } = executor::start(&self.node, None).ok()?;
+        let executor::Started { supervisor, logger, .. } =
+            executor::start(&self.node, None).ok()?;
         self.executor = supervisor;
         Some(logger)
+    }
+
+    /// Stops what the daemon has told of, and then what only its record has.
+    fn stop_services(&mut self) -> Left {
+        let Self { groups, node, executor, record, .. } = self;
+        let mut left = Left::default();
+        groups.iter_mut().filter(|group| group.token.is_none()).for_each(|it| it.services.clear());
+        left.add(&stop_all(groups, node, executor, record.as_ref()));
+        if let Some(record) = record.as_ref().filter(|_| !left.is_any) {
+            let found = record.load();
+            left.add(&stop_all(&found.groups, node, executor, Some(record)));
+            left.is_any |= found.error.is_some();
+        }
+        left
+    }
+}
+
+/// What may still run when the supervisor is done.
+#[derive(Debug, Default)]
+struct Left {
+    is_any: bool,
+    /// Why the machine has to be reset because of that, if it has to be.
+    reason_to_bite: Option<String>,
+}
+
+impl Left {
+    fn add(&mut self, unstopped: &[Unstopped<'_>]) {
+        self.is_any |= !unstopped.is_empty();
+        let mut groups = unstopped.iter().map(|service| &service.group.terms);
+        if let Some(group) = groups.find(|group| group.watchdog) {
+            let why = format!("the daemon had ended, and {} did not stop", group.name);
+            self.reason_to_bite = Some(why);
+        }
     }
 }
 
@@ -175,8 +213,8 @@ impl Supervisor {
         is_told
     }
 
-    /// Says which services of `group` have never run here, as their programs are not here, one bit
-    /// each; says nothing if it is known.
+    /// Says which services of `group` are down if their programs are missing, one bit each; says
+    /// nothing if it is known.
     pub fn set_missing(&mut self, group: GroupId, services: u64) -> bool {
         let is_told = self.missing[group.index()] == services
             || self.say(&Word::Missing { group: group.number(), services });
@@ -213,16 +251,12 @@ impl Supervisor {
 
 /// A word is a frame and a few bytes.
 const WORD_LEN_MAX: usize = 2048;
-/// A service has three commands, each of which the executor takes in one message.
-const UPDATE_LEN_MAX: usize = 4 * MESSAGE_LEN_MAX;
 
 /// What the daemon had said when it ended.
 #[derive(Debug, Default)]
 struct Heard {
     farewells: Vec<(u8, Vec<u8>)>,
     witness_farewells: Vec<(u8, Vec<u8>)>,
-    up: Held,
-    missing: Missing,
     is_good_order: bool,
 }
 
@@ -233,6 +267,7 @@ fn watch(post: &Post, tools: &mut Tools, log: &Logger) {
     let _named = nix::sys::prctl::set_name(c"lifesign-watch");
     // It has to be quick when the machine is not: a dead daemon's address helps nobody.
     let _obtained = realtime::hurry(realtime::PRIORITY);
+    tools.groups.resize_with(MAX_GROUPS, Started::default);
     let mut overdue = Overdue::new(&post.ends, &tools.groups, &mut tools.take_down, log);
     let heard = listen(&post.socket, &mut overdue, &mut tools.groups, &mut tools.links);
     if heard.is_good_order {
@@ -247,9 +282,8 @@ fn watch(post: &Post, tools: &mut Tools, log: &Logger) {
     routing.delete_all(log);
     let own = tools.replace_executor();
     let log = own.as_ref().unwrap_or(log);
-    let stopping = Stopping { executor: &mut tools.executor, node: &tools.node, id: 0 };
-    let running = stop_services(stopping, &tools.groups, &heard);
-    let is_stopped = running.is_empty();
+    let left = tools.stop_services();
+    let is_stopped = !left.is_any;
     if taken.is_ok() && is_stopped {
         farewell::bid(&tools.links, &[&heard.witness_farewells[..], &heard.farewells].concat());
     }
@@ -274,8 +308,10 @@ fn watch(post: &Post, tools: &mut Tools, log: &Logger) {
             format_args!("the daemon is dead; {error}: the kernel lease silences its virtual IPs"),
         ),
     }
-    if let Some(feeding) = &tools.feeding {
-        release(feeding, &running);
+    match (&tools.feeding, left.reason_to_bite) {
+        (Some(feeding), Some(why)) => feeding.leave(&why),
+        (Some(feeding), None) => feeding.disarm(),
+        (None, _) => {}
     }
     if is_taken && let Err(error) = tools.take_down.remove_lease() {
         log.write(
@@ -285,48 +321,32 @@ fn watch(post: &Post, tools: &mut Tools, log: &Logger) {
     }
 }
 
-/// Disarms the watchdog if all that needs it has stopped; else leaves it to reset the machine.
-fn release(feeding: &Feeding, running: &[&Group]) {
-    match reason_to_bite(running) {
-        None => feeding.disarm(),
-        Some(why) => feeding.leave(&why),
-    }
-}
-
-/// Returns why the machine has to be reset because of what is still `running`, if it has to be.
-fn reason_to_bite(running: &[&Group]) -> Option<String> {
-    let group = running.iter().find(|group| group.watchdog)?;
-    Some(format!("the daemon had ended, and {} did not stop", group.name))
-}
-
 /// Listens until the daemon has ended, and withdraws meanwhile what it has not.
 fn listen(
     socket: &OwnedFd,
     overdue: &mut Overdue<'_>,
-    groups: &mut [Group],
+    groups: &mut [Started],
     links: &mut [Way],
 ) -> Heard {
-    let (up, missing) = (vec![None; MAX_GROUPS], vec![0; MAX_GROUPS]);
-    let mut heard = Heard { up, missing, ..Heard::default() };
-    let mut buffer = vec![0; UPDATE_LEN_MAX];
+    let mut heard = Heard::default();
     loop {
-        match recv(socket.as_raw_fd(), &mut buffer, MsgFlags::MSG_DONTWAIT) {
-            Ok(0) => return heard,
-            Ok(len) => match postcard::from_bytes(&buffer[..len]) {
+        match receive_packet(socket) {
+            Ok(packet) if packet.is_empty() => return heard,
+            Ok(packet) => match postcard::from_bytes(&packet) {
                 Ok(Word::Farewell { link, frame }) => {
                     heard.farewells.retain(|(other, _)| *other != link);
                     heard.farewells.push((link, frame));
                 }
                 Ok(Word::Up { group, token }) => {
-                    if let Some(known) = heard.up.get_mut(usize::from(group)) {
-                        *known = token;
+                    if let Some(known) = groups.get_mut(usize::from(group)) {
+                        known.token = token;
                     }
                 }
                 Ok(Word::WitnessFarewells(all)) => heard.witness_farewells = all,
                 Ok(Word::Update(update)) => update.apply(groups, links, overdue),
                 Ok(Word::Missing { group, services }) => {
-                    if let Some(known) = heard.missing.get_mut(usize::from(group)) {
-                        *known = services;
+                    if let Some(known) = groups.get_mut(usize::from(group)) {
+                        known.missing = services;
                     }
                 }
                 Ok(Word::GoodOrder) => heard.is_good_order = true,
@@ -344,112 +364,23 @@ fn listen(
     }
 }
 
-/// Stops the services of the groups that were up, each group's in reverse order; returns those
-/// groups that have not stopped. In a fenced group, what carries a stuck service stays.
-fn stop_services<'g>(
-    mut stopping: Stopping<'_>,
-    groups: &'g [Group],
-    heard: &Heard,
-) -> Vec<&'g Group> {
-    let leaders = |group: &'g Group| {
-        std::iter::successors(Some(group), |it| groups.get(it.with?.index())).take(groups.len())
-    };
-    let mut all: Vec<_> = groups.iter().zip(&heard.up).zip(&heard.missing).collect();
-    // No timer starts a fenced group elsewhere, so it can wait for those that follow it.
-    let is_fenced = |group: &Group| group.effective_guard() == Guard::Fence;
-    all.sort_by_key(|((it, _), _)| is_fenced(it).then(|| Reverse(leaders(it).count())));
-    let mut running: Vec<&Group> = Vec::new();
-    for ((group, token), missing) in all {
-        let Some(token) = token.map(Token) else { continue };
-        let mut carrying = running.iter().flat_map(|it| leaders(it));
-        let mut is_stopped = !(is_fenced(group) && carrying.any(|it| it.name == group.name));
-        for (at, service) in group.services.iter().enumerate().rev() {
-            if !is_stopped && is_fenced(group) {
-                break;
-            }
-            is_stopped &= stopping.stop(group, (service, missing >> at & 1 == 1), token);
-        }
-        running.extend((!is_stopped).then_some(group));
-    }
-    running
-}
-
-/// What it takes to stop one service after the other.
-struct Stopping<'a> {
-    executor: &'a mut Executor,
-    node: &'a str,
-    id: u32,
-}
-
-impl Stopping<'_> {
-    /// Stops a service like the daemon would, and returns whether it has stopped; `was_missing`
-    /// says that it has never run here, as its program was not here.
-    fn stop(&mut self, group: &Group, service: (&Service, bool), token: Token) -> bool {
-        if self.id == 0 {
-            // The daemon may have died while it was starting something.
-            let _cancelled = self.executor.submit(&Request::CancelAll);
-        }
-        let mut ways = [None, Some(Task::Stop), Some(Task::Kill)].into_iter();
-        agent::is_empty(service.0, Action::Stop)
-            || ways.any(|force| self.stop_by(force, group, service, token))
-    }
-
-    /// Tries one way to stop a service. Only a replica has commands for `force`.
-    fn stop_by(
-        &mut self,
-        force: Option<Task>,
-        group: &Group,
-        (service, was_missing): (&Service, bool),
-        token: Token,
-    ) -> bool {
-        let began = clock::now();
-        let mut is_done = |action| {
-            let limit = agent::limit(service, action, clock::now().since(began));
-            let call = Call { group: &group.name, node: self.node, token, limit };
-            let run = agent::run(service, action, force.filter(|_| action == Action::Stop), &call);
-            let answer = run.and_then(|run| self.run(run));
-            answer.is_some_and(|(outcome, output)| {
-                let judgement = agent::judge(service, action, (&outcome, &output));
-                judgement.is_good || (was_missing && judgement.is_missing)
-            })
-        };
-        is_done(Action::Stop) && (!service.is_verified() || is_done(Action::Verify))
-    }
-
-    /// Runs a command and returns how it ended, if that comes to be known in time.
-    fn run(&mut self, run: Run) -> Option<(Outcome, String)> {
-        use std::os::fd::AsFd;
-        self.id += 1;
-        let limit = Duration::from_micros(run.command.limit_us) + GRACE.times(4);
-        let deadline = clock::now() + limit;
-        self.executor.submit_run(self.id, run).ok()?;
-        while clock::now() < deadline && !self.executor.is_gone() {
-            while let Some(reply) = self.executor.poll_reply() {
-                if let Reply::Done { id, outcome, output, .. } = reply
-                    && id == self.id
-                {
-                    return Some((outcome, output));
-                }
-            }
-            let mut waiting = [PollFd::new(self.executor.as_fd(), PollFlags::POLLIN)];
-            let _events = poll(&mut waiting, PollTimeout::from(100u8));
-        }
-        None
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::config::sample::example;
+    use crate::state::started::Terms;
 
     #[test]
     fn what_needs_the_watchdog_and_runs_on_is_left_to_it() {
-        let mut group = example().groups.remove(0);
-        assert_eq!(reason_to_bite(&[]), None, "all has stopped");
-        assert_eq!(reason_to_bite(&[&group]), None, "it has another guard");
-        group.watchdog = true;
-        let why = reason_to_bite(&[&group]).unwrap();
-        assert_eq!(why, "the daemon had ended, and www did not stop");
+        let service = &example().groups[0].services[0];
+        for watchdog in [false, true] {
+            let group =
+                Started { terms: Terms { watchdog, ..Terms::default() }, ..Started::default() };
+            let mut left = Left::default();
+            left.add(&[]);
+            assert!(!left.is_any && left.reason_to_bite.is_none(), "all has stopped");
+            left.add(&[Unstopped { index: 0, group: &group, service }]);
+            assert!(left.is_any && left.reason_to_bite.is_some() == watchdog);
+        }
     }
 }

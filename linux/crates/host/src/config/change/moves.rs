@@ -4,7 +4,7 @@
 use lifesign_core::group::{GroupSet, Guard};
 use lifesign_core::node::{NodeId, NodeSet};
 
-use crate::config::{Config, Group, Link, LinkKind, Service};
+use crate::config::{Config, Group, Link, LinkKind, Service, everywhere};
 
 /// Returns the witnesses that `next` looks for where they were not `in_force`. Nothing tells
 /// whether the same machine is there.
@@ -104,6 +104,12 @@ pub fn without_moves(file: &Config, agreed: &Config) -> (Config, Vec<String>) {
             differing.push(format!("group {}: services", group.name));
         }
     }
+    let lost = only_in(agreed, file).into_iter().filter(|(group, _)| group.guard != Guard::Address);
+    everywhere::hold_back(
+        &mut settings,
+        agreed,
+        &lost.map(|(_, service)| service).collect::<Vec<_>>(),
+    );
     (settings, differing)
 }
 

@@ -10,7 +10,7 @@
 //!
 //! A unit that is on its way is well for as long as its start may take, and no longer. A change is
 //! good with exit status 0. A script of Linux-HA may end a stop with any status, since
-//! its text decides whether it has stopped.
+//! its text decides whether it has stopped. After another status than 0, the text has to say so.
 //!
 //! Scripts written at home may know no `status`. Then they say nothing, or how they are used: that
 //! is [no answer](Judgement::is_no_answer), and what is known of the change before it counts.
@@ -110,12 +110,38 @@ pub fn judge(convention: Convention, action: Action, outcome: &Outcome, output: 
     };
     let is_missing = convention == Convention::Ocf && code == ocf::NOT_INSTALLED;
     if action.is_change() {
-        return Judgement { is_missing, ..changed(convention, action, code) };
+        let judgement = changed(convention, action, code);
+        return Judgement { is_missing, is_no_answer: judgement.is_good && code != 0, ..judgement };
     }
     let (state, said) = state(convention, code, output);
-    let is_no_answer = state == State::Unsaid;
+    let is_vague = action == Action::Verify && is_vague(convention, output);
+    let is_no_answer = state == State::Unsaid || is_vague;
     let judgement = judge_state(action, state, said);
     Judgement { is_missing, is_no_answer, ..judgement }
+}
+
+/// Returns whether the answer to a question says only that the service does not work. It may hang,
+/// or have left processes behind.
+pub fn is_unwell(convention: Convention, outcome: &Outcome, output: &str) -> bool {
+    let Outcome::Exited(code) = *outcome else { return false };
+    let (state, _) = state(convention, code, output);
+    match convention {
+        Convention::Command => state == State::Failed,
+        Convention::Ocf => false,
+        Convention::Systemd => state == State::Down && output.trim_end().ends_with("failed"),
+        Convention::Lsb => state == State::Down && code != LSB_NOT_RUNNING,
+        Convention::Heartbeat => is_vague(convention, output),
+    }
+}
+
+const LSB_NOT_RUNNING: i32 = 3;
+
+/// Returns whether a script of Linux-HA counts as stopped only for lack of another word.
+fn is_vague(convention: Convention, output: &str) -> bool {
+    let lower = output.to_ascii_lowercase();
+    convention == Convention::Heartbeat
+        && heartbeat(output).0 == State::Down
+        && !["not running", "stopped", "inactive"].iter().any(|word| lower.contains(word))
 }
 
 fn judge_state(action: Action, state: State, said: String) -> Judgement {
@@ -138,7 +164,8 @@ fn judge_state(action: Action, state: State, said: String) -> Judgement {
 fn changed(convention: Convention, action: Action, code: i32) -> Judgement {
     let is_told_by_status = convention == Convention::Heartbeat && action == Action::Stop;
     if code == 0 || is_told_by_status {
-        return Judgement::new(true, String::new());
+        let said = if code == 0 { String::new() } else { Outcome::Exited(code).to_string() };
+        return Judgement::new(true, said);
     }
     let said = if convention == Convention::Ocf {
         ocf::name(code)

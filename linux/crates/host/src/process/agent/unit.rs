@@ -11,11 +11,12 @@
 //! Systemd reads a drop-in when it reads all of its files again. By that it forgets for how much
 //! time the daemon has asked, so the daemon's own unit gets a drop-in with that time.
 
+mod remains;
+
 use std::collections::BTreeSet;
-use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
-use std::process::Command;
-use std::{fs, io};
+use std::process::{Command, ExitStatus};
+use std::{fmt, fs, io};
 
 use lifesign_core::node::NodeId;
 use lifesign_core::time::Duration;
@@ -68,8 +69,42 @@ pub(super) fn is_installed(name: &str) -> bool {
         && ["/etc", "/run", "/usr/local/lib", "/usr/lib", "/lib"].into_iter().any(has)
 }
 
-/// Stops a unit, and becomes the program that does: returns only why that cannot be run.
-pub fn stop(unit: &str) -> String {
+/// Why a unit is not known to have stopped.
+#[derive(Debug)]
+pub enum Unstopped {
+    NotRun(io::Error),
+    /// `systemctl stop` has failed, and has said why.
+    Refused(ExitStatus),
+    /// systemd does not say how the unit is.
+    Unanswered,
+    /// systemd has given up, and processes of the unit live.
+    Processes,
+    /// What the unit has started runs outside of it, and the command that ends that has failed.
+    StopCommand,
+}
+
+impl fmt::Display for Unstopped {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::NotRun(error) => write!(formatter, "run {SYSTEMCTL}: {}", error_text(error)),
+            Self::Refused(status) => write!(formatter, "{SYSTEMCTL} stop: {status}"),
+            Self::Unanswered => formatter.write_str("systemd does not say whether it has stopped"),
+            Self::Processes => {
+                formatter.write_str("the unit has failed, and its processes still run; end them")
+            }
+            Self::StopCommand => formatter.write_str(
+                "its ExecStop has failed; stop by hand what the unit has started, and run \
+                 `systemctl reset-failed` on it",
+            ),
+        }
+    }
+}
+
+/// Stops a unit, and makes sure that nothing of it is left.
+///
+/// # Errors
+/// It may still run.
+pub fn stop(unit: &str) -> Result<(), Unstopped> {
     let own = own_unit().filter(|own| path(Path::new(FOLDER), unit).exists() && has_job(own));
     let mut command = Command::new(SYSTEMCTL);
     command.arg("stop");
@@ -81,7 +116,10 @@ pub fn stop(unit: &str) -> String {
         }
         command.arg(MODE);
     }
-    format!("run {SYSTEMCTL}: {}", error_text(&command.args(["--", unit]).exec()))
+    match command.args(["--", unit]).status().map_err(Unstopped::NotRun)? {
+        status if status.success() => remains::rule_out(unit),
+        status => Err(Unstopped::Refused(status)),
+    }
 }
 
 /// Returns a unit behind all that systemd would stop with it, except the daemon's `own`.

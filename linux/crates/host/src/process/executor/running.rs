@@ -1,31 +1,35 @@
 //! One command, from its start to the last signal that it may need.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::ffi::OsStr;
+use std::fs::File;
 use std::io::{self, PipeReader, Read, Write};
 use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
-use std::os::unix::process::{CommandExt, ExitStatusExt};
-use std::process::{self, Child, ExitStatus, Stdio};
+use std::os::unix::process::CommandExt;
+use std::process::{self, Stdio};
 
 use lifesign_core::time::{Duration, Instant};
+use lifesign_os::sys::spawn::{Account, Program, Spawned};
 use lifesign_os::{clock, sys};
 use nix::fcntl::{FcntlArg, OFlag, fcntl};
 use nix::sys::signal::{Signal, killpg};
-use nix::sys::wait::{Id, WaitPidFlag, WaitStatus, waitid};
+use nix::sys::wait::{Id, WaitPidFlag, WaitStatus, waitid, waitpid};
 use nix::unistd::Pid;
 
 use super::super::output::plain;
 use super::message::{Command, Outcome};
-use super::secret::{self, Veil};
+use super::secret::{self, Told, Veil};
 use super::{INPUT_LEN_MAX, OUTPUT_LEN_MAX, PATH};
 use crate::process::executor::identity::IdentityExt;
 use crate::process::process_tracking::Turn;
 
+/// What every program finds in its environment.
+const ENVIRONMENT: [(&str, &str); 2] = [("PATH", PATH), ("LC_ALL", "C")];
+
 /// A command that has been started and has not been reported yet.
 #[derive(Debug)]
 pub(super) struct Running {
-    child: Child,
-    group: Pid,
+    child: Spawned,
     exit: OwnedFd,
     output: PipeReader,
     is_output_open: bool,
@@ -34,8 +38,37 @@ pub(super) struct Running {
     veil: Veil,
     ends_all: bool,
     grace: Duration,
-    started: Instant,
     stage: Stage,
+}
+
+/// What the start of a command needs from files.
+pub(super) struct Prepared {
+    told: Told,
+    /// The call that waits for the command's turn, if it has one.
+    wrapped: Option<Vec<String>>,
+}
+
+impl Prepared {
+    /// Touches a file system only if the command has secrets or a `turn`.
+    pub(super) fn read(command: &Command, turn: Option<&Turn>) -> io::Result<Self> {
+        Ok(Self { told: secret::read(command)?, wrapped: turn.and_then(|turn| turn.wrap(command)) })
+    }
+}
+
+/// What is left of a command that has been reported.
+#[derive(Default)]
+pub(super) struct Remains {
+    /// Its process, if that could not be killed.
+    pub(super) unreaped: Option<Pid>,
+    /// Its output, if somebody may still write there.
+    pub(super) output: Option<PipeReader>,
+}
+
+impl Command {
+    /// Returns when its time is over, if that has begun at this moment.
+    pub(super) fn deadline(&self, since: Instant) -> Instant {
+        since + Duration::from_micros(if self.stays { u64::MAX } else { self.limit_us })
+    }
 }
 
 /// Returns the standard input that has these bytes. A pipe takes them all before anybody reads.
@@ -43,8 +76,12 @@ pub(super) struct Running {
 /// # Errors
 /// Out of descriptors, or more than [`INPUT_LEN_MAX`] bytes.
 pub fn stdin(bytes: &[u8]) -> io::Result<Stdio> {
+    input(bytes).map(Stdio::from)
+}
+
+fn input(bytes: &[u8]) -> io::Result<OwnedFd> {
     if bytes.is_empty() {
-        return Ok(Stdio::null());
+        return Ok(File::open("/dev/null")?.into());
     }
     if bytes.len() > INPUT_LEN_MAX {
         let why = format!("more than {INPUT_LEN_MAX} bytes of input");
@@ -68,47 +105,40 @@ enum Stage {
 }
 
 impl Running {
-    /// Starts a command in a process group of its own.
+    /// Starts a command in a process group of its own. Its time counts from `since`.
     ///
     /// # Errors
     ///
-    /// Why it was not started.
-    pub(super) fn start(command: &Command, turn: Option<&Turn>, now: Instant) -> io::Result<Self> {
-        let told = secret::read(command)?;
-        let wrapped = turn.and_then(|turn| turn.wrap(command));
+    /// Why it was not started, as far as that is known without waiting.
+    pub(super) fn start(command: &Command, prepared: Prepared, since: Instant) -> io::Result<Self> {
+        let Prepared { told, wrapped } = prepared;
         // The wrapper kills its command after one grace.
         let grace = Duration::from_micros(command.grace_us).times(1 + u64::from(wrapped.is_some()));
-        let words = wrapped.as_ref().unwrap_or(&command.arguments);
-        let (program, arguments) = words
-            .split_first()
-            .ok_or_else(|| io::Error::new(io::ErrorKind::InvalidInput, "no program named"))?;
-        let (output, writer) = io::pipe()?;
+        let (input, (output, writer)) = (input(&told.input)?, io::pipe()?);
         fcntl(&output, FcntlArg::F_SETFL(OFlag::O_NONBLOCK))?;
-        let mut process = bare(program, arguments, &command.environment);
-        process.envs(told.environment).stdin(stdin(&told.input)?);
-        process.stdout(writer.try_clone()?).stderr(writer);
-        if let Some(identity) = &command.identity {
-            sys::start_as(&mut process, identity.ids(), identity.all_groups());
-        }
-        let mut child = process.spawn()?;
-        // It holds our copies of the writing end, which would keep the pipe open.
-        drop(process);
-        let group = Pid::from_raw(child.id().cast_signed());
-        let exit = match sys::open_process(group) {
-            Ok(exit) => exit,
-            Err(error) => {
-                // Without a descriptor its end would go unnoticed.
-                let _gone = killpg(group, Signal::SIGKILL);
-                let _reaped = child.wait();
-                return Err(error);
-            }
+        let own = command.environment.iter().chain(&told.environment);
+        let own = own.map(|(name, value)| (name.as_str(), value.as_str()));
+        let variables: BTreeMap<&str, &str> = ENVIRONMENT.into_iter().chain(own).collect();
+        let program = Program {
+            words: wrapped.as_ref().unwrap_or(&command.arguments),
+            environment: variables.iter().map(|(name, value)| format!("{name}={value}")).collect(),
+            account: command.identity.as_ref().map(|identity| {
+                let (user, group) = identity.ids();
+                Account { user, group, groups: identity.all_groups() }
+            }),
+            input: input.as_fd(),
+            output: writer.as_fd(),
         };
-        let limit = if command.stays { u64::MAX } else { command.limit_us };
-        let limit = Duration::from_micros(limit);
+        let child = program.spawn()?;
+        // Our copy of the writing end would keep the pipe open.
+        drop((input, writer));
+        let exit = sys::open_process(child.process).inspect_err(|_| {
+            let _gone = killpg(child.process, Signal::SIGKILL);
+            let _reaped = waitpid(child.process, None);
+        })?;
         let tail_len_max = usize::try_from(command.output_len_max).unwrap_or(usize::MAX);
         Ok(Self {
             child,
-            group,
             exit,
             output,
             is_output_open: true,
@@ -117,8 +147,7 @@ impl Running {
             veil: told.veil,
             ends_all: command.stays || command.ends_all,
             grace,
-            started: now,
-            stage: Stage::Free { until: now + limit },
+            stage: Stage::Free { until: command.deadline(since) },
         })
     }
 
@@ -129,10 +158,10 @@ impl Running {
         }
     }
 
-    /// Does what is due, and returns how the command ended if it has.
-    pub(super) fn step(&mut self, now: Instant) -> Option<Outcome> {
+    /// Does what is due, and returns how the command has ended, or why it has not begun.
+    pub(super) fn step(&mut self, now: Instant) -> Option<io::Result<Outcome>> {
         self.read_output();
-        if has_exited(self.group) {
+        if has_exited(self.child.process) {
             return Some(self.reap());
         }
         match self.stage.clone() {
@@ -145,7 +174,7 @@ impl Running {
                 self.stage = Stage::Killed { until: now + PATIENCE, verdict };
                 None
             }
-            Stage::Killed { until, .. } if now.has_reached(until) => Some(Outcome::Unkillable),
+            Stage::Killed { until, .. } if now.has_reached(until) => Some(Ok(Outcome::Unkillable)),
             Stage::Free { .. } | Stage::Asked { .. } | Stage::Killed { .. } => None,
         }
     }
@@ -174,15 +203,10 @@ impl Running {
         [Some(self.exit.as_fd()), output].into_iter().flatten()
     }
 
-    /// Returns how long ago the command was started.
-    pub(super) fn age(&self, now: Instant) -> Duration {
-        now.since(self.started)
-    }
-
-    /// Gives up the process, to be reaped some day, and its output, if somebody still may write
-    /// there.
-    pub(super) fn into_remains(self) -> (Child, Option<PipeReader>) {
-        (self.child, self.is_output_open.then_some(self.output))
+    /// Returns what is left of a command that has ended with `outcome`.
+    pub(super) fn into_remains(self, outcome: &Outcome) -> Remains {
+        let unreaped = (*outcome == Outcome::Unkillable).then_some(self.child.process);
+        Remains { unreaped, output: self.is_output_open.then_some(self.output) }
     }
 
     fn ask(&mut self, verdict: Outcome, now: Instant) {
@@ -194,7 +218,7 @@ impl Running {
 
     /// Signals the group. Its number stays ours until the first process of it is reaped.
     fn signal(&self, signal: Signal) {
-        let _gone = killpg(self.group, signal);
+        let _gone = killpg(self.child.process, signal);
     }
 
     fn read_output(&mut self) {
@@ -219,34 +243,49 @@ impl Running {
         }
     }
 
-    fn reap(&mut self) -> Outcome {
+    fn reap(&mut self) -> io::Result<Outcome> {
         if self.ends_all || !matches!(self.stage, Stage::Free { .. }) {
             // What is left of the group goes with its first process, while the number is ours.
             self.signal(Signal::SIGKILL);
         }
-        let status = self.child.wait();
+        let status = waitpid(self.child.process, None);
         self.read_output();
-        match (&self.stage, status) {
-            (Stage::Asked { verdict, .. } | Stage::Killed { verdict, .. }, _) => verdict.clone(),
-            (Stage::Free { .. }, Ok(status)) => outcome(status),
-            (Stage::Free { .. }, Err(error)) => {
-                Outcome::NotStarted(format!("its exit status is lost: {error}"))
-            }
+        if let Some(error) = self.child.refusal() {
+            return Err(error);
         }
+        if let Stage::Asked { verdict, .. } | Stage::Killed { verdict, .. } = &self.stage {
+            return Ok(verdict.clone());
+        }
+        Ok(match status {
+            Ok(WaitStatus::Exited(_, code)) => Outcome::Exited(code),
+            Ok(WaitStatus::Signaled(_, signal, _)) => Outcome::Signalled(signal as i32),
+            // A real-time signal, or somebody else has reaped it.
+            _ => Outcome::Signalled(0),
+        })
     }
 }
 
 /// Runs a command without an executor, and returns how it has ended with its output.
 pub fn run_to_end(command: &Command) -> (Outcome, String) {
-    let mut running = match Running::start(command, None, clock::now()) {
-        Ok(running) => running,
-        Err(error) => return (Outcome::NotStarted(error.to_string()), String::new()),
-    };
+    run_until(command, &|| false, 1)
+        .unwrap_or_else(|error| (Outcome::NotStarted(error.to_string()), String::new()))
+}
+
+/// Does the same until it `is_cancelled`, and looks at it after each `pause_ms`.
+pub(super) fn run_until(
+    command: &Command,
+    is_cancelled: &dyn Fn() -> bool,
+    pause_ms: u64,
+) -> io::Result<(Outcome, String)> {
+    let mut running = Running::start(command, Prepared::read(command, None)?, clock::now())?;
     loop {
-        if let Some(outcome) = running.step(clock::now()) {
-            return (outcome, running.take_output());
+        if is_cancelled() {
+            running.cancel(clock::now());
         }
-        std::thread::sleep(std::time::Duration::from_millis(1));
+        if let Some(outcome) = running.step(clock::now()) {
+            return Ok((outcome?, running.take_output()));
+        }
+        std::thread::sleep(std::time::Duration::from_millis(pause_ms));
     }
 }
 
@@ -258,7 +297,7 @@ pub(crate) fn bare<S: AsRef<OsStr>>(
     environment: &[(String, String)],
 ) -> process::Command {
     let mut command = process::Command::new(lifesign_os::program::path(program));
-    command.arg0(program).args(arguments).env_clear().env("PATH", PATH).env("LC_ALL", "C");
+    command.arg0(program).args(arguments).env_clear().envs(ENVIRONMENT);
     command.envs(environment.iter().map(|(name, value)| (name, value)));
     command.current_dir("/").process_group(0);
     sys::start_with_default_signals(&mut command);
@@ -270,13 +309,6 @@ pub(crate) fn has_exited(child: Pid) -> bool {
     let flags = WaitPidFlag::WEXITED | WaitPidFlag::WNOHANG | WaitPidFlag::WNOWAIT;
     // Whoever else has reaped it, it is gone.
     !matches!(waitid(Id::Pid(child), flags), Ok(WaitStatus::StillAlive))
-}
-
-fn outcome(status: ExitStatus) -> Outcome {
-    match (status.code(), status.signal()) {
-        (Some(code), _) => Outcome::Exited(code),
-        (None, signal) => Outcome::Signalled(signal.unwrap_or_default()),
-    }
 }
 
 /// How long a killed process may take to disappear before it is reported as unkillable.
@@ -345,7 +377,7 @@ mod tests {
             let (_, said) = run_to_end(&command);
             assert_eq!(said, "65533\n65532\n65532 65531\n");
         } else {
-            let error = Running::start(&command, None, clock::now()).unwrap_err();
+            let error = run_until(&command, &|| false, 1).unwrap_err();
             assert_eq!(error.kind(), io::ErrorKind::PermissionDenied);
         }
     }

@@ -1,26 +1,29 @@
-//! The executor's loop: it takes requests, watches child processes and sends replies.
+//! The executor's loop: it takes requests, watches child processes and sends replies. It waits for
+//! nothing else, and refuses no command: its client [limits](super::backlog) how many run.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 use std::io::{PipeReader, Read};
-use std::os::fd::{AsFd, AsRawFd, OwnedFd};
-use std::path::PathBuf;
-use std::process::Child;
+use std::os::fd::{AsFd, AsRawFd, OwnedFd, RawFd};
+use std::path::Path;
 use std::sync::Arc;
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::thread;
 
 use lifesign_core::time::{Duration, Instant};
 use lifesign_net::connections::{destroy, list};
-use lifesign_os::clock;
 use lifesign_os::persist::persist;
+use lifesign_os::socket_pair::receive_packet;
+use lifesign_os::{clock, open_files};
 use nix::errno::Errno;
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 use nix::sys::eventfd::{EfdFlags, EventFd};
-use nix::sys::socket::{MsgFlags, recv, send};
+use nix::sys::socket::{MsgFlags, send};
+use nix::sys::wait::{WaitPidFlag, WaitStatus, waitpid};
+use nix::unistd::Pid;
 
 use super::MESSAGE_LEN_MAX;
-use super::message::{Outcome, Reply, Request, Run};
-use super::running::Running;
+use super::attempt::{Attempt, Ended, Readers};
+use super::message::{Reply, Request, Run};
 use super::work::{self, Work, Worker};
 use crate::process::process_tracking::Turn;
 
@@ -42,23 +45,33 @@ pub fn serve(clients: Vec<OwnedFd>) -> std::io::Result<()> {
 ///
 /// As [`serve`].
 pub fn serve_with(clients: Vec<OwnedFd>, work: Work) -> std::io::Result<()> {
-    let (files, worker, writer) = Files::start(work)?;
+    let flags = EfdFlags::EFD_CLOEXEC | EfdFlags::EFD_NONBLOCK;
+    let ready = Arc::new(EventFd::from_value_and_flags(0, flags)?);
+    let (results, replies) = channel();
+    let worker = Worker { work, results, ready: Arc::clone(&ready) };
+    let (files, writer) = Queue::start("files", &worker)?;
     let mut server = Server {
         clients: clients.into_iter().map(Client::new).collect(),
         commands: Vec::new(),
         unreaped: Vec::new(),
         lingering: VecDeque::new(),
+        most_lingering: open_files::obtainable() / 4,
+        readers: Readers::new(Arc::clone(&ready)),
         files,
+        connections: Queue::start("connections", &worker)?.0,
         worker,
-        lister: list::Lister::default(),
+        replies,
+        ready,
     };
     while server.has_work() {
-        server.wait();
+        let readable = server.wait();
+        // Before the threads' results are looked at, so that no later one is missed.
+        let _count = server.ready.read();
         let now = clock::now();
         server.read_requests(now);
-        server.step_commands(now);
-        server.clear_remains();
-        server.collect_persisted();
+        server.step_commands(&readable);
+        server.clear_remains(&readable);
+        server.collect_results();
         server.send_replies();
         if server.clients.iter().all(|client| client.socket.is_none()) {
             server.cancel_all(now);
@@ -73,19 +86,25 @@ pub fn serve_with(clients: Vec<OwnedFd>, work: Work) -> std::io::Result<()> {
 struct Server {
     clients: Vec<Client>,
     commands: Vec<Owned>,
-    unreaped: Vec<Child>,
+    unreaped: Vec<Pid>,
     /// Output of commands that have ended, still open because a service that they started holds
     /// it: kept and emptied, so that a service that writes to it is not killed for it.
     lingering: VecDeque<PipeReader>,
-    files: Files,
+    most_lingering: usize,
+    readers: Readers,
+    files: Queue,
+    connections: Queue,
     worker: Worker,
-    lister: list::Lister,
+    /// What threads have done, each for a client.
+    replies: Receiver<(usize, Reply)>,
+    /// Readable when a thread has done something.
+    ready: Arc<EventFd>,
 }
 
 struct Owned {
     client: usize,
     id: u32,
-    running: Running,
+    attempt: Attempt,
 }
 
 struct Client {
@@ -114,9 +133,9 @@ impl Server {
         !self.commands.is_empty() || self.clients.iter().any(|client| client.socket.is_some())
     }
 
-    /// Waits until there is something to do, for any reason; what it is, each step finds out.
-    fn wait(&self) {
-        let mut descriptors = vec![PollFd::new(self.files.ready.as_fd(), PollFlags::POLLIN)];
+    /// Waits until there is something to do, and returns the descriptors that are ready.
+    fn wait(&self) -> BTreeSet<RawFd> {
+        let mut descriptors = vec![PollFd::new(self.ready.as_fd(), PollFlags::POLLIN)];
         for client in &self.clients {
             let Some(socket) = &client.socket else { continue };
             let mut interest = PollFlags::empty();
@@ -124,17 +143,19 @@ impl Server {
             interest.set(PollFlags::POLLOUT, !client.replies.is_empty());
             descriptors.push(PollFd::new(socket.as_fd(), interest));
         }
-        let outputs = self.commands.iter().flat_map(|owned| owned.running.descriptors());
+        let outputs = self.commands.iter().flat_map(|owned| owned.attempt.descriptors());
         let lingering = self.lingering.iter().map(AsFd::as_fd);
         descriptors.extend(outputs.chain(lingering).map(|fd| PollFd::new(fd, PollFlags::POLLIN)));
         // The one failure that can occur, being out of memory, is one to be slow in.
         if let Err(Errno::ENOMEM | Errno::EINVAL) = poll(&mut descriptors, self.timeout()) {
             thread::sleep(std::time::Duration::from_millis(10));
         }
+        let ready = descriptors.iter().filter(|descriptor| descriptor.any() != Some(false));
+        ready.map(|descriptor| descriptor.as_fd().as_raw_fd()).collect()
     }
 
     fn timeout(&self) -> PollTimeout {
-        let deadline = self.commands.iter().map(|owned| owned.running.poll_timeout()).min();
+        let deadline = self.commands.iter().map(|owned| owned.attempt.poll_timeout()).min();
         let unreaped = (!self.unreaped.is_empty()).then_some(UNREAPED_PERIOD);
         let wait = deadline.map(|deadline| clock::despite_slew(deadline.since(clock::now())));
         let Some(wait) = wait.into_iter().chain(unreaped).min() else {
@@ -145,22 +166,16 @@ impl Server {
     }
 
     fn read_requests(&mut self, now: Instant) {
-        let mut buffer = vec![0; MESSAGE_LEN_MAX];
         for index in 0..self.clients.len() {
             while self.clients[index].is_heard() {
                 let Some(socket) = &self.clients[index].socket else { break };
-                let peek = MsgFlags::MSG_DONTWAIT | MsgFlags::MSG_PEEK | MsgFlags::MSG_TRUNC;
-                let received = recv(socket.as_raw_fd(), &mut [], peek).and_then(|len| {
-                    buffer.resize(len.max(MESSAGE_LEN_MAX), 0);
-                    recv(socket.as_raw_fd(), &mut buffer, MsgFlags::MSG_DONTWAIT)
-                });
-                match received {
+                match receive_packet(socket) {
                     Err(Errno::EAGAIN) => break,
                     Err(Errno::EINTR) => {}
-                    Ok(0) | Err(_) => self.clients[index].close(),
-                    // What cannot be read was not written by our other end; there is no id to
-                    // answer to.
-                    Ok(len) => match postcard::take_from_bytes(&buffer[..len]) {
+                    Err(_) => self.clients[index].close(),
+                    // What cannot be read is the end, or was not written by our other end; there
+                    // is no id to answer to.
+                    Ok(packet) => match postcard::take_from_bytes(&packet) {
                         Ok((request, turn)) => {
                             self.handle(index, request, postcard::from_bytes(turn).ok(), now);
                         }
@@ -173,26 +188,28 @@ impl Server {
 
     fn handle(&mut self, client: usize, request: Request, turn: Option<Turn>, now: Instant) {
         match request {
-            Request::Run { id, command } => self.run(client, id, &Run { command, turn }, now),
-            Request::Persist { id, path, contents } => {
-                let job = Job { client, id, path: path.into(), contents };
-                if let Err(failure) = self.files.submit(job) {
-                    let failure = Some(failure);
-                    self.clients[client].replies.push_back(Reply::Persisted { id, failure });
-                }
+            Request::Run { id, command } => {
+                let attempt = Attempt::new(Run { command, turn }, now);
+                self.commands.push(Owned { client, id, attempt });
             }
-            Request::List { id, services } => {
-                let list = self.lister.list(&services).map_err(|error| error.to_string());
-                self.clients[client].replies.push_back(Reply::Listed { id, list });
-            }
-            Request::Destroy { id, services } => {
+            Request::Persist { id, path, contents } => self.files.push(client, move |_| {
+                let failure = persist(Path::new(&path), &contents).err().map(|mut text| {
+                    text.truncate(text.floor_char_boundary(FAILURE_LEN_MAX));
+                    text
+                });
+                Reply::Persisted { id, failure }
+            }),
+            Request::List { id, services } => self.connections.push(client, move |lister| {
+                Reply::Listed { id, list: lister.list(&services).map_err(|why| why.to_string()) }
+            }),
+            Request::Destroy { id, services } => self.connections.push(client, move |_| {
                 let result = destroy::destroy(&services).map_err(|error| error.to_string());
-                self.clients[client].replies.push_back(Reply::Destroyed { id, result });
-            }
+                Reply::Destroyed { id, result }
+            }),
             Request::Cancel { id } => {
                 let mut own = self.commands.iter_mut().filter(|owned| owned.client == client);
                 if let Some(owned) = own.find(|owned| owned.id == id) {
-                    owned.running.cancel(now);
+                    owned.attempt.cancel(now);
                 }
             }
             Request::CancelAll => self.cancel_all(now),
@@ -200,55 +217,38 @@ impl Server {
         }
     }
 
-    fn run(&mut self, client: usize, id: u32, run: &Run, now: Instant) {
-        let started = if self.commands.len() < COMMANDS_MAX {
-            Running::start(&run.command, run.turn.as_ref(), now).map_err(|error| error.to_string())
-        } else {
-            Err(format!("{COMMANDS_MAX} commands are running already"))
-        };
-        match started {
-            Ok(running) => self.commands.push(Owned { client, id, running }),
-            Err(reason) => {
-                let outcome = Outcome::NotStarted(reason);
-                let reply = Reply::Done { id, outcome, output: String::new(), took_us: 0 };
-                self.clients[client].replies.push_back(reply);
-            }
-        }
-    }
-
     fn cancel_all(&mut self, now: Instant) {
         for owned in &mut self.commands {
-            owned.running.cancel(now);
+            owned.attempt.cancel(now);
         }
     }
 
-    fn step_commands(&mut self, now: Instant) {
-        let mut index = 0;
-        while index < self.commands.len() {
-            let Some(outcome) = self.commands[index].running.step(now) else {
-                index += 1;
-                continue;
-            };
-            let Owned { client, id, mut running } = self.commands.swap_remove(index);
-            let (output, took_us) = (running.take_output(), running.age(now).as_micros());
-            let is_unkillable = outcome == Outcome::Unkillable;
-            if self.clients[client].socket.is_some() {
-                let reply = Reply::Done { id, outcome, output, took_us };
-                self.clients[client].replies.push_back(reply);
+    fn step_commands(&mut self, readable: &BTreeSet<RawFd>) {
+        let now = clock::now();
+        self.commands.retain_mut(|Owned { client, id, attempt }| {
+            let has_news = attempt.descriptors().any(|fd| readable.contains(&fd.as_raw_fd()));
+            let is_due = has_news || attempt.is_due(now);
+            let ended = is_due.then(|| attempt.step(&mut self.readers, now)).flatten();
+            let Some(Ended { outcome, output, took, remains }) = ended else { return true };
+            if self.clients[*client].socket.is_some() {
+                let reply = Reply::Done { id: *id, outcome, output, took_us: took.as_micros() };
+                self.clients[*client].replies.push_back(reply);
             }
-            let (child, output) = running.into_remains();
-            if is_unkillable {
-                self.unreaped.push(child);
-            }
-            self.lingering.extend(output);
-        }
+            self.unreaped.extend(remains.unreaped);
+            self.lingering.extend(remains.output);
+            false
+        });
     }
 
-    fn clear_remains(&mut self) {
-        self.unreaped.retain_mut(|child| matches!(child.try_wait(), Ok(None)));
+    fn clear_remains(&mut self, readable: &BTreeSet<RawFd>) {
+        let is_alive =
+            |child: &Pid| waitpid(*child, Some(WaitPidFlag::WNOHANG)) == Ok(WaitStatus::StillAlive);
+        self.unreaped.retain(is_alive);
         self.lingering.retain_mut(|output| {
-            let mut buffer = [0; 4096];
-            match output.read(&mut buffer) {
+            if !readable.contains(&output.as_raw_fd()) {
+                return true;
+            }
+            match output.read(&mut [0; 4096]) {
                 Ok(len) => len > 0,
                 Err(error) => matches!(
                     error.kind(),
@@ -256,14 +256,12 @@ impl Server {
                 ),
             }
         });
-        let surplus = self.lingering.len().saturating_sub(LINGERING_MAX);
+        let surplus = self.lingering.len().saturating_sub(self.most_lingering);
         self.lingering.drain(..surplus);
     }
 
-    fn collect_persisted(&mut self) {
-        // Reading makes the descriptor unreadable; what is there is in the channel already.
-        let _count = self.files.ready.read();
-        for (client, reply) in self.files.replies.try_iter() {
+    fn collect_results(&mut self) {
+        for (client, reply) in self.replies.try_iter() {
             if self.clients[client].socket.is_some() {
                 self.clients[client].replies.push_back(reply);
             }
@@ -291,54 +289,37 @@ impl Server {
     }
 }
 
-/// The thread that writes files, one after another, and what leads to it and back.
-struct Files {
-    jobs: Sender<Job>,
-    replies: Receiver<(usize, Reply)>,
-    ready: Arc<EventFd>,
-}
+/// A thread that does one job after another.
+struct Queue(Sender<Job>);
 
 struct Job {
     client: usize,
-    id: u32,
-    path: PathBuf,
-    contents: Vec<u8>,
+    work: Box<dyn FnOnce(&mut list::Lister) -> Reply + Send>,
 }
 
-impl Files {
-    fn start(work: Work) -> std::io::Result<(Self, Worker, thread::JoinHandle<()>)> {
-        let flags = EfdFlags::EFD_CLOEXEC | EfdFlags::EFD_NONBLOCK;
-        let ready = Arc::new(EventFd::from_value_and_flags(0, flags)?);
-        let (jobs, inbox) = channel::<Job>();
-        let (outbox, replies) = channel();
-        let wake = Arc::clone(&ready);
-        let worker = Worker { work, results: outbox.clone(), ready: Arc::clone(&ready) };
-        let write = move || {
-            for Job { client, id, path, contents } in inbox {
-                let failure = persist(&path, &contents).err().map(|mut text| {
-                    text.truncate(text.floor_char_boundary(FAILURE_LEN_MAX));
-                    text
-                });
-                // The server outlives this loop, which ends when it drops the other end.
-                let _delivered = outbox.send((client, Reply::Persisted { id, failure }));
-                let _woken = wake.write(1);
+impl Queue {
+    /// Starts the thread, which answers in the same way as `worker`.
+    fn start(name: &str, worker: &Worker) -> std::io::Result<(Self, thread::JoinHandle<()>)> {
+        let (results, ready) = (worker.results.clone(), Arc::clone(&worker.ready));
+        let (jobs, inbox) = channel();
+        let thread = thread::Builder::new().name(name.into()).spawn(move || {
+            let mut lister = list::Lister::default();
+            for Job { client, work } in inbox {
+                let _delivered = results.send((client, work(&mut lister)));
+                let _woken = ready.write(1);
             }
-        };
-        let writer = thread::Builder::new().name("files".into()).spawn(write)?;
-        Ok((Self { jobs, replies, ready }, worker, writer))
+        })?;
+        Ok((Self(jobs), thread))
     }
 
-    fn submit(&self, job: Job) -> Result<(), String> {
-        self.jobs.send(job).map_err(|_| "the process that writes files has died".to_owned())
+    fn push(&self, client: usize, work: impl FnOnce(&mut list::Lister) -> Reply + Send + 'static) {
+        // The thread ends only when this end is dropped.
+        let _sent = self.0.send(Job { client, work: Box::new(work) });
     }
 }
 
-/// The most commands at a time.
-const COMMANDS_MAX: usize = 256;
 /// The most replies that wait for a client to read them before it is no longer listened to.
 const REPLIES_MAX: usize = 64;
-/// The most outputs kept open for services that outlive the command that started them.
-const LINGERING_MAX: usize = 128;
 /// How often to look after processes that did not end when killed.
 const UNREAPED_PERIOD: Duration = Duration::from_millis(1000);
 /// The longest text of a failure.

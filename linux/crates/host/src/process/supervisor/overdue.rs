@@ -26,8 +26,8 @@ use nix::errno::Errno;
 use nix::poll::PollTimeout;
 
 use super::routing::GroupRouting;
-use crate::config::Group;
 use crate::process::agent::built_in::route::RoutePlan;
+use crate::state::started::Started;
 
 /// Until when the routes of each group may stand: a word for each, which is zero while nothing of
 /// it is up.
@@ -70,7 +70,7 @@ impl<'a> Overdue<'a> {
     /// Returns what there may be to withdraw of `groups`.
     pub(super) fn new(
         ends: &'a Ends,
-        groups: &[Group],
+        groups: &[Started],
         take_down: &'a mut TakeDown,
         log: &'a Logger,
     ) -> Self {
@@ -81,11 +81,11 @@ impl<'a> Overdue<'a> {
     }
 
     /// Learns which routes `groups` have from now on.
-    pub(super) fn learn(&mut self, groups: &[Group]) {
-        let of = |(at, group): (usize, &Group)| {
+    pub(super) fn learn(&mut self, groups: &[Started]) {
+        let of = |(at, group): (usize, &Started)| {
             let plans = group.services.iter().filter_map(RoutePlan::of);
             let routes: Vec<IpAddr> = plans.map(|plan| plan.ip).collect();
-            (!routes.is_empty()).then_some((at, group.name.clone(), routes))
+            (!routes.is_empty()).then_some((at, group.terms.name.clone(), routes))
         };
         self.groups = groups.iter().enumerate().filter_map(of).collect();
     }
@@ -154,14 +154,15 @@ mod tests {
     use crate::process::executor;
 
     /// Returns a group whose only service is a route to `ip`.
-    fn group(ip: &str) -> Group {
+    fn group(ip: &str) -> Started {
         let begin = EXAMPLE.find("addresses").unwrap();
         let source = format!(
             "{}addresses = [\"{ip}/32@lo\"]\n[[group.service]]\nname = \"route\"\n\
              agent = \"lifesign:route\"\nparameters = {{ prefix = \"{ip}/32\" }}\n",
             &EXAMPLE[..begin]
         );
-        Config::parse("test.toml", &source).unwrap().groups.remove(0)
+        let services = Config::parse("test.toml", &source).unwrap().groups.remove(0).services;
+        Started { services, ..Started::default() }
     }
 
     #[test]

@@ -1,28 +1,29 @@
-//! What a changed file of settings changes for the supervisor: how services are stopped, and how a
-//! farewell goes over a link.
+//! What changes for the supervisor: which services have to be stopped and how, and how a farewell
+//! goes over a link.
 
 use std::collections::VecDeque;
-use std::os::fd::{AsRawFd, OwnedFd};
+use std::os::fd::OwnedFd;
 
 use lifesign_core::group::GroupId;
 use lifesign_core::node::LinkId;
 use lifesign_net::gateway::Entry;
 use lifesign_net::virtual_ip::ServiceAddress;
+use lifesign_os::socket_pair::send_packet;
 use nix::errno::Errno;
-use nix::sys::socket::{MsgFlags, send};
 use serde::{Deserialize, Serialize};
 
 use super::farewell::Way;
 use super::overdue::Overdue;
 use super::{Supervisor, Word};
-use crate::config::{Group, Service};
+use crate::config::Service;
+use crate::state::started::{Started, Terms};
 
 /// One thing that is otherwise from now on.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) enum Update {
-    /// A group has a name by now, or another one, and may need the watchdog.
-    Name { group: u8, name: String, watchdog: bool },
-    /// A group has so many services.
+    /// The services of a group are stopped on these terms.
+    Terms { group: u8, terms: Terms },
+    /// A group has no more than so many services.
     Count { group: u8, count: usize },
     /// A service of a group is another, or is stopped in another way.
     Service { group: u8, at: usize, service: Box<Service> },
@@ -36,11 +37,16 @@ pub(super) enum Update {
 
 impl Update {
     /// Changes what the supervisor works with.
-    pub(super) fn apply(self, groups: &mut [Group], links: &mut [Way], overdue: &mut Overdue<'_>) {
+    pub(super) fn apply(
+        self,
+        groups: &mut [Started],
+        links: &mut [Way],
+        overdue: &mut Overdue<'_>,
+    ) {
         match self {
-            Self::Name { group, name, watchdog } => {
+            Self::Terms { group, terms } => {
                 if let Some(group) = groups.get_mut(usize::from(group)) {
-                    (group.name, group.watchdog) = (name, watchdog);
+                    group.terms = terms;
                 }
             }
             Self::Count { group, count } => {
@@ -80,9 +86,8 @@ impl Untold {
 
     /// Says what there is room for, and returns whether that is all.
     fn say(&mut self, socket: &OwnedFd) -> bool {
-        let flags = MsgFlags::MSG_DONTWAIT | MsgFlags::MSG_NOSIGNAL;
         while let Some(bytes) = self.0.front() {
-            match send(socket.as_raw_fd(), bytes, flags) {
+            match send_packet(socket, bytes) {
                 Err(Errno::EAGAIN | Errno::ENOBUFS | Errno::ENOMEM | Errno::EINTR) => return false,
                 // A dead supervisor is told of elsewhere.
                 Ok(_) | Err(_) => drop(self.0.pop_front()),
@@ -93,25 +98,15 @@ impl Untold {
 }
 
 impl Supervisor {
-    /// Says which services a group has from now on, and how they are stopped.
-    pub fn set_services<'s>(
-        &mut self,
-        group: GroupId,
-        services: impl ExactSizeIterator<Item = &'s Service>,
-    ) {
-        let (group, count) = (group.number(), services.len());
-        self.untold.push(Update::Count { group, count });
-        for (at, service) in services.enumerate() {
-            let service = Box::new(service.clone());
-            self.untold.push(Update::Service { group, at, service });
-        }
+    /// Says that no more than so many of a group's first services may run.
+    pub fn set_count(&mut self, group: GroupId, count: usize) {
+        self.untold.push(Update::Count { group: group.number(), count });
         self.tell_rest();
     }
 
-    /// Says what stands at the number of a group from now on.
-    pub fn set_name(&mut self, group: GroupId, settings: &Group) {
-        let (group, name, watchdog) = (group.number(), settings.name.clone(), settings.watchdog);
-        self.untold.push(Update::Name { group, name, watchdog });
+    /// Says on which terms the services of a group are stopped from now on.
+    pub fn set_terms(&mut self, group: GroupId, terms: Terms) {
+        self.untold.push(Update::Terms { group: group.number(), terms });
         self.tell_rest();
     }
 

@@ -1,0 +1,72 @@
+//! Stops what an earlier daemon has recorded as started in this boot. Nothing is held yet and no
+//! frame was sent, so the decision thread may wait for it.
+
+use std::fmt;
+use std::path::PathBuf;
+
+use lifesign_core::node::NodeId;
+use lifesign_host::config::Config;
+use lifesign_host::process::executor::Executor;
+use lifesign_host::process::teardown::{self, Unstopped};
+use lifesign_host::state::started::{Found, Record, RecordError};
+use lifesign_os::log::{Level, Logger};
+use lifesign_os::service_manager::Notifier;
+
+/// Why the daemon must not start: its frames would say that nothing runs here.
+#[derive(Debug)]
+pub(super) enum Unproved {
+    Unread(RecordError),
+    Unstopped { service: String, file: PathBuf },
+}
+
+impl fmt::Display for Unproved {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Unread(error) => error.fmt(formatter),
+            Self::Unstopped { service, file } => write!(
+                formatter,
+                "{service} may be running here and cannot be stopped: stop it by hand, and start \
+                 lifesign again; if its stop can never succeed, remove {} first",
+                file.display()
+            ),
+        }
+    }
+}
+
+/// What the stops are run and told with.
+pub(super) struct Tools<'a> {
+    pub(super) executor: &'a mut Executor,
+    pub(super) logger: &'a Logger,
+}
+
+/// Stops all that the `record` has. `settings` may know a better way to stop the same program.
+pub(super) fn stop(
+    record: &Record,
+    (settings, me): (&Config, NodeId),
+    Tools { executor, logger }: Tools<'_>,
+    manager: Option<&mut Notifier>,
+) -> Result<(), Unproved> {
+    let Found { mut groups, error, had_earlier_boot } = record.load();
+    if had_earlier_boot {
+        logger.write(Level::Info, format_args!("dropped the started services of an earlier boot"));
+    }
+    for started in groups.iter_mut().filter(|started| !started.services.is_empty()) {
+        settings.groups.iter().for_each(|group| started.take_up(group));
+        let name = &started.terms.name;
+        logger
+            .write(Level::Warning, format_args!("stops {name}, which an earlier run has started"));
+    }
+    if let Some(manager) = manager.filter(|_| !groups.is_empty()) {
+        manager.extend(teardown::longest(&groups));
+    }
+    let mut unstopped = teardown::stop_all(&groups, &settings.name_of(me), executor, Some(record));
+    unstopped.sort_by_key(|service| service.group.terms.is_guarded);
+    for Unstopped { index, group, service } in unstopped {
+        let service = format!("{}/{}", group.terms.name, service.name);
+        if group.terms.is_guarded {
+            return Err(Unproved::Unstopped { service, file: record.path(index) });
+        }
+        logger.write(Level::Warning, format_args!("could not stop {service}"));
+    }
+    error.map(Unproved::Unread).map_or(Ok(()), Err)
+}

@@ -1,0 +1,137 @@
+//! The requests that a client has not handed to the executor yet.
+//!
+//! Nothing is refused for lack of room. Whatever changes something goes first and at once. Health
+//! checks and monitors wait for a place, so that thousands of them take neither the processors nor
+//! the descriptors that a stop needs. Their timeouts begin when they get it.
+
+use std::collections::VecDeque;
+
+use lifesign_core::time::{Duration, Instant};
+
+/// How many questions run that have only just begun.
+const MOST_YOUNG: usize = 32;
+/// After so long a question is taken to wait for something, and to need no processor.
+const YOUTH: Duration = Duration::from_millis(50);
+
+/// Which requests go first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Urgency {
+    /// It waits for no place.
+    Change,
+    /// A health check, which fails if it is late.
+    Check,
+    Monitor,
+}
+
+/// A request, under the number by which it is answered.
+#[derive(Debug)]
+pub struct Waiting {
+    pub id: u32,
+    pub urgency: Urgency,
+    pub packet: Vec<u8>,
+}
+
+/// What waits, and the questions that have a place.
+#[derive(Debug)]
+pub struct Backlog {
+    /// By their urgency.
+    queues: [VecDeque<Waiting>; 3],
+    /// The earliest first.
+    placed: Vec<Placed>,
+    places: usize,
+}
+
+#[derive(Debug)]
+struct Placed {
+    id: u32,
+    since: Instant,
+}
+
+impl Backlog {
+    /// Begins with so many `places` for questions.
+    pub fn new(places: usize) -> Self {
+        Self { queues: Default::default(), placed: Vec::new(), places }
+    }
+
+    pub fn push(&mut self, request: Waiting) {
+        self.queues[request.urgency as usize].push_back(request);
+    }
+
+    /// Offers each request whose turn it is to `hand_over`, until that does not take one.
+    pub fn flush(&mut self, now: Instant, mut hand_over: impl FnMut(&Waiting) -> bool) {
+        while self.next_turn().is_some_and(|turn| now.has_reached(turn)) {
+            let queue = self.queues.iter_mut().find(|queue| !queue.is_empty());
+            let Some(queue) = queue.filter(|queue| hand_over(&queue[0])) else { return };
+            let question = queue.pop_front().filter(|taken| taken.urgency != Urgency::Change);
+            self.placed.extend(question.map(|taken| Placed { id: taken.id, since: now }));
+        }
+    }
+
+    /// Returns when it is the turn of the next request, unless that waits for an answer.
+    pub fn next_turn(&self) -> Option<Instant> {
+        let next = self.queues.iter().find_map(VecDeque::front)?;
+        match self.placed.len().checked_sub(MOST_YOUNG) {
+            _ if next.urgency == Urgency::Change => Some(Instant::ZERO),
+            _ if self.placed.len() >= self.places => None,
+            Some(oldest_young) => Some(self.placed[oldest_young].since + YOUTH),
+            None => Some(Instant::ZERO),
+        }
+    }
+
+    /// Returns whether something waits that the executor had no room for.
+    pub fn has_changes(&self) -> bool {
+        !self.queues[Urgency::Change as usize].is_empty()
+    }
+
+    /// Frees the place of a request that was answered.
+    pub fn handle_answered(&mut self, id: u32) {
+        self.placed.retain(|placed| placed.id != id);
+    }
+
+    /// Drops a request, and returns whether it was still waiting.
+    pub fn withdraw(&mut self, id: u32) -> bool {
+        self.queues.iter_mut().any(|queue| {
+            let at = queue.iter().position(|request| request.id == id);
+            at.and_then(|at| queue.remove(at)).is_some()
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn push(backlog: &mut Backlog, ids: impl IntoIterator<Item = u32>, urgency: Urgency) {
+        ids.into_iter().for_each(|id| backlog.push(Waiting { id, urgency, packet: Vec::new() }));
+    }
+
+    fn flush(backlog: &mut Backlog, now: Instant) -> Vec<u32> {
+        let mut ids = Vec::new();
+        backlog.flush(now, |request| {
+            ids.push(request.id);
+            true
+        });
+        ids
+    }
+
+    #[test]
+    fn a_stop_passes_all_questions_and_no_question_is_lost() {
+        let (mut backlog, mut now) = (Backlog::new(40), Instant::ZERO);
+        push(&mut backlog, 0..100, Urgency::Monitor);
+        assert_eq!(flush(&mut backlog, now).len(), MOST_YOUNG);
+        push(&mut backlog, [200], Urgency::Check);
+        now = backlog.next_turn().unwrap();
+        assert_eq!(flush(&mut backlog, now), [200, 32, 33, 34, 35, 36, 37, 38]);
+        assert_eq!(backlog.next_turn(), None, "all places are taken by what hangs");
+
+        push(&mut backlog, [300, 301], Urgency::Change);
+        backlog.flush(now, |_| false);
+        assert_eq!(flush(&mut backlog, now), [300, 301]);
+        assert!(backlog.withdraw(39) && !backlog.withdraw(300));
+        for id in 40..100 {
+            backlog.handle_answered(if id == 79 { 200 } else { id - 40 });
+            now = now + YOUTH;
+            assert_eq!(flush(&mut backlog, now), [id]);
+        }
+    }
+}
