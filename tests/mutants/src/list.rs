@@ -21,6 +21,7 @@ mod quorum_disk;
 mod rehearsal;
 mod replica;
 mod service;
+mod started;
 mod trust;
 mod voter;
 mod watchdog;
@@ -38,7 +39,7 @@ pub(crate) fn all() -> impl Iterator<Item = &'static Mutant> {
 }
 
 /// The mutants of each kind of rule.
-const KINDS: [&[Mutant]; 25] = [
+const KINDS: [&[Mutant]; 26] = [
     frame::MUTANTS,
     voter::MUTANTS,
     authority::MUTANTS,
@@ -49,6 +50,7 @@ const KINDS: [&[Mutant]; 25] = [
     disk::MUTANTS,
     quorum_disk::MUTANTS,
     service::MUTANTS,
+    started::MUTANTS,
     watchdog::MUTANTS,
     connection::MUTANTS,
     own::MUTANTS,

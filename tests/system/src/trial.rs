@@ -155,6 +155,11 @@ impl Trial {
 
     /// Starts the daemon of `name` with other settings.
     pub fn start_with(&mut self, name: &str, settings: &Path) {
+        if self.cluster.lab_mut().machine(name).first_process().is_none() {
+            // All machines share one kernel, so its boot id does not end the record.
+            let record = format!("{}.started", self.cluster.control(name).display());
+            drop(fs::remove_dir_all(record));
+        }
         self.cluster.lab_mut().machine(name).boot().expect("a machine");
         self.tell_watchdogs(name);
         if name == WITNESS {
@@ -221,6 +226,19 @@ impl Trial {
     /// Kills the daemon of `name` and nothing else.
     pub fn kill(&self, name: &str) {
         self.signal(name, Signal::SIGKILL);
+    }
+
+    /// Kills all processes of lifesign on `name` at once. The machine stays on.
+    pub fn kill_all(&mut self, name: &str) {
+        let machine = self.cluster.lab_mut().machine(name);
+        let mut ids = machine.process_ids().expect("processes");
+        let comm = |id: &i32| fs::read_to_string(format!("/proc/{id}/comm")).unwrap_or_default();
+        ids.retain(|id| comm(id).starts_with("lifesign-"));
+        for signal in [Signal::SIGSTOP, Signal::SIGKILL] {
+            self.signal(name, signal);
+            ids.iter().for_each(|id| _ = kill(Pid::from_raw(*id), signal));
+        }
+        self.await_that("they have ended", |trial| !trial.cluster.is_running(name));
     }
 
     /// Has the daemon of `name` read its keys again.

@@ -1,0 +1,213 @@
+//! Rules about the record of started services: what proves a stop, and that nothing delays one.
+
+use crate::mutant::{Change, Mutant, caught};
+
+pub(super) const MUTANTS: &[Mutant] = &[
+    caught(
+        "record-unread",
+        "A starting daemon stops what the record has, whatever the file says.",
+        &[Change {
+            file: "linux/crates/daemon/src/leftovers.rs",
+            find: "teardown::stop_all(&groups,",
+            replace: "teardown::stop_all(&groups[..0],",
+        }],
+    ),
+    caught(
+        "frame-beside-a-recorded-service",
+        "No frame goes out while a recorded service of a guarded group may run.",
+        &[Change {
+            file: "linux/crates/daemon/src/leftovers.rs",
+            find: "if group.terms.is_guarded {",
+            replace: "if false {",
+        }],
+    ),
+    caught(
+        "damaged-record-is-empty",
+        "A record that cannot be read may stand for any service.",
+        &[Change {
+            file: "linux/crates/daemon/src/leftovers.rs",
+            find: "error.map(Unproved::Unread)",
+            replace: "error.filter(|_| false).map(Unproved::Unread)",
+        }],
+    ),
+    caught(
+        "started-before-it-is-recorded",
+        "A guarded service starts only once it is recorded.",
+        &[Change {
+            file: "linux/crates/daemon/src/programs.rs",
+            find: "if is_held {",
+            replace: "if is_held && self.groups.withdraw_start(id).is_none() {",
+        }],
+    ),
+    caught(
+        "record-of-a-stranger",
+        "No command is taken from a record that others can write.",
+        &[Change {
+            file: "linux/crates/host/src/state/started.rs",
+            find: "status.mode() & 0o022 == 0",
+            replace: "status.mode() > 0",
+        }],
+    ),
+    caught(
+        "running-service-unrecorded",
+        "A service stays in the record until its stop is proved.",
+        &[Change {
+            file: "core/node/src/node/steps.rs",
+            find: "started: group.lifecycle.may_run(),",
+            replace: "started: 0,",
+        }],
+    ),
+    caught(
+        "missing-program-is-proof",
+        "A stop whose program is missing proves nothing of a service that has run.",
+        &[Change {
+            file: "core/node/src/teardown.rs",
+            find: "!recorded.may_be_missing)",
+            replace: "false)",
+        }],
+    ),
+    caught(
+        "failing-monitor-is-proof",
+        "A monitor that fails proves nothing of a service that could not be stopped.",
+        &[Change {
+            file: "core/node/src/sweep.rs",
+            find: "|| self.stuck.contains(at)",
+            replace: "|| self.stuck.contains(at) && false",
+        }],
+    ),
+    caught(
+        "untold-stop-is-proof",
+        "A stop that does not tell needs a question that does.",
+        &[Change {
+            file: "core/node/src/service.rs",
+            find: "=> !self.is_stop_untold,",
+            replace: "=> true,",
+        }],
+    ),
+    caught(
+        "untold-stop-ends-a-sweep",
+        "So it does in a sweep.",
+        &[Change {
+            file: "core/node/src/sweep/stop.rs",
+            find: " | (Stage::Untold, Finding::Mute)",
+            replace: "",
+        }],
+    ),
+    caught(
+        "failed-unit-is-stopped",
+        "A failed unit has stopped only if nothing is left of it.",
+        &[Change {
+            file: "linux/crates/host/src/process/agent/unit.rs",
+            find: "=> remains::rule_out(unit),",
+            replace: "=> remains::rule_out(unit).or(Ok(())),",
+        }],
+    ),
+    caught(
+        "cancelled-start-is-over",
+        "A stop is no proof while a cancelled start may take effect.",
+        &[Change {
+            file: "core/node/src/service.rs",
+            find: "take_if(|until| since.has_reached(*until))",
+            replace: "take_if(|until| since.has_reached(*until) || true)",
+        }],
+    ),
+    caught(
+        "start-of-a-dead-daemon-is-over",
+        "Nor is it while the start of a dead daemon may.",
+        &[Change {
+            file: "core/node/src/teardown.rs",
+            find: "(Some(fate), _) if is_early =>",
+            replace: "(Some(fate), _) if is_early && false =>",
+        }],
+    ),
+    caught(
+        "no-room-is-no-program",
+        "A command that cannot start for the moment is tried again.",
+        &[Change {
+            file: "linux/crates/host/src/process/executor/attempt.rs",
+            find: "if is_lasting(&error) =>",
+            replace: "if is_lasting(&error) || true =>",
+        }],
+    ),
+    caught(
+        "groups-stop-in-turn",
+        "The groups of a dead daemon stop side by side.",
+        &[Change {
+            file: "core/node/src/teardown.rs",
+            find: "let is_carrying = self.is_carrying(index);",
+            replace: "let is_carrying = (0..index).any(|at| self.unstopped(at).is_some());",
+        }],
+    ),
+    caught(
+        "stop-waits-for-a-place",
+        "A stop passes all health checks and monitors.",
+        &[Change {
+            file: "linux/crates/host/src/process/executor/backlog.rs",
+            find: "_ if next.urgency == Urgency::Change =>",
+            replace: "_ if next.urgency == Urgency::Change && false =>",
+        }],
+    ),
+    caught(
+        "executor-waits-for-a-program",
+        "The executor does not wait until a program is loaded.",
+        &[Change {
+            file: "linux/crates/os/src/sys/spawn.rs",
+            find: "let _has_begun = setpgid(child, child);",
+            replace: "let _has_begun = setpgid(child, child);\n            drop(std::fs::File::open(&self.words[0]));",
+        }],
+    ),
+    caught(
+        "stopped-executor-delays-a-stop",
+        "A stop wakes an executor that a signal has stopped.",
+        &[Change {
+            file: "linux/crates/daemon/src/jobs.rs",
+            find: "if job.is_stop() &&",
+            replace: "if job.is_stop() && false &&",
+        }],
+    ),
+    caught(
+        "notice-before-a-stop",
+        "A daemon without its executor gives no notice when a service has to stop.",
+        &[Change {
+            file: "core/node/src/node/executor_loss.rs",
+            find: "stopping.next().is_some() || (is_cheap && self.now.since(since) >= NOTICE)",
+            replace: "(stopping.next().is_some() || is_cheap) && self.now.since(since) >= NOTICE",
+        }],
+    ),
+    caught(
+        "second-instance-unseen",
+        "A second instance in maintenance is shown.",
+        &[Change {
+            file: "core/node/src/node/strays.rs",
+            find: "interval.filter(|_| is_watched)",
+            replace: "None",
+        }],
+    ),
+    caught(
+        "promise-shrinks-under-a-service",
+        "A promise stays as long as a running service needs it.",
+        &[Change {
+            file: "linux/crates/host/src/agreement/decisions.rs",
+            find: "if is_withheld =>",
+            replace: "if is_withheld && false =>",
+        }],
+    ),
+    caught(
+        "everywhere-by-one-file",
+        "One node's file starts no guarded service on every node.",
+        &[Change {
+            file: "linux/crates/host/src/config/everywhere.rs",
+            find: ".filter(|_| !lost.is_empty())",
+            replace: ".filter(|_| false)",
+        }],
+    ),
+    caught(
+        "watchdog-only-from-the-start",
+        "A group that comes to need the watchdog gets it.",
+        &[Change {
+            file: "linux/crates/daemon/src/companions/watchdog.rs",
+            find: "let device = watchdog.device(me)?.to_owned();",
+            replace: "let device = watchdog.device(me)?.to_owned();\n    settings.groups.iter().find(|group| group.watchdog)?;",
+        }],
+    ),
+];

@@ -1,0 +1,288 @@
+//! A node knows what it has started, and only a proved stop ends that.
+
+use std::fs;
+use std::path::PathBuf;
+use std::process::Command;
+
+use lifesign::lab::watchdog::Kind;
+use lifesign_control::report::AlertKind;
+use lifesign_system_tests::trial::{self, Setup, Trial};
+use nix::sys::signal::Signal;
+
+use crate::PROGRAM;
+
+/// A program that runs while there is a file `NAME.NODE`, and notes in `twice` if it is started
+/// beside another. With `hangs` it neither answers nor stops. `NAME.waits` names a file that must
+/// be gone before it stops. With `delegates.NODE` its start leaves the work to a detached process,
+/// which goes on when that file is gone.
+const SCRIPT: &str = r#"#!/bin/sh
+cd DIRECTORY
+me=$2.$LIFESIGN_NODE
+case $1 in
+start) [ -e delegates.$LIFESIGN_NODE ] || exec "$0" up $2
+    : >delegated; setsid -w "$0" late $2 & wait ;;
+late) while [ -e delegates.$LIFESIGN_NODE ]; do sleep 0.05; done; "$0" up $2 ;;
+up) : >$me; if [ -e $2.alpha ] && [ -e $2.beta ]; then echo $me >>twice; fi ;;
+stop) [ -e $me ] || exit 0; [ -e hangs ] && exit 1
+    while [ -e $2.waits ] && [ -e "$(cat $2.waits)" ]; do sleep 0.05; done; rm $me ;;
+monitor) [ -e $me ] && ! [ -e hangs ] ;;
+esac
+"#;
+
+/// A fence device that never succeeds.
+const FENCE: &str = "#!/bin/sh\ngrep -q action=metadata || exit 1\n\
+    echo '<resource-agent name=\"x\"><actions><action name=\"reboot\"/></actions></resource-agent>'\n";
+
+fn service(name: &str) -> String {
+    let command = |verb| format!("{verb} = ['DIRECTORY/service', '{verb}', '{name}']\n");
+    let commands = ["start", "stop", "monitor"].map(command).concat();
+    format!("[[group.service]]\nname = '{name}'\n{commands}stop_timeout = '3s'\n")
+}
+
+fn pair(guard: &'static str, more: &str) -> Setup {
+    let spans = "heartbeat = '100ms'\ndead = '2s'\npromise = '3s'\nsettle = '2500ms'\n";
+    let setup = Setup::pair().with_spans(spans).with_longest_promise("10s").with_guard(guard);
+    let fence =
+        if guard == "fence" { "[[node.fence]]\nagent = 'DIRECTORY/fence_own'\n" } else { "" };
+    setup.with_each(fence).with_services(&(service("db") + more))
+}
+
+fn with(setup: Setup, body: impl FnOnce(&mut Trial)) {
+    trial::run(PROGRAM, setup, |trial| {
+        trial.write_script("service", SCRIPT);
+        trial.write_script("fence_own", FENCE);
+        body(trial);
+        assert!(!exists(trial, "twice"), "a service has run twice");
+    });
+}
+
+fn served(setup: Setup, body: impl FnOnce(&mut Trial)) {
+    with(setup, |trial| {
+        trial.begin();
+        body(trial);
+    });
+}
+
+fn path(trial: &Trial, file: &str) -> PathBuf {
+    trial.cluster().directory().join(file)
+}
+
+fn exists(trial: &Trial, file: &str) -> bool {
+    path(trial, file).exists()
+}
+
+fn remove(trial: &Trial, file: &str) {
+    fs::remove_file(path(trial, file)).unwrap();
+}
+
+/// Changes the file of all nodes.
+fn change(trial: &Trial, changes: &[[&str; 2]]) {
+    for [from, to] in changes {
+        drop(trial.write_changed("lifesign.toml", from, to));
+    }
+}
+
+fn reload_both(trial: &Trial) {
+    ["alpha", "beta"].into_iter().for_each(|name| trial.reload(name));
+}
+
+fn expect_refusal(trial: &mut Trial) {
+    trial.start("alpha");
+    trial.await_that("it refuses to start", |trial| !trial.cluster().is_running("alpha"));
+    assert!(exists(trial, "db.alpha") && !exists(trial, "db.beta"));
+}
+
+#[test]
+fn a_service_that_neither_answers_nor_stops_keeps_its_node_silent() {
+    served(pair("fence", "monitor_interval = '1h'\n"), |trial| {
+        trial.write("hangs", "");
+        trial.kill_all("alpha");
+        expect_refusal(trial);
+        remove(trial, "hangs");
+        trial.start_again("alpha");
+        trial.await_ready();
+    });
+}
+
+#[test]
+fn what_was_started_is_stopped_whatever_the_file_says_by_then() {
+    served(pair("fence", ""), |trial| {
+        change(trial, &[["', 'db']", "', 'successor']"]]);
+        trial.kill_all("alpha");
+        trial.start_again("alpha");
+        assert!(!exists(trial, "db.alpha"));
+    });
+}
+
+#[test]
+fn a_damaged_record_is_not_taken_for_an_empty_one() {
+    served(pair("fence", ""), |trial| {
+        trial.kill_all("alpha");
+        let mut files = fs::read_dir(path(trial, "alpha.control.started")).unwrap();
+        let file = files.next().unwrap().unwrap().path();
+        fs::write(&file, "").unwrap();
+        expect_refusal(trial);
+        assert!(trial.cluster().journal("alpha").contains(file.to_str().unwrap()));
+        fs::remove_file(file).unwrap();
+        trial.start_again("alpha");
+        trial.await_ready();
+    });
+}
+
+#[test]
+fn a_guarded_service_that_cannot_be_recorded_is_not_started() {
+    served(pair("stop", ""), |trial| {
+        trial.write("beta.control.started", "");
+        drop(trial.ask("beta", &["takeover", "www"]));
+        trial.await_that("it has tried", |it| it.has_alert("beta", AlertKind::GroupFailed, "www"));
+        trial.await_holder("alpha");
+        assert!(trial.alert_says("beta", AlertKind::ServiceFailed, "beta.control.started"));
+    });
+}
+
+#[test]
+fn the_supervisor_stops_groups_side_by_side() {
+    let setup = pair("stop", "").with_group("mail", &["alpha", "beta"]);
+    served(setup.with_table("www", "stop", &service("web")), |trial| {
+        // One after the other, whichever comes first, they would never end.
+        trial.write_script("service", &SCRIPT.replace("stop) ", "stop) rm -f $2.unasked; "));
+        for (name, other) in [("web", "db"), ("db", "web")] {
+            trial.write(&format!("{name}.unasked"), "");
+            trial.write(&format!("{name}.waits"), &format!("{other}.unasked"));
+        }
+        trial.kill("alpha");
+        trial.await_that("both move", |it| exists(it, "web.beta") && exists(it, "db.beta"));
+    });
+}
+
+#[test]
+fn a_killed_daemon_has_not_left_while_its_start_may_go_on() {
+    served(pair("fence", "start_timeout = '8s'\n"), |trial| {
+        trial.write("delegates.beta", "");
+        let mut takeover = Command::new(PROGRAM);
+        takeover.args(["takeover", "www", "--control"]).arg(trial.cluster().control("beta"));
+        let mut takeover = takeover.spawn().unwrap();
+        trial.await_that("the start has begun", |trial| exists(trial, "delegated"));
+        trial.kill("beta");
+        takeover.wait().unwrap();
+        trial.expect_throughout(2000, "alpha waits", |trial| !exists(trial, "db.alpha"));
+        remove(trial, "delegates.beta");
+        let has_left = |trial: &Trial| trial.cluster().journal("beta").contains("leave message");
+        trial.await_that("the supervisor is done", has_left);
+        assert!(!exists(trial, "db.beta"));
+    });
+}
+
+#[test]
+fn a_stop_wakes_an_executor_that_a_signal_has_stopped() {
+    served(pair("stop", ""), |trial| {
+        trial.signal_executor("alpha", Signal::SIGSTOP);
+        trial.lab().set_cables("alpha", false);
+        trial.await_that("it moves", |trial| exists(trial, "db.beta"));
+    });
+}
+
+#[test]
+fn a_stop_command_of_forty_kilobytes_is_run_by_daemon_and_supervisor() {
+    let long = format!("'stop', 'db', '{}']", "x".repeat(40_000));
+    with(pair("stop", ""), |trial| {
+        change(trial, &[["'stop', 'db']", &long]]);
+        trial.begin();
+        trial.order("beta", &["takeover", "www"]);
+        trial.await_holder("beta");
+        trial.kill("beta");
+        trial.await_holder("alpha");
+    });
+}
+
+#[test]
+fn a_promise_stays_as_long_as_the_running_program_needs_it() {
+    served(pair("stop", ""), |trial| {
+        let epoch = |trial: &Trial| trial.status("beta")["settings"]["epoch"].as_u64().unwrap();
+        let before = epoch(trial);
+        let successor = ["'start', 'db']", "'start', 'db', '--v2']"];
+        change(trial, &[successor, ["stop_timeout = '3s'", "stop_timeout = '2s'"]]);
+        for _ in 0..2 {
+            reload_both(trial);
+            trial.expect_throughout(1500, "the promise stays", |trial| epoch(trial) == before);
+            assert_eq!(trial.status("alpha")["pending"]["settings"][0]["needs"], "group-start");
+        }
+        trial.order("alpha", &["restart", "www"]);
+        trial.await_that("it is shortened", |trial| epoch(trial) > before);
+    });
+}
+
+#[test]
+fn one_file_does_not_start_a_guarded_service_on_every_node() {
+    with(pair("stop", ""), |trial| {
+        let own = trial.write_changed("beta.toml", "stop_timeout", "stop_timeout");
+        [trial::WITNESS, "alpha"].into_iter().for_each(|name| trial.start(name));
+        trial.await_holder("alpha");
+        trial.start_with("beta", &own);
+        trial.await_that("all is well", |trial| trial.is_good("alpha") && trial.is_good("beta"));
+        drop(trial.write_changed("beta.toml", "stop_timeout", "everywhere = true\nstop_timeout"));
+        trial.reload("beta");
+        trial.await_that("it is read", |trial| !trial.status("beta")["pending"].is_null());
+        trial.expect_throughout(1000, "it waits", |trial| !exists(trial, "db.beta"));
+        trial.stop("beta");
+        trial.start_with("beta", &own);
+        trial.await_running("beta");
+        trial.expect_throughout(1000, "it still waits", |trial| !exists(trial, "db.beta"));
+    });
+}
+
+#[test]
+fn a_group_that_comes_to_need_the_watchdog_gets_it() {
+    let table = "[watchdog]\ndevice = { alpha = 'DIRECTORY/alpha.watchdog', \
+                 beta = 'DIRECTORY/beta.watchdog' }\ntimeout = '2s'\n";
+    with(pair("address", table).with_longest_promise("40s"), |trial| {
+        ["alpha", "beta"].into_iter().for_each(|name| trial.add_watchdog(name, Kind::obedient()));
+        trial.begin();
+        assert!(trial.status("alpha")["watchdog"].is_null(), "it is left to other programs");
+        change(trial, &[["guard = \"address\"", "guard = \"stop\""]]);
+        reload_both(trial);
+        trial.await_that("it is armed", |it| it.status("alpha")["watchdog"]["state"] == "armed");
+        trial.await_holder("alpha");
+        trial.signal("alpha", Signal::SIGSTOP);
+        trial.await_bite("alpha");
+        remove(trial, "db.alpha");
+        trial.await_holder("beta");
+    });
+}
+
+/// Stands in for systemd, which gives up a stop while there is `hangs`.
+const SYSTEMCTL: &str = r#"#!/bin/sh
+cd DIRECTORY
+export LIFESIGN_NODE=$(ip -o address | grep -q ' 10.77.0.1/' && echo alpha || echo beta)
+state() { cat state.$LIFESIGN_NODE 2>/dev/null || echo inactive; }
+case $1 in
+show) echo LoadState=loaded; echo ActiveState=$(state)
+    [ -e db.$LIFESIGN_NODE ] && echo TasksCurrent=1 ;;
+start) ./service up db; echo active >state.$LIFESIGN_NODE ;;
+stop) if ./service stop db; then echo inactive; else echo failed; fi >state.$LIFESIGN_NODE ;;
+is-active) state; [ $(state) = active ] || exit 3 ;;
+esac
+exit 0
+"#;
+
+#[test]
+fn a_failed_unit_with_processes_has_not_stopped() {
+    let unit =
+        "[[group.service]]\nname = 'db'\nagent = 'systemd:db.service'\nstop_timeout = '2s'\n";
+    let setup = Setup::patient_pair().with_guard("stop").with_longest_promise("10s");
+    with(setup.with_services(unit), |trial| {
+        fs::create_dir(path(trial, "sbin")).unwrap();
+        trial.write_script("sbin/systemctl", SYSTEMCTL);
+        let machine = "#!/bin/sh\nexec unshare --mount sh -c \
+            'mount --bind DIRECTORY/sbin /usr/local/sbin && exec \"$@\"' sh \"$@\"\n";
+        trial.write_script("machine", machine);
+        let machine = path(trial, "machine");
+        trial.cluster_mut().set_wrapper(&machine);
+        trial.begin();
+        trial.write("hangs", "");
+        drop(trial.ask("beta", &["takeover", "www"]));
+        trial.await_that("it is stuck", |it| it.status("alpha")["groups"][0]["role"] == "stuck");
+        remove(trial, "hangs");
+        trial.await_that("it has stopped", |trial| trial.holder(0).is_some());
+    });
+}
