@@ -74,8 +74,7 @@ fn monitor(config: &Config, client: Result<Client, Error>, request: &Request) ->
         // Then the start is tried, whose failure is the alert.
         Err(Error::Foreign { .. }) => Reply::code(ocf::NOT_RUNNING),
         Err(error)
-            if error.is_nobody_there()
-                && !owner::processes(config).is_ok_and(|all| !all.is_empty()) =>
+            if error.is_nobody_there() && !matches!(owner::processes(config), Ok(Some(_))) =>
         {
             Reply::code(ocf::NOT_RUNNING)
         }
@@ -102,7 +101,7 @@ fn tend(config: &Config, mut client: Client, info: &Info, request: &Request) -> 
     let warning = client.disk_error().or_else(|| needs_replicas.then_some(Error::NeedsReplicas));
     let is_cut_off = info.text("master_link_status") == "down"
         && request.holder_address().is_some_and(|ip| info.text("master_host").parse() == Ok(ip));
-    let warning = unset.or(warning).or(is_cut_off.then_some(Error::NotReceiving));
+    let warning = unset.or(warning).or_else(|| is_cut_off.then_some(Error::NotReceiving));
     warning.or_else(|| client.is_spare.then_some(Error::NoConnections))
 }
 

@@ -43,7 +43,7 @@ impl Client {
         let stream = TcpStream::connect_timeout(&address, limit).map_err(failed)?;
         stream.set_read_timeout(Some(limit)).map_err(failed)?;
         // Only now: somebody could take the port between a look and the connection.
-        if host == Ipv4Addr::LOCALHOST && owner::processes(config)?.is_empty() {
+        if host == Ipv4Addr::LOCALHOST && owner::processes(config)?.is_none() {
             return Err(failed(io::ErrorKind::ConnectionRefused.into()));
         }
         let mut client =

@@ -1,6 +1,7 @@
 //! Whether what listens on the port is the configured Redis. Nothing else is sent a password,
 //! adopted or stopped.
 
+use std::io;
 use std::net::{Ipv4Addr, Ipv6Addr};
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
@@ -12,20 +13,19 @@ use super::config::{REDIS, VALKEY};
 use super::{Config, Error, spare};
 use crate::database::listeners::{self, Listener};
 
-/// Returns the configured Redis with its children, or none if the port is free. A PID file may be
+/// Returns the configured Redis with its children, or `None` if the port is free. A PID file may be
 /// stale or shared.
-pub(super) fn processes(config: &Config) -> Result<Vec<Process>, Error> {
+pub(super) fn processes(config: &Config) -> Result<Option<Vec<Process>>, Error> {
     let all = listeners::on_port(config.port).map_err(Error::file(Path::new("/proc/net/tcp")))?;
     // A wildcard of IPv6 may take the connections of IPv4, unless a socket for those is there.
     let reached = [Ipv4Addr::LOCALHOST.into(), Ipv6Addr::UNSPECIFIED.into()].map(|ip| {
         let is_at = |it: &&Listener| it.overlaps(ip) && (ip.is_ipv4() || it.ip == ip);
         all.iter().filter(is_at).collect::<Vec<_>>()
     });
-    let mut found = Vec::new();
+    let mut found: Option<Vec<Process>> = None;
     for listener in reached.into_iter().find(|some| !some.is_empty()).unwrap_or_default() {
         let is_server = |process: &Process| {
-            [REDIS, VALKEY].iter().any(|names| process.name == names.program)
-                && listeners::has_open(&process.path(""), listener.inode)
+            is_redis(process) && listeners::has_open(&process.path(""), listener.inode)
         };
         let family = table::families(is_server, |_, _| true);
         // The file may have been edited since the start of a Redis that was accepted then.
@@ -33,13 +33,24 @@ pub(super) fn processes(config: &Config) -> Result<Vec<Process>, Error> {
             is_trusted(listener.user, config) && works_in_dir(server, config)
                 || spare::is_connected(config)
         });
-        if is_ours {
-            found.extend(family);
+        if is_ours || family.is_empty() && is_trusted(listener.user, config) && is_one_hidden() {
+            found.get_or_insert_default().extend(family);
         } else if listeners::on_port(config.port).is_ok_and(|now| now.contains(listener)) {
             return Err(Error::Foreign { port: config.port, user: listener.user });
         }
     }
     Ok(found)
+}
+
+fn is_redis(process: &Process) -> bool {
+    [REDIS, VALKEY].iter().any(|names| process.name == names.program)
+}
+
+/// Without `CAP_SYS_PTRACE`, as in a container, the user of the socket is all that can be known.
+fn is_one_hidden() -> bool {
+    let is_denied = |error: io::Error| error.kind() == io::ErrorKind::PermissionDenied;
+    let is_hidden = |process: &Process| process.path("cwd").read_link().is_err_and(is_denied);
+    geteuid().is_root() && table::families(is_redis, |_, _| false).iter().any(is_hidden)
 }
 
 pub(super) fn is_trusted(user: u32, config: &Config) -> bool {

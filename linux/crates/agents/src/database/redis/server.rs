@@ -26,7 +26,7 @@ const OPENING: Duration = Duration::from_secs(10);
 
 pub(super) fn start(config: &Config, request: &Request) -> Result<(), Error> {
     config.check_access()?;
-    if processes(config)?.is_empty() {
+    if processes(config)?.is_none() {
         launch(config)?;
     }
     let (deadline, opened) = (request.deadline(90), Instant::now() + OPENING);
@@ -87,7 +87,7 @@ pub(super) fn rejection(config: &Config, said: &str) -> Error {
 
 /// Lets Redis save and end, and kills it at the `deadline`.
 pub(super) fn stop(config: &Config, deadline: Instant) {
-    let Ok(running) = processes(config) else { return };
+    let Ok(Some(running)) = processes(config) else { return };
     // A signal makes it wait for replicas that lag, and a command needs the right password.
     let _no_answer =
         Client::local(config, deadline).and_then(|mut it| it.call(&["SHUTDOWN", "NOW"]));
