@@ -248,7 +248,7 @@ impl<E: Driven> Node<E> {
     pub(super) fn own_report(&self, id: GroupId) -> Option<Report> {
         let (replica, config) = self.replica(id)?;
         let (former, floor) = (self.former(id), self.engine.floor(id)?.highest());
-        let stamp = replica.copy.stamp.or(former.map(|former| former.stamp));
+        let stamp = replica.copy.stamp.or_else(|| Some(former?.stamp));
         Some(Report {
             name: config.floor?,
             floor: former.map_or(floor, |former| former.floor),

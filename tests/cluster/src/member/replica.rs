@@ -61,7 +61,7 @@ impl Member {
         node.groups[0].set_remote(NodeId::all().filter(is_remote).collect());
         if let Some(replica) = &mut node.groups[0].replica {
             replica.floor =
-                replica.floor.and((self.floor_name > 0).then(|| self.floor_name.into()));
+                replica.floor.filter(|_| self.floor_name > 0).map(|_| self.floor_name.into());
         }
         node.groups[0].budget = Budget::new(self.failure_window, 1, 1);
         if let Some(readers) = node.groups.get_mut(1).filter(|_| self.has_readers) {

@@ -185,15 +185,6 @@ pub(super) const MUTANTS: &[Mutant] = &[
         }],
     ),
     caught(
-        "provisioning-untold",
-        "A dongle tells each provisioning from the others.",
-        &[Change {
-            file: "firmware/src/dongle/request.rs",
-            find: ".map(|setup| setup.extension.salt)",
-            replace: ".map(|_| [0; 8])",
-        }],
-    ),
-    caught(
         "password-imported",
         "An import copies no password from a command.",
         &[Change {

@@ -351,7 +351,6 @@ fn until(trial: &mut Trial, what: &str, mut condition: impl FnMut(&mut Trial) ->
 fn start_stranger(trial: &mut Trial, user: &str, options: &str) {
     let plain = "--dir / --daemonize yes --protected-mode no --repl-diskless-load swapdb";
     trial.run_on("beta", &format!("setpriv --reuid {user} redis-server {plain} {options}"));
-    until(trial, "it runs", |trial| !servers(trial, "beta").is_empty());
 }
 
 #[test]
@@ -363,7 +362,9 @@ fn a_redis_of_another_user_or_directory_is_sent_nothing_and_left_running() {
             trial.stop("beta");
             signal_redis(trial, "beta", Signal::SIGKILL);
             until(trial, "it has ended", |trial| servers(trial, "beta").is_empty());
-            start_stranger(trial, user, "");
+            start_stranger(trial, user, "--port 6379");
+            until(trial, "it listens", |trial| ask(trial, "10.77.0.2", "ping") == "PONG");
+            trial.run_on("beta", "redis-cli config resetstat");
             trial.start_again("beta");
             trial.await_that("it says why", |trial| {
                 trial.alert_says("beta", AlertKind::ReplicaFailed, "port 6379")
@@ -371,7 +372,7 @@ fn a_redis_of_another_user_or_directory_is_sent_nothing_and_left_running() {
             let info = trial.said_on("beta", "redis-cli info everything");
             assert!(info.contains("role:master") && !info.contains("cmdstat_auth"), "{info}");
             assert!(!trial.is_good("alpha"));
-            signal_redis(trial, "beta", Signal::SIGKILL);
+            trial.run_on("beta", "redis-cli shutdown nosave");
             await_good(trial);
         }
     });
@@ -411,6 +412,7 @@ fn a_second_replica_on_the_machine_of_the_standby_acknowledges_nothing() {
         });
         await_good(trial);
         assert_eq!(ask(trial, "10.77.0.2", "get n"), "2");
+        trial.run_on("beta", "redis-cli -p 6380 shutdown nosave");
     });
 }
 
