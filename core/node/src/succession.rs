@@ -57,14 +57,10 @@ pub(crate) fn right(
     let data = own.data.ok_or(Bar::Unmeasured)?;
     let reports = || peers.iter().filter_map(|peer| Some((peer.server, peer.report?)));
     let (mark, source) = own.stamp.unwrap_or_default();
-    let is_founding = |it: &Report| it.stamp.unwrap_or_default().1 == Source::Founding;
     let is_founded = !is_founding(own) || reports().any(|(_, it)| !is_founding(it));
-    let is_blank = |report: &Report| {
-        let is_empty = |data: Data| !data.is_intact && data.origin.is_none() && data.score <= BLANK;
-        config.has_score && report.data.is_some_and(is_empty)
-    };
     // The operator has put other data here, and emptied the rest. The past says nothing of that.
-    let is_replaced = !data.is_intact && peers.iter().all(|peer| peer.report.is_some_and(is_blank));
+    let is_emptied = |peer: &Peer<'_>| peer.report.is_some_and(|report| is_blank(report, config));
+    let is_replaced = !data.is_intact && peers.iter().all(is_emptied);
     let is_outdated = |report: &Report| {
         report.stamp.is_some() && is_founding(report) && (is_founded || is_replaced)
     };
@@ -78,11 +74,8 @@ pub(crate) fn right(
             && (config.is_synchronous || it.score() < best_stale);
         it.reaches(floor) && !(is_founded && (is_founding(it) || is_void))
     };
-    let servers = |is_meant: &dyn Fn(&Peer<'_>) -> bool| -> NodeSet {
-        peers.iter().filter(|peer| is_meant(peer)).map(|peer| peer.server).collect()
-    };
     if !is_eligible(own) {
-        return Err(Bar::Stale(servers(&|peer| peer.report.is_none_or(is_eligible))));
+        return Err(Bar::Stale(servers(peers, |peer| peer.report.is_none_or(is_eligible))));
     } else if is_founded && data.is_intact {
         let mut rivals =
             peers.iter().filter(|it| data.needs_comparison && it.report.is_none_or(is_eligible));
@@ -92,7 +85,7 @@ pub(crate) fn right(
     }
     // Servers of earlier releases say their scores in the election.
     let silent =
-        servers(&|it| !it.is_earlier && it.fresh_report().and_then(Report::score).is_none());
+        servers(peers, |it| !it.is_earlier && it.fresh_report().and_then(Report::score).is_none());
     if !silent.is_empty() {
         return Err(Bar::Uncompared(silent));
     }
@@ -105,23 +98,35 @@ pub(crate) fn right(
         if data.origin.zip(theirs.origin).is_some_and(|(one, other)| one != other) {
             return Err(Bar::Unrelated(server));
         } else if (their_score, wins_tie) > (own_score, false) {
-            return Err(if is_renamed && !is_eligible(other) {
-                RENAMED
-            } else {
-                Bar::Behind(server)
-            });
+            let is_settled = !is_renamed || is_eligible(other);
+            return Err(if is_settled { Bar::Behind(server) } else { RENAMED });
         }
     }
-    // Data without a stamp may be that of a primary which has lost its `state_dir`.
-    let is_unknown = |peer: &Peer<'_>| {
-        let is_unstamped = |report: &Report| report.stamp.is_none() && !peer.is_remote;
-        peer.report
-            .is_some_and(|report| (past.is_doubtful || is_unstamped(report)) && !is_blank(report))
-    };
-    if is_renamed && peers.iter().any(is_unknown) {
+    if is_renamed && peers.iter().any(|peer| is_unknown(peer, config, past)) {
         return Err(RENAMED);
     }
     Ok(if is_founded { Right::Stamp(mark) } else { Right::Founding(mark) })
+}
+
+fn servers(peers: &[Peer<'_>], is_meant: impl Fn(&Peer<'_>) -> bool) -> NodeSet {
+    peers.iter().filter(|peer| is_meant(peer)).map(|peer| peer.server).collect()
+}
+
+fn is_founding(report: &Report) -> bool {
+    report.stamp.unwrap_or_default().1 == Source::Founding
+}
+
+fn is_blank(report: &Report, config: &ReplicaConfig) -> bool {
+    let is_empty = |data: Data| !data.is_intact && data.origin.is_none() && data.score <= BLANK;
+    config.has_score && report.data.is_some_and(is_empty)
+}
+
+/// Returns whether a peer has data that no former stamp accounts for. Data without a stamp may be
+/// that of a primary which has lost its `state_dir`.
+fn is_unknown(peer: &Peer<'_>, config: &ReplicaConfig, past: Past) -> bool {
+    let is_unstamped = |report: &Report| report.stamp.is_none() && !peer.is_remote;
+    let is_unaccounted = |report: &Report| past.is_doubtful || is_unstamped(report);
+    peer.report.is_some_and(|report| is_unaccounted(report) && !is_blank(report, config))
 }
 
 fn comparable(scores: [u64; 2], config: &ReplicaConfig) -> [u64; 2] {

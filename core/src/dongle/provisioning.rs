@@ -1,8 +1,8 @@
 //! The question by which provisioning a dongle has its settings. The test of a reset line holds for
 //! that one alone.
 //!
-//! Question and answer begin with [`KIND`], where other messages have their variant. Firmware before
-//! [`SINCE`] does not understand the question.
+//! Question and answer begin with [`KIND`], where other messages have their variant. Firmware
+//! before [`SINCE`] does not understand the question.
 
 use serde::{Deserialize, Serialize};
 

@@ -1,5 +1,6 @@
 //! The programs that the node has run, and what has come of all jobs, handed to who asked for them.
 
+use lifesign_core::group::GroupId;
 use lifesign_host::config::Service;
 use lifesign_host::config::health_check::Probe;
 use lifesign_host::process::agent::promotable::Task;
@@ -45,6 +46,12 @@ impl Daemon {
                 None => self.submit_program(id, job),
             }
         }
+    }
+
+    fn handle_recorded(&mut self, group: GroupId, reply: Reply) {
+        let part = if let Reply::Worked { part, .. } = reply { part } else { Vec::new() };
+        let result: Result<(), String> = read_reply(&part).flatten();
+        self.groups.handle_recorded(group, result.err(), &mut self.node);
     }
 
     fn submit_program(&mut self, id: JobId, job: effect::Job) {
@@ -133,11 +140,7 @@ impl Daemon {
             (Job::SaveIncidents, Reply::Worked { part, .. }) => {
                 self.operators.incidents.handle_saved(read_reply(&part).flatten(), node);
             }
-            (Job::Record(group), reply) => {
-                let part = if let Reply::Worked { part, .. } = reply { part } else { Vec::new() };
-                let result: Result<(), String> = read_reply(&part).flatten();
-                self.groups.handle_recorded(group, result.err(), node);
-            }
+            (Job::Record(group), reply) => self.handle_recorded(group, reply),
             (Job::Progress(group), Reply::Worked { part, .. }) => {
                 node.journal.progress.handle_read(group, &part);
             }

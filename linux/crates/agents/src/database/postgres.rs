@@ -150,7 +150,8 @@ fn carry_out(
     Ok(Reply::DONE)
 }
 
-/// Returns the timeline and the end of the WAL that is on disk. A pristine database beats only none at all.
+/// Returns the timeline and the end of the WAL that is on disk. A pristine database beats only
+/// none at all.
 fn score(instance: &Instance, request: &Request) -> Result<u64> {
     const POSITION: &str = "SELECT CASE WHEN pg_is_in_recovery() \
         THEN greatest(pg_last_wal_receive_lsn(), pg_last_wal_replay_lsn()) \

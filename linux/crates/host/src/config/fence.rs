@@ -171,7 +171,7 @@ fn read_pairs(
     pairs
 }
 
-/// Returns whether a parameter must be in `secrets`. A longer list would refuse files that have run.
+/// Returns whether a parameter must be in `secrets`. A longer list would refuse files that ran.
 pub fn is_refused(name: &str) -> bool {
     let name = name.to_ascii_lowercase();
     let is_known = ["pass", "secret", "secret_key", "apikey", "token", "api_token"];

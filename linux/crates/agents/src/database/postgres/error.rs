@@ -56,6 +56,8 @@ pub(crate) enum Error {
     NotStreaming { said: String },
 }
 
+const FOREIGN: &str = "belongs not to this PostgreSQL, but to a program";
+const NO_CONNECTIONS: &str = "new clients are refused; end some, or raise max_connections";
 const LOWERED: &str =
     "a role or database lowers synchronous_commit, so a failover can lose its commits";
 
@@ -79,12 +81,7 @@ impl fmt::Display for Error {
             Self::Ended { said } => write!(f, "PostgreSQL has ended: {said}"),
             Self::Down => f.write_str("PostgreSQL does not run"),
             Self::Foreign => f.write_str("PostgreSQL was not started by lifesign"),
-            Self::ForeignPort { port, user } => {
-                write!(
-                    f,
-                    "port {port} belongs to a program of user {user} that is not this PostgreSQL"
-                )
-            }
+            Self::ForeignPort { port, user } => write!(f, "port {port} {FOREIGN} of user {user}"),
             Self::ForeignSocket(path) => write!(f, "another program listens at {}", path.display()),
             Self::Silent => f.write_str("PostgreSQL does not answer"),
             Self::Unkillable => f.write_str("processes of PostgreSQL have outlived SIGKILL"),
@@ -93,9 +90,7 @@ impl fmt::Display for Error {
             Self::Volume(error) => error.fmt(f),
             Self::Unfit(error) => error.fmt(f),
             Self::Warning(warning) => warning.fmt(f),
-            Self::NoConnections => {
-                f.write_str("new clients are refused; end some, or raise max_connections")
-            }
+            Self::NoConnections => f.write_str(NO_CONNECTIONS),
             Self::NotForced(name) => write!(f, "PostgreSQL runs without lifesign's {name}"),
             Self::CommitLowered { reset } => write!(f, "{LOWERED}; run `{reset}` on the primary"),
             Self::Namesake { pid } => write!(f, "WAL sender {pid} has the name of a replica"),

@@ -24,6 +24,7 @@ pub(crate) enum Warning {
     Both(Box<[Self; 2]>),
 }
 
+const NOT_RECEIVING: &str = "this replica receives nothing from the primary; see PostgreSQL's log";
 const RESTART: &str = "stop PostgreSQL on each replica, then move the group";
 const REPLACED: &str = "the program has been replaced";
 const OTHER_SETTINGS: &str = "these settings differ from the primary's";
@@ -35,9 +36,7 @@ impl fmt::Display for Warning {
         match self {
             Self::Slow => f.write_str("PostgreSQL runs, but is too busy to answer in time"),
             Self::PrimaryUnasked { said } => write!(f, "the primary cannot be asked: {said}"),
-            Self::NotReceiving => {
-                f.write_str("this replica receives nothing from the primary; see PostgreSQL's log")
-            }
+            Self::NotReceiving => f.write_str(NOT_RECEIVING),
             Self::ReadOnly => f.write_str("default_transaction_read_only is on; turn it off"),
             Self::ArchiveUnshared(name) => write!(
                 f,

@@ -73,6 +73,14 @@ impl From<RequestError> for Error {
     }
 }
 
+const NO_PASSWORD: &str = "Redis has no password, so no other host may connect; add `secrets = { \
+                           REDISCLI_AUTH = \"/path/of/file\" }`";
+const FOREIGN: &str =
+    "that is not the configured Redis; stop that program, or give it another port";
+const NOT_RECEIVING: &str = "this replica receives nothing from the primary; see Redis's log";
+const NEEDS_REPLICAS: &str =
+    "Redis refuses writes while it lacks replicas; set `min-replicas-to-write` to 0";
+
 impl fmt::Display for Error {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
@@ -85,18 +93,11 @@ impl fmt::Display for Error {
             Self::NoPort(path) => {
                 write!(out, "{}: Redis needs a `port`, and `bind * -::*`", path.display())
             }
-            Self::NoPassword => out.write_str(
-                "Redis has no password, so no other host may connect; add `secrets = { \
-                 REDISCLI_AUTH = \"/path/of/file\" }`",
-            ),
-            Self::Foreign { port, user } => write!(
-                out,
-                "port {port} belongs to a program of user {user} that is not the configured Redis; \
-                 stop that program, or give it another port"
-            ),
-            Self::NotReceiving => {
-                out.write_str("this replica receives nothing from the primary; see Redis's log")
+            Self::NoPassword => out.write_str(NO_PASSWORD),
+            Self::Foreign { port, user } => {
+                write!(out, "port {port} belongs to a program of user {user} {FOREIGN}")
             }
+            Self::NotReceiving => out.write_str(NOT_RECEIVING),
             Self::Rejected(path, said) => write!(out, "Redis refuses {}: {said}", path.display()),
             Self::Ended(log) => write!(out, "Redis has not started; see {}", log.display()),
             Self::Old(major) => write!(out, "this is Redis {major}; install version 7 or later"),
@@ -134,9 +135,7 @@ impl fmt::Display for Error {
             }
             Self::Full(folder) => write!(out, "{} is full; make room there", folder.display()),
             Self::CannotSave => out.write_str("Redis cannot save or write; check its disk and log"),
-            Self::NeedsReplicas => out.write_str(
-                "Redis refuses writes while it lacks replicas; set `min-replicas-to-write` to 0",
-            ),
+            Self::NeedsReplicas => out.write_str(NEEDS_REPLICAS),
             Self::OutOfMemory => out.write_str("Redis refuses new data; raise `maxmemory`"),
             Self::NoConnections => out.write_str("new clients are refused; raise `maxclients`"),
         }

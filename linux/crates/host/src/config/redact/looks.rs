@@ -73,7 +73,8 @@ pub fn is_secret(name: &str) -> bool {
     of_name(name) == Some(Look::Likely)
 }
 
-/// Does what [`of_name`] does for a `value` under that name, which may only say where the secret is.
+/// Does what [`of_name`] does for a `value` under that name, which may only say where the secret
+/// is.
 fn of_pair(name: &str, value: &str) -> Option<Look> {
     let is_path = value.starts_with('/') && !name.to_ascii_lowercase().contains("pass");
     let is_variable = value.strip_prefix('$').is_some_and(|rest| {
