@@ -32,8 +32,8 @@ use crate::mutant::Mutant;
 /// Returns all mutants, in the order in which the rules are met: from the bytes of a frame to the
 /// end of authority, to the operator's word, and from there to the dongle, to services, to the
 /// watchdog, to clients, to what leads them, to the kernel lease, to hardware addresses, to
-/// networks, to changes of the settings, to replicas and their floors, to identities, to the node, to its
-/// rehearsal, to liveness, and to trust.
+/// networks, to changes of the settings, to replicas and their floors, to identities, to the node,
+/// to its rehearsal, to liveness, and to trust.
 pub(crate) fn all() -> impl Iterator<Item = &'static Mutant> {
     KINDS.into_iter().flatten()
 }

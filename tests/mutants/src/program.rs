@@ -35,13 +35,16 @@ pub(crate) const PROGRAMS: &[Program] = &[
         "-p lifesign-cluster-tests --test all",
         &["core/", "firmware/", "linux/crates/host/"],
     ),
+    // A search among these would take hours. They judge the mutants that name them.
+    program("linux/executor/", "-p lifesign --test executor", &[]),
+    program("system/all/", "-p lifesign-system-tests --test all", &[]),
 ];
 
 /// The same targets for as few calls of cargo as possible, so that they share their dependencies.
 pub(crate) const ALL_TARGETS: [&str; 2] = [
     "--lib --test all -p lifesign-core -p lifesign-node -p lifesign-agents -p lifesign-control \
      -p lifesign-daemon -p lifesign-host -p lifesign-tools -p lifesign-net -p lifesign-tests \
-     -p lifesign-os -p lifesign-cluster-tests",
+     -p lifesign-os -p lifesign-cluster-tests -p lifesign-system-tests -p lifesign --test executor",
     "--manifest-path firmware/Cargo.toml --lib --test stories",
 ];
 

@@ -97,9 +97,9 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "failed-unit-is-stopped",
         "A failed unit has stopped only if nothing is left of it.",
         &[Change {
-            file: "linux/crates/host/src/process/agent/unit.rs",
-            find: "=> remains::rule_out(unit),",
-            replace: "=> remains::rule_out(unit).or(Ok(())),",
+            file: "linux/crates/host/src/process/agent/unit/remains.rs",
+            find: "return Err(Unstopped::Processes);",
+            replace: "return Ok(());",
         }],
     ),
     caught(
