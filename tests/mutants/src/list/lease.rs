@@ -368,8 +368,8 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "A lease ends in time although a time daemon slows the clock of the kernel.",
         &[Change {
             file: "linux/crates/net/src/virtual_ip/lease.rs",
-            find: "let deadline_us = deadline_us - spared_us;",
-            replace: "let spared_us = spared_us * 0;",
+            find: "at_us: deadline_us - spared_us",
+            replace: "at_us: deadline_us",
         }],
     ),
     caught(

@@ -13,7 +13,7 @@
 //! machine is virtual.
 //!
 //! All three count on a clock that a time daemon may slow down, so each is given a tenth less time
-//! than there is.
+//! than there is. That earlier end is the deadline of all that follows here.
 //!
 //! Every address starts closed. A *grant* opens it. A *renewal* moves the deadline of one that is
 //! open and refuses one whose deadline has passed, so a renewal that comes late opens nothing. What
@@ -376,15 +376,16 @@ impl Lease {
                 waiting.push(*slot);
             }
         }
+        let spared_us = remaining_us - self.enforcer().timeout_us(remaining_us);
+        let end = End { at_us: deadline_us - spared_us, spared_us };
         let outcome = if waiting.is_empty() {
-            self.open_until(slots, deadline_us, now_us, only_open)
+            self.open_until(slots, end, now_us, only_open)
         } else {
             let open: Vec<_> =
                 slots.iter().copied().filter(|it| !self.is_challenged(*it)).collect();
-            self.keep_closed(&waiting)
-                .and_then(|()| self.open_until(&open, deadline_us, now_us, only_open))
+            self.keep_closed(&waiting).and_then(|()| self.open_until(&open, end, now_us, only_open))
         };
-        let until_us = if outcome.is_ok() { deadline_us } else { 0 };
+        let until_us = if outcome.is_ok() { end.at_us } else { 0 };
         self.change_terms(slots, |term| term.until_us = until_us);
         outcome
     }
@@ -392,14 +393,11 @@ impl Lease {
     fn open_until(
         &mut self,
         slots: &[usize],
-        deadline_us: u64,
+        End { at_us: deadline_us, spared_us }: End,
         now_us: u64,
         only_open: bool,
     ) -> Result<(), Error> {
         let (closed_until_us, is_closed_longer) = self.close_longer(slots);
-        let remaining_us = deadline_us.saturating_sub(now_us);
-        let spared_us = remaining_us - self.enforcer().timeout_us(remaining_us);
-        let deadline_us = deadline_us - spared_us;
         let to = Extension { deadline_us, closed_until_us, is_closed_longer };
         let is_nftables = matches!(self.mechanism, Mechanism::Nftables(_));
         let subjects = if is_nftables { self.subjects_of(slots) } else { Vec::new() };
@@ -460,6 +458,14 @@ impl Lease {
     fn subjects_of(&self, slots: &[usize]) -> Vec<Subject> {
         slots.iter().filter_map(|slot| self.subjects.get(*slot).copied()).collect()
     }
+}
+
+/// When the kernel is to end a lease.
+#[derive(Clone, Copy, Debug)]
+struct End {
+    at_us: u64,
+    /// By how much that is before the deadline, in case its clock is slewed.
+    spared_us: u64,
 }
 
 impl Enforcer {
