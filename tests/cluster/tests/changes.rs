@@ -13,8 +13,10 @@ mod witness;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use lifesign_cluster_tests::files::PATIENT;
-use lifesign_cluster_tests::{Tally, WITNESS, World, play, play_with};
-use lifesign_core::group::Guard;
+use lifesign_cluster_tests::{Tally, Tight, WITNESS, World, play, play_with};
+use lifesign_core::group::{GroupId, Guard};
+use lifesign_core::time::Duration;
+use lifesign_node::Node;
 
 /// The files by their places in the list.
 pub(crate) const TWO_AND_WITNESS: usize = 0;
@@ -107,20 +109,27 @@ fn play_files(files: &[usize], seeds: std::ops::Range<u64>) {
 /// A server starts the group, and hangs, while another still has its last frame from before.
 #[test]
 fn an_old_frame_does_not_stand_in_for_a_fence() {
-    let mut world = World::new(7, PATIENT, Guard::Fence);
-    live(&mut world, 200, "a calm start");
-    world.hosts[2].order(|node, id, now| node.order_takeover(Some(id), now));
-    live(&mut world, 300, "the third takes the group");
-    world.cut_between(0, 1);
-    world.hosts[2].order(|node, _, now| node.order_standby(None, now));
-    while world.running(0).iter().all(|server| *server == 2) {
-        live(&mut world, 1, "until another has it");
-        assert!(world.now < 2000, "{}", world.told());
+    let holders = |world: &World| -> Vec<usize> {
+        let group = GroupId::at(0).unwrap();
+        let holds = |node: &Node<Tight>| node.engine().group(group).unwrap().role().is_up();
+        (0..3).filter(|server| world.hosts[*server].node().is_some_and(holds)).collect()
+    };
+    for moment in 0..50 {
+        let mut world = World::new(7, PATIENT, Guard::Fence);
+        (0..3).for_each(|server| world.hosts[server].dispute = Some(Duration::from_millis(5)));
+        live(&mut world, moment, "all start");
+        world.cut_between(0, 1);
+        while holders(&world).is_empty() {
+            live(&mut world, 1, "until one has the group");
+            assert!(world.now < 2000, "{}", world.told());
+        }
+        let holder = holders(&world)[0];
+        world.hosts[holder].pause(FOR_EVER);
+        for _ in 0..400 {
+            live(&mut world, 1, "it hangs");
+            assert!(holders(&world).len() < 2, "{}", world.told());
+        }
     }
-    let holder = world.running(0)[0];
-    world.hosts[holder].pause(FOR_EVER);
-    live(&mut world, 1500, "it hangs");
-    assert_eq!(world.running(0).len(), 1, "{}", world.told());
 }
 
 /// Returns a calm cluster that has met and serves.

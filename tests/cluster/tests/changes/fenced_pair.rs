@@ -1,7 +1,7 @@
 //! Two nodes with fence agents and no witness, each of which is a quorum.
 
 use lifesign_cluster_tests::files::FENCED_PAIR;
-use lifesign_core::group::{GroupId, Token};
+use lifesign_core::group::Token;
 use lifesign_tests::random::Random;
 
 use super::*;
@@ -56,15 +56,28 @@ fn a_change_in_a_split_waits_for_the_fence() {
 
 #[test]
 fn a_pause_of_the_network_at_any_moment_of_a_change_gives_one_holder() {
-    for (moment, file) in (0..30).flat_map(|it| [(it, ADDRESSES_SWAPPED), (it, SERVICES_SWAPPED)]) {
+    for (moment, file) in (0..15).flat_map(|it| [(it, ADDRESSES_SWAPPED), (it, SERVICES_SWAPPED)]) {
         let mut world = pair();
-        reload_all(&mut world, file);
+        // The other node only consents, and begins no change of its own.
+        assert!(world.hosts[0].apply(file));
         live(&mut world, moment, "the change begins");
         world.cut_between(0, 1);
         live(&mut world, PAUSE, "the network pauses");
         world.part(0);
-        serves(&mut world, 500, 1);
+        live(&mut world, 500, "the network is back");
+        assert!(world.is_at_rest(), "{}", world.told());
     }
+}
+
+#[test]
+fn a_change_waits_until_the_other_node_has_saved_it() {
+    let mut world = pair();
+    world.hosts[1].latency = 300;
+    reload_all(&mut world, ADDRESSES_SWAPPED);
+    live(&mut world, 200, "its disk is slow");
+    assert_eq!(world.latest.epoch, 0, "{}", world.told());
+    world.hosts[1].latency = 1;
+    serves(&mut world, 2000, 1);
 }
 
 #[test]

@@ -1,6 +1,6 @@
 //! Rules about fencing by agents: whose word is believed, and for which start it counts.
 
-use crate::mutant::{Change, Mutant, caught};
+use crate::mutant::{Change, Fate, Mutant, caught};
 
 pub(super) const MUTANTS: &[Mutant] = &[
     caught(
@@ -96,14 +96,37 @@ pub(super) const MUTANTS: &[Mutant] = &[
             replace: "it.has_data() && false",
         }],
     ),
+    Mutant {
+        fate: Fate::Covered {
+            because: "A starting peer is passed over only once it has answered the claim. So it \
+                      knows that this node has started, and asks for its consent.",
+            both: "pair-trusts-a-starting-peer",
+        },
+        ..caught(
+            "pair-skips-a-starting-peer",
+            "In a fenced pair, a peer that has just started must consent too.",
+            &[Change {
+                file: "core/src/engine/pair.rs",
+                find: "self.is_fenced_pair() && self.is_guarded_by_fence(group)",
+                replace: "self.is_fenced_pair() && self.is_guarded_by_fence(group) && false",
+            }],
+        )
+    },
     caught(
-        "pair-skips-a-starting-peer",
-        "In a fenced pair, a peer that has just started must consent too.",
-        &[Change {
-            file: "core/src/engine/pair.rs",
-            find: "self.is_fenced_pair() && self.is_guarded_by_fence(group)",
-            replace: "self.is_fenced_pair() && self.is_guarded_by_fence(group) && false",
-        }],
+        "pair-trusts-a-starting-peer",
+        "In a fenced pair, an old frame of a peer that was starting lets no group start.",
+        &[
+            Change {
+                file: "core/src/engine/pair.rs",
+                find: "self.is_fenced_pair() && self.is_guarded_by_fence(group)",
+                replace: "self.is_fenced_pair() && self.is_guarded_by_fence(group) && false",
+            },
+            Change {
+                file: "core/src/engine/obstacle.rs",
+                find: ".is_none_or(|(sent, since)| sent < since)",
+                replace: ".is_none_or(|(sent, since)| sent < since) && false",
+            },
+        ],
     ),
     caught(
         "pair-changes-in-a-split",
