@@ -37,7 +37,8 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
 
     /// Returns the nodes that have to accept a change, whatever quorums have.
     pub(super) fn needed_acceptors(&self) -> NodeSet {
-        let living = self.member.peers.alive().intersection(self.config.quorum.nodes());
+        let living = self.member.peers.alive().with(self.config.me);
+        let living = living.intersection(self.config.quorum.nodes());
         if self.is_fenced_pair() { living } else { NodeSet::EMPTY }
     }
 
