@@ -256,7 +256,7 @@ impl Server {
         match (since, self.slewed) {
             (None, Some((slew, _))) => self.logger.write(Level::Warning, format_args!("{slew}")),
             (Some(_), None) => {
-                self.logger.write(Level::Info, format_args!("the clock is not slewed any more"))
+                self.logger.write(Level::Info, format_args!("the clock is not slewed any more"));
             }
             _ => {}
         }

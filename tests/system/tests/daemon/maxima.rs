@@ -102,7 +102,6 @@ fn the_status_answers_while_everything_fails() {
         trial.write("fails", "");
         wait("every group has failed", || {
             let alerts = trial.alerts("alpha");
-            eprintln!("SIZE {}", trial.status("alpha").to_string().len());
             assert!(!trial.status("alpha").is_null() && !trial.status("beta").is_null());
             alerts.iter().filter(|alert| alert.subject.starts_with('g')).count() >= GROUPS
         });
