@@ -82,6 +82,8 @@ pub struct Service {
     pub(crate) is_missing: bool,
     /// Until when its last start may take effect, if that has not ended by itself.
     pub(crate) start_until: Option<Instant>,
+    /// Whether its last stop has succeeded, and is repeated only because of that.
+    pub(crate) is_stop_early: bool,
     /// Whether its last stop has not told if it has succeeded.
     is_stop_untold: bool,
     /// How often in a row its stop has been begun.
@@ -109,6 +111,7 @@ impl Service {
             has_answered: false,
             is_missing: false,
             start_until: None,
+            is_stop_early: false,
             is_stop_untold: false,
             stops: 0,
             stop_words: String::new(),
@@ -266,6 +269,7 @@ impl Service {
             // That something does not run before it is started is no news.
             return Judged::Failed(None);
         }
+        self.is_stop_early = false;
         self.state = State::Failed(action, said.brief.clone());
         let news = (outcome != Outcome::Cancelled).then(|| said.whole());
         news.iter().for_each(|said| self.set_fault(Fault::Failed(action), said.clone()));
@@ -280,7 +284,8 @@ impl Service {
         }
         self.is_missing = true;
         self.start_until.take_if(|until| since.has_reached(*until));
-        if self.start_until.is_some() {
+        self.is_stop_early = self.start_until.is_some();
+        if self.is_stop_early {
             let said = "is repeated until its cancelled start can no longer take effect";
             self.state = State::Failed(Action::Stop, said.into());
             self.set_fault(Fault::Failed(Action::Stop), said.into());
@@ -350,6 +355,15 @@ mod tests {
             };
             assert_eq!(end(Action::Stop, stop) && end(Action::Verify, question), is_proved);
         }
+    }
+
+    #[test]
+    fn a_stop_that_fails_is_not_excused_by_a_cancelled_start() {
+        let mut service = Service::new(ServiceConfig::default());
+        service.start_until = Some(Instant::from_micros(1));
+        assert!(!service.confirm_stop(Action::Verify, Instant::ZERO) && service.is_stop_early);
+        service.handle_ended(Action::Stop, Outcome::Bad, Said::default(), Instant::ZERO);
+        assert!(!service.is_stop_early);
     }
 
     #[test]

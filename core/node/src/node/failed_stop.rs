@@ -39,7 +39,7 @@ impl<E: Driven> Node<E> {
             (Some(0), Some(replica)) if group.replica.is_some() => {
                 replica.stops >= MEANS_TO_STOP && self.has_fence_guard(id)
             }
-            (Some(_), _) if group.start_until().is_some() => false,
+            (Some(_), _) if group.services.iter().any(|service| service.is_stop_early) => false,
             (Some(_), _) => group.config.fences_if_stuck && self.would_be_fenced(id),
             (None, _) => false,
         };
