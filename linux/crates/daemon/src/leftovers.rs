@@ -8,7 +8,7 @@ use lifesign_core::node::NodeId;
 use lifesign_host::config::Config;
 use lifesign_host::process::executor::Executor;
 use lifesign_host::process::teardown::{self, Unstopped};
-use lifesign_host::state::started::{Found, Record, RecordError};
+use lifesign_host::state::started::{Found, Record, RecordError, Terms};
 use lifesign_os::log::{Level, Logger};
 use lifesign_os::service_manager::Notifier;
 
@@ -52,6 +52,8 @@ pub(super) fn stop(
     }
     for started in groups.iter_mut().filter(|started| !started.services.is_empty()) {
         settings.groups.iter().for_each(|group| started.take_up(group));
+        let present = settings.groups.iter().find(|group| group.name == started.terms.name);
+        started.terms.is_guarded |= present.is_some_and(|group| Terms::of(group).is_guarded);
         let name = &started.terms.name;
         logger
             .write(Level::Warning, format_args!("stops {name}, which an earlier run has started"));

@@ -7,6 +7,7 @@ use lifesign_core::auth::{KeyId, Keyring, TAG_LEN};
 use lifesign_core::time::Instant;
 use lifesign_host::config::key::ServerKeys;
 use lifesign_host::precondition::{Probe, Role};
+use lifesign_host::state::started::Record;
 use lifesign_net::virtual_ip::asking::Survey;
 use lifesign_node::config::Fingerprint;
 use lifesign_node::rehearsal::clients::Answers;
@@ -16,7 +17,7 @@ use nix::unistd::{AccessFlags, access};
 use rustix::fs::statvfs;
 use serde::{Deserialize, Serialize};
 
-use super::options::{self, Options, StartError, refused};
+use super::options::{self, Options, StartError, failed, refused};
 
 /// When each test was last cancelled. The thread of a cancellation may overtake that of its run.
 static CANCELLED: Mutex<Vec<(Fingerprint, Instant)>> = Mutex::new(Vec::new());
@@ -79,8 +80,8 @@ fn restart(options: &Options, cluster: &str, key: KeyProof) -> Result<(), StartE
         return Err(refused(format!("{file} lacks the key in use; copy it from another node")));
     }
     has_room(&settings.state_dir)?;
-    // The record of started services lies there.
-    settings.control.parent().filter(|folder| folder.is_dir()).map_or(Ok(()), has_room)
+    let record = Record::new(&settings).map_err(failed("read the boot id of this host"))?;
+    has_room(record.place().map_err(refused)?)
 }
 
 fn has_room(folder: &Path) -> Result<(), StartError> {

@@ -13,6 +13,24 @@ pub(super) const MUTANTS: &[Mutant] = &[
         }],
     ),
     caught(
+        "guard-of-the-record-alone",
+        "A guard that is set later covers a service that was started without it.",
+        &[Change {
+            file: "linux/crates/daemon/src/leftovers.rs",
+            find: "started.terms.is_guarded |= present",
+            replace: "started.terms.is_guarded &= present",
+        }],
+    ),
+    caught(
+        "standby-without-a-record-is-good",
+        "A node that could not record a start fails its rehearsal.",
+        &[Change {
+            file: "linux/crates/daemon/src/test_run.rs",
+            find: "has_room(record.place().map_err(refused)?)",
+            replace: "record.place().map_or(Ok(()), has_room)",
+        }],
+    ),
+    caught(
         "frame-beside-a-recorded-service",
         "No frame goes out while a recorded service of a guarded group may run.",
         &[Change {

@@ -141,6 +141,30 @@ fn a_guarded_service_that_cannot_be_recorded_is_not_started() {
 }
 
 #[test]
+fn a_standby_that_could_not_record_a_start_is_not_good() {
+    served(pair("stop", ""), |trial| {
+        trial.await_that("all is well", |trial| trial.is_good("alpha"));
+        trial.write("beta.control.started", "");
+        drop(trial.ask("beta", &["rehearse"]));
+        trial.await_that("the holder knows it", |trial| !trial.is_good("alpha"));
+    });
+}
+
+#[test]
+fn a_guard_that_is_set_later_covers_what_was_started_before() {
+    with(pair("address", "monitor_interval = '1h'\n"), |trial| {
+        trial.begin();
+        trial.write("hangs", "");
+        trial.kill_all("alpha");
+        trial.kill_all("beta");
+        change(trial, &[["guard = \"address\"", "guard = \"stop\""]]);
+        // Without saved settings, those of the file are active at once.
+        fs::remove_dir_all(path(trial, "alpha")).unwrap();
+        expect_refusal(trial);
+    });
+}
+
+#[test]
 fn the_supervisor_stops_groups_side_by_side() {
     let setup = pair("stop", "").with_group("mail", &["alpha", "beta"]);
     served(setup.with_table("www", "stop", &service("web")), |trial| {
@@ -260,7 +284,7 @@ show) echo LoadState=loaded; echo ActiveState=$(state)
     [ -e db.$LIFESIGN_NODE ] && echo TasksCurrent=1 ;;
 start) ./service up db; echo active >state.$LIFESIGN_NODE ;;
 stop) if ./service stop db; then echo inactive; else echo failed; fi >state.$LIFESIGN_NODE ;;
-is-active) state; [ $(state) = active ] || exit 3 ;;
+is-active) state; state | grep -qx active || exit 3 ;;
 esac
 exit 0
 "#;

@@ -23,7 +23,8 @@ pub(crate) fn report(advice: Advice, settings: &Config, file: &Path) -> AdviceRe
             .to_owned(),
         Remedy::MendStop => format!(
             "a service does not stop on {names}: end it by hand, or correct its `stop` and reload \
-             lifesign; the group goes on once that command succeeds"
+             lifesign; the group goes on once that command succeeds, but after an interrupted \
+             start not before `start_timeout` is over"
         ),
         Remedy::MendFence => format!(
             "a group cannot start here until {names} is fenced: repair the fence device; or make \

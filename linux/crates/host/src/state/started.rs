@@ -157,6 +157,12 @@ impl Record {
         self.folder.join(format!("{}.{group}", self.boot))
     }
 
+    /// Returns the directory that must have room for the next write.
+    pub fn place(&self) -> Result<&Path, RecordError> {
+        let parent = self.folder.ancestors().find(|folder| folder.is_dir());
+        Ok(if self.is_there()? { &self.folder } else { parent.unwrap_or(&self.folder) })
+    }
+
     /// Replaces what it has of a group. No crash leaves half a file within one boot, so nothing
     /// waits for a disk.
     pub fn save(&self, group: usize, started: &Started) -> Result<(), RecordError> {
