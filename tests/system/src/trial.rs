@@ -156,9 +156,7 @@ impl Trial {
     /// Starts the daemon of `name` with other settings.
     pub fn start_with(&mut self, name: &str, settings: &Path) {
         if self.cluster.lab_mut().machine(name).first_process().is_none() {
-            // All machines share one kernel, so its boot id does not end the record.
-            let record = format!("{}.started", self.cluster.control(name).display());
-            drop(fs::remove_dir_all(record));
+            self.end_record(name);
         }
         self.cluster.lab_mut().machine(name).boot().expect("a machine");
         self.tell_watchdogs(name);
@@ -188,6 +186,12 @@ impl Trial {
     /// Kills everything on `name` and pulls its cables.
     pub fn crash(&mut self, name: &str) {
         self.cluster.lab_mut().crash(name);
+        self.end_record(name);
+    }
+
+    /// Does what a reboot does to the record of started services: all machines have one boot id.
+    fn end_record(&self, name: &str) {
+        drop(fs::remove_dir_all(format!("{}.started", self.cluster.control(name).display())));
     }
 
     /// Plugs the cables of `name` in and starts its daemon.

@@ -1,6 +1,7 @@
 //! A dongle, whatever comes over its lines.
 
 use lifesign_core::auth::{KEY_LEN, Key, KeyId, Keyring};
+use lifesign_core::dongle::provisioning::{self, Provisioning};
 use lifesign_core::dongle::{
     self, Cause, MAX_MESSAGE_LEN, OPEN, PURPOSE, PortSettings, Reply, Request, SIGNED, Settings,
     Signed,
@@ -283,6 +284,11 @@ impl Seen {
             let message = message.expect("what goes out is whole");
             if dongle::is_dongle_message(message) {
                 assert!(message.len() <= MAX_MESSAGE_LEN);
+                if let Ok(((provisioning::KIND, Provisioning { .. }), _)) =
+                    dongle::decode(message, None)
+                {
+                    continue;
+                }
                 match dongle::decode::<Reply>(message, Some(&self.control)) {
                     Ok((reply, sealed)) => self.hear(&reply, sealed),
                     Err(error) => assert!(self.is_set_anew, "{error:?}: {message:?}"),
