@@ -75,7 +75,9 @@ fn a_daemon_without_its_executor_gives_no_notice_when_a_service_has_to_stop() {
             world.command(0, |node, now| node.handle(Input::SupervisorGone, now));
         }
         [1, 16].into_iter().for_each(|other| world.cut(0, other));
-        world.run_for(Setup::standard(2, 1).authority().as_micros() + MS);
+        // Later the watchdog would end the daemon anyway.
+        let setup = Setup { guard: Guard::Stop, ..Setup::standard(2, 1) };
+        world.run_for(setup.authority().as_micros() + MS);
         assert!(!world.is_running(0), "{}", world.told());
     }
 }
