@@ -110,8 +110,16 @@ impl<E: Driven> Node<E> {
 
     /// Takes in the end of a test, which has no outcome if it could not be run.
     pub fn handle_tested(&mut self, id: Fingerprint, outcome: Option<Outcome>, now: Instant) {
-        self.touch(now);
-        self.rehearsing.schedule.end(id, outcome, self.now);
+        self.begin_input(now);
+        let own = &mut self.rehearsing;
+        let is_routine = outcome.as_ref().is_some_and(|it| own.schedule.is_routine(id, it));
+        let counts = own.schedule.end(id, outcome, self.now);
+        // A review looks at all tests, and there may be thousands: a run of them gets one.
+        let may_go_on = is_routine && counts && !own.is_touched;
+        match may_go_on.then(|| own.schedule.begin_next(Lane::Programs, self.now)).flatten() {
+            Some(order) => self.out.push(crate::effect::Effect::Test(order)),
+            None => own.is_touched = true,
+        }
     }
 
     /// Returns the conditions of this node that have failed a test.

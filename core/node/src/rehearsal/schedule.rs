@@ -222,19 +222,31 @@ impl Schedule {
                 orders.push(Order::Cancel(entry.test.id));
             }
         }
-        for lane in [Lane::Kernel, Lane::Network, Lane::Programs, Lane::Fences] {
-            if self.lane(lane).any(|it| it.is_busy(now)) {
-                continue;
-            }
-            let own = self.entries.iter_mut().filter(|it| it.test.lane() == lane);
-            let due = own.filter(|it| it.may_begin() && now.has_reached(it.due));
-            let Some(entry) = due.min_by_key(|it| it.due) else { continue };
-            let is_requested = core::mem::take(&mut entry.is_requested);
-            entry.run = Some(Run { since: now, context: entry.context, is_requested });
-            entry.expires = entry.expires.min(now + entry.test.timeout);
-            orders.push(Order::Begin(entry.test.id));
-        }
+        let lanes = [Lane::Kernel, Lane::Network, Lane::Programs, Lane::Fences];
+        orders.extend(lanes.into_iter().filter_map(|lane| self.begin_next(lane, now)));
         orders
+    }
+
+    /// Begins the test of a lane that has been due for longest, unless the lane is busy.
+    pub(crate) fn begin_next(&mut self, lane: Lane, now: Instant) -> Option<Order> {
+        if self.lane(lane).any(|it| it.is_busy(now)) {
+            return None;
+        }
+        let own = self.entries.iter_mut().filter(|it| it.test.lane() == lane);
+        let due = own.filter(|it| it.may_begin() && now.has_reached(it.due));
+        let entry = due.min_by_key(|it| it.due)?;
+        let is_requested = core::mem::take(&mut entry.is_requested);
+        entry.run = Some(Run { since: now, context: entry.context, is_requested });
+        entry.expires = entry.expires.min(now + entry.test.timeout);
+        Some(Order::Begin(entry.test.id))
+    }
+
+    /// Returns whether `outcome` is the first one of a test of programs and good, or the same as
+    /// its last one.
+    pub(crate) fn is_routine(&self, id: Fingerprint, outcome: &Outcome) -> bool {
+        self.lane(Lane::Programs).find(|entry| entry.test.id == id).is_some_and(|entry| {
+            entry.last.as_ref().map_or(&Outcome::Holds, |(last, _)| last) == outcome
+        })
     }
 
     /// Takes in the end of a run, which has no outcome if the host could not begin it. Returns
