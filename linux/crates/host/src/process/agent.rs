@@ -50,7 +50,7 @@ use lifesign_node::sweep::Finding;
 use lifesign_os::error_text;
 
 use self::convention::{Convention, Judgement};
-use super::executor::message::Run;
+use super::executor::message::{Run, ServiceName, Ties};
 use crate::config::model::agent::OCF_ROOTS;
 use crate::config::{Config, Group, Service};
 use crate::process::executor::message::{Command, Outcome, invocation};
@@ -193,10 +193,12 @@ pub fn run(
         Some(task) => (promotable::command(service, task, call)?, task.action()),
         None => (command(service, action, call)?, action),
     };
-    Some(Run {
-        command,
+    let name = || ServiceName { group: call.group.to_owned(), service: service.name.clone() };
+    let ties = Ties {
         turn: promotable::turn(service, task, call).filter(|_| action.is_change()),
-    })
+        stops: (action == Action::Stop).then(name),
+    };
+    Some(Run { command, ties })
 }
 
 /// Returns whether `action` has nothing to do: a reservation stays until another node takes it.

@@ -228,8 +228,7 @@ impl Run {
     /// Returns the request to run it, as the executor reads that.
     pub fn packet(self, id: u32) -> Vec<u8> {
         let request = packet(&Request::Run { id, command: self.command });
-        let Some(turn) = self.turn else { return request };
-        postcard::to_extend(&turn, request).unwrap_or_default()
+        postcard::to_extend(&self.ties, request).unwrap_or_default()
     }
 }
 

@@ -78,7 +78,7 @@ impl Readers {
         }
         let (run, ready, (sender, result)) = (run.clone(), Arc::clone(&self.ready), channel());
         thread::Builder::new().name("read".into()).spawn(move || {
-            let _heard = sender.send(Prepared::read(&run.command, run.turn.as_ref()));
+            let _heard = sender.send(Prepared::read(&run.command, run.ties.turn.as_ref()));
             let _woken = ready.write(1);
         })?;
         Ok(result)
@@ -88,6 +88,19 @@ impl Readers {
 impl Attempt {
     pub(super) const fn new(run: Run, now: Instant) -> Self {
         Self { run, asked: now, stage: Stage::Due(now), is_cancelled: false, obstacle: None }
+    }
+
+    pub(super) const fn is_stop(&self) -> bool {
+        self.run.ties.stops.is_some()
+    }
+
+    /// Returns whether it is the stop that `run` asks for.
+    pub(super) fn is_same_stop(&self, run: &Run) -> bool {
+        let is_same = self.run.ties == run.ties;
+        self.is_stop()
+            && !self.is_cancelled
+            && is_same
+            && self.run.command.arguments == run.command.arguments
     }
 
     pub(super) fn cancel(&mut self, now: Instant) {
@@ -143,7 +156,7 @@ impl Attempt {
     }
 
     fn begin(&self, readers: &mut Readers) -> io::Result<Stage> {
-        if self.run.turn.is_none() && self.run.command.secrets.is_empty() {
+        if self.run.ties.turn.is_none() && self.run.command.secrets.is_empty() {
             return self.start(Prepared::read(&self.run.command, None)?);
         }
         readers.read(&self.run).map(Stage::Reading)

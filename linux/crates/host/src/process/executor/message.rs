@@ -53,8 +53,8 @@ pub enum Request {
         /// The command's id.
         id: u32,
     },
-    /// End every command, whoever asked for it: what the supervisor says before it stops services
-    /// that a dead daemon may be starting.
+    /// End every command but the stops of services, whoever asked for it: what the supervisor says
+    /// before it stops services that a dead daemon may be starting.
     CancelAll,
     /// Do what this program does by itself and what may take long, in a thread of its own; answered
     /// by [`Reply::Worked`], in parts.
@@ -93,16 +93,33 @@ pub struct Command {
     pub ends_all: bool,
 }
 
-/// A command, and the turn that it waits for. That follows the [`Request`] in its packet.
+/// A command, and how it stands to other commands.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Run {
     pub command: Command,
+    pub ties: Ties,
+}
+
+/// How a command stands to other commands. This follows the [`Request`] in its packet.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Ties {
+    /// The turn that it waits for.
     pub turn: Option<Turn>,
+    /// The service that it stops. Such a command outlasts its client, and another client that asks
+    /// for the same gets its result: the time for a stop does not allow for two attempts.
+    pub stops: Option<ServiceName>,
+}
+
+/// A service, as the commands of one daemon and its supervisor name it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ServiceName {
+    pub group: String,
+    pub service: String,
 }
 
 impl From<Command> for Run {
     fn from(command: Command) -> Self {
-        Self { command, turn: None }
+        Self { command, ties: Ties::default() }
     }
 }
 

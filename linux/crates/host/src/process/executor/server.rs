@@ -23,11 +23,11 @@ use nix::unistd::Pid;
 
 use super::MESSAGE_LEN_MAX;
 use super::attempt::{Attempt, Ended, Readers};
-use super::message::{Reply, Request, Run};
+use super::message::{Reply, Request, Run, Ties};
 use super::work::{self, Work, Worker};
-use crate::process::process_tracking::Turn;
 
-/// Serves `clients` until all of them have closed their end, ends what still runs, and returns.
+/// Serves `clients` until all of them have closed their end, ends all but the stops of services,
+/// and returns.
 ///
 /// A client that goes away leaves its commands running, each within its own limit, as long as
 /// another client is there.
@@ -176,8 +176,9 @@ impl Server {
                     // What cannot be read is the end, or was not written by our other end; there
                     // is no id to answer to.
                     Ok(packet) => match postcard::take_from_bytes(&packet) {
-                        Ok((request, turn)) => {
-                            self.handle(index, request, postcard::from_bytes(turn).ok(), now);
+                        Ok((request, ties)) => {
+                            let ties = postcard::from_bytes(ties).unwrap_or_default();
+                            self.handle(index, request, ties, now);
                         }
                         Err(_) => self.clients[index].close(),
                     },
@@ -186,11 +187,17 @@ impl Server {
         }
     }
 
-    fn handle(&mut self, client: usize, request: Request, turn: Option<Turn>, now: Instant) {
+    fn handle(&mut self, client: usize, request: Request, ties: Ties, now: Instant) {
         match request {
             Request::Run { id, command } => {
-                let attempt = Attempt::new(Run { command, turn }, now);
-                self.commands.push(Owned { client, id, attempt });
+                let run = Run { command, ties };
+                let mut others = self.commands.iter_mut().filter(|owned| owned.client != client);
+                match others.find(|owned| owned.attempt.is_same_stop(&run)) {
+                    Some(owned) => (owned.client, owned.id) = (client, id),
+                    None => {
+                        self.commands.push(Owned { client, id, attempt: Attempt::new(run, now) })
+                    }
+                }
             }
             Request::Persist { id, path, contents } => self.files.push(client, move |_| {
                 let failure = persist(Path::new(&path), &contents).err().map(|mut text| {
@@ -218,7 +225,7 @@ impl Server {
     }
 
     fn cancel_all(&mut self, now: Instant) {
-        for owned in &mut self.commands {
+        for owned in self.commands.iter_mut().filter(|owned| !owned.attempt.is_stop()) {
             owned.attempt.cancel(now);
         }
     }
