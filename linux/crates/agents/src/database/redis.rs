@@ -2,6 +2,7 @@
 //!
 //! A replica that is attached to nobody replicates from port 0 of its own machine.
 
+mod accepted;
 mod client;
 mod config;
 mod error;
@@ -13,6 +14,7 @@ mod spare;
 mod state;
 mod validation;
 
+use std::path::Path;
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -33,7 +35,7 @@ pub(crate) fn run(operation: Operation, request: &Request) -> Result<Reply, Erro
         }
         Err(error) if operation == Operation::Check => return Ok(Reply::text(error.to_string())),
         Err(error) if operation == Operation::Validate => return validation::judge(Err(error)),
-        read => read?,
+        read => read?.with_running(Path::new(accepted::FOLDER), &request.node),
     };
     let local = || Client::local(&config, request.deadline(90));
     match operation {
@@ -48,9 +50,9 @@ pub(crate) fn run(operation: Operation, request: &Request) -> Result<Reply, Erro
         }
         Operation::Spare => spare::keep(&config)?,
         Operation::Start => server::start(&config, request)?,
-        Operation::Stop => server::stop(&config, request.deadline(75)),
+        Operation::Stop => server::stop(&config, request.deadline(75))?,
         Operation::Promote => promote(&config, &mut local()?)?,
-        Operation::Demote => demote(&config, request),
+        Operation::Demote => demote(&config, request)?,
         Operation::Follow => follow::follow(&config, request)?,
     }
     Ok(Reply::DONE)
@@ -72,9 +74,9 @@ fn monitor(config: &Config, client: Result<Client, Error>, request: &Request) ->
             }
         }
         // Then the start is tried, whose failure is the alert.
-        Err(Error::Foreign { .. }) => Reply::code(ocf::NOT_RUNNING),
         Err(error)
-            if error.is_nobody_there() && !matches!(owner::processes(config), Ok(Some(_))) =>
+            if (error.is_nobody_there() || matches!(error, Error::Foreign { .. }))
+                && matches!(owner::running(config), Ok(None) | Err(Error::Foreign { .. })) =>
         {
             Reply::code(ocf::NOT_RUNNING)
         }
@@ -99,8 +101,7 @@ fn tend(config: &Config, mut client: Client, info: &Info, request: &Request) -> 
     // The field is there only while the setting is in force.
     let needs_replicas = !info.text("min_slaves_good_slaves").is_empty();
     let warning = client.disk_error().or_else(|| needs_replicas.then_some(Error::NeedsReplicas));
-    let is_cut_off = info.text("master_link_status") == "down"
-        && request.holder_address().is_some_and(|ip| info.text("master_host").parse() == Ok(ip));
+    let is_cut_off = request.holder_address().is_some_and(|ip| info.is_cut_off_from(ip));
     let warning = unset.or(warning).or_else(|| is_cut_off.then_some(Error::NotReceiving));
     warning.or_else(|| client.is_spare.then_some(Error::NoConnections))
 }
@@ -120,10 +121,9 @@ fn promote(config: &Config, client: &mut Client) -> Result<(), Error> {
 }
 
 /// Its replicas stay connected, and get what is still on its way.
-fn demote(config: &Config, request: &Request) {
-    if Client::local(config, request.deadline(50)).and_then(|mut it| it.detach()).is_err() {
-        server::stop(config, request.deadline(50));
-    }
+fn demote(config: &Config, request: &Request) -> Result<(), Error> {
+    let detached = Client::local(config, request.deadline(50)).and_then(|mut it| it.detach());
+    detached.map(drop).or_else(|_| server::stop(config, request.deadline(50)))
 }
 
 fn caught_up(config: &Config, client: &mut Client, request: &Request) -> Result<Reply, Error> {

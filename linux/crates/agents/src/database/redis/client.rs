@@ -160,6 +160,11 @@ pub(super) fn read_values(from: &mut impl BufRead) -> io::Result<Result<Vec<Stri
 pub(super) struct Info(pub(super) String);
 
 impl Info {
+    /// Returns whether it is a replica of the machine at `ip`, and receives nothing from there.
+    pub(super) fn is_cut_off_from(&self, ip: IpAddr) -> bool {
+        self.text("master_link_status") == "down" && self.text("master_host").parse() == Ok(ip)
+    }
+
     pub(super) fn text(&self, name: &str) -> &str {
         let mut lines = self.0.lines();
         lines.find_map(|line| line.strip_prefix(name)?.strip_prefix(':')).unwrap_or_default()

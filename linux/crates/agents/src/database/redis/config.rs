@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::{env, fs, io};
 
+use super::accepted::Note;
 use super::{Error, Request};
 
 /// What a package calls its parts.
@@ -43,6 +44,8 @@ pub(super) struct Config {
     secret: Option<String>,
     /// The last arguments of each directive.
     values: BTreeMap<String, String>,
+    /// Where the process is noted that runs with this file.
+    pub(super) note: Option<Note>,
 }
 
 impl Config {
@@ -58,7 +61,14 @@ impl Config {
         let port = port.filter(|port| *port != 0).ok_or_else(|| Error::NoPort(path.clone()))?;
         let secret = env::var(SECRET).ok().map(|it| it.trim_start_matches('\u{feff}').to_owned());
         let user = request.parameter("user").unwrap_or(names.user).to_owned();
-        Ok(Self { names, path, port, user, secret, values })
+        Ok(Self { names, path, port, user, secret, values, note: None })
+    }
+
+    /// Returns it with the port of the Redis that runs, if a note in `folder` names one.
+    pub(super) fn with_running(self, folder: &Path, node: &str) -> Self {
+        let note = Note::new(folder, node, &self.path);
+        let port = note.read().map_or(self.port, |accepted| accepted.port);
+        Self { port, note: Some(note), ..self }
     }
 
     /// Returns the one with this `text`, which it writes into `folder`.

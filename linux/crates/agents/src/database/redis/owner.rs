@@ -9,9 +9,22 @@ use std::path::Path;
 use lifesign_host::process::process_tracking::table::{self, Process};
 use nix::unistd::{User, geteuid};
 
+use super::accepted::{Accepted, Note};
 use super::config::{REDIS, VALKEY};
-use super::{Config, Error, spare};
+use super::{Config, Error};
 use crate::database::listeners::{self, Listener};
+
+/// Returns the configured Redis with its children, even if it no longer listens on the port.
+pub(super) fn running(config: &Config) -> Result<Option<Vec<Process>>, Error> {
+    match accepted(config) {
+        Some(server) => Ok(Some(table::families(|process| *process == server, |_, _| true))),
+        None => processes(config),
+    }
+}
+
+fn accepted(config: &Config) -> Option<Process> {
+    config.note.as_ref().and_then(Note::read).map(|accepted| accepted.server)
+}
 
 /// Returns the configured Redis with its children, or `None` if the port is free. A PID file may be
 /// stale or shared.
@@ -28,11 +41,10 @@ pub(super) fn processes(config: &Config) -> Result<Option<Vec<Process>>, Error> 
             is_redis(process) && listeners::has_open(&process.path(""), listener.inode)
         };
         let family = table::families(is_server, |_, _| true);
-        // The file may have been edited since the start of a Redis that was accepted then.
-        let is_ours = family.first().is_some_and(|server| {
-            is_trusted(listener.user, config) && works_in_dir(server, config)
-                || spare::is_connected(config)
-        });
+        let is_ours = match accepted(config) {
+            Some(server) => family.contains(&server),
+            None => family.first().is_some_and(|server| accept(server, listener, config)),
+        };
         if is_ours || family.is_empty() && is_trusted(listener.user, config) && is_one_hidden() {
             found.get_or_insert_default().extend(family);
         } else if listeners::on_port(config.port).is_ok_and(|now| now.contains(listener)) {
@@ -40,6 +52,15 @@ pub(super) fn processes(config: &Config) -> Result<Option<Vec<Process>>, Error> 
         }
     }
     Ok(found)
+}
+
+/// Returns whether the `server` behind a `listener` fits the file, and notes it if so.
+fn accept(server: &Process, listener: &Listener, config: &Config) -> bool {
+    let fits = is_trusted(listener.user, config) && works_in_dir(server, config);
+    if let Some(note) = config.note.as_ref().filter(|_| fits) {
+        note.write(&Accepted { server: server.clone(), port: config.port });
+    }
+    fits
 }
 
 fn is_redis(process: &Process) -> bool {

@@ -15,7 +15,7 @@ use nix::sys::stat::{Mode, umask};
 
 use super::client::{Client, NOBODY};
 use super::config::quoted;
-use super::owner::processes;
+use super::owner;
 use super::settings::configure;
 use super::{Config, Error, POLL, Request};
 
@@ -26,7 +26,7 @@ const OPENING: Duration = Duration::from_secs(10);
 
 pub(super) fn start(config: &Config, request: &Request) -> Result<(), Error> {
     config.check_access()?;
-    if processes(config)?.is_none() {
+    if owner::running(config)?.is_none() {
         launch(config)?;
     }
     let (deadline, opened) = (request.deadline(90), Instant::now() + OPENING);
@@ -86,8 +86,12 @@ pub(super) fn rejection(config: &Config, said: &str) -> Error {
 }
 
 /// Lets Redis save and end, and kills it at the `deadline`.
-pub(super) fn stop(config: &Config, deadline: Instant) {
-    let Ok(Some(running)) = processes(config) else { return };
+pub(super) fn stop(config: &Config, deadline: Instant) -> Result<(), Error> {
+    let running = match owner::running(config) {
+        Ok(Some(running)) => running,
+        Ok(None) | Err(Error::Foreign { .. }) => return Ok(()),
+        Err(error) => return Err(error),
+    };
     // A signal makes it wait for replicas that lag, and a command needs the right password.
     let _no_answer =
         Client::local(config, deadline).and_then(|mut it| it.call(&["SHUTDOWN", "NOW"]));
@@ -96,4 +100,5 @@ pub(super) fn stop(config: &Config, deadline: Instant) {
         thread::sleep(POLL);
     }
     table::kill(|process| running.contains(process), |_, _| true);
+    Ok(())
 }

@@ -47,17 +47,6 @@ pub(super) fn borrow(config: &Config, limit: Duration) -> io::Result<UnixStream>
     stream.set_read_timeout(Some(limit)).map(|()| stream)
 }
 
-/// Returns whether the connection is there. It ends with the Redis to which it was made.
-pub(super) fn is_connected(config: &Config) -> bool {
-    let Ok(mut stream) = borrow(config, KEEP_ALIVE) else { return false };
-    let sent = stream.write_all(array(&["ECHO", NAME]).as_bytes());
-    match sent.and_then(|()| read_values(&mut BufReader::new(stream))) {
-        Ok(_) => true,
-        // Redis hangs, or another command has the connection.
-        Err(error) => error.kind() == io::ErrorKind::WouldBlock,
-    }
-}
-
 /// Starts the process that keeps the connection, unless it runs.
 pub(super) fn provide(config: &Config, request: &Request) -> io::Result<()> {
     if UnixStream::connect_addr(&address(config)?).is_ok() {

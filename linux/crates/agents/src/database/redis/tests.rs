@@ -57,7 +57,7 @@ fn nothing_but_the_configured_redis_is_sent_the_password_or_stopped() {
     let redis = Running::start();
     let other = format!("{PASSWORD}dir /");
     assert!(matches!(redis.connect(&other), Err(Error::Foreign { .. })));
-    server::stop(&redis.config(&other), Instant::now() + PATIENCE);
+    server::stop(&redis.config(&other), Instant::now() + PATIENCE).unwrap();
     let calls = redis.connect("").unwrap().call(&["INFO", "commandstats"]).unwrap().concat();
     assert!(!calls.contains("cmdstat_auth"), "{calls}");
 
@@ -106,4 +106,28 @@ fn a_replica_counts_only_as_the_one_user_of_its_node() {
         }
         assert_eq!(agent.has_replica_of("beta").unwrap(), counts, "{user}");
     }
+}
+
+#[test]
+fn a_redis_stays_the_configured_one_when_its_port_or_its_folder_is_edited() {
+    let mut redis = Running::start();
+    let config = |more| redis.config(more).with_running(&redis.folder.path, "alpha");
+    let connect = |more| Client::local(&config(more), Instant::now() + PATIENCE);
+    connect("").unwrap();
+    let (edited, request) = ("port 1\ndir /", Request::of(&[]));
+    connect(edited).unwrap();
+    let gone = Err(Error::Foreign { port: redis.port, user: 0 });
+    assert_eq!(monitor(&config(edited), gone, &request).code, ocf::FAILED_PROMOTED);
+    server::stop(&config(edited), Instant::now() + PATIENCE).unwrap();
+    assert_eq!(config(edited).port, 1, "the next one starts by the file");
+    assert!(redis.child.wait().unwrap().success());
+}
+
+#[test]
+fn a_replica_that_receives_nothing_from_the_holder_says_so() {
+    let (redis, silent) = (Running::start(), TcpListener::bind("127.0.0.1:0").unwrap());
+    let (mut agent, holder) = (redis.connect("").unwrap(), silent.local_addr().unwrap());
+    assert!(!agent.info().unwrap().is_cut_off_from(holder.ip()));
+    agent.call(&["REPLICAOF", "127.0.0.1", &holder.port().to_string()]).unwrap();
+    assert!(agent.info().unwrap().is_cut_off_from(holder.ip()));
 }

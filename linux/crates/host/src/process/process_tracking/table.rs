@@ -22,7 +22,7 @@ pub struct Process {
     pub(super) session: u64,
     started: u64,
     /// What all this was read from.
-    pub(super) line: String,
+    pub line: String,
 }
 
 impl PartialEq for Process {
@@ -33,7 +33,7 @@ impl PartialEq for Process {
 
 impl Process {
     /// Reads a line of `/proc/PID/stat`. A zombie without threads is no process any more.
-    pub(super) fn parse(line: &str) -> Option<Self> {
+    pub fn parse(line: &str) -> Option<Self> {
         let (id, rest) = line.split_once(" (")?;
         let (name, rest) = rest.rsplit_once(") ")?;
         // Counted as in proc(5).
