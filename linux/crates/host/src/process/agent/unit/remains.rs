@@ -18,19 +18,23 @@ pub(super) fn rule_out(unit: &str) -> Result<(), Unstopped> {
     let answer =
         child::ask(&[SYSTEMCTL, "show", PROPERTIES, "--", unit], &[], b"", PATIENCE, LONGEST);
     let answer = answer.ok().filter(|answer| answer.status.success());
-    judge(&answer.ok_or(Unstopped::Unanswered)?.text, has_processes)
+    judge(unit, &answer.ok_or(Unstopped::Unanswered)?.text, has_processes)
 }
 
-fn judge(properties: &str, has_processes: impl Fn(&str) -> bool) -> Result<(), Unstopped> {
+fn judge(
+    unit: &str,
+    properties: &str,
+    has_processes: impl Fn(&str) -> bool,
+) -> Result<(), Unstopped> {
     let values = |name: &'static str| {
         properties.lines().filter_map(move |line| line.strip_prefix(name)?.strip_prefix('='))
     };
-    if values("ActiveState").all(|state| state != "failed") {
+    if values("ActiveState").next().is_some_and(|state| state != "failed") {
         return Ok(());
     }
     // "Unknown" is `[not set]`, or the largest number.
     let has_tasks = |count: &str| count.parse::<u32>().is_ok_and(|count| count > 0);
-    if values("TasksCurrent").any(has_tasks) || values("Id").any(has_processes) {
+    if values("TasksCurrent").any(has_tasks) || has_processes(values("Id").next().unwrap_or(unit)) {
         return Err(Unstopped::Processes);
     }
     let has_failed = |command: &str| {
@@ -79,13 +83,14 @@ mod tests {
             ("ActiveState=failed\nId=db.service\nTasksCurrent=[not set]".to_owned(), true),
             (format!("ActiveState=failed\nTasksCurrent={}", u64::MAX), true),
             ("ActiveState=failed\nId=db.service\nTasksCurrent=1".to_owned(), false),
+            ("Id=alive.service".to_owned(), false),
             ("ActiveState=failed\nId=alive.service\nTasksCurrent=[not set]".to_owned(), false),
             (stop("ignore_errors=no ; pid=0 ; code=(null) ; status=0/0"), true),
             (stop("ignore_errors=yes ; pid=7 ; code=exited ; status=1"), true),
             (stop("ignore_errors=no ; pid=7 ; code=exited ; status=1"), false),
             (stop("ignore_errors=no ; pid=7 ; code=killed ; status=15/TERM"), false),
         ] {
-            let judged = judge(&properties, |unit| unit == "alive.service");
+            let judged = judge("db.service", &properties, |unit| unit == "alive.service");
             assert_eq!(judged.is_ok(), is_stopped, "{properties}");
         }
     }
