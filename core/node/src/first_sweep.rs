@@ -79,6 +79,12 @@ impl FirstSweep {
         self.swept.0.extend(part.swept.0);
     }
 
+    /// Takes in that a service is known to have run, and has not stopped.
+    #[cfg(feature = "__internal")]
+    pub fn add_stuck(&mut self, group: GroupId, service: usize) {
+        self.swept.0.push((group, service, Fate::Stuck));
+    }
+
     /// Returns the command that is to run now, until the sweep is over.
     pub fn poll_command(&mut self, now: Instant) -> Option<ServiceCommand> {
         loop {

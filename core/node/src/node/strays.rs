@@ -30,6 +30,8 @@ pub(super) struct Strays {
     pass: Option<Pass>,
     /// The services that could not be stopped. A start of their group does not mend that.
     pub(super) stuck: Vec<usize>,
+    /// Those that were stuck until a monitor failed. That is enough only while they have no guard.
+    doubted: Vec<usize>,
     /// Those that run here in maintenance, while another node holds their group.
     pub(super) doubled: Vec<usize>,
     /// Those whose monitor succeeds whether or not they run.
@@ -53,6 +55,7 @@ impl Strays {
     pub(super) fn forget(&mut self) {
         self.pass.iter_mut().for_each(Pass::clear);
         self.stuck.clear();
+        self.doubted.clear();
         self.doubled.clear();
         self.always_well.clear();
         self.discard_pass();
@@ -78,6 +81,7 @@ impl Strays {
     pub(super) fn take_in(&mut self, service: usize, fate: Option<Fate>) -> bool {
         let was_stuck = self.stuck.contains(&service);
         self.stuck.retain(|other| *other != service);
+        self.doubted.retain(|other| *other != service);
         match fate {
             Some(Fate::Stuck) => self.stuck.push(service),
             Some(Fate::AlwaysWell) => self.always_well.push(service),
@@ -110,6 +114,10 @@ impl<E: Driven> Node<E> {
             }
             strays.due = None;
             return strays.stuck.retain(|_| group.is_ours);
+        }
+        if config.has_exclusive_services() && !strays.doubted.is_empty() {
+            strays.stuck.append(&mut strays.doubted);
+            (strays.debt, self.rehearsing.is_touched) = (Debt::Due, true);
         }
         // A replica is looked after all the time.
         let first = usize::from(config.replica.is_some());
@@ -201,7 +209,11 @@ impl<E: Driven> Node<E> {
             (Some((service, fate)), _) if strays.take_in(service, Some(fate)) => {
                 self.out.tell(News::Swept(id, service, fate));
             }
-            (None, Some(service)) if is_down => _ = strays.take_in(service, None),
+            (None, Some(service)) if is_down => {
+                let has_run = strays.stuck.contains(&service) || strays.doubted.contains(&service);
+                strays.take_in(service, None);
+                strays.doubted.extend((has_run && finding != Finding::Down).then_some(service));
+            }
             _ => {}
         }
         self.continue_sweep(id);

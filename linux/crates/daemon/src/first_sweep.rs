@@ -18,6 +18,7 @@ use lifesign_os::log::{Level, Logger};
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 
 use super::jobs::{Job, Jobs, Work};
+use super::leftovers::Leftover;
 use super::stop_time::longest_end;
 use super::{commands, wording};
 
@@ -28,13 +29,14 @@ struct Part {
 }
 
 /// Asks every service and stops what runs, the groups side by side. This server has used tokens
-/// up to `reserved`.
+/// up to `reserved`, and its record still has the services that are `left`.
 ///
 /// # Errors
 /// In one line, that a service may still run of which others would believe that it does not.
 pub(super) fn sweep(
     (settings, config, me): (&Config, &NodeConfig, NodeId),
     reserved: Token,
+    left: &[Leftover],
     jobs: &mut Jobs,
     logger: &Logger,
 ) -> Result<Swept, String> {
@@ -42,6 +44,7 @@ pub(super) fn sweep(
     let mut sweep = FirstSweep::new(config, me, reserved);
     let part = |sweep| Part { sweep, running: None };
     let mut parts: Vec<Part> = sweep.divided().into_iter().map(part).collect();
+    left.iter().for_each(|leftover| sweep.add_stuck(leftover.group, leftover.service));
     let handle = |part: &mut Part, command: ServiceCommand, finding| {
         if let Some(fate) = part.sweep.handle(finding) {
             let text = wording::swept(&name(command.group, command.service), fate);

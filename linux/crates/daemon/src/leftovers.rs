@@ -4,11 +4,12 @@
 use std::fmt;
 use std::path::PathBuf;
 
+use lifesign_core::group::GroupId;
 use lifesign_core::node::NodeId;
 use lifesign_host::config::Config;
 use lifesign_host::process::executor::Executor;
 use lifesign_host::process::teardown::{self, Unstopped};
-use lifesign_host::state::started::{Found, Record, RecordError, Terms};
+use lifesign_host::state::started::{Found, Record, RecordError, Signpost, Terms};
 use lifesign_os::log::{Level, Logger};
 use lifesign_os::service_manager::Notifier;
 
@@ -37,15 +38,36 @@ impl fmt::Display for Unproved {
 pub(super) struct Tools<'a> {
     pub(super) executor: &'a mut Executor,
     pub(super) logger: &'a Logger,
+    pub(super) manager: Option<&'a mut Notifier>,
 }
 
-/// Stops all that the `record` has. `settings` may know a better way to stop the same program.
+/// A service of the configuration that has no guard, and has not stopped.
+pub(super) struct Leftover {
+    pub(super) group: GroupId,
+    pub(super) service: usize,
+}
+
+/// Stops all that the `record` has, also where it was before.
 pub(super) fn stop(
     record: &Record,
     (settings, me): (&Config, NodeId),
-    Tools { executor, logger }: Tools<'_>,
-    manager: Option<&mut Notifier>,
-) -> Result<(), Unproved> {
+    mut tools: Tools<'_>,
+) -> Result<Vec<Leftover>, Unproved> {
+    let signpost = Signpost::new(&settings.state_dir, &settings.name_of(me));
+    let mut left = Vec::new();
+    for record in signpost.former(record).iter().chain([record]) {
+        left.extend(stop_recorded(record, (settings, me), &mut tools)?);
+    }
+    signpost.point_to(record);
+    Ok(left)
+}
+
+/// `settings` may know a better way to stop the same program.
+fn stop_recorded(
+    record: &Record,
+    (settings, me): (&Config, NodeId),
+    Tools { executor, logger, manager }: &mut Tools<'_>,
+) -> Result<Vec<Leftover>, Unproved> {
     let Found { mut groups, error, had_earlier_boot } = record.load();
     if had_earlier_boot {
         logger.write(Level::Info, format_args!("dropped the started services of an earlier boot"));
@@ -58,17 +80,22 @@ pub(super) fn stop(
         logger
             .write(Level::Warning, format_args!("stops {name}, which an earlier run has started"));
     }
-    if let Some(manager) = manager.filter(|_| !groups.is_empty()) {
+    if let Some(manager) = manager.as_mut().filter(|_| !groups.is_empty()) {
         manager.extend(teardown::longest(&groups));
     }
     let mut unstopped = teardown::stop_all(&groups, &settings.name_of(me), executor, Some(record));
     unstopped.sort_by_key(|service| service.group.terms.is_guarded);
+    let mut left = Vec::new();
     for Unstopped { index, group, service } in unstopped {
+        left.extend(settings.groups().find_map(|(id, present)| {
+            let at = present.services.iter().position(|other| other.name == service.name)?;
+            (present.name == group.terms.name).then_some(Leftover { group: id, service: at })
+        }));
         let service = format!("{}/{}", group.terms.name, service.name);
         if group.terms.is_guarded {
             return Err(Unproved::Unstopped { service, file: record.path(index) });
         }
         logger.write(Level::Warning, format_args!("could not stop {service}"));
     }
-    error.map(Unproved::Unread).map_or(Ok(()), Err)
+    error.map(Unproved::Unread).map_or(Ok(left), Err)
 }

@@ -148,14 +148,14 @@ fn prepare(
     let Sockets { links, control, mut addresses, mut gateway } = sockets;
     drop((executor.supervisor, feeding));
     clean_up(&mut addresses, &mut gateway, &executor.logger)?;
-    let tools = Tools { executor: &mut executor.daemon, logger: &executor.logger };
-    leftovers::stop(&record, (&settings, me), tools, notifier.as_mut()).map_err(refused)?;
+    let (logger, manager) = (&executor.logger, notifier.as_mut());
+    let tools = Tools { executor: &mut executor.daemon, logger, manager };
+    let left = leftovers::stop(&record, (&settings, me), tools).map_err(refused)?;
     let mut jobs = Jobs::new(executor.daemon, executor.process);
     let quorum_disk = QuorumDisk::start([&file, &outset.in_force.file])?;
     let own = node_config::config(&settings, me, options.text.is_none(), quorum_disk.path());
     notifier.iter_mut().for_each(|it| _ = it.extend(first_sweep::longest(&settings)));
-    let swept =
-        first_sweep::sweep((&settings, &own, me), disk.reserved, &mut jobs, &executor.logger);
+    let swept = first_sweep::sweep((&settings, &own, me), disk.reserved, &left, &mut jobs, logger);
     let mut start = with_saved(Start::new(swept.map_err(refused)?), &disk, &outset);
     start.watchdog = watchdog.open(&settings, me);
     let now = clock::now();

@@ -6,6 +6,8 @@
 //! usually in memory: they end with the boot, and a full `state_dir` does not touch them. Their
 //! names have the kernel's boot id, in case they lie on a disk.
 
+mod signpost;
+
 use std::fmt;
 use std::fs::{self, DirBuilder, File};
 use std::io::{self, Write};
@@ -18,11 +20,14 @@ use lifesign_os::persist::with_ending;
 use nix::unistd::geteuid;
 use serde::{Deserialize, Serialize};
 
+pub use self::signpost::Signpost;
 use super::admin;
 use super::tokens::checked;
 use crate::config::{Config, Group, Service};
 
 const HEAD: &str = "lifesign started services, version 1";
+/// How the name of the folder ends.
+const FOLDER: &str = ".started";
 /// How the name of a file ends while it is being written.
 const UNFINISHED: &str = ".new";
 
@@ -149,7 +154,7 @@ impl Record {
     /// # Errors
     /// The kernel does not tell its boot id.
     pub fn new(settings: &Config) -> io::Result<Self> {
-        Ok(Self { folder: with_ending(&settings.control, ".started"), boot: admin::machine()? })
+        Ok(Self { folder: with_ending(&settings.control, FOLDER), boot: admin::machine()? })
     }
 
     /// Returns the file of the group with this number.
