@@ -145,6 +145,8 @@ pub struct Node<E> {
     /// Whether the host says that something is wrong with it.
     is_ailing: bool,
     losses: Losses,
+    /// Whether it has begun with an empty disk, and has yet to learn if its file is the active one.
+    is_file_unconfirmed: bool,
     /// The released groups whose connections have not been ended.
     kept_connections: GroupSet,
     /// When it leaves at the latest, while that waits for a checkpoint.
@@ -159,6 +161,7 @@ impl<E: Driven> Node<E> {
         let running = engine.config().digest;
         let mut node = Self {
             interfaces: Interfaces::new(now + engine.config().timing.settle),
+            is_file_unconfirmed: !engine.member().change.has_memory(),
             engine,
             config: Config::default(),
             out: Effects::default(),

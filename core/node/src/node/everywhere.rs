@@ -2,7 +2,7 @@
 
 use alloc::vec::Vec;
 
-use lifesign_core::group::GroupId;
+use lifesign_core::group::{GroupId, Guard};
 use lifesign_core::time::Instant;
 
 use super::{Group, Node};
@@ -32,14 +32,28 @@ impl<E: Driven> Node<E> {
 
     /// Starts, monitors and stops those services of a group.
     pub(super) fn tend_everywhere(&mut self, id: GroupId) {
+        self.is_file_unconfirmed = self.is_file_unconfirmed && !self.knows_active_settings();
         self.want_everywhere(id);
-        let Some(group) = self.group(id) else { return };
+        // In the active configuration, such a service may be one of a guarded group.
+        let is_guarded = |group: &Group| group.config.guard != Guard::Address;
+        let waits = self.is_file_unconfirmed && self.groups.iter().any(is_guarded);
+        let Some(group) = self.group(id).filter(|_| !waits) else { return };
         let up = || self.groups.iter().filter(|it| it.lifecycle.is_up());
         let is_needed =
             group.everywhere.condemned().any(|name| up().any(|it| it.checks.needs(name)));
         if let Some(group) = self.groups.get_mut(id.index()) {
             group.everywhere.tend(id, !is_needed, &mut self.out, self.now);
         }
+    }
+
+    /// Returns whether a quorum has had time to object to the settings that this node runs with.
+    fn knows_active_settings(&self) -> bool {
+        let (config, member) = (self.engine.config(), self.engine.member());
+        self.now.since(self.started) >= config.timing.dead
+            && config.quorum.is_met_by(member.peers.alive().with(config.me))
+            && !member.change.is_new()
+            && self.engine.settings_in_force().1
+            && self.engine.with_other_bindings().is_empty()
     }
 
     fn want_everywhere(&mut self, id: GroupId) {
