@@ -140,6 +140,9 @@ pub enum Outcome {
     /// A monitor has found an error that a restart on this node would not mend.
     #[cfg(feature = "__internal")]
     HardError,
+    /// A start was ended by somebody else's signal, so it has not said what became of its work.
+    #[cfg(feature = "__internal")]
+    Killed,
 }
 
 impl Outcome {
@@ -148,6 +151,15 @@ impl Outcome {
             #[cfg(feature = "__internal")]
             Self::Degraded => true,
             _ => matches!(self, Self::Good),
+        }
+    }
+
+    /// Returns whether the command has not come to its own end.
+    pub(crate) const fn is_interrupted(self) -> bool {
+        match self {
+            #[cfg(feature = "__internal")]
+            Self::Killed => true,
+            _ => matches!(self, Self::Cancelled),
         }
     }
 

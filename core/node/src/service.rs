@@ -249,7 +249,7 @@ impl Service {
             Action::Monitor if outcome.is_good() => self.unconfirmed = None,
             Action::Start => {
                 self.is_missing = outcome == Outcome::Missing;
-                self.start_until.take_if(|_| outcome != Outcome::Cancelled);
+                self.start_until.take_if(|_| !outcome.is_interrupted());
             }
             Action::Stop => {
                 self.stop_words.clone_from(&said.rest);
@@ -286,7 +286,7 @@ impl Service {
         self.start_until.take_if(|until| since.has_reached(*until));
         self.is_stop_early = self.start_until.is_some();
         if self.is_stop_early {
-            let said = "is repeated until its cancelled start can no longer take effect";
+            let said = "is repeated until its interrupted start can no longer take effect";
             self.state = State::Failed(Action::Stop, said.into());
             self.set_fault(Fault::Failed(Action::Stop), said.into());
         }

@@ -218,6 +218,9 @@ fn judge_service(service: &Service, action: Action, end: End<'_>) -> (Outcome, S
         && service.replica.is_none();
     let outcome = match *end.0 {
         message::Outcome::Cancelled => Outcome::Cancelled,
+        message::Outcome::Signalled(libc::SIGKILL | libc::SIGTERM) if action == Action::Start => {
+            Outcome::Killed
+        }
         message::Outcome::Exited(ocf::DEGRADED) if is_ocf_monitor => Outcome::Degraded,
         message::Outcome::Exited(code) if is_ocf_monitor && ocf::is_hard_error(code) => {
             Outcome::HardError
