@@ -283,8 +283,6 @@ pub struct ReplicaConfig {
     pub lag_limit: Duration,
     /// Whether its agent has the operations `checkpoint` and `discard`.
     pub(crate) has_upkeep: bool,
-    /// Whether its scores have a [timeline](crate::timeline), except from an earlier release.
-    pub(crate) has_timelines: bool,
 }
 
 impl ReplicaConfig {
@@ -292,12 +290,6 @@ impl ReplicaConfig {
     #[cfg(feature = "__internal")]
     pub const fn set_upkeep(&mut self, has_upkeep: bool) {
         self.has_upkeep = has_upkeep;
-    }
-
-    /// Sets whether its scores have a timeline.
-    #[cfg(feature = "__internal")]
-    pub const fn set_timelines(&mut self, has_timelines: bool) {
-        self.has_timelines = has_timelines;
     }
 
     /// Returns whether scores choose among current replicas. Synchronous ones are equally good.

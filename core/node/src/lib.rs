@@ -33,7 +33,6 @@
 //! | [`replica`], [`election`] | what is done with a replica, and which one is promoted |
 //! | [`stamp`], [`succession`] | whether a replica has all data, and for whom its group waits |
 //! | `primary`, [`replication`] | which replicas the holder waits for and stamps |
-//! | `timeline` | which of two forked databases is ahead |
 //! | `lag` | how far a replica is behind for its readers |
 //! | `serial_notes` | which note a frame carries where no network does |
 //! | [`fencing`], [`reset_line`] | by what a server is fenced, and whether that has worked |
@@ -96,10 +95,6 @@ pub mod succession;
 pub mod sweep;
 #[cfg(feature = "__internal")]
 pub mod teardown;
-#[cfg(feature = "__internal")]
-pub mod timeline;
-#[cfg(not(feature = "__internal"))]
-mod timeline;
 pub mod verdict;
 pub mod watchdog;
 pub mod witness_keys;

@@ -5,13 +5,14 @@
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
+use core::cmp::Ordering;
 
 use lifesign_core::engine::Engine;
 use lifesign_core::floor::{GroupName, Mark};
 use lifesign_core::group::Token;
 use lifesign_core::node::{BootId, NodeId};
 use lifesign_core::time::{Duration, Instant};
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Deserializer, Serialize};
 
 use crate::fingerprint::Fingerprint;
 use crate::stamp::Source;
@@ -42,6 +43,13 @@ pub struct Report {
     /// Whether a move is about to begin, so that idle replicas should follow anew.
     pub(crate) wants_proof: bool,
     pub(crate) primary: Option<PrimaryReport>,
+    /// That of its data. Releases up to 0.3.0 end their notes before it, and overlook it.
+    #[serde(skip_serializing_if = "Option::is_none", deserialize_with = "unless_ended")]
+    pub(crate) timeline: Option<u32>,
+}
+
+fn unless_ended<'de, D: Deserializer<'de>>(rest: D) -> Result<Option<u32>, D::Error> {
+    Ok(Option::deserialize(rest).unwrap_or_default())
 }
 
 impl Report {
@@ -52,6 +60,19 @@ impl Report {
 
     pub(crate) fn score(&self) -> Option<u64> {
         self.data.map(|data| data.score)
+    }
+
+    /// Returns whether it has no stamp that a quorum is known to have seen.
+    pub(crate) fn is_founding(&self) -> bool {
+        self.stamp.unwrap_or_default().1 == Source::Founding
+    }
+
+    /// Compares two replicas that no stamp tells apart. A later timeline beats any score: the old
+    /// primary may have written much that nobody has acknowledged.
+    pub(crate) fn compare_timelines(&self, other: &Self) -> Ordering {
+        let both = self.timeline.zip(other.timeline);
+        let both = both.filter(|_| self.is_founding() && other.is_founding());
+        both.map_or(Ordering::Equal, |(own, theirs)| own.cmp(&theirs))
     }
 }
 
@@ -167,5 +188,21 @@ pub(crate) struct Peer<'r> {
 impl<'r> Peer<'r> {
     pub(crate) fn fresh_report(&self) -> Option<&'r Report> {
         self.report.filter(|_| self.is_fresh)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_timeline_follows_all_that_an_earlier_release_reads() {
+        let later = Report { timeline: Some(7), ..Report::default() };
+        let [old, new] = [Report::default(), later].map(|report| {
+            let bytes = postcard::to_extend(&report, Vec::new()).unwrap();
+            assert_eq!(postcard::from_bytes(&bytes), Ok(report));
+            bytes
+        });
+        assert_eq!(new.strip_prefix(&*old), Some(&[1, 7][..]));
     }
 }

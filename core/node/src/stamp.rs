@@ -15,13 +15,22 @@ pub struct Identity {
     pub origin: Option<Fingerprint>,
     /// Whether only the scores of the other current replicas can show that it has all writes.
     pub needs_comparison: bool,
+    /// How often its history has forked, if the database counts that.
+    pub(crate) timeline: Option<u32>,
 }
 
 impl Identity {
     /// Returns one that needs no comparison.
     #[must_use]
     pub const fn new(copy: Fingerprint, origin: Option<Fingerprint>) -> Self {
-        Self { copy, origin, needs_comparison: false }
+        Self { copy, origin, needs_comparison: false, timeline: None }
+    }
+
+    /// Returns it with a timeline.
+    #[cfg(feature = "__internal")]
+    #[must_use]
+    pub const fn on_timeline(self, timeline: Option<u32>) -> Self {
+        Self { timeline, ..self }
     }
 }
 
@@ -36,6 +45,17 @@ pub struct Stamp {
     /// The epoch of the settings. `recover` may leave out the voters that know a higher floor.
     pub(crate) epoch: u32,
     pub(crate) source: Source,
+}
+
+impl Stamp {
+    /// Returns it for later settings. In settings that its server has missed, the data may have
+    /// been served under another name, which has raised no floor under this one. Then the stamp
+    /// gives no right without a comparison.
+    pub(crate) fn carried_to(self, epoch: u32) -> Self {
+        let has_missed = epoch.saturating_sub(self.epoch) > 1;
+        let source = if has_missed { Source::Founding } else { self.source };
+        Self { epoch: epoch.max(self.epoch), source, ..self }
+    }
 }
 
 /// How a replica has come by its stamp; the later, the better among equal scores.

@@ -6,8 +6,6 @@ use lifesign_core::node::{NodeId, NodeSet};
 
 use crate::config::ReplicaConfig;
 use crate::replication::{Data, Peer, Report};
-use crate::stamp::Source;
-use crate::timeline;
 
 /// The score of a database that has only been initialised, at most.
 const BLANK: u64 = 1;
@@ -57,12 +55,12 @@ pub(crate) fn right(
     let data = own.data.ok_or(Bar::Unmeasured)?;
     let reports = || peers.iter().filter_map(|peer| Some((peer.server, peer.report?)));
     let (mark, source) = own.stamp.unwrap_or_default();
-    let is_founded = !is_founding(own) || reports().any(|(_, it)| !is_founding(it));
+    let is_founded = !own.is_founding() || reports().any(|(_, it)| !it.is_founding());
     // The operator has put other data here, and emptied the rest. The past says nothing of that.
     let is_emptied = |peer: &Peer<'_>| peer.report.is_some_and(|report| is_blank(report, config));
     let is_replaced = !data.is_intact && peers.iter().all(is_emptied);
     let is_outdated = |report: &Report| {
-        report.stamp.is_some() && is_founding(report) && (is_founded || is_replaced)
+        report.stamp.is_some() && report.is_founding() && (is_founded || is_replaced)
     };
     let all = || reports().map(|(_, it)| it).chain([own]);
     let floors = all().filter(|report| !is_outdated(report)).map(|report| report.floor);
@@ -72,16 +70,14 @@ pub(crate) fn right(
     let is_eligible = |it: &Report| {
         let is_void = it.data.is_some_and(|data| !data.is_intact)
             && (config.is_synchronous || it.score() < best_stale);
-        it.reaches(floor) && !(is_founded && (is_founding(it) || is_void))
+        it.reaches(floor) && !(is_founded && (it.is_founding() || is_void))
     };
     if !is_eligible(own) {
         return Err(Bar::Stale(servers(peers, |peer| peer.report.is_none_or(is_eligible))));
     } else if is_founded && data.is_intact {
         let mut rivals =
             peers.iter().filter(|it| data.needs_comparison && it.report.is_none_or(is_eligible));
-        return rivals
-            .find_map(|it| objection(it, own, config))
-            .map_or(Ok(Right::Stamp(mark)), Err);
+        return rivals.find_map(|it| objection(it, own)).map_or(Ok(Right::Stamp(mark)), Err);
     }
     // Servers of earlier releases say their scores in the election.
     let silent =
@@ -94,10 +90,10 @@ pub(crate) fn right(
         let theirs = other.data.unwrap_or_default();
         let merit = (theirs.is_intact, other.stamp.unwrap_or_default().1);
         let wins_tie = is_founded && is_eligible(other) && merit > (false, source);
-        let [own_score, their_score] = comparable([data.score, theirs.score], config);
+        let by_score = (theirs.score, wins_tie).cmp(&(data.score, false));
         if data.origin.zip(theirs.origin).is_some_and(|(one, other)| one != other) {
             return Err(Bar::Unrelated(server));
-        } else if (their_score, wins_tie) > (own_score, false) {
+        } else if other.compare_timelines(own).then(by_score).is_gt() {
             let is_settled = !is_renamed || is_eligible(other);
             return Err(if is_settled { Bar::Behind(server) } else { RENAMED });
         }
@@ -110,10 +106,6 @@ pub(crate) fn right(
 
 fn servers(peers: &[Peer<'_>], is_meant: impl Fn(&Peer<'_>) -> bool) -> NodeSet {
     peers.iter().filter(|peer| is_meant(peer)).map(|peer| peer.server).collect()
-}
-
-fn is_founding(report: &Report) -> bool {
-    report.stamp.unwrap_or_default().1 == Source::Founding
 }
 
 fn is_blank(report: &Report, config: &ReplicaConfig) -> bool {
@@ -129,16 +121,11 @@ fn is_unknown(peer: &Peer<'_>, config: &ReplicaConfig, past: Past) -> bool {
     peer.report.is_some_and(|report| is_unaccounted(report) && !is_blank(report, config))
 }
 
-fn comparable(scores: [u64; 2], config: &ReplicaConfig) -> [u64; 2] {
-    if config.has_timelines { timeline::comparable(scores) } else { scores }
-}
-
 /// Compares two replicas that may both be current.
-fn objection(rival: &Peer<'_>, own: &Report, config: &ReplicaConfig) -> Option<Bar> {
+fn objection(rival: &Peer<'_>, own: &Report) -> Option<Bar> {
     let merit = |it: &Report| Some((it.score()?, it.stamp?.1));
-    let Some(((score, source), own)) = rival.fresh_report().and_then(merit).zip(merit(own)) else {
+    let Some((theirs, own)) = rival.fresh_report().and_then(merit).zip(merit(own)) else {
         return Some(Bar::Uncompared(NodeSet::EMPTY.with(rival.server)));
     };
-    let [own_score, score] = comparable([own.0, score], config);
-    ((score, source) > (own_score, own.1)).then_some(Bar::Behind(rival.server))
+    (theirs > own).then_some(Bar::Behind(rival.server))
 }

@@ -4,6 +4,9 @@
 //! no floor, so the first promotion waits for every node. A stamp belongs to the data, though. So
 //! until that promotion each replica reports its former stamp, as one of a founding, with the
 //! former floor. That never gives a right: it only bars those whose data was stale.
+//!
+//! The first mark under a new name lies above all former ones. So if a name returns, its old floor
+//! is below the stamps of the time between, and they count in the same way.
 
 use alloc::vec::Vec;
 
@@ -86,10 +89,11 @@ impl<E: Driven> Node<E> {
         Some(fitting.map(|(name, _)| *name).collect())
     }
 
-    /// Returns what a replica was before, until there is a floor under its present name.
+    /// Returns what a replica was before, until there is a later floor under its present name.
     pub(super) fn former(&self, id: GroupId) -> Option<Former> {
         let (replica, config) = self.replica(id)?;
-        if replica.copy.is_settled || self.engine.floor(id)?.highest() != Mark::default() {
+        let present = self.engine.floor(id)?.highest();
+        if replica.copy.is_settled {
             return None;
         }
         let names = self.fitting_names(id)?;
@@ -98,10 +102,10 @@ impl<E: Driven> Node<E> {
         let floors = self.engine.member().floors().all();
         let saved = floors.iter().find(|(other, _)| *other == name).map(|(_, floor)| *floor);
         let is_same_copy = config.has_copy && replica.copy.identity(&config)?.copy == stamp.copy;
-        Some(Former {
-            stamp,
-            floor: saved.unwrap_or_default().max(stamp.mark),
-            is_doubtful: names.len() > 1 && !is_same_copy,
-        })
+        let is_doubtful = names.len() > 1 && !is_same_copy;
+        let is_own = if config.has_copy { is_same_copy } else { !is_doubtful };
+        let has_returned = is_own && replica.copy.stamp.is_none() && stamp.mark > present;
+        let floor = saved.unwrap_or_default().max(stamp.mark);
+        (present == Mark::default() || has_returned).then_some(Former { stamp, floor, is_doubtful })
     }
 }

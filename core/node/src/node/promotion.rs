@@ -70,7 +70,8 @@ impl<E: Driven> Node<E> {
         let is_late = self.is_late(id, self.engine.group(id)?.reason().1);
         let (right, floor) = (self.right(id), self.engine.floor(id).map(|floor| floor.highest()));
         let stamps = self.peers(id).into_iter().filter_map(|peer| Some(peer.report?.stamp?.0));
-        let (known, token) = (stamps.max(), situation.role.token()?);
+        let former = self.former(id).map(|former| former.floor);
+        let (known, token) = (stamps.max().max(former), situation.role.token()?);
         let replica = self.groups.get_mut(id.index())?.replica.as_mut()?;
         let verdict = match replica.judge(&situation, is_late) {
             Verdict::Wait => return None,

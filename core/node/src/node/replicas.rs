@@ -5,6 +5,7 @@ use alloc::boxed::Box;
 use alloc::vec::Vec;
 
 use lifesign_core::engine::{Engine, FloorInput, Replicated, Right};
+use lifesign_core::floor::Mark;
 use lifesign_core::frame::LinkClass;
 use lifesign_core::group::{GroupId, Token};
 use lifesign_core::node::{NodeId, NodeSet};
@@ -19,7 +20,7 @@ use crate::outlook;
 use crate::replica::task::{Found, Task};
 use crate::replica::{Replica, Situation};
 use crate::replication::{Peer, PrimaryReport, Report, Reports, State};
-use crate::stamp::Source;
+use crate::stamp::{Source, Stamp};
 use crate::standing::{ReplicaRole, Standing};
 use crate::succession::{self, Bar, Past};
 
@@ -150,7 +151,7 @@ impl<E: Driven> Node<E> {
         let Some(replica) = self.replica_mut(id) else { return };
         replica.copy.unstamped = unstamped.or(replica.copy.unstamped);
         if let Some(stamp) = replica.copy.stamp.as_mut().filter(|it| is_valid && it.epoch < epoch) {
-            (stamp.epoch, replica.copy.is_dirty) = (epoch, true);
+            (*stamp, replica.copy.is_dirty) = (stamp.carried_to(epoch), true);
         }
         match word {
             Some((_, mark, own)) if own.is_granted => {
@@ -217,8 +218,10 @@ impl<E: Driven> Node<E> {
             _ => match succession::right(&own, &self.peers(id), &config, past)? {
                 // The first promotion needs no stamp.
                 Right::Founding(_) if is_remote => Err(Bar::Stale(NodeSet::EMPTY)),
-                // No floor under this name is measured against a former stamp.
-                Right::Founding(_) => Ok(Right::Founding(stamp.unwrap_or_default().mark)),
+                // No floor under a new name is measured against a former stamp.
+                Right::Founding(_) if past.floor == Mark::default() => {
+                    Ok(Right::Founding(stamp.unwrap_or_default().mark))
+                }
                 right => Ok(right),
             },
         }
@@ -248,7 +251,9 @@ impl<E: Driven> Node<E> {
     pub(super) fn own_report(&self, id: GroupId) -> Option<Report> {
         let (replica, config) = self.replica(id)?;
         let (former, floor) = (self.former(id), self.engine.floor(id)?.highest());
-        let stamp = replica.copy.stamp.or_else(|| Some(former?.stamp));
+        let epoch = self.engine.settings_in_force().0.epoch;
+        let carried = |it: Stamp| if self.has_void_stamp(id) { it } else { it.carried_to(epoch) };
+        let stamp = replica.copy.stamp.map(carried).or_else(|| Some(former?.stamp));
         Some(Report {
             name: config.floor?,
             floor: former.map_or(floor, |former| former.floor),
@@ -259,6 +264,7 @@ impl<E: Driven> Node<E> {
             is_failing: replica.is_failing() || self.is_overruled(id),
             wants_proof: replica.proof_wanted.is_some(),
             primary: self.primary_report(id),
+            timeline: replica.copy.identity(&config).and_then(|identity| identity.timeline),
         })
     }
 
@@ -310,11 +316,15 @@ impl<E: Driven> Node<E> {
             score: None,
         };
         let needs_score = config.floor.is_some() && config.compares_scores();
+        let is_superseded = |other: &Report| {
+            other.is_founding()
+                && self.own_report(id).is_some_and(|own| other.compare_timelines(&own).is_lt())
+        };
         let of = |server: &NodeId| {
             self.engine.member().peers.session(*server).filter(|_| !self.is_mute(*server))?;
             let report = peers.iter().find(|it| it.server == *server).and_then(|it| it.report);
             let standing = known.iter().find(|it| it.0 == *server).map_or(unknown, |it| it.1);
-            let is_stale = report.is_some_and(|it| !it.reaches(floor));
+            let is_stale = report.is_some_and(|it| !it.reaches(floor) || is_superseded(it));
             let counts = match standing.replica? {
                 ReplicaRole::Unpromoted | ReplicaRole::Starting => !is_stale,
                 // That it does not hold the group is in its frames.

@@ -43,7 +43,7 @@ impl DataCopy {
 
     /// Does the same with another stamp.
     pub(crate) fn data_under(&self, stamp: Option<Stamp>, config: &ReplicaConfig) -> Option<Data> {
-        let Identity { copy, origin, needs_comparison } = self.identity(config)?;
+        let Identity { copy, origin, needs_comparison, .. } = self.identity(config)?;
         let score = if config.has_score { self.score? } else { 0 };
         let is_intact = stamp.is_some_and(|stamp| stamp.copy == copy && score >= stamp.score);
         Some(Data { score, origin, is_intact, needs_comparison })

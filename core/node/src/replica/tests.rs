@@ -20,7 +20,6 @@ const PLAIN: ReplicaConfig = ReplicaConfig {
     probe: INTERVAL,
     lag_limit: INTERVAL,
     has_upkeep: false,
-    has_timelines: false,
 };
 const SCORED: ReplicaConfig = ReplicaConfig { has_score: true, ..PLAIN };
 const IDLE: Situation<'_> = Situation {

@@ -14,7 +14,7 @@ use lifesign_host::config::model::agent::Parameter;
 use lifesign_host::config::model::built_in::{parameter, parameter_of};
 use lifesign_host::config::model::service::floor_name;
 use lifesign_host::process::agent::database_protocol::{
-    ADDRESSES, DISABLED, HOLDER, KEY_FILE, PROGRESS, SERVERS, STATE_DIR,
+    ADDRESSES, DISABLED, HOLDER, KEY_FILE, PROGRESS, SERVERS, STATE_DIR, WANTS_TIMELINE,
 };
 use lifesign_host::state::floors::FloorFiles;
 use lifesign_node::stamp::Stamp;
@@ -76,6 +76,10 @@ impl Request {
     /// Returns whether the daemon says that the group is disabled.
     pub(crate) fn is_disabled(&self) -> bool {
         variable(DISABLED).is_ok()
+    }
+
+    pub(crate) fn wants_timeline(&self) -> bool {
+        variable(WANTS_TIMELINE).is_ok()
     }
 
     /// Returns whether it knows of a living holder.

@@ -199,7 +199,9 @@ fn judge_task(task: Task, (ended, output): End<'_>) -> (Outcome, String) {
             let last = output.trim().lines().last().unwrap_or_default();
             let doubted = last.strip_suffix(database_protocol::NEEDS_COMPARISON);
             let mut words = doubted.unwrap_or(last).split_whitespace().map(|it| fingerprint(&it));
-            let mut identity = words.next().map(|copy| Identity::new(copy, words.next()));
+            let timeline = database_protocol::read_timeline(output);
+            let identity = words.next().map(|copy| Identity::new(copy, words.next()));
+            let mut identity = identity.map(|identity| identity.on_timeline(timeline));
             identity.iter_mut().for_each(|it| it.needs_comparison = doubted.is_some());
             return (identity.map_or(Outcome::Bad, Outcome::Copy), "no id".to_owned());
         }

@@ -8,7 +8,6 @@ use lifesign_core::time::Duration;
 use lifesign_host::config::action::Action;
 use lifesign_host::config::hazard::unguarded_service;
 use lifesign_host::config::health_check::{Check, Probe};
-use lifesign_host::config::model::built_in::BuiltIn;
 use lifesign_host::config::model::fence::KindExt;
 use lifesign_host::config::model::service::floor_name;
 use lifesign_host::config::{Config, Group, Service};
@@ -144,7 +143,6 @@ fn replica(group: &Group, note_interval: Duration) -> Option<ReplicaConfig> {
     config.is_synchronous = replica.wait_for.is_some();
     config.floor = group.has_data().then(|| floor_name(&group.name, &service.name));
     config.set_upkeep(service.database().is_some_and(|(agent, _)| agent.has_upkeep()));
-    config.set_timelines(service.database().is_some_and(|(agent, _)| agent == BuiltIn::Postgres));
     config.least_score = replica.min_score;
     let probe = replica.lag_limit.scaled(1, 5).clamp(LONGEST_PROBE.scaled(1, 10), LONGEST_PROBE);
     (config.monitor_interval, config.probe) = (service.monitor_interval, probe.max(note_interval));

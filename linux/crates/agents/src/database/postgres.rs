@@ -60,7 +60,7 @@ mod warning;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-use lifesign_node::timeline;
+use lifesign_host::process::agent::database_protocol::write_timeline;
 use nix::unistd::geteuid;
 
 use self::data::Control;
@@ -143,15 +143,22 @@ fn carry_out(
             return server::monitor(instance, request);
         }
         Operation::Score => return Ok(Reply::text(score(instance, request)?.to_string())),
-        Operation::Copy => return data::identity(instance).map(Reply::text),
+        Operation::Copy => return copy(instance, request).map(Reply::text),
         Operation::Validate => return validation::validate(instance, request),
         Operation::Check => return check::check(instance, request).map(Reply::text),
     }
     Ok(Reply::DONE)
 }
 
-/// Returns the timeline and the end of the WAL that is on disk. A pristine database beats only
-/// none at all.
+fn copy(instance: &Instance, request: &Request) -> Result<String> {
+    let identity = data::identity(instance)?;
+    if !request.wants_timeline() || data::is_vacant(instance) || data::is_pristine(instance)? {
+        return Ok(identity);
+    }
+    Ok(write_timeline(history::written_timeline(&instance.data)?) + &identity)
+}
+
+/// Returns the end of the WAL that is on disk. A pristine database beats only none at all.
 fn score(instance: &Instance, request: &Request) -> Result<u64> {
     const POSITION: &str = "SELECT CASE WHEN pg_is_in_recovery() \
         THEN greatest(pg_last_wal_receive_lsn(), pg_last_wal_replay_lsn()) \
@@ -161,15 +168,13 @@ fn score(instance: &Instance, request: &Request) -> Result<u64> {
     } else if data::is_pristine(instance)? {
         return Ok(1);
     }
-    let score =
-        |position| Ok(timeline::score(history::written_timeline(&instance.data)?, position));
     if server::await_ready(instance, request.deadline(60))? {
-        return score(Session::local(instance)?.value(POSITION)?);
+        return Session::local(instance)?.value(POSITION);
     }
     // A standby that lacks a full list of running transactions takes no queries, however long it
     // waits. It can be promoted all the same.
     let control = Control::read(instance)?;
-    if control.is_standby() { score(control.position()?) } else { Err(Error::Recovering) }
+    if control.is_standby() { control.position() } else { Err(Error::Recovering) }
 }
 
 /// Returns whether `is_so` has said yes by the deadline.

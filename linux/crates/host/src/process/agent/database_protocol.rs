@@ -19,6 +19,8 @@ pub const HOLDER: &str = "LIFESIGN_HOLDER";
 pub const DISABLED: &str = "LIFESIGN_DISABLED";
 /// Names the file whose first line says how far `follow` has come.
 pub const PROGRESS: &str = "LIFESIGN_PROGRESS";
+/// Is set if the answer to `copy` may begin with a line for the timeline.
+pub const WANTS_TIMELINE: &str = "LIFESIGN_WANTS_TIMELINE";
 
 /// Ends the answer to `copy` if the replica may have missed writes without a trace.
 pub const NEEDS_COMPARISON: &str = " needs-comparison";
@@ -38,6 +40,19 @@ pub fn read_positions(output: &str) -> Option<(u64, u64)> {
     written.parse().ok().zip(replayed.parse().ok())
 }
 
+/// Begins the line with the timeline.
+const TIMELINE: &str = "lifesign-timeline ";
+
+/// Returns that line.
+pub fn write_timeline(timeline: u32) -> String {
+    format!("{TIMELINE}{timeline}\n")
+}
+
+/// Returns the timeline in an answer to `copy`.
+pub fn read_timeline(output: &str) -> Option<u32> {
+    output.lines().find_map(|line| line.strip_prefix(TIMELINE)?.parse().ok())
+}
+
 /// Returns the variables that describe the cluster to the built-in agent of `group`.
 pub fn environment(settings: &Config, group: &Group) -> Vec<(String, String)> {
     let Some((_, Agent { parameters, .. })) = group.promotable().and_then(Service::database) else {
@@ -53,6 +68,7 @@ pub fn environment(settings: &Config, group: &Group) -> Vec<(String, String)> {
         (STATE_DIR.to_owned(), state_dir.display().to_string()),
         (SERVERS.to_owned(), servers.collect::<Vec<_>>().join(" ")),
         (ADDRESSES.to_owned(), addresses.collect::<Vec<_>>().join(" ")),
+        (WANTS_TIMELINE.to_owned(), "1".to_owned()),
         (KEY_FILE.to_owned(), settings.key_file.display().to_string()),
     ]
 }
