@@ -88,6 +88,8 @@ pub struct Database {
     pub is_hung: bool,
     /// Whether `copy` says so.
     pub needs_comparison: bool,
+    /// The timeline that `copy` tells.
+    pub timeline: Option<u32>,
     /// What runs: until when, and the length of the log when it began.
     commands: Vec<(JobId, Command, u64, usize)>,
 }
@@ -173,7 +175,7 @@ impl Database {
             Task::Copy => {
                 let mut identity = Identity::new(self.copy.into(), None);
                 identity.needs_comparison = self.needs_comparison;
-                return Outcome::Copy(identity);
+                return Outcome::Copy(identity.on_timeline(self.timeline));
             }
             _ => self.waits = hosts,
         }

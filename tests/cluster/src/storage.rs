@@ -48,6 +48,8 @@ pub struct Initiator {
     pub is_refused: bool,
     /// Whether it tries to reset others before it takes the disk from them, from its next start on.
     pub has_power_fence: bool,
+    /// Whether its storage fences were taken out of the settings.
+    pub has_power_fence_alone: bool,
 }
 
 impl Initiator {

@@ -144,6 +144,34 @@ fn a_server_that_has_left_is_removed_only_while_another_holds_its_groups() {
     assert!(is_removed(world), "{}", world.told());
 }
 
+#[test]
+fn a_fence_counts_for_a_removal_only_until_the_group_is_let_go() {
+    for is_let_go in [false, true] {
+        let world = &mut with_a_holder_that_had_left();
+        expect(world, Some(0));
+        world.initiator(0).is_refused = true;
+        if is_let_go {
+            let disable = AdminCommand::Disable;
+            world.hosts[0].order(|node, id, now| node.order_cluster(&disable(id), now).unwrap());
+            expect(world, None);
+        }
+        world.hosts[0].apply(ONE);
+        live(world, 600);
+        let nodes = world.hosts[0].node().unwrap().engine().config().quorum.nodes();
+        assert_eq!(nodes.len(), if is_let_go { 2 } else { 1 }, "{}", world.told());
+    }
+}
+
+#[test]
+fn a_leave_message_does_not_become_proof_when_storage_fences_are_given_up() {
+    let world = &mut with_a_holder_that_had_left();
+    let initiator = world.initiator(0);
+    (initiator.has_power_fence, initiator.has_power_fence_alone) = (true, true);
+    world.hosts[0].reconfigure();
+    world.shared.as_mut().unwrap().registered[0] = true;
+    expect(world, Some(0));
+}
+
 /// The first server claims both groups, and has a quorum for the second alone.
 #[test]
 fn a_fence_does_not_count_for_a_claim_that_had_no_quorum() {

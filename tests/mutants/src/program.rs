@@ -36,6 +36,7 @@ pub(crate) const PROGRAMS: &[Program] = &[
         &["core/", "firmware/", "linux/crates/host/"],
     ),
     // A search among these would take hours. They judge the mutants that name them.
+    program("linux/dongle/", "-p lifesign --test dongle", &[]),
     program("linux/executor/", "-p lifesign --test executor", &[]),
     program("system/all/", "-p lifesign-system-tests --test all", &[]),
 ];
@@ -44,7 +45,8 @@ pub(crate) const PROGRAMS: &[Program] = &[
 pub(crate) const ALL_TARGETS: [&str; 2] = [
     "--lib --test all -p lifesign-core -p lifesign-node -p lifesign-agents -p lifesign-control \
      -p lifesign-daemon -p lifesign-host -p lifesign-tools -p lifesign-net -p lifesign-tests \
-     -p lifesign-os -p lifesign-cluster-tests -p lifesign-system-tests -p lifesign --test executor",
+     -p lifesign-os -p lifesign-cluster-tests -p lifesign-system-tests -p lifesign --test executor \
+     --test dongle",
     "--manifest-path firmware/Cargo.toml --lib --test stories",
 ];
 

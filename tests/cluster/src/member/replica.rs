@@ -48,7 +48,8 @@ impl Member {
         self.reconfigure();
     }
 
-    fn reconfigure(&mut self) {
+    /// Has the running node take up what was changed of this member.
+    pub fn reconfigure(&mut self) {
         let Some(config) = self.server().map(|it| it.config.clone()) else { return };
         let input = Input::Config(self.node_config(&config));
         self.server().into_iter().for_each(|server| server.later(0, input.clone()));

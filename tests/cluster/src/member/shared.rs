@@ -15,7 +15,7 @@ use crate::texts::host_of;
 impl Member {
     /// Makes the fences of all servers storage fences, if there is a disk.
     pub(super) fn with_storage_fences(&self, mut config: Config) -> Config {
-        if let Some(initiator) = &self.initiator {
+        if let Some(initiator) = self.initiator.as_ref().filter(|it| !it.has_power_fence_alone) {
             config.retry = Duration::from_millis(10);
             for fence in &mut config.fences {
                 (fence.devices[0].manner, fence.storage) = (FenceMethod::Off, vec![0]);

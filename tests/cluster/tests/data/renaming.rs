@@ -5,7 +5,7 @@ use lifesign_cluster_tests::database::Mode;
 use lifesign_node::succession::Bar;
 
 use super::{DB, LONG, MODES, expect, live, pair};
-use crate::changes::FOR_EVER;
+use crate::changes::{FOR_EVER, LONGER_PROMISES, TWO_AND_WITNESS, reload_all};
 
 /// Returns a pair that is switched off. The first node is stale, and does not know that; it has
 /// `surplus` more writes than the second, or is behind it.
@@ -104,5 +104,62 @@ fn a_restore_is_served_under_a_new_name_even_on_the_stale_node() {
         expect(world, Some(0));
         live(world, LONG);
         (0..2).for_each(|host| world.restart(host, FOR_EVER));
+    }
+}
+
+/// Switches both nodes off at once, and starts them with other names.
+fn restart_as(world: &mut World, name: u32) {
+    (0..2).for_each(|host| world.restart(host, FOR_EVER));
+    start_as(world, name);
+}
+
+#[test]
+fn a_former_name_can_return() {
+    for mode in MODES {
+        let world = &mut diverged(mode, None);
+        for name in [8, 7, 8, 7] {
+            restart_as(world, name);
+            live(world, LONG);
+            let holder = world.answering(0).pop().expect("a primary");
+            world.restart(holder, FOR_EVER);
+            expect(world, Some(1 - holder));
+        }
+    }
+}
+
+#[test]
+fn a_node_that_has_missed_the_name_in_between_is_stale() {
+    for mode in MODES {
+        let world = &mut pair(mode);
+        (0..2).for_each(|host| world.restart(host, FOR_EVER));
+        world.hosts[1].rename_database(8);
+        world.hosts[1].repair(0);
+        live(world, LONG);
+        reload_all(world, LONGER_PROMISES);
+        live(world, LONG);
+        world.hosts[1].order(|node, id, now| node.order_lossy_takeover(id, now)).unwrap().unwrap();
+        expect(world, Some(1));
+        reload_all(world, TWO_AND_WITNESS);
+        expect(world, Some(1));
+        assert_eq!(world.latest.epoch, 2);
+        world.restart(1, FOR_EVER);
+        world.hosts[0].repair(0);
+        live(world, LONG);
+        expect(world, None);
+        start_as(world, 7);
+        expect(world, Some(1));
+    }
+}
+
+#[test]
+fn a_later_timeline_wins_however_much_the_old_primary_has_written() {
+    for are_stamps_lost in [false, true] {
+        let world = &mut diverged(Mode::Synchronous, Some(9));
+        for (host, timeline) in world.hosts.iter_mut().zip([1, 2]) {
+            host.database.timeline = Some(timeline);
+            host.disk.stamps.retain(|_| !are_stamps_lost);
+        }
+        start_as(world, 8);
+        expect(world, Some(1));
     }
 }

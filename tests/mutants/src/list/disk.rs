@@ -248,4 +248,22 @@ pub(super) const MUTANTS: &[Mutant] = &[
             replace: "true || self.group(group)",
         }],
     ),
+    caught(
+        "storage-fence-outlasts-the-group",
+        "For a change of the settings, a storage fence counts until the group is let go.",
+        &[Change {
+            file: "core/node/src/node/steps.rs",
+            find: "role == Role::Idle && reason != Reason::Settings",
+            replace: "role == Role::Idle && false",
+        }],
+    ),
+    caught(
+        "leave-message-outlasts-storage-fences",
+        "What was learnt with storage fences is no proof without them.",
+        &[Change {
+            file: "core/src/engine/storage_fences.rs",
+            find: "if had_them && !has_storage_fences &&",
+            replace: "if false && had_them &&",
+        }],
+    ),
 ];

@@ -183,4 +183,13 @@ pub(super) const MUTANTS: &[Mutant] = &[
             replace: ".is_none_or(|(sent, since)| sent < since) && false",
         }],
     ),
+    caught(
+        "recovery-forgets-tokens",
+        "After a recovery, tokens go on from the time of day.",
+        &[Change {
+            file: "linux/crates/daemon/src/recovery.rs",
+            find: "clock::wall_us() / 1_000_000",
+            replace: "clock::wall_us() % 1_000_000",
+        }],
+    ),
 ];

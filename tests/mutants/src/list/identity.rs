@@ -44,9 +44,9 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "older-timeline-preferred",
         "A later timeline beats any position.",
         &[Change {
-            file: "core/node/src/timeline.rs",
-            find: "timeline << POSITION_BITS",
-            replace: "timeline >> POSITION_BITS",
+            file: "core/node/src/replication.rs",
+            find: "own.cmp(&theirs)",
+            replace: "theirs.cmp(&own)",
         }],
     ),
     caught(
@@ -209,6 +209,60 @@ pub(super) const MUTANTS: &[Mutant] = &[
             file: "linux/crates/tools/src/check/secrets.rs",
             find: "file.mode() & readers != 0",
             replace: "file.mode() & readers == 1",
+        }],
+    ),
+    caught(
+        "stamp-outlasts-missed-settings",
+        "A stamp gives no right after settings that its node has missed.",
+        &[Change {
+            file: "core/node/src/stamp.rs",
+            find: "if has_missed {",
+            replace: "if has_missed && false {",
+        }],
+    ),
+    caught(
+        "returned-name-hides-later-stamps",
+        "Under a name that returns, the stamps of the time between count.",
+        &[Change {
+            file: "core/node/src/node/former_stamps.rs",
+            find: "|| has_returned)",
+            replace: "|| has_returned && false)",
+        }],
+    ),
+    caught(
+        "edited-port-is-another-redis",
+        "A Redis that runs keeps its port, whatever its file says.",
+        &[Change {
+            file: "linux/crates/agents/src/database/redis/config.rs",
+            find: "|accepted| accepted.port",
+            replace: "|_| self.port",
+        }],
+    ),
+    caught(
+        "cut-off-redis-is-silent",
+        "A replica of Redis that receives nothing says so.",
+        &[Change {
+            file: "linux/crates/agents/src/database/redis/client.rs",
+            find: "== \"down\" &&",
+            replace: "== \"up\" &&",
+        }],
+    ),
+    caught(
+        "cut-off-standby-is-silent",
+        "So does one of PostgreSQL.",
+        &[Change {
+            file: "linux/crates/agents/src/database/postgres/health.rs",
+            find: ".then_some(Warning::NotReceiving)",
+            replace: ".then_some(Warning::NotReceiving).filter(|_| false)",
+        }],
+    ),
+    caught(
+        "void-test-kept",
+        "A daemon forgets the test of a line whose end is another one.",
+        &[Change {
+            file: "linux/crates/daemon/src/wiring.rs",
+            find: "wiring.void.insert(target);",
+            replace: "wiring.void.remove(target);",
         }],
     ),
 ];

@@ -228,4 +228,76 @@ pub(super) const MUTANTS: &[Mutant] = &[
             replace: "let device = watchdog.device(me)?.to_owned();\n    settings.groups.iter().find(|group| group.watchdog)?;",
         }],
     ),
+    caught(
+        "stop-cancelled-with-its-daemon",
+        "A stop outlasts the daemon that has begun it.",
+        &[Change {
+            file: "linux/crates/host/src/process/executor/server.rs",
+            find: ".filter(|owned| !owned.attempt.is_stop())",
+            replace: "",
+        }],
+    ),
+    caught(
+        "stop-begun-twice",
+        "The supervisor takes that stop over.",
+        &[Change {
+            file: "linux/crates/host/src/process/executor/server.rs",
+            find: "owned.attempt.is_same_stop(&run)",
+            replace: "owned.attempt.is_same_stop(&run) && false",
+        }],
+    ),
+    caught(
+        "killed-start-is-over",
+        "A start that somebody else has killed may take effect too.",
+        &[Change {
+            file: "core/node/src/input.rs",
+            find: "Self::Killed => true,",
+            replace: "Self::Killed => false,",
+        }],
+    ),
+    caught(
+        "record-lost-with-its-socket",
+        "The record is found after `control` has changed.",
+        &[Change {
+            file: "linux/crates/daemon/src/leftovers.rs",
+            find: "signpost.former(record).iter()",
+            replace: "signpost.former(record).iter().take(0)",
+        }],
+    ),
+    caught(
+        "doubt-outlasts-a-new-guard",
+        "A failing monitor no longer clears a stuck service once that has a guard.",
+        &[Change {
+            file: "core/node/src/node/strays.rs",
+            find: "has_run && finding != Finding::Down",
+            replace: "has_run && finding == Finding::Down",
+        }],
+    ),
+    caught(
+        "leftover-untold",
+        "A daemon knows what it could not stop at its start.",
+        &[Change {
+            file: "linux/crates/daemon/src/first_sweep.rs",
+            find: "left.iter().for_each(",
+            replace: "left.iter().take(0).for_each(",
+        }],
+    ),
+    caught(
+        "everywhere-by-an-unconfirmed-file",
+        "A node without state starts nothing on every node before it knows the active settings.",
+        &[Change {
+            file: "core/node/src/node/everywhere.rs",
+            find: ".filter(|_| !waits)",
+            replace: "",
+        }],
+    ),
+    caught(
+        "untold-unit-state-is-stopped",
+        "A unit whose state is not told may have failed.",
+        &[Change {
+            file: "linux/crates/host/src/process/agent/unit/remains.rs",
+            find: ".next().is_some_and(|state|",
+            replace: ".next().is_none_or(|state|",
+        }],
+    ),
 ];

@@ -31,7 +31,7 @@ esac
 exit 0
 "#;
 
-fn tables() -> String {
+fn tables(services: usize, checks: usize) -> String {
     let mut text = String::new();
     for group in 0..GROUPS {
         if group > 0 {
@@ -40,14 +40,14 @@ fn tables() -> String {
             let all: Vec<_> = (1..=count).map(|at| format!("10.80.{group}.{at}/16@eth0")).collect();
             let _ = writeln!(text, "[[group]]\nname = 'g{group}'\naddresses = {all:?}");
         }
-        for check in 0..CHECKS {
+        for check in 0..checks {
             let _ = writeln!(
                 text,
                 "[[group.ready]]\ncommand = ['DIRECTORY/s', '{check}']\ninterval = '20s'\n\
                  timeout = '60s'\nweight = 1\nfall = 1"
             );
         }
-        for service in 0..SERVICES {
+        for service in 0..services {
             let _ = writeln!(
                 text,
                 "[[group.service]]\nname = 's{service}'\nstart = ['DIRECTORY/s']\n\
@@ -73,14 +73,16 @@ fn lines(trial: &Trial, file: &str) -> usize {
 
 fn with(nodes: &[&'static str], body: impl FnOnce(&mut Trial)) {
     let spans = "heartbeat = '500ms'\ndead = '8s'\npromise = '10s'\nsettle = '20s'\n";
-    let setup = if nodes.len() == 2 { Setup::pair() } else { Setup::of(nodes) };
+    // All nodes share the processors of this machine, and each tests all programs for itself.
+    let (setup, share) = if nodes.len() == 2 { (Setup::pair(), 1) } else { (Setup::of(nodes), 16) };
+    let (services, checks) = (SERVICES / share, CHECKS / share);
     let setup = setup.with_spans(spans).with_longest_promise("60s").with_guard("stop");
-    trial::run(PROGRAM, setup.with_services(&tables()), |trial| {
+    trial::run(PROGRAM, setup.with_services(&tables(services, checks)), |trial| {
         trial.write_script("s", SCRIPT);
         fs::create_dir(trial.cluster().directory().join("runs")).unwrap();
         trial.start_all();
         wait("all is well", || nodes.iter().all(|name| trial.is_good(name)));
-        assert_eq!(lines(trial, "starts"), GROUPS * SERVICES, "none was restarted");
+        assert_eq!(lines(trial, "starts"), GROUPS * services, "none was restarted");
         body(trial);
         assert!(!trial.cluster().directory().join("twice").exists());
     });
@@ -105,5 +107,18 @@ fn the_status_answers_while_everything_fails() {
             assert!(!trial.status("alpha").is_null() && !trial.status("beta").is_null());
             alerts.iter().filter(|alert| alert.subject.starts_with('g')).count() >= GROUPS
         });
+    });
+}
+
+#[test]
+fn sixteen_nodes_serve_all_groups_after_the_holder_has_crashed() {
+    let nodes = [
+        "alpha", "beta", "n3", "n4", "n5", "n6", "n7", "n8", "n9", "n10", "n11", "n12", "n13",
+        "n14", "n15", "n16",
+    ];
+    with(&nodes, |trial| {
+        let starts = lines(trial, "starts");
+        trial.lab().set_cables("alpha", false);
+        wait("others have started all", || lines(trial, "starts") == 2 * starts);
     });
 }

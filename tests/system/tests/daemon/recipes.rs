@@ -257,6 +257,8 @@ fn the_survivor_of_a_lost_site_serves_and_the_site_comes_back() {
         let recipes = blocks(RECOVERY, "Lose a site");
         assert!(play(trial, recipes[0]).contains("`lifesign recover beta quorum`"));
         trial.await_holder("alpha");
+        let token = trial.status("alpha")["groups"][0]["token"].as_u64().unwrap();
+        assert!(token > 1_000_000, "the lost site may have counted on from {token}");
         trial.stop("alpha");
         start(trial, "alpha");
         trial.await_holder("alpha");

@@ -2,12 +2,13 @@
 
 use std::fs;
 use std::path::PathBuf;
-use std::process::Command;
+use std::process::{Child, Command};
 
 use lifesign::lab::watchdog::Kind;
 use lifesign_control::report::AlertKind;
 use lifesign_system_tests::trial::{self, Setup, Trial};
-use nix::sys::signal::Signal;
+use nix::sys::signal::{Signal, kill};
+use nix::unistd::Pid;
 
 use crate::PROGRAM;
 
@@ -23,7 +24,7 @@ start) [ -e delegates.$LIFESIGN_NODE ] || exec "$0" up $2
     : >delegated; setsid -w "$0" late $2 & wait ;;
 late) while [ -e delegates.$LIFESIGN_NODE ]; do sleep 0.05; done; "$0" up $2 ;;
 up) : >$me; if [ -e $2.alpha ] && [ -e $2.beta ]; then echo $me >>twice; fi ;;
-stop) [ -e $me ] || exit 0; [ -e hangs ] && exit 1
+stop) [ -e $me ] || exit 0; [ -e hangs ] && exit 1; echo >>stops
     while [ -e $2.waits ] && [ -e "$(cat $2.waits)" ]; do sleep 0.05; done; rm $me ;;
 monitor) [ -e $me ] && ! [ -e hangs ] ;;
 esac
@@ -115,6 +116,22 @@ fn what_was_started_is_stopped_whatever_the_file_says_by_then() {
 }
 
 #[test]
+fn the_record_is_found_after_the_control_socket_has_moved() {
+    served(pair("fence", ""), |trial| {
+        change(trial, &[["', 'db']", "', 'successor']"]]);
+        trial.kill_all("alpha");
+        let moved = "#!/bin/bash\nexec \"${@/%.control/.moved}\"\n";
+        trial.write_script("moved", moved);
+        let moved = path(trial, "moved");
+        trial.cluster_mut().set_wrapper(&moved);
+        trial.await_that("all have ended", |trial| !trial.cluster().is_running("alpha"));
+        trial.start("alpha");
+        trial.await_that("it has stopped", |trial| !exists(trial, "db.alpha"));
+        assert!(exists(trial, "alpha.moved"));
+    });
+}
+
+#[test]
 fn a_damaged_record_is_not_taken_for_an_empty_one() {
     served(pair("fence", ""), |trial| {
         trial.kill_all("alpha");
@@ -165,6 +182,42 @@ fn a_guard_that_is_set_later_covers_what_was_started_before() {
 }
 
 #[test]
+fn a_guard_that_is_set_after_a_restart_covers_what_has_not_stopped() {
+    served(pair("address", "monitor_interval = '500ms'\n"), |trial| {
+        let is_stray = |trial: &Trial| trial.alert_says("alpha", AlertKind::ServiceStray, "www/db");
+        trial.kill_all("alpha");
+        let hangs = SCRIPT.replace("-e hangs", "-e hangs.$LIFESIGN_NODE");
+        trial.write_script("service", &hangs.replace("echo $me >>twice", ":"));
+        trial.write("hangs.alpha", "");
+        trial.await_holder("beta");
+        trial.start_again("alpha");
+        trial.await_that("its monitor is believed", |it| it.is_complete("alpha") && !is_stray(it));
+        change(trial, &[["guard = \"address\"", "guard = \"stop\""]]);
+        reload_both(trial);
+        trial.await_that("it is shown", is_stray);
+        remove(trial, "hangs.alpha");
+        trial.await_that("it is stopped", |trial| !exists(trial, "db.alpha"));
+    });
+}
+
+#[test]
+fn the_supervisor_goes_on_with_a_stop_that_has_begun() {
+    served(pair("stop", ""), |trial| {
+        trial.write("db.waits", "busy");
+        trial.write("busy", "");
+        trial.lab().set_cables("alpha", false);
+        let stops = |trial: &Trial| fs::read(path(trial, "stops")).unwrap_or_default().len();
+        trial.await_that("the stop has begun", |trial| stops(trial) > 0);
+        trial.kill("alpha");
+        trial.expect_throughout(700, "it is not begun again", |trial| stops(trial) == 1);
+        remove(trial, "busy");
+        let has_left = |trial: &Trial| trial.cluster().journal("alpha").contains("leave message");
+        trial.await_that("the supervisor is done", has_left);
+        assert!(stops(trial) == 1 && !exists(trial, "db.alpha"));
+    });
+}
+
+#[test]
 fn the_supervisor_stops_groups_side_by_side() {
     let setup = pair("stop", "").with_group("mail", &["alpha", "beta"]);
     served(setup.with_table("www", "stop", &service("web")), |trial| {
@@ -179,14 +232,35 @@ fn the_supervisor_stops_groups_side_by_side() {
     });
 }
 
+/// Has beta take the group over, up to a start that waits for another program.
+fn begin_delegated_start(trial: &Trial) -> Child {
+    trial.write("delegates.beta", "");
+    let mut takeover = Command::new(PROGRAM);
+    takeover.args(["takeover", "www", "--control"]).arg(trial.cluster().control("beta"));
+    let takeover = takeover.spawn().unwrap();
+    trial.await_that("the start has begun", |trial| exists(trial, "delegated"));
+    takeover
+}
+
+#[test]
+fn a_start_that_somebody_else_has_killed_may_go_on_too() {
+    served(pair("stop", "start_timeout = '8s'\n"), |trial| {
+        let mut takeover = begin_delegated_start(trial);
+        let all = trial.cluster_mut().lab_mut().machine("beta").process_ids().unwrap();
+        let words = |id: &i32| fs::read_to_string(format!("/proc/{id}/cmdline"));
+        let start = all.into_iter().find(|id| words(id).is_ok_and(|it| it.contains("\0start\0")));
+        kill(Pid::from_raw(start.unwrap()), Signal::SIGKILL).unwrap();
+        trial.expect_throughout(2000, "alpha waits", |trial| !exists(trial, "db.alpha"));
+        remove(trial, "delegates.beta");
+        trial.await_that("it is back", |trial| exists(trial, "db.alpha"));
+        takeover.wait().unwrap();
+    });
+}
+
 #[test]
 fn a_killed_daemon_has_not_left_while_its_start_may_go_on() {
     served(pair("fence", "start_timeout = '8s'\n"), |trial| {
-        trial.write("delegates.beta", "");
-        let mut takeover = Command::new(PROGRAM);
-        takeover.args(["takeover", "www", "--control"]).arg(trial.cluster().control("beta"));
-        let mut takeover = takeover.spawn().unwrap();
-        trial.await_that("the start has begun", |trial| exists(trial, "delegated"));
+        let mut takeover = begin_delegated_start(trial);
         trial.kill("beta");
         takeover.wait().unwrap();
         trial.expect_throughout(2000, "alpha waits", |trial| !exists(trial, "db.alpha"));
@@ -252,6 +326,10 @@ fn one_file_does_not_start_a_guarded_service_on_every_node() {
         trial.start_with("beta", &own);
         trial.await_running("beta");
         trial.expect_throughout(1000, "it still waits", |trial| !exists(trial, "db.beta"));
+        trial.stop("beta");
+        fs::remove_dir_all(path(trial, "beta")).unwrap();
+        trial.start_with("beta", &own);
+        trial.expect_throughout(5000, "it waits without its state", |it| !exists(it, "db.beta"));
     });
 }
 

@@ -2,6 +2,7 @@
 
 use std::fs;
 
+use lifesign_host::process::agent::database_protocol::{WANTS_TIMELINE, read_timeline};
 use lifesign_system_tests::postgres::{Site, TABLE};
 use nix::mount::{MntFlags, MsFlags, mount, umount2};
 use nix::sys::signal::Signal;
@@ -706,7 +707,7 @@ fn another_program_on_the_port_or_at_the_socket_is_named_and_not_spoken_to() {
 }
 
 #[test]
-fn a_later_timeline_has_the_larger_score_however_much_the_old_primary_has_written() {
+fn the_daemon_is_told_the_timeline_beside_the_score() {
     installed(2, |site| {
         begin(site);
         run(site, "beta", "follow");
@@ -714,8 +715,26 @@ fn a_later_timeline_has_the_larger_score_however_much_the_old_primary_has_writte
         site.sql("alpha", "INSERT INTO rows SELECT generate_series(1, 100000)");
         let [old, new] = ["alpha", "beta"].map(|node| {
             run(site, node, "demote");
-            run(site, node, "score").parse::<u64>().unwrap()
+            let copy = format!("LIFESIGN_NODE={node} {PROGRAM:?} replica postgres copy");
+            let said = site.shell(node, &format!("{WANTS_TIMELINE}=1 {copy}"));
+            assert_eq!(said.lines().last().unwrap(), run(site, node, "copy"));
+            [read_timeline(&said).unwrap().into(), run(site, node, "score").parse::<u64>().unwrap()]
         });
-        assert!(old < new, "{old} {new}");
+        assert!(old < new && old[1] > new[1], "{old:?} {new:?}");
+    });
+}
+
+#[test]
+fn a_replica_that_receives_nothing_from_the_holder_says_so() {
+    installed(2, |site| {
+        let monitor = format!(
+            "set +e; LIFESIGN_NODE=beta LIFESIGN_HOLDER=alpha LIFESIGN_SERVERS=alpha=10.77.0.1 \
+             {PROGRAM:?} replica postgres monitor >/dev/null; echo $?"
+        );
+        begin(site);
+        run(site, "beta", "follow");
+        assert_eq!(site.shell("beta", &monitor), "0");
+        run(site, "alpha", "stop");
+        assert_eq!(site.shell("beta", &monitor), "190");
     });
 }
