@@ -39,8 +39,8 @@ impl Daemon {
     /// Has what has changed recorded, and goes on with the starts that have waited for that.
     pub(super) fn tend_record(&mut self) {
         self.groups.save_records(&mut self.jobs, self.node.now);
-        while let Some((HeldStart { id, job, .. }, refusal)) = self.groups.poll_start(self.node.now)
-        {
+        while let Some((held, refusal)) = self.groups.poll_start(self.node.now) {
+            let (id, job) = (held.id, held.job_at(self.node.now));
             match refusal.map(|why| format!("is not run, since it cannot be recorded: {why}")) {
                 Some(why) => self.end_job(id, job, Outcome::Missing, Said::new(why, String::new())),
                 None => self.submit_program(id, job),

@@ -1,5 +1,6 @@
 //! A cluster with as many groups, virtual IPs, services and health checks as a file may have.
 
+use std::collections::BTreeSet;
 use std::fmt::Write as _;
 use std::fs;
 use std::time::{Duration, Instant};
@@ -59,7 +60,7 @@ fn tables(services: usize, checks: usize) -> String {
     text
 }
 
-fn wait(what: &str, condition: impl Fn() -> bool) {
+fn wait(what: &str, mut condition: impl FnMut() -> bool) {
     let begun = Instant::now();
     while !condition() {
         assert!(begun.elapsed() < PATIENCE, "waited for: {what}");
@@ -102,10 +103,16 @@ fn thousands_of_hanging_questions_delay_no_stop() {
 fn the_status_answers_while_everything_fails() {
     with(&["alpha", "beta"], |trial| {
         trial.write("fails", "");
+        let mut failed = BTreeSet::new();
         wait("every group has failed", || {
-            let alerts = trial.alerts("alpha");
-            assert!(!trial.status("alpha").is_null() && !trial.status("beta").is_null());
-            alerts.iter().filter(|alert| alert.subject.starts_with('g')).count() >= GROUPS
+            for status in ["alpha", "beta"].map(|name| trial.status(name)) {
+                let alerts = status["alerts"].as_array().expect("an answer").iter();
+                let alerts = alerts.filter(|alert| alert["kind"] == "service-failed");
+                let subjects =
+                    alerts.filter_map(|alert| alert["subject"].as_str()?.split_once('/'));
+                failed.extend(subjects.map(|(group, _)| group.to_owned()));
+            }
+            failed.len() == GROUPS
         });
     });
 }

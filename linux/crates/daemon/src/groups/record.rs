@@ -2,7 +2,7 @@
 //! and a guarded service starts only once the record has it.
 
 use lifesign_core::group::GroupId;
-use lifesign_core::time::{Duration, Instant};
+use lifesign_core::time::Instant;
 use lifesign_host::config::{Config, Service};
 use lifesign_host::state::started::{Started, Terms};
 use lifesign_node::effect::{self, JobId};
@@ -11,9 +11,6 @@ use super::Groups;
 use crate::alert::Alert;
 use crate::jobs::{Jobs, RETRY};
 use crate::node::Node;
-
-/// How long a start waits for the record.
-const PATIENCE: Duration = Duration::from_millis(3000);
 
 /// One group's part.
 #[derive(Debug, Default)]
@@ -33,12 +30,22 @@ struct Failure {
     retry: Instant,
 }
 
-/// A start that waits for the record.
+/// A start that waits for the record. That uses up its `start_timeout`.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct HeldStart {
     pub(crate) id: JobId,
     pub(crate) job: effect::Job,
     pub(crate) since: Instant,
+}
+
+impl HeldStart {
+    /// Returns the job with the time that it has waited.
+    pub(crate) fn job_at(mut self, now: Instant) -> effect::Job {
+        if let effect::Job::Service(command, _) = &mut self.job {
+            command.elapsed = command.elapsed + now.since(self.since);
+        }
+        self.job
+    }
 }
 
 impl GroupRecord {
@@ -128,10 +135,11 @@ impl Groups {
     pub(crate) fn poll_start(&mut self, now: Instant) -> Option<(HeldStart, Option<String>)> {
         self.all.iter_mut().enumerate().find_map(|(index, group)| {
             let (record, held) = (&group.record, group.record.held?);
+            let limit = record.started.services.last().map(|service| service.start_limit);
             let refusal = match &record.failure {
                 _ if record.is_saved() => None,
                 Some(failure) => Some(failure.said.clone()),
-                None if now.since(held.since) < PATIENCE => return None,
+                None if Some(now.since(held.since)) < limit => return None,
                 None => Some(format!("{} takes too long", self.record.path(index).display())),
             };
             group.record.held.take().map(|held| (held, refusal))
