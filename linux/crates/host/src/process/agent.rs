@@ -196,7 +196,7 @@ pub fn run(
     let name = || ServiceName { group: call.group.to_owned(), service: service.name.clone() };
     let ties = Ties {
         turn: promotable::turn(service, task, call).filter(|_| action.is_change()),
-        stops: (action == Action::Stop).then(name),
+        stops: (action == Action::Stop).then(name).map(Box::new),
     };
     Some(Run { command, ties })
 }

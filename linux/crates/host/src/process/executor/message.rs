@@ -107,7 +107,7 @@ pub struct Ties {
     pub turn: Option<Turn>,
     /// The service that it stops. Such a command outlasts its client, and another client that asks
     /// for the same gets its result: the time for a stop does not allow for two attempts.
-    pub stops: Option<ServiceName>,
+    pub stops: Option<Box<ServiceName>>,
 }
 
 /// A service, as the commands of one daemon and its supervisor name it.

@@ -195,7 +195,7 @@ impl Server {
                 match others.find(|owned| owned.attempt.is_same_stop(&run)) {
                     Some(owned) => (owned.client, owned.id) = (client, id),
                     None => {
-                        self.commands.push(Owned { client, id, attempt: Attempt::new(run, now) })
+                        self.commands.push(Owned { client, id, attempt: Attempt::new(run, now) });
                     }
                 }
             }
