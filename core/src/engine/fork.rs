@@ -12,12 +12,13 @@
 //!   voters that have promised a group take nothing over from that member. Otherwise the later
 //!   epoch wins, and then the larger digest.
 //! - A server starts no group while a server of the other side has any group up. The voters of one
-//!   side do not protect the other, and the numbers of groups may differ.
+//!   side do not protect the other, and the numbers of groups may differ. A server changes sides
+//!   only once it has stopped the groups whose services the other side may have in another group.
 
 use super::Engine;
 use crate::change::{LEAP, Version};
 use crate::frame::Progress;
-use crate::group::GroupId;
+use crate::group::{GroupId, Guard};
 use crate::node::NodeId;
 
 impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS: usize>
@@ -61,6 +62,19 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
         };
         self.member.change.put_in_force(version);
         self.schedule.record_news();
+    }
+
+    /// Returns whether a guarded group is up here that the settings in force would have had stopped
+    /// before they came, if this server had been asked.
+    pub(super) fn has_group_of_other_side(&self) -> bool {
+        let Some((_, stopped)) = self.known(self.member.change.version().digest) else {
+            return false;
+        };
+        let is_up = |id| {
+            self.group(id).is_some_and(|state| state.role.is_up())
+                && self.settings(id).is_some_and(|group| group.guard != Guard::Address)
+        };
+        self.may_have_forked() && !self.has_rules_of_0_3 && stopped.iter().any(is_up)
     }
 
     /// Returns a living server that has a group up by the settings of another side of a recovery.

@@ -286,7 +286,9 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
         if self.config.digest.to_le_bytes() == digest {
             return self.find_place();
         }
-        self.take_up_read(digest);
+        if !self.has_group_of_other_side() {
+            self.take_up_read(digest);
+        }
     }
 
     // Inlined, its 80 KiB of stack would be probed page by page for every frame.

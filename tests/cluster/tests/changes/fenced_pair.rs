@@ -150,6 +150,12 @@ fn nothing_runs_twice_among_changes_and_accidents() {
     play_seeds(0..60);
 }
 
+/// In this seed, the losing side of a fork is slow to stop a service that has changed groups.
+#[test]
+fn a_node_changes_sides_only_when_its_services_have_stopped() {
+    play_seeds(365..366);
+}
+
 #[test]
 fn many_more_accidents() {
     play_seeds(100..1600);
