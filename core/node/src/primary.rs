@@ -46,6 +46,9 @@ pub(crate) struct Surroundings<'s> {
     pub(crate) needs_stamp: bool,
     /// Whether this server's network may have failed, so that another one should serve.
     pub(crate) is_cut_off: bool,
+    /// A quorum was heard for longer than any server that was lost before this moment. If it was
+    /// not, this server may be the one that is cut off, and must not make its successor stale.
+    pub(crate) hears_until: Option<Instant>,
     pub(crate) now: Instant,
 }
 
@@ -189,7 +192,8 @@ impl Primary {
             _ => {}
         }
         let is_alone = self.members().count() < self.followers.len();
-        let is_exposed = self.phase == Phase::Serving && is_alone && !is_confirmed;
+        let has_lost = self.members().any(|it| around.peer(it.server).is_none());
+        let is_exposed = self.phase == Phase::Serving && (is_alone && !is_confirmed || has_lost);
         self.unconfirmed = self.unconfirmed.or(Some(around.now)).filter(|_| is_exposed);
         let is_due = match self.phase {
             Phase::Preparing => self.is_forced,
@@ -277,7 +281,8 @@ impl Primary {
         let is_lost = it.stage == Stage::In && (has_failed || it.is_remote);
         it.suspect = it.suspect.or(Some(now)).filter(|_| is_lost);
         let is_well = self.well.0 >= it.suspect && !around.is_cut_off;
-        let is_dropped = is_lost && (is_well || is_closing || !is_alive);
+        let is_gone = !is_alive && it.suspect <= around.hears_until;
+        let is_dropped = is_lost && (is_well && is_alive || is_closing || is_gone);
         if is_dropped {
             (it.stage, it.suspect) = (Stage::Out, None);
         }

@@ -160,6 +160,11 @@ impl World {
         self.cut[host] = [true; HOSTS];
     }
 
+    /// Has nothing get from one host to another.
+    pub const fn cut_one_way(&mut self, from: usize, to: usize) {
+        self.cut[from][to] = true;
+    }
+
     /// Lets so many milliseconds pass.
     ///
     /// # Errors

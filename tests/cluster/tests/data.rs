@@ -97,6 +97,18 @@ fn a_synchronous_primary_need_not_have_stopped_before_the_next_is_promoted() {
 }
 
 #[test]
+fn a_primary_that_goes_deaf_does_not_make_its_successor_stale() {
+    for (mode, moment) in MODES.into_iter().flat_map(|mode| (0..6).map(move |it| (mode, it))) {
+        let world = &mut pair(mode);
+        live(world, moment);
+        world.cut_one_way(1, 0);
+        live(world, 1);
+        world.cut_one_way(WITNESS, 0);
+        expect(world, Some(1));
+    }
+}
+
+#[test]
 fn many_more_accidents() {
     play_seeds(1000..1600, accidents::play);
     play_seeds(1000..1600, accidents::play_without_stop_guard);

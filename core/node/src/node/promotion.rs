@@ -195,8 +195,19 @@ impl<E: Driven> Node<E> {
             has_authority: self.engine.authority_end(id).is_some_and(|end| self.now < end),
             needs_stamp: self.has_void_stamp(id) && self.engine.may_have(id),
             is_cut_off: config.is_synchronous && is_silent && !is_kept,
+            hears_until: self.hears_until(id),
             now: self.now,
         })
+    }
+
+    /// Returns when a server would be lost that has fallen silent two heartbeats before the newest
+    /// frame that a quorum has answered.
+    fn hears_until(&self, id: GroupId) -> Option<Instant> {
+        let config = self.engine.config();
+        let (span, timing) = (config.groups.get(id.index())?.authority, config.timing);
+        let lost = self.engine.authority_end(id)? + timing.dead;
+        let early = span + timing.heartbeat.times(2);
+        Some(Instant::ZERO + lost.since(Instant::ZERO).checked_sub(early)?)
     }
 
     pub(super) fn primary_report(&self, id: GroupId) -> Option<PrimaryReport> {
