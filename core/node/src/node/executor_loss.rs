@@ -2,13 +2,14 @@
 //!
 //! Without it no monitor or health check runs, so a group could stay down here unnoticed. Only a
 //! new daemon has a new executor. This one exits once that costs no more than a failover, and
-//! at once if a service has to stop.
+//! at once if a service has to stop, or was starting.
 
 use lifesign_core::group::{GroupId, Guard};
 use lifesign_core::time::{Duration, Instant};
 
-use super::Node;
+use super::{Group, Node};
 use crate::engine::Driven;
+use crate::lifecycle::Progress;
 
 /// For how long the alert is shown first. The death of the supervisor is known by then.
 const NOTICE: Duration = Duration::from_millis(5000);
@@ -34,7 +35,12 @@ impl<E: Driven> Node<E> {
         let is_cheap = self.has_quorum_without_me() && held.all(|(id, _)| has_successor(id));
         let stopping = self.groups().filter(|(_, group)| group.lifecycle.is_stopping());
         let mut stopping = stopping.filter(|(_, group)| group.lifecycle.may_run() > 0);
-        if self.losses.supervisor {
+        // Nobody will tell how such a start has ended.
+        let is_starting =
+            |group: &Group| matches!(group.lifecycle.progress(), Progress::Starting(_));
+        if self.groups.iter().any(is_starting) {
+            return true;
+        } else if self.losses.supervisor {
             // The next daemon stops all services by the record, which is better than never.
             let is_lost = |id| self.engine.authority_end(id).is_none_or(|end| end <= self.now);
             return stopping.any(|(id, group)| group.config.guard == Guard::Stop && is_lost(id));
