@@ -162,7 +162,9 @@ impl<E: Driven> Node<E> {
     }
 
     fn read_file(&mut self) {
-        if !self.config.has_file || self.engine.is_leaving() {
+        // A node cannot leave while a stop fails, and the file may have a better one.
+        let is_done = self.engine.is_leaving() && !self.groups.iter().any(|group| group.is_stuck());
+        if !self.config.has_file || is_done {
             self.out.push(Effect::Reloaded);
         } else if self.reload.reading == Reading::Nothing {
             self.reload.reading = Reading::File;
