@@ -48,7 +48,8 @@ impl Saving {
     }
 
     pub(super) fn alerts(&self) -> impl Iterator<Item = (Alert, &str)> {
-        self.pending.iter().filter_map(|pending| {
+        let mut raised = Vec::new();
+        self.pending.iter().filter_map(move |pending| {
             let alert = match pending.save {
                 Save::Tokens(_) => Alert::TokensUnsaved,
                 Save::Record(_) => Alert::RecordUnsaved,
@@ -59,7 +60,10 @@ impl Saving {
                 Save::Floors(_) => Alert::FloorsUnsaved,
                 Save::Stamps => Alert::StampsUnsaved,
             };
-            Some((alert, pending.error.as_deref()?))
+            // Two files share an alert, which would change its text in every turn.
+            let error = pending.error.as_deref().filter(|_| !raised.contains(&alert))?;
+            raised.push(alert);
+            Some((alert, error))
         })
     }
 
@@ -147,5 +151,19 @@ impl<E: Driven> Node<E> {
         if core::mem::replace(&mut self.saving.unsaved, groups) != groups {
             self.call(Call::AllowUnsaved(groups));
         }
+    }
+}
+
+#[cfg(all(test, feature = "__internal"))]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn two_files_that_cannot_be_written_raise_their_alert_once() {
+        let failed = |save| Pending { save, earlier: 0, retry: None, error: Some("full".into()) };
+        let stamp = Stamp { number: 1, by: lifesign_core::node::NodeId::new(0).unwrap() };
+        let saves = [Save::Standby(true, GroupSet::EMPTY), Save::AdminState(stamp)];
+        let saving = Saving { pending: saves.map(failed).into(), ..Saving::default() };
+        assert_eq!(saving.alerts().collect::<Vec<_>>(), [(Alert::AdminStateUnsaved, "full")]);
     }
 }
