@@ -30,7 +30,8 @@ pub(super) struct Strays {
     pass: Option<Pass>,
     /// The services that could not be stopped. A start of their group does not mend that.
     pub(super) stuck: Vec<usize>,
-    /// Those that were stuck until a monitor failed. That is enough only while they have no guard.
+    /// Those that have run here until a monitor failed. With a guard, and outside of maintenance,
+    /// that is not enough.
     doubted: Vec<usize>,
     /// Those that run here in maintenance, while another node holds their group.
     pub(super) doubled: Vec<usize>,
@@ -115,8 +116,9 @@ impl<E: Driven> Node<E> {
             strays.due = None;
             return strays.stuck.retain(|_| group.is_ours);
         }
-        if config.has_exclusive_services() && !strays.doubted.is_empty() {
-            strays.stuck.append(&mut strays.doubted);
+        strays.doubted.retain(|service| !strays.always_well.contains(service));
+        let has_doubt = config.has_exclusive_services() && !strays.doubted.is_empty();
+        if has_doubt && strays.debt == Debt::None {
             (strays.debt, self.rehearsing.is_touched) = (Debt::Due, true);
         }
         // A replica is looked after all the time.
@@ -146,7 +148,8 @@ impl<E: Driven> Node<E> {
             Debt::None if strays.stuck.is_empty() => Occasion::Routine,
             _ => Occasion::Suspicion,
         };
-        let stuck = if config.has_exclusive_services() { &*strays.stuck } else { &[] };
+        let have_run = [&*strays.stuck, &strays.doubted].concat();
+        let stuck = if config.has_exclusive_services() { &*have_run } else { &[] };
         let pass = Pass::new(id, config, occasion, is_swept).distrusting(stuck);
         (strays.pass, strays.due) = (Some(pass), None);
         if strays.debt == Debt::Due && !is_worked_on {
@@ -205,6 +208,10 @@ impl<E: Driven> Node<E> {
             (_, Some(service)) if occasion == Occasion::Maintenance => {
                 strays.doubled.retain(|other| *other != service);
                 strays.doubled.extend((finding == Finding::Runs).then_some(service));
+                if matches!(finding, Finding::Runs | Finding::Down) {
+                    strays.doubted.retain(|other| *other != service);
+                    strays.doubted.extend((finding == Finding::Runs).then_some(service));
+                }
             }
             (Some((service, fate)), _) if strays.take_in(service, Some(fate)) => {
                 self.out.tell(News::Swept(id, service, fate));
