@@ -112,8 +112,20 @@ impl Tools {
         Some(logger)
     }
 
+    /// Stops all services, with a new executor whenever one ends. Returns how that logs.
+    fn stop_services(&mut self) -> (Left, Option<Logger>) {
+        let (mut logger, mut attempts) = (self.replace_executor(), 1..ATTEMPTS);
+        loop {
+            let left = self.stop_once();
+            if !left.is_any || !self.executor.is_gone() || attempts.next().is_none() {
+                return (left, logger);
+            }
+            logger = self.replace_executor().or(logger);
+        }
+    }
+
     /// Stops what the daemon has told of, and then what only its record has.
-    fn stop_services(&mut self) -> Left {
+    fn stop_once(&mut self) -> Left {
         let Self { groups, node, executor, record, .. } = self;
         let mut left = Left::default();
         groups.iter_mut().filter(|group| group.token.is_none()).for_each(|it| it.services.clear());
@@ -249,6 +261,8 @@ impl Supervisor {
     }
 }
 
+/// With how many executors the supervisor tries to stop the services.
+const ATTEMPTS: u32 = 8;
 /// A word is a frame and a few bytes.
 const WORD_LEN_MAX: usize = 2048;
 
@@ -280,9 +294,8 @@ fn watch(post: &Post, tools: &mut Tools, log: &Logger) {
     let (began, routing) = (clock::now(), overdue.routing);
     let taken = tools.take_down.run();
     routing.delete_all(log);
-    let own = tools.replace_executor();
+    let (left, own) = tools.stop_services();
     let log = own.as_ref().unwrap_or(log);
-    let left = tools.stop_services();
     let is_stopped = !left.is_any;
     if taken.is_ok() && is_stopped {
         farewell::bid(&tools.links, &[&heard.witness_farewells[..], &heard.farewells].concat());
