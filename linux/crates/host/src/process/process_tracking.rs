@@ -10,7 +10,7 @@ mod list;
 pub mod table;
 
 use std::os::unix::process::CommandExt;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::{Command, ExitCode};
 use std::time::{Duration, Instant};
 use std::{fs, io, thread};
@@ -33,7 +33,7 @@ use crate::process::executor::{GRACE, PATH, message};
 /// That a command changes a replica, and so waits for its turn.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Turn {
-    /// How the paths of the replica's lists begin.
+    /// Names the replica. The paths of its lists begin so if they cannot be under `/run`.
     pub(crate) stem: String,
     /// Whether the replica's processes are killed first.
     pub(crate) kills: bool,
@@ -41,6 +41,8 @@ pub struct Turn {
 
 /// The inherited descriptor: above those that scripts choose, and below the usual limit.
 const MARKER: i32 = 347;
+/// Where the lists are. A `state_dir` can hang, and a demotion must not wait for that.
+const LISTS: &str = "/run/lifesign/replicas";
 const POLL: Duration = Duration::from_millis(10);
 
 impl Turn {
@@ -59,7 +61,7 @@ impl Turn {
     }
 }
 
-/// Runs a command of the replica whose lists begin with `stem`, and ends as it does.
+/// Runs a command of the replica with this `stem`, and ends as it does.
 ///
 /// Lists that cannot be written stop nothing: a server with a full disk has to demote.
 ///
@@ -74,7 +76,7 @@ pub fn run(stem: &Path, kills: bool, words: &[String]) -> io::Result<ExitCode> {
     let mut command = Command::new(program);
     command.args(arguments).process_group(0);
     sys::start_with_default_signals(&mut command);
-    if let Ok(mut turn) = List::lock(&with_ending(stem, ".command")) {
+    if let Ok(mut turn) = List::lock(&list_path(stem, ".command")) {
         turn.living().iter().for_each(end_command);
         let _unlisted = turn.replace_by(&mut command);
     }
@@ -132,12 +134,14 @@ fn end_command(leader: &Process) {
 }
 
 fn kill_replica(stem: &Path) {
-    let list = List::lock(&with_ending(stem, ".processes"));
-    let listed = list.map(|mut list| list.living()).unwrap_or_default();
     let marker = format!("/memfd:{} (deleted)", marker(stem));
     let link = format!("fd/{MARKER}");
     let is_marked = |it: &Process| fs::read_link(it.path(&link)).is_ok_and(|it| it == marker);
-    table::kill(|process| listed.contains(process) || is_marked(process), |_, _| true);
+    // Releases up to 0.3.0 have kept the second.
+    for path in [list_path(stem, ".processes"), with_ending(stem, ".processes")] {
+        let listed = List::read(&path);
+        table::kill(|process| listed.contains(process) || is_marked(process), |_, _| true);
+    }
 }
 
 /// Adds what the command has left running to the replica's processes.
@@ -145,9 +149,18 @@ fn list_children(stem: &Path) -> io::Result<()> {
     // This fails where there are no children.
     waitpid(None, Some(WaitPidFlag::WNOHANG))?;
     let me = Process::myself().ok_or(io::ErrorKind::NotFound)?;
-    let mut list = List::lock(&with_ending(stem, ".processes"))?;
+    let mut list = List::lock(&list_path(stem, ".processes"))?;
     let all = [list.living(), table::families(|process| process.parent == me.id, |_, _| true)];
     list.replace(&all.concat())
+}
+
+fn list_path(stem: &Path, ending: &str) -> PathBuf {
+    let has_folder = fs::create_dir_all(LISTS).is_ok() && access(LISTS, AccessFlags::W_OK).is_ok();
+    if has_folder {
+        with_ending(&Path::new(LISTS).join(marker(stem)), ending)
+    } else {
+        with_ending(stem, ending)
+    }
 }
 
 /// Returns the name of the inherited descriptor. A container may use the same paths as its host.

@@ -76,7 +76,9 @@ pub(super) fn command(service: &Service, task: Task, call: &Call<'_>) -> Option<
         Task::Discard => return built_in(service, Operation::Discard, call),
         _ => return None,
     };
-    let Command { arguments, secrets, .. } = invocation(own);
+    let Command { arguments, mut secrets, .. } = invocation(own);
+    // The last means must not depend on a file that may be the reason why it is needed.
+    secrets.retain(|_| task != Task::Kill);
     let mut command =
         Command { arguments, secrets, ..super::command(service, task.action(), call)? };
     if task == Task::Follow {
@@ -166,6 +168,17 @@ mod tests {
             command(service, Task::Follow, &call).unwrap().limit_us
         };
         assert_eq!(["", "follow_limit = '99s'"].map(limit_us), [u64::MAX, 99_000_000]);
+    }
+
+    #[test]
+    fn a_kill_needs_no_secret() {
+        let head = &EXAMPLE[..EXAMPLE.find("start = ").unwrap()];
+        let text = format!("{head}promotable = true\nagent = 'ocf:own:db'\nsecrets.WORD = '/word'");
+        let service = &Config::parse("test.toml", &text).unwrap().groups[0].services[0];
+        let (token, limit) = (Default::default(), service.stop_limit);
+        let call = Call { group: "www", node: "alpha", token, limit };
+        let secrets = |task| command(service, task, &call).unwrap().secrets.len();
+        assert_eq!([Task::Stop, Task::Kill].map(secrets), [1, 0]);
     }
 
     #[test]

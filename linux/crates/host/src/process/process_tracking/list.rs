@@ -1,6 +1,6 @@
 //! A file that lists processes: the ID of this boot, then each one's line of `/proc/PID/stat`.
 
-use std::fs::{self, File};
+use std::fs::{self, File, OpenOptions};
 use std::io::{self, Read, Seek, Write};
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::Path;
@@ -20,6 +20,17 @@ impl List {
     pub(super) fn lock(path: &Path) -> io::Result<Self> {
         let mut options = File::options();
         options.read(true).write(true).create(true).mode(0o600);
+        Self::open(options, path)
+    }
+
+    /// Returns the living processes of a list, without a write to its file system.
+    pub(super) fn read(path: &Path) -> Vec<Process> {
+        let mut options = File::options();
+        options.read(true);
+        Self::open(options, path).map(|mut list| list.living()).unwrap_or_default()
+    }
+
+    fn open(mut options: OpenOptions, path: &Path) -> io::Result<Self> {
         let file = options.custom_flags(libc::O_NOFOLLOW).open(path)?;
         file.lock()?;
         Ok(Self { file, boot: fs::read_to_string("/proc/sys/kernel/random/boot_id")? })
