@@ -50,7 +50,7 @@ fn run(AgentArgs { agent, action, parameters }: &AgentArgs, complain: fn(&str)) 
 
 /// Stops a unit.
 pub(super) fn stop_unit(args: &UnitArgs) -> ExitCode {
-    match unit::stop(&args.unit) {
+    match unit::stop(&args.unit, args.guarded) {
         Ok(()) => ExitCode::SUCCESS,
         // The last words are those of systemctl.
         Err(unit::Unstopped::Refused(status)) => {

@@ -20,6 +20,9 @@ Example:
 pub(crate) struct UnitArgs {
     /// The unit
     pub(crate) unit: String,
+    /// Fail if the unit's own stop command has failed
+    #[arg(long)]
+    pub(crate) guarded: bool,
 }
 
 #[derive(Debug, Args)]

@@ -43,7 +43,7 @@ use std::fs::DirBuilder;
 use std::os::unix::fs::DirBuilderExt;
 use std::path::PathBuf;
 
-use lifesign_core::group::Token;
+use lifesign_core::group::{Guard, Token};
 use lifesign_core::node::NodeId;
 use lifesign_core::time::Duration;
 use lifesign_node::sweep::Finding;
@@ -97,6 +97,9 @@ impl Places {
                 }
                 service.agent = Some(agent);
             }
+            let is_guarded = group.guard != Guard::Address;
+            let units = group.services.iter_mut().filter(|it| it.convention == Convention::Systemd);
+            units.filter(|_| is_guarded).for_each(|it| it.stop.words.insert(2, "--guarded".into()));
             for service in group.services.iter_mut().filter(|it| it.replica.is_some()) {
                 promotable::settle(service, &settings.state_dir);
             }

@@ -79,7 +79,7 @@ pub enum Unstopped {
     Unanswered,
     /// systemd has given up, and processes of the unit live.
     Processes,
-    /// What the unit has started runs outside of it, and the command that ends that has failed.
+    /// What the unit has started may run outside of it, and the command that ends that has failed.
     StopCommand,
 }
 
@@ -100,11 +100,12 @@ impl fmt::Display for Unstopped {
     }
 }
 
-/// Stops a unit, and makes sure that nothing of it is left.
+/// Stops a unit, and makes sure that nothing of it is left. One that `is_guarded` must not run
+/// twice, so that a doubt counts against it.
 ///
 /// # Errors
 /// It may still run.
-pub fn stop(unit: &str) -> Result<(), Unstopped> {
+pub fn stop(unit: &str, is_guarded: bool) -> Result<(), Unstopped> {
     let own = own_unit().filter(|own| path(Path::new(FOLDER), unit).exists() && has_job(own));
     let mut command = Command::new(SYSTEMCTL);
     command.arg("stop");
@@ -117,7 +118,7 @@ pub fn stop(unit: &str) -> Result<(), Unstopped> {
         command.arg(MODE);
     }
     match command.args(["--", unit]).status().map_err(Unstopped::NotRun)? {
-        status if status.success() => remains::rule_out(unit),
+        status if status.success() => remains::rule_out(unit, is_guarded),
         status => Err(Unstopped::Refused(status)),
     }
 }

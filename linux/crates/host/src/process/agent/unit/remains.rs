@@ -9,21 +9,23 @@ use std::fs;
 use super::{PATIENCE, Unstopped, child};
 use crate::config::model::agent::SYSTEMCTL;
 
-const PROPERTIES: &str = "--property=Id,ActiveState,TasksCurrent,RemainAfterExit,ExecStop";
+const PROPERTIES: &str = "--property=Id,ActiveState,TasksCurrent,RemainAfterExit,ExecStop,\
+                          ExecMainExitTimestampMonotonic,ActiveExitTimestampMonotonic";
 /// How much systemd may say, in bytes. `ExecStop` has whole command lines.
 const LONGEST: usize = 1 << 20;
 
 /// Succeeds unless a unit that systemd is done with has left something behind.
-pub(super) fn rule_out(unit: &str) -> Result<(), Unstopped> {
+pub(super) fn rule_out(unit: &str, is_guarded: bool) -> Result<(), Unstopped> {
     let answer =
         child::ask(&[SYSTEMCTL, "show", PROPERTIES, "--", unit], &[], b"", PATIENCE, LONGEST);
     let answer = answer.ok().filter(|answer| answer.status.success());
-    judge(unit, &answer.ok_or(Unstopped::Unanswered)?.text, has_processes)
+    judge(unit, &answer.ok_or(Unstopped::Unanswered)?.text, is_guarded, has_processes)
 }
 
 fn judge(
     unit: &str,
     properties: &str,
+    is_guarded: bool,
     has_processes: impl Fn(&str) -> bool,
 ) -> Result<(), Unstopped> {
     let values = |name: &'static str| {
@@ -41,7 +43,13 @@ fn judge(
         let status = command.rsplit_once("; status=").map(|(_, status)| status);
         command.contains("; ignore_errors=no ;") && status.is_some_and(|it| !it.starts_with('0'))
     };
-    let runs_outside = values("RemainAfterExit").any(|value| value == "yes");
+    // The main process may be a mere client, as that of a container is. If it has ended the unit
+    // by itself, `ExecStop` has probably failed only because there was nothing to stop.
+    let moment = |name| values(name).find_map(|it| it.parse::<u64>().ok()).filter(|at| *at > 0);
+    let ends = moment("ExecMainExitTimestampMonotonic").zip(moment("ActiveExitTimestampMonotonic"));
+    let has_ended_first = ends.is_some_and(|(process, unit)| process <= unit);
+    let runs_outside =
+        values("RemainAfterExit").any(|value| value == "yes") || is_guarded && !has_ended_first;
     if runs_outside && values("ExecStop").any(has_failed) {
         return Err(Unstopped::StopCommand);
     }
@@ -90,9 +98,22 @@ mod tests {
             (stop("ignore_errors=no ; pid=7 ; code=exited ; status=1"), false),
             (stop("ignore_errors=no ; pid=7 ; code=killed ; status=15/TERM"), false),
         ] {
-            let judged = judge("db.service", &properties, |unit| unit == "alive.service");
+            let judged = judge("db.service", &properties, false, |unit| unit == "alive.service");
             assert_eq!(judged.is_ok(), is_stopped, "{properties}");
         }
+    }
+
+    #[test]
+    fn a_failed_stop_command_counts_against_a_guarded_unit_that_has_not_ended_by_itself() {
+        let is_stopped = |is_guarded, process_end: u64| {
+            let properties = format!(
+                "ActiveState=failed\nExecStop={{ ; ignore_errors=no ; status=1 }}\n\
+                 ExecMainExitTimestampMonotonic={process_end}\nActiveExitTimestampMonotonic=50"
+            );
+            judge("db.service", &properties, is_guarded, |_| false).is_ok()
+        };
+        assert_eq!([0, 49, 51].map(|end| is_stopped(true, end)), [false, true, false]);
+        assert!(is_stopped(false, 51));
     }
 
     #[test]
