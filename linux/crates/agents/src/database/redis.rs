@@ -29,13 +29,14 @@ const POLL: Duration = Duration::from_millis(20);
 const CONFIRMATION: Duration = Duration::from_secs(1);
 
 pub(crate) fn run(operation: Operation, request: &Request) -> Result<Reply, Error> {
-    let config = match Config::read(request) {
+    let may_start = matches!(operation, Operation::Start | Operation::Check | Operation::Validate);
+    let config = match Config::of_running(request, Path::new(accepted::FOLDER), may_start) {
         Err(error @ Error::NotInstalled(_)) => {
             return Ok(Reply { code: ocf::NOT_INSTALLED, text: error.to_string() });
         }
         Err(error) if operation == Operation::Check => return Ok(Reply::text(error.to_string())),
         Err(error) if operation == Operation::Validate => return validation::judge(Err(error)),
-        read => read?.with_running(Path::new(accepted::FOLDER), &request.node),
+        read => read?,
     };
     let local = || Client::local(&config, request.deadline(90));
     match operation {

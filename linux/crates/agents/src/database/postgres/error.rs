@@ -56,7 +56,7 @@ pub(crate) enum Error {
     NotStreaming { said: String },
 }
 
-const FOREIGN: &str = "belongs not to this PostgreSQL, but to a program";
+const FOREIGN: &str = "belongs to another program";
 const NO_CONNECTIONS: &str = "new clients are refused; end some, or raise max_connections";
 const LOWERED: &str =
     "a role or database lowers synchronous_commit, so a failover can lose its commits";

@@ -11,7 +11,7 @@ use nix::unistd::{User, geteuid, initgroups, setgid, setuid};
 
 use super::config::Config;
 use super::error::{At, Error, Result, complaint, parse};
-use super::{Request, files};
+use super::{Request, files, processes};
 use crate::database::postgres::error::OWN_ENDING;
 
 /// How the `application_name` and the slot of each standby begin.
@@ -95,10 +95,12 @@ impl Instance {
         let data =
             config.get("data_directory").map_or_else(|| folder.clone(), |it| real(it.as_ref()));
         let config_file = if folder == data { data.join(name) } else { config_file };
-        config.0.extend(Config::read(&data.join("postgresql.auto.conf")).unwrap_or_default().0);
         let user = request.parameter("user").unwrap_or("postgres");
         let owner =
             User::from_name(user).ok().flatten().ok_or_else(|| Error::NoUser(user.into()))?;
+        // A server that runs keeps its data, whatever the file says by now.
+        let data = processes::data_of_running(&config_file, owner.uid).unwrap_or(data);
+        config.0.extend(Config::read(&data.join("postgresql.auto.conf")).unwrap_or_default().0);
         let programs = request.parameter("programs").map_or(programs, PathBuf::from);
         let own = with_ending(&data, OWN_ENDING);
         Ok(Self { config_file, config, data, log: own.join("log"), own, programs, owner })

@@ -1,7 +1,7 @@
 //! The settings that the server gets from us: a file that includes the user's, and its arguments.
 
 use std::fs;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use sha2::{Digest, Sha256};
 
@@ -106,6 +106,12 @@ pub(super) fn standby_name(node: &str) -> String {
 
 pub(super) fn path(instance: &Instance) -> PathBuf {
     instance.own.join("postgresql.conf")
+}
+
+/// Returns whether `file` is ours for `config_file`.
+pub(super) fn includes(file: &Path, config_file: &Path) -> bool {
+    let line = format!("include {}", quoted(&config_file.to_string_lossy()));
+    files::text(file).is_ok_and(|text| text.lines().any(|other| other == line))
 }
 
 /// Writes the file, and returns whether anything has changed.

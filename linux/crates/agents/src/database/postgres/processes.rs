@@ -11,7 +11,7 @@ use std::time::Instant;
 
 use lifesign_os::persist::with_ending;
 use nix::sys::signal::{Signal, kill};
-use nix::unistd::Pid;
+use nix::unistd::{Pid, Uid};
 
 use super::error::{At, Error, Result};
 use super::instance::Instance;
@@ -102,6 +102,20 @@ fn of_any_server() -> Result<impl Iterator<Item = Pid>> {
 
 pub(super) fn all(instance: &Instance) -> Result<Vec<Pid>> {
     Ok(of_any_server()?.filter(|pid| works_in(*pid, instance)).collect())
+}
+
+/// Returns the data of the server that this agent has started as `owner` for `config_file`.
+pub(super) fn data_of_running(config_file: &Path, owner: Uid) -> Option<PathBuf> {
+    let is_owned = |pid: &Pid| proc(*pid, "").metadata().is_ok_and(|it| it.uid() == owner.as_raw());
+    of_any_server().ok()?.filter(is_owned).find_map(|pid| {
+        let title = title(pid);
+        let file = title.split('\0').find_map(|word| word.strip_prefix("--config_file="))?;
+        let data = Path::new(file).parent()?.to_str()?.strip_suffix(OWN_ENDING)?;
+        // One in a container may have the same paths.
+        let identity = |path: &Path| path.metadata().ok().map(|it| (it.dev(), it.ino()));
+        let is_here = identity(&proc(pid, "cwd"))? == identity(Path::new(data))?;
+        (is_here && overlay::includes(Path::new(file), config_file)).then(|| data.into())
+    })
 }
 
 /// Returns the title of the process that replays. It has the name of the segment.

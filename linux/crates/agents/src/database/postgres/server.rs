@@ -100,6 +100,8 @@ fn spawn(instance: &Instance, capacities: &[String]) -> Result<()> {
     command.env_remove("PGPASSWORD").env_remove("LC_ALL").envs(instance.variables());
     command.arg("-D").arg(instance.config_file.with_file_name(""));
     command.args(overlay::arguments(instance)).args(capacities);
+    // After a demotion the file may name other data than the one that was made a standby.
+    command.arg(format!("--data_directory={}", instance.data.display()));
     sys::start_in_session(&mut command);
     command.stdout(log.try_clone().at(&instance.log)?).stderr(log);
     let mut child = command.spawn().at(command.get_program())?;

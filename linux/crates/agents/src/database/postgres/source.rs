@@ -23,6 +23,9 @@ use super::{Request, files};
 /// A connection whose other end has gone ends by itself.
 const TIMEOUTS: &str = "connect_timeout=10 keepalives_idle=5 keepalives_interval=2 \
     keepalives_count=5 tcp_user_timeout=15000";
+/// Keeps a program that has taken the primary's port from asking for the password itself. libpq
+/// knows this from version 16 on.
+const METHODS: &str = "!password,!md5";
 
 #[derive(Debug)]
 pub(super) struct Source {
@@ -76,8 +79,10 @@ impl Source {
     /// Saves the password for the WAL receiver, and returns its `primary_conninfo`.
     pub(super) fn for_receiver(&self, instance: &Instance, request: &Request) -> Result<String> {
         let file = access::save_password(instance, &self.password)?;
+        let knows_it = instance.version()? >= 16;
+        let methods = if knows_it { format!(" require_auth={METHODS}") } else { String::new() };
         Ok(format!(
-            "{} application_name={} passfile={} options=--wal_sender_timeout=10s",
+            "{} application_name={} passfile={} options=--wal_sender_timeout=10s{methods}",
             self.connection,
             standby_name(&request.node),
             quoted(&file.to_string_lossy())
@@ -167,6 +172,6 @@ impl Source {
 
 fn with_password(instance: &Instance, tool: &str, password: &str) -> Command {
     let mut command = instance.tool(tool);
-    command.env("PGPASSWORD", password);
+    command.env("PGPASSWORD", password).env("PGREQUIREAUTH", METHODS);
     command
 }

@@ -1,22 +1,36 @@
 //! Which process was found to be the configured Redis. It stays that one until it ends, whatever
-//! its file says by then of `port` or `dir`.
+//! its file says by then.
 
+use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 
 use lifesign_host::config::safety::first_word;
 use lifesign_host::process::process_tracking::table::Process;
+use lifesign_os::persist::write_beside;
+use serde::{Deserialize, Serialize};
 
 /// Ends with the boot, like the numbers of processes.
 pub(super) const FOLDER: &str = "/run/lifesign/redis";
 
-/// The note on one Redis.
+/// The note on one Redis. Only its owner can read it.
 pub(super) struct Note(PathBuf);
 
-/// A Redis that runs.
+/// The Redis that was found last.
+#[derive(Serialize, Deserialize)]
 pub(super) struct Accepted {
-    pub(super) server: Process,
+    /// Its line in `/proc`.
+    pub(super) process: String,
     pub(super) port: u16,
+    /// What its file has said then.
+    pub(super) values: BTreeMap<String, String>,
+}
+
+impl Accepted {
+    /// Returns its process, if that still runs.
+    pub(super) fn server(&self) -> Option<Process> {
+        Process::parse(&self.process).filter(Process::is_alive)
+    }
 }
 
 impl Note {
@@ -26,16 +40,13 @@ impl Note {
     }
 
     pub(super) fn read(&self) -> Option<Accepted> {
-        let text = fs::read_to_string(&self.0).ok()?;
-        let (port, server) = text.split_once(' ')?;
-        let server = Process::parse(server).filter(Process::is_alive)?;
-        Some(Accepted { server, port: port.parse().ok()? })
+        serde_json::from_slice(&fs::read(&self.0).ok()?).ok()
     }
 
     /// Each command that finds the Redis tries this, until it has worked.
-    pub(super) fn write(&self, Accepted { server, port }: &Accepted) {
+    pub(super) fn write(&self, accepted: &Accepted) {
         let folder = self.0.parent().map_or(Ok(()), fs::create_dir_all);
         let _next_time =
-            folder.and_then(|()| fs::write(&self.0, format!("{port} {}", server.line)));
+            folder.and_then(|()| write_beside(&self.0, &serde_json::to_vec(accepted)?));
     }
 }

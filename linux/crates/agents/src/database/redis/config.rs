@@ -43,32 +43,53 @@ pub(super) struct Config {
     pub(super) user: String,
     secret: Option<String>,
     /// The last arguments of each directive.
-    values: BTreeMap<String, String>,
+    pub(super) values: BTreeMap<String, String>,
     /// Where the process is noted that runs with this file.
     pub(super) note: Option<Note>,
 }
 
 impl Config {
     pub(super) fn read(request: &Request) -> Result<Self, Error> {
-        let names = Names::find(request);
-        let path = PathBuf::from(request.parameter("config").unwrap_or(names.config));
-        if path.try_exists().is_ok_and(|exists| !exists) {
-            return Err(Error::NotInstalled(path));
+        let mut config = Self::unread(request);
+        if config.path.try_exists().is_ok_and(|exists| !exists) {
+            return Err(Error::NotInstalled(config.path));
         }
-        let mut values = BTreeMap::new();
-        include(&path, &mut values, 0)?;
-        let port = values.get("port").map_or(Some(6379), |port| port.parse().ok());
-        let port = port.filter(|port| *port != 0).ok_or_else(|| Error::NoPort(path.clone()))?;
-        let secret = env::var(SECRET).ok().map(|it| it.trim_start_matches('\u{feff}').to_owned());
-        let user = request.parameter("user").unwrap_or(names.user).to_owned();
-        Ok(Self { names, path, port, user, secret, values, note: None })
+        include(&config.path, &mut config.values, 0)?;
+        let port = config.values.get("port").map_or(Some(6379), |port| port.parse().ok());
+        let port = port.filter(|port| *port != 0);
+        Ok(Self { port: port.ok_or_else(|| Error::NoPort(config.path.clone()))?, ..config })
     }
 
-    /// Returns it with the port of the Redis that runs, if a note in `folder` names one.
-    pub(super) fn with_running(self, folder: &Path, node: &str) -> Self {
-        let note = Note::new(folder, node, &self.path);
-        let port = note.read().map_or(self.port, |accepted| accepted.port);
-        Self { port, note: Some(note), ..self }
+    /// Does the same for the Redis that a note in `folder` names. While that runs, it keeps its
+    /// port. If the file has become unusable, that Redis is still asked and stopped as before.
+    pub(super) fn of_running(
+        request: &Request,
+        folder: &Path,
+        may_start: bool,
+    ) -> Result<Self, Error> {
+        let unread = Self::unread(request);
+        let note = Note::new(folder, &request.node, &unread.path);
+        let config = match (Self::read(request), note.read()) {
+            (Ok(config), Some(old)) if old.server().is_some() => Self { port: old.port, ..config },
+            (Err(_), Some(old)) if !may_start => {
+                Self { port: old.port, values: old.values, ..unread }
+            }
+            (read, _) => read?,
+        };
+        Ok(Self { note: Some(note), ..config })
+    }
+
+    fn unread(request: &Request) -> Self {
+        let names = Names::find(request);
+        Self {
+            names,
+            path: PathBuf::from(request.parameter("config").unwrap_or(names.config)),
+            port: 0,
+            user: request.parameter("user").unwrap_or(names.user).to_owned(),
+            secret: env::var(SECRET).ok().map(|it| it.trim_start_matches('\u{feff}').to_owned()),
+            values: BTreeMap::new(),
+            note: None,
+        }
     }
 
     /// Returns the one with this `text`, which it writes into `folder`.

@@ -23,7 +23,7 @@ pub(super) fn running(config: &Config) -> Result<Option<Vec<Process>>, Error> {
 }
 
 fn accepted(config: &Config) -> Option<Process> {
-    config.note.as_ref().and_then(Note::read).map(|accepted| accepted.server)
+    config.note.as_ref().and_then(Note::read).and_then(|accepted| accepted.server())
 }
 
 /// Returns the configured Redis with its children, or `None` if the port is free. A PID file may be
@@ -58,7 +58,8 @@ pub(super) fn processes(config: &Config) -> Result<Option<Vec<Process>>, Error> 
 fn accept(server: &Process, listener: &Listener, config: &Config) -> bool {
     let fits = is_trusted(listener.user, config) && works_in_dir(server, config);
     if let Some(note) = config.note.as_ref().filter(|_| fits) {
-        note.write(&Accepted { server: server.clone(), port: config.port });
+        let (process, values) = (server.line.clone(), config.values.clone());
+        note.write(&Accepted { process, port: config.port, values });
     }
     fits
 }

@@ -111,11 +111,21 @@ fn a_replica_counts_only_as_the_one_user_of_its_node() {
 #[test]
 fn a_redis_stays_the_configured_one_when_its_port_or_its_folder_is_edited() {
     let mut redis = Running::start();
-    let config = |more| redis.config(more).with_running(&redis.folder.path, "alpha");
+    let file = redis.config("").path;
+    let (text, request) =
+        (std::fs::read_to_string(&file).unwrap(), [format!("config={}", file.display())]);
+    let read = |more: &str, may_start| {
+        std::fs::write(&file, text.clone() + more).unwrap();
+        Config::of_running(&Request::of(&request), &redis.folder.path, may_start)
+    };
+    let config = |more| read(more, false).unwrap();
     let connect = |more| Client::local(&config(more), Instant::now() + PATIENCE);
     connect("").unwrap();
     let (edited, request) = ("port 1\ndir /", Request::of(&[]));
-    connect(edited).unwrap();
+    for more in [edited, "port 0", "include /nowhere"] {
+        connect(more).unwrap();
+    }
+    assert!(read("port 0", true).is_err());
     let gone = Err(Error::Foreign { port: redis.port, user: 0 });
     assert_eq!(monitor(&config(edited), gone, &request).code, ocf::FAILED_PROMOTED);
     server::stop(&config(edited), Instant::now() + PATIENCE).unwrap();
