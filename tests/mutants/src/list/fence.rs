@@ -192,4 +192,13 @@ pub(super) const MUTANTS: &[Mutant] = &[
             replace: "clock::wall_us() % 1_000_000",
         }],
     ),
+    caught(
+        "sides-changed-while-stopping",
+        "After a fork, a node takes the other settings only when its changed groups are down.",
+        &[Change {
+            file: "core/src/engine/settings.rs",
+            find: "if !self.has_group_of_other_side() {",
+            replace: "if !self.has_group_of_other_side() || true {",
+        }],
+    ),
 ];

@@ -269,4 +269,13 @@ pub(super) const MUTANTS: &[Mutant] = &[
             replace: "stamp.mark.era > mark.era",
         }],
     ),
+    caught(
+        "deaf-primary-drops-its-successor",
+        "A silent replica is left behind only by a primary that has heard a quorum since.",
+        &[Change {
+            file: "core/node/src/primary.rs",
+            find: "!is_alive && it.suspect <= around.hears_until",
+            replace: "!is_alive && (it.suspect <= around.hears_until || true)",
+        }],
+    ),
 ];

@@ -234,8 +234,8 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "A Redis that runs keeps its port, whatever its file says.",
         &[Change {
             file: "linux/crates/agents/src/database/redis/config.rs",
-            find: "|accepted| accepted.port",
-            replace: "|_| self.port",
+            find: "if old.server().is_some() =>",
+            replace: "if old.server().is_none() =>",
         }],
     ),
     caught(
@@ -263,6 +263,15 @@ pub(super) const MUTANTS: &[Mutant] = &[
             file: "linux/crates/daemon/src/wiring.rs",
             find: "wiring.void.insert(target);",
             replace: "wiring.void.remove(target);",
+        }],
+    ),
+    caught(
+        "edited-folder-is-another-postgres",
+        "A PostgreSQL that runs keeps its data, whatever its file says.",
+        &[Change {
+            file: "linux/crates/agents/src/database/postgres/instance.rs",
+            find: "owner.uid).unwrap_or(data)",
+            replace: "owner.uid).filter(|_| false).unwrap_or(data)",
         }],
     ),
 ];

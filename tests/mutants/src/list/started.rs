@@ -300,4 +300,58 @@ pub(super) const MUTANTS: &[Mutant] = &[
             replace: ".next().is_none_or(|state|",
         }],
     ),
+    caught(
+        "start-outlives-its-executor",
+        "A daemon does not wait for a start that nobody will report.",
+        &[Change {
+            file: "core/node/src/node/executor_loss.rs",
+            find: "if self.groups.iter().any(is_starting) {",
+            replace: "if self.groups.iter().any(is_starting) && false {",
+        }],
+    ),
+    caught(
+        "supervisor-gives-up-with-its-executor",
+        "The supervisor replaces an executor that dies during the stops.",
+        &[Change {
+            file: "linux/crates/host/src/process/supervisor.rs",
+            find: "attempts.next().is_none()",
+            replace: "attempts.next().is_some()",
+        }],
+    ),
+    caught(
+        "seen-service-forgotten",
+        "A failing monitor does not clear a service that was seen to run in maintenance.",
+        &[Change {
+            file: "core/node/src/node/strays.rs",
+            find: "strays.doubted.extend((finding == Finding::Runs)",
+            replace: "strays.doubted.extend((finding == Finding::Mute)",
+        }],
+    ),
+    caught(
+        "failed-stop-command-is-proof",
+        "A guarded unit whose stop command has failed may run on.",
+        &[Change {
+            file: "linux/crates/host/src/process/agent.rs",
+            find: "units.filter(|_| is_guarded)",
+            replace: "units.filter(|_| !is_guarded)",
+        }],
+    ),
+    caught(
+        "kill-needs-a-secret",
+        "A replica is killed although a secret is missing.",
+        &[Change {
+            file: "linux/crates/host/src/process/agent/promotable.rs",
+            find: "secrets.retain(|_| task != Task::Kill);",
+            replace: "secrets.retain(|_| true);",
+        }],
+    ),
+    caught(
+        "demotion-waits-for-the-state",
+        "A demotion waits for no file in `state_dir`.",
+        &[Change {
+            file: "linux/crates/host/src/process/process_tracking.rs",
+            find: "if has_folder {",
+            replace: "if has_folder && false {",
+        }],
+    ),
 ];

@@ -218,6 +218,36 @@ fn the_supervisor_goes_on_with_a_stop_that_has_begun() {
 }
 
 #[test]
+fn the_supervisor_replaces_an_executor_that_dies_under_it() {
+    served(pair("stop", &service("web")), |trial| {
+        trial.write("web.waits", "busy");
+        trial.write("busy", "");
+        trial.kill("alpha");
+        trial.await_that("the stop has begun", |trial| exists(trial, "stops"));
+        trial.signal_executor("alpha", Signal::SIGKILL);
+        remove(trial, "busy");
+        trial.await_that("all has stopped", |trial| !exists(trial, "db.alpha"));
+    });
+}
+
+#[test]
+fn a_service_that_was_seen_in_maintenance_is_stopped_although_its_monitor_fails() {
+    served(pair("stop", "monitor_interval = '300ms'\n"), |trial| {
+        let is_shown = |trial: &Trial| trial.has_alert("beta", AlertKind::ServiceStray, "www/db");
+        let failing =
+            SCRIPT.replace("monitor) ", "monitor) [ -e mute.$LIFESIGN_NODE ] && exit 1; ");
+        trial.write_script("service", &failing);
+        trial.order("alpha", &["maintenance", "on", "--for", "1h"]);
+        trial.write("db.beta", "");
+        trial.await_that("it is seen", is_shown);
+        trial.write("mute.beta", "");
+        trial.await_that("it seems to be gone", |trial| !is_shown(trial));
+        trial.order("alpha", &["maintenance", "off"]);
+        trial.await_that("it is stopped", |trial| !exists(trial, "db.beta"));
+    });
+}
+
+#[test]
 fn the_supervisor_stops_groups_side_by_side() {
     let setup = pair("stop", "").with_group("mail", &["alpha", "beta"]);
     served(setup.with_table("www", "stop", &service("web")), |trial| {
@@ -268,6 +298,45 @@ fn a_killed_daemon_has_not_left_while_its_start_may_go_on() {
         let has_left = |trial: &Trial| trial.cluster().journal("beta").contains("leave message");
         trial.await_that("the supervisor is done", has_left);
         assert!(!exists(trial, "db.beta"));
+    });
+}
+
+#[test]
+fn a_daemon_whose_executor_dies_during_a_start_leaves_it_to_the_supervisor() {
+    served(pair("stop", "start_timeout = '4s'\n"), |trial| {
+        let mut takeover = begin_delegated_start(trial);
+        trial.signal_executor("beta", Signal::SIGKILL);
+        trial.await_that("the daemon ends", |trial| !trial.cluster().is_running("beta"));
+        remove(trial, "delegates.beta");
+        takeover.wait().unwrap();
+        trial.await_holder("alpha");
+    });
+}
+
+#[test]
+fn a_daemon_that_cannot_leave_still_takes_a_corrected_stop() {
+    with(pair("stop", ""), |trial| {
+        change(trial, &[["'stop', 'db']", "'monitor', 'nothing']"]]);
+        trial.begin();
+        trial.signal("alpha", Signal::SIGTERM);
+        trial.await_that("it is stuck", |it| it.status("alpha")["groups"][0]["role"] == "stuck");
+        change(trial, &[["'monitor', 'nothing']", "'stop', 'db']"]]);
+        reload_both(trial);
+        trial.await_that("it has left", |trial| !trial.cluster().is_running("alpha"));
+        trial.await_holder("beta");
+    });
+}
+
+#[test]
+fn a_command_of_a_replica_waits_for_no_file_in_the_state_directory() {
+    with(pair("stop", ""), |trial| {
+        let script = format!(
+            "#!/bin/sh -e\ncd DIRECTORY\nmount -t tmpfs run /run\nflock -o alpha.www.command \
+             timeout 20 {PROGRAM} in-turn DIRECTORY/alpha.www -- touch demoted\n"
+        );
+        trial.write_script("demote", &script);
+        let status = Command::new("unshare").arg("--mount").arg(path(trial, "demote")).status();
+        assert!(status.unwrap().success() && exists(trial, "demoted"));
     });
 }
 
@@ -359,7 +428,7 @@ export LIFESIGN_NODE=$(ip -o address | grep -q ' 10.77.0.1/' && echo alpha || ec
 state() { cat state.$LIFESIGN_NODE 2>/dev/null || echo inactive; }
 case $1 in
 show) echo LoadState=loaded; echo ActiveState=$(state)
-    [ -e db.$LIFESIGN_NODE ] && echo TasksCurrent=1 ;;
+    [ -e db.$LIFESIGN_NODE ] && cat remains ;;
 start) ./service up db; echo active >state.$LIFESIGN_NODE ;;
 stop) if ./service stop db; then echo inactive; else echo failed; fi >state.$LIFESIGN_NODE ;;
 is-active) state; state | grep -qx active || exit 3 ;;
@@ -369,10 +438,21 @@ exit 0
 
 #[test]
 fn a_failed_unit_with_processes_has_not_stopped() {
+    expect_stuck_unit("TasksCurrent=1\n");
+}
+
+#[test]
+fn a_guarded_unit_whose_stop_command_has_failed_has_not_stopped() {
+    expect_stuck_unit("ExecStop={ path=/bin/docker ; ignore_errors=no ; status=1 }\n");
+}
+
+/// Fails the stop of a unit, of which systemd then says that this `remains`.
+fn expect_stuck_unit(remains: &str) {
     let unit =
         "[[group.service]]\nname = 'db'\nagent = 'systemd:db.service'\nstop_timeout = '2s'\n";
     let setup = Setup::patient_pair().with_guard("stop").with_longest_promise("10s");
     with(setup.with_services(unit), |trial| {
+        trial.write("remains", remains);
         fs::create_dir(path(trial, "sbin")).unwrap();
         trial.write_script("sbin/systemctl", SYSTEMCTL);
         let machine = "#!/bin/sh\nexec unshare --mount sh -c \

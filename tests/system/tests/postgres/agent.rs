@@ -738,3 +738,22 @@ fn a_replica_that_receives_nothing_from_the_holder_says_so() {
         assert_eq!(site.shell("beta", &monitor), "190");
     });
 }
+
+#[test]
+fn a_primary_is_found_after_its_data_directory_was_edited() {
+    installed(2, |site| {
+        begin(site);
+        site.shell(
+            "alpha",
+            &format!("echo \"data_directory = '/srv'\" >>{CONFIG}/postgresql.conf"),
+        );
+        assert!(matches!(attempt(site, "alpha", "monitor", "").0, 8 | 191));
+        run(site, "alpha", "demote");
+        assert_eq!(site.sql("alpha", "SELECT pg_is_in_recovery()"), "t");
+        run(site, "alpha", "stop");
+        assert_eq!(
+            site.shell("alpha", &format!("ls {DATA} | grep -c postmaster.pid || true")),
+            "0"
+        );
+    });
+}
