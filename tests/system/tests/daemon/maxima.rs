@@ -32,12 +32,14 @@ esac
 exit 0
 "#;
 
-fn tables(services: usize, checks: usize) -> String {
+/// Returns all groups, each with one part in `share` of what it may have.
+fn tables(share: usize) -> String {
+    let [addresses, services, checks] = [ADDRESSES, SERVICES, CHECKS].map(|most| most / share);
     let mut text = String::new();
     for group in 0..GROUPS {
         if group > 0 {
             // The laboratory's group has one address.
-            let count = if group == 1 { 2 * ADDRESSES - 1 } else { ADDRESSES };
+            let count = if group == 1 { 2 * addresses - 1 } else { addresses };
             let all: Vec<_> = (1..=count).map(|at| format!("10.80.{group}.{at}/16@eth0")).collect();
             let _ = writeln!(text, "[[group]]\nname = 'g{group}'\naddresses = {all:?}");
         }
@@ -74,16 +76,15 @@ fn lines(trial: &Trial, file: &str) -> usize {
 
 fn with(nodes: &[&'static str], body: impl FnOnce(&mut Trial)) {
     let spans = "heartbeat = '500ms'\ndead = '8s'\npromise = '10s'\nsettle = '20s'\n";
-    // All nodes share the processors of this machine, and each tests all programs for itself.
+    // All nodes share two processors, and a switch that is a thread of the test.
     let (setup, share) = if nodes.len() == 2 { (Setup::pair(), 1) } else { (Setup::of(nodes), 16) };
-    let (services, checks) = (SERVICES / share, CHECKS / share);
     let setup = setup.with_spans(spans).with_longest_promise("60s").with_guard("stop");
-    trial::run(PROGRAM, setup.with_services(&tables(services, checks)), |trial| {
+    trial::run(PROGRAM, setup.with_services(&tables(share)), |trial| {
         trial.write_script("s", SCRIPT);
         fs::create_dir(trial.cluster().directory().join("runs")).unwrap();
         trial.start_all();
         wait("all is well", || nodes.iter().all(|name| trial.is_good(name)));
-        assert_eq!(lines(trial, "starts"), GROUPS * services, "none was restarted");
+        assert_eq!(lines(trial, "starts"), GROUPS * SERVICES / share, "none was restarted");
         body(trial);
         assert!(!trial.cluster().directory().join("twice").exists());
     });
