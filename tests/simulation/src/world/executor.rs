@@ -148,6 +148,12 @@ impl World {
         self.see(Seen::Service { host: number, group, runs: true });
     }
 
+    /// Returns whether the service of a group runs on a server.
+    #[must_use]
+    pub fn runs_service(&self, number: u8, group: u8) -> bool {
+        self.hosts.get(number).is_some_and(|host| host.sites[usize::from(group)].runs)
+    }
+
     /// Has the monitor of a service that runs say that it does not.
     pub fn fail_monitor(&mut self, number: u8, group: u8) {
         if let Some(host) = self.hosts.get_mut(number) {

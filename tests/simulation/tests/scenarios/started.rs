@@ -34,6 +34,18 @@ fn a_service_whose_monitor_fails_is_stopped_by_the_record() {
 }
 
 #[test]
+fn a_service_that_the_record_lacks_is_stopped_before_the_first_frame_too() {
+    let mut world = running(Guard::Stop, 5);
+    world.crash(1);
+    world.start_by_hand(1, 0);
+    world.start(1);
+    while world.daemon(1).is_none() {
+        world.run_for(MS);
+    }
+    assert!(!world.runs_service(1, 0), "{}", world.told());
+}
+
+#[test]
 fn a_start_that_goes_on_after_its_cancellation_has_no_successor_beside_it() {
     let accidents: [fn(&mut World); 2] = [
         |world| {
