@@ -195,6 +195,25 @@ fn missing_data_and_a_lowered_commit_are_alerts_that_end_by_themselves() {
 }
 
 #[test]
+fn a_replica_whose_route_gives_it_another_address_is_copied_and_stays_current() {
+    installed(2, |site| {
+        for node in site.nodes.clone() {
+            let rule = "host all all 10.77.0.0/24 scram-sha-256";
+            site.shell(node, &format!("echo {rule} >>/etc/postgresql/15/main/pg_hba.conf"));
+        }
+        site.trial.run_on("beta", "ip address add 10.77.0.22/24 dev eth0");
+        site.trial.run_on("beta", "ip route add 10.77.0.1 dev eth0 src 10.77.0.22");
+        begin_on_alpha(site);
+        let senders = "SELECT host(client_addr), sync_state FROM pg_stat_replication";
+        assert_eq!(site.sql("alpha", senders), "10.77.0.22|sync");
+        site.sql("alpha", "SELECT pg_terminate_backend(pid, 5000) FROM pg_stat_replication");
+        site.await_that("it is back", |site| site.sql("alpha", senders) == "10.77.0.22|sync");
+        move_to(site, "beta");
+        site.audit();
+    });
+}
+
+#[test]
 fn accidents_that_overlap_lose_no_row() {
     installed(2, |site| {
         accidents::play(site, "stop", (1, 8), &|line| println!("{line}"));

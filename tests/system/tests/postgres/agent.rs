@@ -630,24 +630,62 @@ fn await_senders(site: &mut Site, count: &str) {
     site.await_that("so many stream", |site| site.sql("alpha", query) == count);
 }
 
+fn is_shut_out(site: &mut Site, node: &str) -> bool {
+    let login = "psql 'host=10.77.0.1 user=lifesign_replication replication=true' -wc ''";
+    site.shell(node, &format!("{login} 2>&1 || true")).contains("rejects")
+}
+
 #[test]
-fn a_replaced_machine_is_shut_out_once_its_successor_streams() {
+fn a_machine_that_is_no_node_is_shut_out_before_any_standby_streams() {
     installed(3, |site| {
         site.shell("alpha", &format!("echo host replication all all trust >>{CONFIG}/pg_hba.conf"));
         begin(site);
+        assert!(is_shut_out(site, "gamma"));
         run(site, "beta", "follow");
+        // As configuration management would.
+        let open = format!("sed -i /lifesign_replication.all/d {CONFIG}/pg_hba.conf");
+        site.shell("alpha", &format!("{open}; pg_ctlcluster 15 main reload"));
         start_namesake(site, "gamma");
         assert_eq!(attempt(site, "alpha", "caught_up", "beta").0, 1);
         assert_eq!(attempt(site, "alpha", "wait_for", "").0, 0);
         await_senders(site, "1");
+        assert!(is_shut_out(site, "gamma"));
         run(site, "beta", "follow");
         run(site, "alpha", "caught_up");
-        run(site, "beta", "stop");
-        run(site, "alpha", "wait_for");
-        let login = "psql 'host=10.77.0.1 user=lifesign_replication replication=true' -wc ''";
-        assert!(site.shell("gamma", &format!("{login} 2>&1 || true")).contains("rejects"));
-        assert_eq!(attempt(site, "alpha", "caught_up", "beta").0, 7);
     });
+}
+
+/// Listens on PostgreSQL's port, asks each client for its password, and notes the answer.
+const ASKER: &str = "import socket
+server = socket.create_server(('', 5432))
+print(flush=True)
+while True:
+    client = server.accept()[0]
+    try:
+        while len(client.recv(999)) == 8: client.send(b'N')
+        client.send(b'R' + (8).to_bytes(4, 'big') + (3).to_bytes(4, 'big'))
+        answer = client.recv(999)
+    except OSError: answer = b''
+    print(answer, file=open('/run/answers', 'a'), flush=True)
+    client.close()";
+
+#[test]
+fn a_program_that_takes_the_port_of_a_stopped_primary_is_told_no_password() {
+    for ssl in ["on", "off"] {
+        installed(2, |site| {
+            site.set("alpha", &format!("ssl = {ssl}"));
+            begin(site);
+            run(site, "beta", "follow");
+            let monitor = attempt(site, "beta", "monitor", "alpha LIFESIGN_HOLDER=alpha");
+            assert_eq!(monitor, (0, String::new()));
+            run(site, "alpha", "stop");
+            site.shell("alpha", &format!("setsid -f python3 -c \"{ASKER}\" 2>&1 | head -1"));
+            let answers = |site: &mut Site| site.shell("alpha", "cat /run/answers 2>&- || true");
+            site.await_that("the receiver has come", |site| !answers(site).is_empty());
+            let password = site.shell("beta", &format!("cut -d: -f5 {DATA}.lifesign/password"));
+            assert!(!answers(site).contains(&password), "ssl = {ssl}");
+        });
+    }
 }
 
 #[test]

@@ -138,8 +138,9 @@ fn carry_out(
             // A standby asks its primary, whose password follows a rotation of the key.
             if let Some(password) = passwords.iter().flatten().next().filter(|_| request.is_held())
             {
-                let _next_time = access::save_password(instance, password);
+                let _next_time = access::save_password(instance, access::PASSWORD, password);
             }
+            let _next_time = files::remove(&instance.own.join(access::PASSWORD_FOR_ONE_LOGIN));
             return server::monitor(instance, request);
         }
         Operation::Score => return Ok(Reply::text(score(instance, request)?.to_string())),

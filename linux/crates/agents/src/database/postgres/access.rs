@@ -1,5 +1,6 @@
 //! The role and the rules of `pg_hba.conf` by which a primary admits the other servers.
 
+use std::net::IpAddr;
 use std::path::PathBuf;
 
 use base64::Engine;
@@ -9,7 +10,7 @@ use sha2::{Digest, Sha256};
 
 use super::error::Result;
 use super::instance::Instance;
-use super::senders::Senders;
+use super::senders::{self, Senders};
 use super::session::Session;
 use super::{Request, files, processes};
 
@@ -29,9 +30,14 @@ const HAS_RIGHTS: &str = "rolcanlogin AND rolreplication \
     AND has_database_privilege(oid, 'postgres', 'connect') \
     AND has_function_privilege(oid, 'pg_read_binary_file(text)', 'execute')";
 
-/// Saves the password for the WAL receiver, and returns its file.
-pub(super) fn save_password(instance: &Instance, password: &str) -> Result<PathBuf> {
-    let file = instance.own.join("password");
+/// A file of ours with the password.
+pub(super) const PASSWORD: &str = "password";
+/// The same for a WAL receiver that would tell it to anybody. The monitor after `follow` removes it.
+pub(super) const PASSWORD_FOR_ONE_LOGIN: &str = "password-once";
+
+/// Saves the password in our file `name`, and returns its path.
+pub(super) fn save_password(instance: &Instance, name: &str, password: &str) -> Result<PathBuf> {
+    let file = instance.own.join(name);
     files::write(&file, format!("*:*:*:{ROLE}:{password}\n")).map(|_| file)
 }
 
@@ -40,18 +46,16 @@ pub(super) fn rules_file(instance: &Instance) -> PathBuf {
     instance.config.get("hba_file").map_or_else(default, PathBuf::from)
 }
 
-/// Returns what `pg_hba.conf` should have. The first rule that matches counts, so ours lead. If
-/// it `is_closed`, no rule of the user admits our role from other addresses.
-pub(super) fn rules(instance: &Instance, request: &Request, is_closed: bool) -> Result<Vec<u8>> {
+/// Returns what `pg_hba.conf` should have. The first rule that matches counts, so ours lead, and
+/// no rule of the user lets our role stream from an address that is not `admitted`.
+pub(super) fn rules(instance: &Instance, admitted: &[IpAddr]) -> Result<Vec<u8>> {
     let mut text = Vec::new();
-    for (_, ip) in request.servers()? {
+    for ip in admitted {
         let bits = if ip.is_ipv4() { 32 } else { 128 };
         let rule = format!("host replication,postgres {ROLE} {ip}/{bits} scram-sha-256 {MARK}\n");
         text.extend(rule.bytes());
     }
-    if is_closed {
-        text.extend(format!("host replication,postgres {ROLE} all reject {MARK}\n").bytes());
-    }
+    text.extend(format!("host replication {ROLE} all reject {MARK}\n").bytes());
     text.extend(files::without_lines(&rules_file(instance), |it| it.trim_end().ends_with(MARK))?);
     Ok(text)
 }
@@ -84,11 +88,12 @@ pub(super) fn admit(
         session.ask(&format!("GRANT EXECUTE ON FUNCTION {SNAPSHOT} TO {ROLE}"))?;
     }
     let (senders, servers) = (Senders::ask(session)?, request.servers()?);
-    let is_closed = senders.are_all_direct(&request.node, &instance.own, &servers)?;
-    if files::write(&rules_file(instance), rules(instance, request, is_closed)?)? {
+    let detours = senders.review_detours(&senders::agents(session)?, &instance.own, &servers)?;
+    let admitted: Vec<IpAddr> = servers.iter().map(|(_, ip)| *ip).chain(detours).collect();
+    if files::write(&rules_file(instance), rules(instance, &admitted)?)? {
         processes::reload(instance)?;
     }
-    if is_closed { senders.end_strangers(session, &servers) } else { Ok(()) }
+    senders.end_strangers(session, &admitted)
 }
 
 /// Returns what the server keeps of a password (RFC 5802), so that no statement has the password.

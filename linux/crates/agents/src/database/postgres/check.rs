@@ -46,8 +46,9 @@ pub(super) fn check(instance: &Instance, request: &Request) -> Result<String> {
     }
     let file = rules_file(instance);
     let directory = file.with_file_name("");
-    let wanted = [rules(instance, request, false)?, rules(instance, request, true)?];
-    if !fs::read(&file).is_ok_and(|text| wanted.contains(&text))
+    let nodes: Vec<_> = request.servers()?.into_iter().map(|(_, ip)| ip).collect();
+    let wanted = rules(instance, &nodes)?;
+    if !fs::read(&file).is_ok_and(|text| text == wanted)
         && access(&directory, AccessFlags::W_OK).is_err()
     {
         let directory = directory.display();

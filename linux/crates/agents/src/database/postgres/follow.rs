@@ -21,6 +21,7 @@ pub(super) fn follow(instance: &Instance, request: &Request, passwords: &[String
     let is_related = check_source(instance, &mut source)?;
     // From now on the WAL of the source counts.
     files::remove(&instance.own.join(RECEIVED))?;
+    source.await_detour(instance, request)?;
     let receiver = source.for_receiver(instance, request)?;
     let slot = slots::reserve(instance, &request.node, &mut source.session)?;
     let mode = Mode::Follow { source: &receiver, slot: &slot };

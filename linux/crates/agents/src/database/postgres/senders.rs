@@ -1,8 +1,9 @@
 //! Which WAL sender is that of a node. PostgreSQL lets any with its name acknowledge commits, and a
 //! replaced machine or a clone has that name and the password.
 //!
-//! A node may connect from another address than its own. But once it has been seen at its own, no
-//! other counts in this run of the primary. Once all nodes have, `access` admits no other.
+//! So only the addresses of the nodes may stream. A node whose route gives it another address takes
+//! a *detour*. It shows that address by the session of its `follow`, which a machine without a
+//! daemon never opens. The detour is open for as long as the node stays connected.
 
 use std::net::IpAddr;
 use std::path::Path;
@@ -12,10 +13,10 @@ use super::error::{Error, Result, parse};
 use super::files;
 use super::instance::STANDBY_PREFIX;
 use super::overlay::standby_name;
-use super::session::Session;
+use super::session::{AGENT_NAME, Session};
 
-/// A file of ours with the nodes that this run of the primary has seen at their addresses.
-pub(super) const DIRECT: &str = "direct";
+/// A file of ours with the detours that this run of the primary has opened.
+pub(super) const DETOURS: &str = "detours";
 /// A file of ours with the senders that have shared a name.
 const DOUBTED: &str = "doubted";
 
@@ -30,6 +31,12 @@ struct Sender {
     ip: Option<IpAddr>,
     /// In small letters: PostgreSQL ignores the case of a standby's name.
     name: String,
+}
+
+impl Sender {
+    fn is_at(&self, places: &[IpAddr]) -> bool {
+        self.ip.is_some_and(|ip| places.contains(&ip))
+    }
 }
 
 #[derive(Debug)]
@@ -88,54 +95,62 @@ impl Senders {
             files::write(&note, doubted)?;
         }
         self.check()?;
-        let direct = self.direct(own, servers)?.into_iter().find(|(name, _)| name == node);
-        let fits = |sender: &&Sender| {
-            sender.name == standby_name(node)
-                && direct.as_ref().is_none_or(|(_, ip)| sender.ip == Some(*ip))
-        };
+        let mut places = noted_detours(own)?;
+        places.extend(servers.iter().filter(|(name, _)| name == node).map(|(_, ip)| ip));
+        let fits = |sender: &&Sender| sender.name == standby_name(node) && sender.is_at(&places);
         Ok(self.0.iter().find(fits).filter(|sender| !is_doubted(sender)).map(|sender| sender.pid))
     }
 
-    /// Returns the nodes that have been seen at their addresses, and notes that.
-    fn direct(&self, own: &Path, servers: &[Server]) -> Result<Vec<Server>> {
-        let note = own.join(DIRECT);
-        let before = files::text_if_any(&note)?.unwrap_or_default();
-        let line = |(node, ip): &Server| format!("{node} {ip}\n");
-        let mut nodes = servers.to_vec();
-        nodes.retain(|server @ (node, ip)| {
-            let is_it =
-                |sender: &Sender| sender.ip == Some(*ip) && sender.name == standby_name(node);
-            self.0.iter().any(is_it) || before.split_inclusive('\n').any(|old| old == line(server))
-        });
-        // On a full disk, the replicas go on under the rule for two senders of one name.
-        let _next_time = files::write(&note, nodes.iter().map(line).collect::<String>());
-        Ok(nodes)
-    }
-
-    /// Returns whether all nodes but `primary` are known to connect from their own addresses.
-    pub(super) fn are_all_direct(
+    /// Opens and closes detours, and returns the open ones. `agents` have a session here now.
+    pub(super) fn review_detours(
         &self,
-        primary: &str,
+        agents: &[IpAddr],
         own: &Path,
         servers: &[Server],
-    ) -> Result<bool> {
-        let direct = self.direct(own, servers)?;
-        Ok(servers.iter().all(|server| server.0 == primary || direct.contains(server)))
+    ) -> Result<Vec<IpAddr>> {
+        let streams = |ip: &IpAddr| self.0.iter().any(|sender| sender.ip == Some(*ip));
+        let mut detours = noted_detours(own)?;
+        detours.retain(|ip| streams(ip) || agents.contains(ip));
+        // Beside a sender, the session may be that of the monitor on a replaced machine.
+        detours.extend(agents.iter().filter(|ip| !streams(ip)));
+        detours.retain(|ip| servers.iter().all(|(_, direct)| direct != ip));
+        detours.sort_unstable();
+        detours.dedup();
+        let lines: String = detours.iter().map(|ip| format!("{ip}\n")).collect();
+        let _next_time = files::write(&own.join(DETOURS), lines);
+        Ok(detours)
     }
 
-    /// Ends those of our role that come from the address of no node.
-    pub(super) fn end_strangers(&self, session: &mut Session, servers: &[Server]) -> Result<()> {
-        for sender in self.0.iter().filter(|sender| sender.is_ours) {
-            if servers.iter().all(|(_, ip)| sender.ip != Some(*ip)) {
-                session.ask(&format!("SELECT pg_terminate_backend({})", sender.pid))?;
-            }
+    /// Ends those of our role that come from none of the `admitted` addresses.
+    pub(super) fn end_strangers(&self, session: &mut Session, admitted: &[IpAddr]) -> Result<()> {
+        for sender in self.0.iter().filter(|sender| sender.is_ours && !sender.is_at(admitted)) {
+            session.ask(&format!("SELECT pg_terminate_backend({})", sender.pid))?;
         }
         Ok(())
     }
 }
 
+/// Returns the addresses from which the agents of other nodes have a session.
+pub(super) fn agents(session: &mut Session) -> Result<Vec<IpAddr>> {
+    let rows = session.ask(&format!(
+        "SELECT host(client_addr) FROM pg_stat_activity \
+         WHERE usename = '{ROLE}' AND application_name = '{AGENT_NAME}'"
+    ))?;
+    Ok(addresses(&rows))
+}
+
+fn noted_detours(own: &Path) -> Result<Vec<IpAddr>> {
+    Ok(addresses(&files::text_if_any(&own.join(DETOURS))?.unwrap_or_default()))
+}
+
+fn addresses(lines: &str) -> Vec<IpAddr> {
+    lines.lines().filter_map(|line| line.parse().ok()).collect()
+}
+
 #[cfg(test)]
 mod tests {
+    use lifesign_test_runner::files::Folder;
+
     use super::*;
 
     #[test]
@@ -151,21 +166,36 @@ mod tests {
         assert_eq!(namesake(&format!("{own}8|t|10.0.0.2|lifesign_beta")), Some(6));
     }
 
+    /// Returns which sender counts for beta, whose address ends in 2. Each is named by the end of
+    /// its address, with a multiple of 100 for a later connection.
+    fn look(own: &Path, pids: &[u32], agents: &[u8]) -> Option<u32> {
+        let ip = |host: u8| IpAddr::from([10, 0, 0, host]);
+        let servers = [("beta".to_owned(), ip(2)), ("gamma".to_owned(), ip(3))];
+        let row = |pid: &u32| format!("{pid}|t|10.0.0.{}|lifesign_beta\n", pid % 100);
+        let senders = Senders::parse(&pids.iter().map(row).collect::<String>()).unwrap();
+        let agents: Vec<IpAddr> = agents.iter().copied().map(ip).collect();
+        senders.review_detours(&agents, own, &servers).unwrap();
+        senders.of("beta", own, &servers).ok().flatten()
+    }
+
     #[test]
-    fn a_sender_counts_unless_it_had_a_namesake_or_its_node_was_seen_elsewhere() {
-        let folder = lifesign_test_runner::files::Folder::new("senders");
-        let servers = [("beta".to_owned(), "10.0.0.2".parse().unwrap())];
-        let look = |all: &[(u32, u8)]| {
-            let row = |(pid, host): &(u32, u8)| format!("{pid}|t|10.0.0.{host}|lifesign_beta\n");
-            let senders = Senders::parse(&all.iter().map(row).collect::<String>()).unwrap();
-            let pid = senders.of("beta", &folder.path, &servers).ok().flatten();
-            (pid, senders.are_all_direct("alpha", &folder.path, &servers).unwrap())
-        };
-        assert_eq!(look(&[(1, 9)]), (Some(1), false), "its route may lead over another address");
-        assert_eq!(look(&[(2, 2)]), (Some(2), true));
-        assert_eq!(look(&[(3, 9)]), (None, true));
-        assert_eq!(look(&[(4, 2), (5, 2)]), (None, true));
-        assert_eq!(look(&[(5, 2)]), (None, true));
-        assert_eq!(look(&[(6, 2)]), (Some(6), true));
+    fn the_sender_that_is_left_of_two_counts_for_nobody() {
+        let folder = Folder::new("senders");
+        assert_eq!(look(&folder.path, &[2], &[]), Some(2));
+        assert_eq!(look(&folder.path, &[2, 102], &[]), None);
+        assert_eq!(look(&folder.path, &[102], &[]), None);
+        assert_eq!(look(&folder.path, &[202], &[]), Some(202));
+    }
+
+    #[test]
+    fn another_address_counts_only_from_a_follow_until_the_connection_ends() {
+        let folder = Folder::new("detours");
+        assert_eq!(look(&folder.path, &[9], &[]), None);
+        assert_eq!(look(&folder.path, &[9], &[9]), None, "a monitor opens no detour");
+        assert_eq!(look(&folder.path, &[], &[3, 9]), None);
+        assert_eq!(look(&folder.path, &[109], &[]), Some(109));
+        assert_eq!(look(&folder.path, &[], &[3]), None);
+        assert_eq!(look(&folder.path, &[3], &[]), None, "that is another node");
+        assert_eq!(look(&folder.path, &[209], &[]), None);
     }
 }

@@ -78,7 +78,7 @@ pub(super) fn launch(instance: &Instance, mode: Mode<'_>) -> Result<()> {
         files::rename(&instance.own.join(PROMOTED), &instance.own.join(slots::OF_PRIMARY))?;
     }
     files::remove(&instance.own.join(WAITING))?;
-    files::remove(&instance.own.join(senders::DIRECT))?;
+    files::remove(&instance.own.join(senders::DETOURS))?;
     overlay::write(instance, mode)?;
     spawn(instance, &overlay::raised_capacities(instance)?)
 }

@@ -10,12 +10,15 @@ use std::time::{Duration, Instant};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 
+use super::access::PASSWORD;
 use super::config::quoted;
 use super::error::{At, Error, Result, complaint, parse};
 use super::instance::Instance;
 use super::processes::Postmaster;
 use super::sockets;
 
+/// The `application_name` of our sessions.
+pub(super) const AGENT_NAME: &str = "lifesign";
 /// With this option, our statements wait for no standby.
 pub(super) const ALONE: &str = "-c synchronous_commit=local";
 /// Our statements do not depend on the user's defaults.
@@ -82,7 +85,8 @@ impl Session {
             psql.env_remove("PGPASSWORD");
             psql
         };
-        let mut session = Self::open(psql, &source, ALONE)?;
+        let passfile = quoted(&instance.own.join(PASSWORD).to_string_lossy());
+        let mut session = Self::open(psql, &format!("{source} passfile={passfile}"), ALONE)?;
         session.deadline = Some(deadline);
         Ok(Some(session))
     }
@@ -98,7 +102,8 @@ impl Session {
             let mut psql = psql();
             psql.args(["-XAtqw", "-v", "ON_ERROR_STOP=1", "-v", "VERBOSITY=terse", "-d"]);
             psql.arg(format!(
-                "{connection} application_name=lifesign options={options} replication={replication}"
+                "{connection} application_name={AGENT_NAME} options={options} \
+                 replication={replication}"
             ));
             psql
         });

@@ -2,7 +2,7 @@
 
 use std::fs::File;
 use std::io::Read;
-use std::net::{SocketAddr, TcpStream};
+use std::net::{IpAddr, SocketAddr, TcpStream};
 use std::path::PathBuf;
 use std::process::Command;
 use std::time::Duration;
@@ -11,14 +11,14 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use sha2::{Digest, Sha256};
 
-use super::access::{self, ROLE};
+use super::access::{self, PASSWORD, PASSWORD_FOR_ONE_LOGIN, ROLE};
 use super::config::quoted;
 use super::error::{Error, Result, parse};
 use super::history::History;
-use super::instance::Instance;
+use super::instance::{Instance, output};
 use super::overlay::standby_name;
-use super::session::{ALONE, Session};
-use super::{Request, files};
+use super::session::{AGENT_NAME, ALONE, Session};
+use super::{Request, files, in_seconds, poll};
 
 /// A connection whose other end has gone ends by itself.
 const TIMEOUTS: &str = "connect_timeout=10 keepalives_idle=5 keepalives_interval=2 \
@@ -26,6 +26,9 @@ const TIMEOUTS: &str = "connect_timeout=10 keepalives_idle=5 keepalives_interval
 /// Keeps a program that has taken the primary's port from asking for the password itself. libpq
 /// knows this from version 16 on.
 const METHODS: &str = "!password,!md5";
+/// With one of these, a server must prove that it knows the password. The first needs libpq 16,
+/// and the second TLS.
+const PROOFS: [&str; 2] = ["require_auth=scram-sha-256", "channel_binding=require"];
 
 #[derive(Debug)]
 pub(super) struct Source {
@@ -76,16 +79,47 @@ impl Source {
         with_password(instance, name, &self.password)
     }
 
+    /// Waits until the primary has opened a detour, if this node needs one. If it opens none, the
+    /// refusal of the copy or the stream says why.
+    pub(super) fn await_detour(&mut self, instance: &Instance, request: &Request) -> Result<()> {
+        let seen: IpAddr = self.session.value("SELECT host(inet_client_addr())")?;
+        if request.address_of(&request.node).ok() != Some(seen) {
+            request.progress(&format!("waiting until {} admits {seen}", self.node));
+            poll(in_seconds(60), || {
+                let is_open = self.may_stream(instance, "");
+                if !is_open {
+                    // Each refusal is a line in the primary's log.
+                    self.session.ask("SELECT pg_sleep(0.5)")?;
+                }
+                Ok(is_open)
+            })?;
+        }
+        Ok(())
+    }
+
+    /// Returns whether a WAL receiver with this further option could log in.
+    fn may_stream(&self, instance: &Instance, option: &str) -> bool {
+        let own = format!("application_name={AGENT_NAME} replication=true {option}");
+        let mut psql = self.tool(instance, "psql");
+        psql.args(["-Xwc", "IDENTIFY_SYSTEM", "-d", &format!("{} {own}", self.connection)]);
+        output("psql", &mut psql).is_ok()
+    }
+
     /// Saves the password for the WAL receiver, and returns its `primary_conninfo`.
+    ///
+    /// The receiver connects again by itself, to whatever has the primary's port by then. So it
+    /// keeps the password only if it can demand a proof.
     pub(super) fn for_receiver(&self, instance: &Instance, request: &Request) -> Result<String> {
-        let file = access::save_password(instance, &self.password)?;
-        let knows_it = instance.version()? >= 16;
-        let methods = if knows_it { format!(" require_auth={METHODS}") } else { String::new() };
+        let save = |name| access::save_password(instance, name, &self.password);
+        let lasting = save(PASSWORD)?;
+        let proof = PROOFS.into_iter().find(|proof| self.may_stream(instance, proof));
+        let file = if proof.is_some() { lasting } else { save(PASSWORD_FOR_ONE_LOGIN)? };
         Ok(format!(
-            "{} application_name={} passfile={} options=--wal_sender_timeout=10s{methods}",
+            "{} application_name={} passfile={} options=--wal_sender_timeout=10s {}",
             self.connection,
             standby_name(&request.node),
-            quoted(&file.to_string_lossy())
+            quoted(&file.to_string_lossy()),
+            proof.unwrap_or_default()
         ))
     }
 
