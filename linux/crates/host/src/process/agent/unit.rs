@@ -77,10 +77,10 @@ pub enum Unstopped {
     Refused(ExitStatus),
     /// systemd does not say how the unit is.
     Unanswered,
-    /// systemd has given up, and processes of the unit live.
-    Processes,
-    /// What the unit has started may run outside of it, and the command that ends that has failed.
-    StopCommand,
+    /// systemd is done with this unit, and processes of it live.
+    Processes(String),
+    /// What this unit has started may run outside of it, and no command is known to have ended that.
+    StopCommand(String),
 }
 
 impl fmt::Display for Unstopped {
@@ -89,12 +89,13 @@ impl fmt::Display for Unstopped {
             Self::NotRun(error) => write!(formatter, "run {SYSTEMCTL}: {}", error_text(error)),
             Self::Refused(status) => write!(formatter, "{SYSTEMCTL} stop: {status}"),
             Self::Unanswered => formatter.write_str("systemd does not say whether it has stopped"),
-            Self::Processes => {
-                formatter.write_str("the unit has failed, and its processes still run; end them")
+            Self::Processes(unit) => {
+                write!(formatter, "systemd has left processes of {unit} running; end them")
             }
-            Self::StopCommand => formatter.write_str(
-                "its ExecStop has failed; stop by hand what the unit has started, and run \
-                 `systemctl reset-failed` on it",
+            Self::StopCommand(unit) => write!(
+                formatter,
+                "ExecStop has failed or was skipped; stop by hand what the unit has started, and \
+                 run `systemctl reset-failed {unit}`"
             ),
         }
     }
@@ -106,19 +107,30 @@ impl fmt::Display for Unstopped {
 /// # Errors
 /// It may still run.
 pub fn stop(unit: &str, is_guarded: bool) -> Result<(), Unstopped> {
-    let own = own_unit().filter(|own| path(Path::new(FOLDER), unit).exists() && has_job(own));
+    let own = own_unit();
+    let mut whole = vec![unit.to_owned()];
+    if is_guarded {
+        // systemd stops a unit's parts with it, but `systemctl` waits only for what it is told.
+        let parts = |unit: &str| related(unit, "ConsistsOf");
+        whole = stop_order(unit, own.as_deref().unwrap_or_default(), &parts);
+        whole.iter().for_each(|unit| remains::await_start(unit));
+    }
+    let own = own.filter(|own| path(Path::new(FOLDER), unit).exists() && has_job(own));
     let mut command = Command::new(SYSTEMCTL);
     command.arg("stop");
     if let Some(own) = own {
         // In this mode systemd stops no other unit, so those that need this one are stopped here.
         const MODE: &str = "--job-mode=ignore-dependencies";
+        let dependents = |unit: &str| related(unit, "RequiredBy,RequisiteOf,BoundBy,ConsistsOf");
         for other in stop_order(unit, &own, &dependents).iter().filter(|other| *other != unit) {
             let _ = Command::new(SYSTEMCTL).args(["stop", MODE, "--", other]).status();
         }
         command.arg(MODE);
     }
-    match command.args(["--", unit]).status().map_err(Unstopped::NotRun)? {
-        status if status.success() => remains::rule_out(unit, is_guarded),
+    match command.arg("--").args(&whole).status().map_err(Unstopped::NotRun)? {
+        status if status.success() => {
+            whole.iter().try_for_each(|unit| remains::rule_out(unit, is_guarded))
+        }
         status => Err(Unstopped::Refused(status)),
     }
 }
@@ -137,12 +149,12 @@ fn stop_order(unit: &str, own: &str, dependents: &dyn Fn(&str) -> Vec<String>) -
     order
 }
 
-/// Returns the units to which systemd passes on the stop of a unit.
-fn dependents(unit: &str) -> Vec<String> {
-    let properties = "--property=RequiredBy,RequisiteOf,BoundBy,ConsistsOf";
-    let question = [SYSTEMCTL, "show", properties, "--value", "--", unit];
-    let answer = child::ask(&question, &[], b"", PATIENCE, LONGEST);
-    answer.map(|it| it.text.split_whitespace().map(str::to_owned).collect()).unwrap_or_default()
+/// Returns the units that these `properties` of a unit name.
+fn related(unit: &str, properties: &str) -> Vec<String> {
+    let question = [SYSTEMCTL, "show", &format!("--property={properties}"), "--value", "--", unit];
+    let text = child::ask(&question, &[], b"", PATIENCE, LONGEST).map(|answer| answer.text);
+    let is_unit = |word: &&str| word.contains('.') && !word.contains('=');
+    text.unwrap_or_default().split_whitespace().filter(is_unit).map(str::to_owned).collect()
 }
 
 /// Returns whether `systemctl is-active` has told how a unit is. It has not if systemd was too busy

@@ -1,59 +1,136 @@
-//! What is left of a unit that has ended as `failed`.
+//! What is left of a unit that systemd is done with.
 //!
 //! `systemctl stop` succeeds also when systemd gives up: with `SendSIGKILL=no`, when a process
-//! survives SIGKILL, or when `ExecStop` fails. Many a program that has stopped well leaves its unit
-//! `failed` too, by its exit status.
+//! survives SIGKILL, or when `ExecStop` fails. It leaves processes alone if `KillMode` says so. And
+//! it skips `ExecStop` unless the start has succeeded and the main process runs or has ended well.
+//! But many a program that has stopped well leaves its unit `failed` too, by its exit status.
 
-use std::fs;
+use std::time::{Duration, Instant};
+use std::{fs, thread};
 
 use super::{PATIENCE, Unstopped, child};
 use crate::config::model::agent::SYSTEMCTL;
 
-const PROPERTIES: &str = "--property=Id,ActiveState,TasksCurrent,RemainAfterExit,ExecStop,\
-                          ExecMainExitTimestampMonotonic,ActiveExitTimestampMonotonic";
+const PROPERTIES: &str = "--property=Id,ActiveState,TasksCurrent,RemainAfterExit,ExecStart,\
+    ExecStop,ExecStopPost,ExecMainCode,ExecMainStartTimestampMonotonic,\
+    ExecMainExitTimestampMonotonic,InactiveExitTimestampMonotonic,ActiveEnterTimestampMonotonic,\
+    ActiveExitTimestampMonotonic";
 /// How much systemd may say, in bytes. `ExecStop` has whole command lines.
 const LONGEST: usize = 1 << 20;
+/// How long processes may outlive their unit before that is a failure.
+const GRACE: Duration = Duration::from_secs(1);
+const POLL: Duration = Duration::from_millis(100);
+/// Programs that only watch a container, which runs on if they are killed.
+const CLIENTS: [&str; 3] = ["/docker", "/docker-compose", "/podman"];
+
+/// Lets a start end whose work only `ExecStop` takes back. The caller's timeout ends the wait.
+pub(super) fn await_start(unit: &str) {
+    while Properties::ask(unit).is_some_and(|properties| properties.needs_whole_start()) {
+        thread::sleep(POLL);
+    }
+}
 
 /// Succeeds unless a unit that systemd is done with has left something behind.
 pub(super) fn rule_out(unit: &str, is_guarded: bool) -> Result<(), Unstopped> {
-    let answer =
-        child::ask(&[SYSTEMCTL, "show", PROPERTIES, "--", unit], &[], b"", PATIENCE, LONGEST);
-    let answer = answer.ok().filter(|answer| answer.status.success());
-    judge(unit, &answer.ok_or(Unstopped::Unanswered)?.text, is_guarded, has_processes)
+    let until = Instant::now() + GRACE;
+    loop {
+        let properties = Properties::ask(unit).ok_or(Unstopped::Unanswered)?;
+        match properties.judge(unit, is_guarded, has_processes) {
+            Err(Unstopped::Processes(_)) if Instant::now() < until => thread::sleep(POLL),
+            judged => return judged,
+        }
+    }
 }
 
-fn judge(
-    unit: &str,
-    properties: &str,
-    is_guarded: bool,
-    has_processes: impl Fn(&str) -> bool,
-) -> Result<(), Unstopped> {
-    let values = |name: &'static str| {
-        properties.lines().filter_map(move |line| line.strip_prefix(name)?.strip_prefix('='))
-    };
-    if values("ActiveState").next().is_some_and(|state| state != "failed") {
-        return Ok(());
+/// What `systemctl show` says of a unit.
+struct Properties(String);
+
+impl Properties {
+    fn ask(unit: &str) -> Option<Self> {
+        let question = [SYSTEMCTL, "show", PROPERTIES, "--", unit];
+        let answer = child::ask(&question, &[], b"", PATIENCE, LONGEST).ok()?;
+        answer.status.success().then_some(Self(answer.text))
     }
-    // "Unknown" is `[not set]`, or the largest number.
-    let has_tasks = |count: &str| count.parse::<u32>().is_ok_and(|count| count > 0);
-    if values("TasksCurrent").any(has_tasks) || has_processes(values("Id").next().unwrap_or(unit)) {
-        return Err(Unstopped::Processes);
+
+    fn values(&self, name: &'static str) -> impl Iterator<Item = &str> {
+        self.0.lines().filter_map(move |line| line.strip_prefix(name)?.strip_prefix('='))
     }
-    let has_failed = |command: &str| {
-        let status = command.rsplit_once("; status=").map(|(_, status)| status);
-        command.contains("; ignore_errors=no ;") && status.is_some_and(|it| !it.starts_with('0'))
-    };
-    // The main process may be a mere client, as that of a container is. If it has ended the unit
-    // by itself, `ExecStop` has probably failed only because there was nothing to stop.
-    let moment = |name| values(name).find_map(|it| it.parse::<u64>().ok()).filter(|at| *at > 0);
-    let ends = moment("ExecMainExitTimestampMonotonic").zip(moment("ActiveExitTimestampMonotonic"));
-    let has_ended_first = ends.is_some_and(|(process, unit)| process <= unit);
-    let runs_outside =
-        values("RemainAfterExit").any(|value| value == "yes") || is_guarded && !has_ended_first;
-    if runs_outside && values("ExecStop").any(has_failed) {
-        return Err(Unstopped::StopCommand);
+
+    fn is(&self, name: &'static str, value: &str) -> bool {
+        self.values(name).any(|other| other == value)
     }
-    Ok(())
+
+    /// Returns microseconds since the boot. Zero means never.
+    fn moment(&self, name: &'static str) -> Option<u64> {
+        self.values(name).find_map(|value| value.parse().ok())
+    }
+
+    fn needs_whole_start(&self) -> bool {
+        self.is("ActiveState", "activating")
+            && self.is("RemainAfterExit", "yes")
+            && self.values("ExecStop").next().is_some()
+            && self.values("ExecStopPost").next().is_none()
+    }
+
+    fn judge(
+        &self,
+        unit: &str,
+        is_guarded: bool,
+        has_processes: impl Fn(&str) -> bool,
+    ) -> Result<(), Unstopped> {
+        let has_failed = self.values("ActiveState").all(|state| state == "failed");
+        // "Unknown" is `[not set]`, or the largest number.
+        let has_tasks = |count: &str| count.parse::<u32>().is_ok_and(|count| count > 0);
+        if (has_failed || is_guarded)
+            && (self.values("TasksCurrent").any(has_tasks)
+                || has_processes(self.values("Id").next().unwrap_or(unit)))
+        {
+            return Err(Unstopped::Processes(unit.to_owned()));
+        }
+        if has_failed && self.may_run_outside(is_guarded) && !self.has_cleaned_up(is_guarded) {
+            return Err(Unstopped::StopCommand(unit.to_owned()));
+        }
+        Ok(())
+    }
+
+    /// Returns whether its last start may have left work with another program.
+    fn may_run_outside(&self, is_guarded: bool) -> bool {
+        let began = self.moment("InactiveExitTimestampMonotonic");
+        let was_active =
+            self.moment("ActiveEnterTimestampMonotonic").is_none_or(|at| Some(at) >= began);
+        if self.is("RemainAfterExit", "yes") {
+            return was_active || self.moment("ExecMainStartTimestampMonotonic") != Some(0);
+        }
+        // The main process may be a mere client. If it has ended the unit by itself, there was
+        // probably nothing left to stop.
+        let process_end = self.moment("ExecMainExitTimestampMonotonic").filter(|at| *at > 0);
+        let has_ended_first =
+            process_end.is_some() && process_end <= self.moment("ActiveExitTimestampMonotonic");
+        is_guarded && was_active && (!has_ended_first || self.is_killed_client())
+    }
+
+    fn is_killed_client(&self) -> bool {
+        // `CLD_KILLED` and `CLD_DUMPED`.
+        let is_killed = self.is("ExecMainCode", "2") || self.is("ExecMainCode", "3");
+        let is_client = |command: &str| {
+            CLIENTS.iter().any(|name| command.contains(&format!("{name} ; argv[]=")))
+        };
+        is_killed && self.values("ExecStart").any(is_client)
+    }
+
+    /// Returns whether its commands for a stop have done their work. A guarded unit needs one that
+    /// is known to have run: `daemon-reload` makes systemd forget those that have failed.
+    fn has_cleaned_up(&self, is_guarded: bool) -> bool {
+        let commands = || self.values("ExecStop").chain(self.values("ExecStopPost"));
+        let has_failed = |command: &str| {
+            let status = command.rsplit_once("; status=").map(|(_, status)| status);
+            command.contains("; ignore_errors=no ;")
+                && status.is_some_and(|status| !status.starts_with('0'))
+        };
+        let has_run = |command: &str| !command.contains("; pid=0 ;");
+        !commands().any(has_failed)
+            && (!is_guarded || commands().next().is_none() || commands().any(has_run))
+    }
 }
 
 /// Asks the kernel, because systemd counts tasks only with `TasksAccounting`, and some of its
@@ -78,42 +155,80 @@ fn is_in(groups: &str, unit: &str) -> bool {
 mod tests {
     use super::*;
 
+    const SKIPPED: &str = "{ ; ignore_errors=no ; pid=0 ; code=(null) ; status=0/0 }";
+    const GOOD: &str = "{ ; ignore_errors=no ; pid=7 ; code=exited ; status=0 }";
+    const BAD: &str = "{ ; ignore_errors=no ; pid=7 ; code=exited ; status=1 }";
+
+    /// Returns whether it has stopped without a guard, and with one.
+    fn has_stopped(properties: &str) -> [bool; 2] {
+        let properties = Properties(properties.to_owned());
+        let has_processes = |unit: &str| unit == "alive.service";
+        [false, true].map(|guard| properties.judge("db.service", guard, has_processes).is_ok())
+    }
+
     #[test]
     fn a_failed_unit_has_stopped_only_if_nothing_is_left() {
-        let stop = |ending: &str| {
-            format!(
-                "ActiveState=failed\nRemainAfterExit=yes\nExecStop={{ path=/bin/down ; \
-                 argv[]=/bin/down ; {ending} }}"
-            )
-        };
-        for (properties, is_stopped) in [
-            ("ActiveState=inactive\nId=alive.service\nTasksCurrent=2".to_owned(), true),
-            ("ActiveState=failed\nId=db.service\nTasksCurrent=[not set]".to_owned(), true),
-            (format!("ActiveState=failed\nTasksCurrent={}", u64::MAX), true),
-            ("ActiveState=failed\nId=db.service\nTasksCurrent=1".to_owned(), false),
-            ("Id=alive.service".to_owned(), false),
-            ("ActiveState=failed\nId=alive.service\nTasksCurrent=[not set]".to_owned(), false),
-            (stop("ignore_errors=no ; pid=0 ; code=(null) ; status=0/0"), true),
-            (stop("ignore_errors=yes ; pid=7 ; code=exited ; status=1"), true),
-            (stop("ignore_errors=no ; pid=7 ; code=exited ; status=1"), false),
-            (stop("ignore_errors=no ; pid=7 ; code=killed ; status=15/TERM"), false),
+        for (properties, expected) in [
+            ("ActiveState=inactive\nId=alive.service", [true, false]),
+            ("ActiveState=inactive\nTasksCurrent=2", [true, false]),
+            ("ActiveState=failed\nId=db.service\nTasksCurrent=[not set]", [true, true]),
+            (&format!("ActiveState=failed\nTasksCurrent={}", u64::MAX), [true, true]),
+            ("ActiveState=failed\nId=db.service\nTasksCurrent=1", [false, false]),
+            ("Id=alive.service", [false, false]),
+            ("ActiveState=failed\nId=alive.service\nTasksCurrent=[not set]", [false, false]),
         ] {
-            let judged = judge("db.service", &properties, false, |unit| unit == "alive.service");
-            assert_eq!(judged.is_ok(), is_stopped, "{properties}");
+            assert_eq!(has_stopped(properties), expected, "{properties}");
+        }
+    }
+
+    #[test]
+    fn a_unit_without_a_process_has_stopped_only_by_a_command() {
+        let never_began = "InactiveExitTimestampMonotonic=9\nActiveEnterTimestampMonotonic=0\n\
+                           ExecMainStartTimestampMonotonic=0";
+        for (commands, expected) in [
+            (String::new(), [true, true]),
+            (format!("ExecStop={GOOD}"), [true, true]),
+            (format!("ExecStop={}", BAD.replace("=no", "=yes")), [true, true]),
+            (format!("ExecStop={BAD}\nExecStopPost={GOOD}"), [false, false]),
+            (format!("ExecStop={}", BAD.replace("=1", "=15/TERM")), [false, false]),
+            (format!("ExecStopPost={BAD}"), [false, false]),
+            (format!("ExecStop={SKIPPED}"), [true, false]),
+            (format!("ExecStop={SKIPPED}\nExecStopPost={GOOD}"), [true, true]),
+            (format!("ExecStop={SKIPPED}\n{never_began}"), [true, true]),
+        ] {
+            let properties = format!("ActiveState=failed\nRemainAfterExit=yes\n{commands}");
+            assert_eq!(has_stopped(&properties), expected, "{commands}");
         }
     }
 
     #[test]
     fn a_failed_stop_command_counts_against_a_guarded_unit_that_has_not_ended_by_itself() {
-        let is_stopped = |is_guarded, process_end: u64| {
+        let killed = |program| format!("ExecMainCode=2\nExecStart={{ path={program} ; argv[]=x }}");
+        for (process_end, command, more, is_stopped) in [
+            (0, BAD, "", false),
+            (49, BAD, "", true),
+            (51, BAD, "", false),
+            (51, SKIPPED, "", false),
+            (51, SKIPPED, "InactiveExitTimestampMonotonic=50", true),
+            (49, SKIPPED, &killed("/usr/sbin/nginx"), true),
+            (49, SKIPPED, &killed("/usr/bin/docker"), false),
+        ] {
             let properties = format!(
-                "ActiveState=failed\nExecStop={{ ; ignore_errors=no ; status=1 }}\n\
-                 ExecMainExitTimestampMonotonic={process_end}\nActiveExitTimestampMonotonic=50"
+                "ActiveState=failed\nExecStop={command}\nActiveEnterTimestampMonotonic=9\n\
+                 ExecMainExitTimestampMonotonic={process_end}\nActiveExitTimestampMonotonic=50\n\
+                 {more}"
             );
-            judge("db.service", &properties, is_guarded, |_| false).is_ok()
-        };
-        assert_eq!([0, 49, 51].map(|end| is_stopped(true, end)), [false, true, false]);
-        assert!(is_stopped(false, 51));
+            assert_eq!(has_stopped(&properties), [true, is_stopped], "{properties}");
+        }
+    }
+
+    #[test]
+    fn a_start_is_left_to_end_if_nothing_else_would_take_its_work_back() {
+        let starting = format!("ActiveState=activating\nRemainAfterExit=yes\nExecStop={SKIPPED}");
+        let is_awaited = |text: String| Properties(text).needs_whole_start();
+        assert!(!is_awaited(format!("{starting}\nExecStopPost={SKIPPED}")));
+        assert!(!is_awaited(starting.replace("Exit=yes", "Exit=no")));
+        assert!(is_awaited(starting));
     }
 
     #[test]
