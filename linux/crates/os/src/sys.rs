@@ -2,6 +2,7 @@
 #![allow(unsafe_code, reason = "every unsafe block of the crate is here and in sys/")]
 
 pub mod bpf;
+pub mod lifeline;
 pub mod scsi;
 pub mod shared;
 pub mod spawn;

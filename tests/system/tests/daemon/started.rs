@@ -15,12 +15,13 @@ use crate::PROGRAM;
 /// A program that runs while there is a file `NAME.NODE`, and notes in `twice` if it is started
 /// beside another. With `hangs` it neither answers nor stops. `NAME.waits` names a file that must
 /// be gone before it stops. With `delegates.NODE` its start leaves the work to a detached process,
-/// which goes on when that file is gone.
+/// which goes on when that file is gone. With `slow.NODE` a child of the start does the same.
 const SCRIPT: &str = r#"#!/bin/sh
 cd DIRECTORY
 me=$2.$LIFESIGN_NODE
 case $1 in
-start) [ -e delegates.$LIFESIGN_NODE ] || exec "$0" up $2
+start) [ -e slow.$LIFESIGN_NODE ] && { "$0" late $2 & : >delegated; wait; exit; }
+    [ -e delegates.$LIFESIGN_NODE ] || exec "$0" up $2
     : >delegated; setsid -w "$0" late $2 & wait ;;
 late) while [ -e delegates.$LIFESIGN_NODE ]; do sleep 0.05; done; "$0" up $2 ;;
 up) : >$me; if [ -e $2.alpha ] && [ -e $2.beta ]; then echo $me >>twice; fi ;;
@@ -310,6 +311,20 @@ fn a_daemon_whose_executor_dies_during_a_start_leaves_it_to_the_supervisor() {
         remove(trial, "delegates.beta");
         takeover.wait().unwrap();
         trial.await_holder("alpha");
+    });
+}
+
+#[test]
+fn a_start_does_not_outlive_the_processes_that_would_end_it() {
+    served(pair("stop", "start_timeout = '60s'\n"), |trial| {
+        trial.write("slow.beta", "");
+        let mut takeover = begin_delegated_start(trial);
+        trial.kill_all("beta");
+        takeover.wait().unwrap();
+        let all = trial.cluster_mut().lab_mut().machine("beta").process_ids().unwrap();
+        let words = |id: &i32| fs::read_to_string(format!("/proc/{id}/cmdline"));
+        let starts = |id: &i32| words(id).is_ok_and(|words| words.contains("/service\0"));
+        trial.await_that("the start has ended with its child", |_| !all.iter().any(starts));
     });
 }
 

@@ -197,9 +197,12 @@ pub fn run(
         None => (command(service, action, call)?, action),
     };
     let name = || ServiceName { group: call.group.to_owned(), service: service.name.clone() };
+    let turn = promotable::turn(service, task, call).filter(|_| action.is_change());
     let ties = Ties {
-        turn: promotable::turn(service, task, call).filter(|_| action.is_change()),
         stops: (action == Action::Stop).then(name).map(Box::new),
+        // A command with a turn is ended by the next one.
+        is_start: action == Action::Start && turn.is_none(),
+        turn,
     };
     Some(Run { command, ties })
 }

@@ -13,6 +13,7 @@ use std::thread;
 
 use lifesign_core::time::{Duration, Instant};
 use lifesign_os::error_text;
+use lifesign_os::sys::lifeline::Lifeline;
 use nix::errno::Errno;
 use nix::sys::eventfd::EventFd;
 
@@ -163,7 +164,10 @@ impl Attempt {
     }
 
     fn start(&self, prepared: Prepared) -> io::Result<Stage> {
-        Ok(Stage::Running(Box::new(Running::start(&self.run.command, prepared, self.asked)?)))
+        let lifeline = self.run.ties.is_start.then(Lifeline::new).transpose()?;
+        let mut running = Running::start(&self.run.command, prepared, self.asked)?;
+        lifeline.into_iter().for_each(|lifeline| running.tie(lifeline));
+        Ok(Stage::Running(Box::new(running)))
     }
 
     fn end(&mut self, outcome: Outcome, readers: &mut Readers, now: Instant) -> Ended {

@@ -108,6 +108,9 @@ pub struct Ties {
     /// The service that it stops. Such a command outlasts its client, and another client that asks
     /// for the same gets its result: the time for a stop does not allow for two attempts.
     pub stops: Option<Box<ServiceName>>,
+    /// Whether it starts a service. Such a command is killed if the executor dies, since nobody
+    /// would end it at its timeout.
+    pub is_start: bool,
 }
 
 /// A service, as the commands of one daemon and its supervisor name it.

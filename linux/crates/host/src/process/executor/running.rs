@@ -9,6 +9,7 @@ use std::os::unix::process::CommandExt;
 use std::process::{self, Stdio};
 
 use lifesign_core::time::{Duration, Instant};
+use lifesign_os::sys::lifeline::Lifeline;
 use lifesign_os::sys::spawn::{Account, Program, Spawned};
 use lifesign_os::{clock, sys};
 use nix::fcntl::{FcntlArg, OFlag, fcntl};
@@ -39,6 +40,7 @@ pub(super) struct Running {
     ends_all: bool,
     grace: Duration,
     stage: Stage,
+    lifeline: Option<Lifeline>,
 }
 
 /// What the start of a command needs from files.
@@ -148,7 +150,13 @@ impl Running {
             ends_all: command.stays || command.ends_all,
             grace,
             stage: Stage::Free { until: command.deadline(since) },
+            lifeline: None,
         })
+    }
+
+    /// Has the command's process group killed if this process ends before the command.
+    pub(super) fn tie(&mut self, lifeline: Lifeline) {
+        self.lifeline = lifeline.tie(self.child.process).ok().map(|()| lifeline);
     }
 
     /// Asks the command's process group to end, unless that has been done already.
