@@ -38,7 +38,10 @@ impl<E: Driven> Node<E> {
         // Nobody will tell how such a start has ended.
         let is_starting =
             |group: &Group| matches!(group.lifecycle.progress(), Progress::Starting(_));
-        if self.groups.iter().any(is_starting) {
+        let needs_stop =
+            |group: &Group| group.config.guard == Guard::Stop && group.lifecycle.may_run() > 0;
+        let must_stay = self.losses.supervisor && self.groups.iter().any(needs_stop);
+        if self.groups.iter().any(is_starting) && !must_stay {
             return true;
         } else if self.losses.supervisor {
             // The next daemon stops all services by the record, which is better than never.

@@ -95,6 +95,20 @@ fn a_daemon_without_its_executor_gives_no_notice_when_a_service_has_to_stop() {
 }
 
 #[test]
+fn a_start_is_no_reason_to_exit_while_nobody_would_stop_a_guarded_service() {
+    let mut world = running(Guard::Stop, 6);
+    world.apply(&Fault::Agent { host: 1, group: 0, manner: Manner::Hang });
+    say(&mut world, 1, Order::Takeover);
+    while world.daemon(1).unwrap().group(group()).unwrap().running_services().is_empty() {
+        world.run_for(MS);
+    }
+    world.command(1, |node, now| node.handle(Input::SupervisorGone, now));
+    world.command(1, |node, now| node.handle(Input::ExecutorGone, now));
+    world.run_for(10 * MS);
+    assert!(world.is_running(1), "{}", world.told());
+}
+
+#[test]
 fn a_second_instance_in_maintenance_is_shown_and_left_alone() {
     let mut world = running(Guard::Stop, 4);
     say(&mut world, 1, Order::Maintain(7_200_000 * MS));
