@@ -63,7 +63,7 @@ impl Known {
             // Made anew, so that the digest is another one if the mark does not fit the text.
             Some(given) => {
                 let settings = given.applied_to(&file.settings);
-                let mut mark = Mark::of(&settings);
+                let mut mark = Mark::of(&settings).with_keys(given.has_keys(), &settings);
                 mark.gone = given.gone;
                 (settings, numbers.with_mark(&mark))
             }
@@ -122,6 +122,8 @@ impl Known {
                 service: service.name.clone(),
             });
         }
+        let has_keys = self.has_keys() || moves::has_other_keys(&self.agreed, &file.settings);
+        let mark = mark.with_keys(has_keys, &file.settings);
         let is_marked =
             own.mark.is_some() || !file.names.is_empty() || mark != Mark::of(&self.agreed);
         Ok(Self::new(file, if is_marked { numbers.with_mark(&mark) } else { numbers }, me))
@@ -144,7 +146,11 @@ impl Known {
 
     /// Returns the digest of the file alone, whatever numbers its members get.
     pub fn plain(&self) -> u32 {
-        Mark::of(&self.agreed).digest(self.numbered.plain)
+        Mark::of(&self.agreed).with_keys(self.has_keys(), &self.agreed).digest(self.numbered.plain)
+    }
+
+    fn has_keys(&self) -> bool {
+        self.numbered.numbers.mark.as_ref().is_some_and(Mark::has_keys)
     }
 
     pub fn text(&self) -> Text {

@@ -146,3 +146,31 @@ fn replaced_texts_are_kept_as_far_as_there_is_room() {
         assert_eq!(latest.count(), kept);
     }
 }
+
+#[test]
+fn another_key_of_a_storage_fence_waits_for_all_nodes_and_restarts_the_fenced_groups() {
+    let with = |key: &str| {
+        let node = |name, key| {
+            format!(
+                "[[node]]\nname = '{name}'\n[[node.fence]]\nagent = 'fence_scsi'\n\
+                 parameters = {{ key = '{key}', devices = '/dev/sdb' }}\n"
+            )
+        };
+        format!(
+            "version = 1\ncluster = 'c'\nkey_file = '/k'\n{}{}[[link]]\nname = 'lan'\n\
+             interface = 'eth0'\nmembers = {{ alpha = '10.0.0.1', beta = '10.0.0.2' }}\n\
+             [[group]]\nname = 'www'\naddresses = ['10.0.0.8/24']\n\
+             [[group]]\nname = 'files'\naddresses = ['10.0.0.9/24']\nguard = 'fence'\n",
+            node("alpha", "a1"),
+            node("beta", key)
+        )
+    };
+    let outset = start(&with("b2"), memory(&with("b1"), &[&with("b1")]));
+    assert_eq!(outset.running().nodes[1].fence[0].parameters[0].value, "b1");
+    let (active, next) = (outset.in_force, outset.read.expect("a proposal"));
+    let restarted = active.compare(&next).terms.restarted;
+    assert_eq!(restarted.iter().collect::<Vec<_>>(), [next.agreed.group("files").unwrap()]);
+    assert_ne!(active.plain(), next.plain());
+    let digest = |key| next.followed_by(&loaded(&with(key)), (ALPHA, "alpha")).unwrap().digest();
+    assert_eq!(["b1", "b2", "b3"].map(|key| digest(key) == next.digest()), [false, true, false]);
+}

@@ -19,7 +19,7 @@ use lifesign_core::time::Duration;
 use lifesign_net::virtual_ip::ServiceAddress;
 
 use super::link_local::is_same;
-use super::model::fence::Fence;
+use super::model::fence::{Fence, storage_keys};
 use super::routing;
 use super::{Config, Group, Link, LinkKind, Network, Service, Watchdog};
 
@@ -130,7 +130,8 @@ impl Merge<'_> {
             let Some(own) = self.settings.nodes.get_mut(at) else { continue };
             let Some(new) = file.nodes.iter().find(|new| new.name == own.name) else { continue };
             let (name, has_other_votes) = (own.name.clone(), own.votes != new.votes);
-            let is_fenced_alike = fencing(&own.fence) == fencing(&new.fence);
+            let is_fenced_alike = fencing(&own.fence) == fencing(&new.fence)
+                && storage_keys(&own.fence) == storage_keys(&new.fence);
             if is_fenced_alike {
                 own.fence.clone_from(&new.fence);
             }

@@ -1,5 +1,5 @@
 //! What the servers agree on besides [`Config::agreement`]: which machine each witness is, which
-//! group each service belongs to, and who was declared gone.
+//! group each service belongs to, who was declared gone, and the keys of storage fences.
 //!
 //! Earlier releases compute a digest without these, and must get the same one. So settings have a
 //! mark only from the first change that touches them. It stands among their
@@ -12,8 +12,9 @@ use lifesign_core::group::Guard;
 use lifesign_core::node::{NodeId, NodeSet};
 use serde::{Deserialize, Serialize};
 
+use super::model::fence::storage_keys;
 use super::safety::first_word;
-use super::{Config, Group, LinkKind};
+use super::{Config, Group, LinkKind, Node};
 
 /// The mark of settings.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -24,6 +25,10 @@ pub struct Mark {
     services: u32,
     /// The members that `lifesign recover` has declared gone.
     pub gone: Vec<String>,
+    /// A digest of the keys of storage fences, from their first change on. Releases up to 0.3.0
+    /// have marks without it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    keys: Option<u32>,
 }
 
 impl Mark {
@@ -34,7 +39,20 @@ impl Mark {
             .flat_map(|(name, udp)| udp.witnesses().map(|(id, ip)| (name.clone(), id, ip)))
             .collect();
         witnesses.sort_unstable();
-        Self { witnesses, services: services(settings, |_| true), gone: Vec::new() }
+        Self { witnesses, services: services(settings, |_| true), gone: Vec::new(), keys: None }
+    }
+
+    /// Returns this mark with the keys of the storage fences in `settings`, if they `are_agreed`.
+    pub fn with_keys(self, are_agreed: bool, settings: &Config) -> Self {
+        let line = |node: &Node| format!("{} {}\n", node.name, storage_keys(&node.fence).join(" "));
+        let fenced = settings.nodes.iter().filter(|node| !storage_keys(&node.fence).is_empty());
+        let mut lines: Vec<String> = fenced.map(line).collect();
+        lines.sort_unstable();
+        Self { keys: are_agreed.then(|| first_word(&lines.concat())), ..self }
+    }
+
+    pub const fn has_keys(&self) -> bool {
+        self.keys.is_some()
     }
 
     /// Returns the address of a witness on the link called `link`.

@@ -4,7 +4,8 @@
 use lifesign_core::group::{GroupSet, Guard};
 use lifesign_core::node::{NodeId, NodeSet};
 
-use crate::config::{Config, Group, Link, LinkKind, Service, everywhere};
+use crate::config::model::fence::storage_keys;
+use crate::config::{Config, Group, Link, LinkKind, Node, Service, everywhere};
 
 /// Returns the witnesses that `next` looks for where they were not `in_force`. Nothing tells
 /// whether the same machine is there.
@@ -22,8 +23,18 @@ pub fn replaced_witnesses(in_force: &Config, next: &Config) -> NodeSet {
     in_force.quorum.witness_ids().iter().filter(has_moved).collect()
 }
 
+/// Returns whether a storage fence knows a node by another key in `next`. A holder stays registered
+/// with its old key, so a fence would miss it.
+pub fn has_other_keys(in_force: &Config, next: &Config) -> bool {
+    let differs = |old: &Node, new: &Node| {
+        let [before, after] = [old, new].map(|node| storage_keys(&node.fence));
+        old.name == new.name && !before.is_empty() && !after.is_empty() && before != after
+    };
+    in_force.nodes.iter().any(|old| next.nodes.iter().any(|new| differs(old, new)))
+}
+
 /// Returns the groups that have to be down on the way to `next`: a guarded one that loses a
-/// service, both ends of a service's move, and one that reserves other disks.
+/// service, both ends of a service's move, and one that has other disks or other keys for them.
 pub fn restarted_groups(in_force: &Config, next: &Config) -> GroupSet {
     let (lost, gained) = (only_in(in_force, next), only_in(next, in_force));
     let is_among = |service: &Service, others: &[(&Group, &Service)]| {
@@ -34,10 +45,12 @@ pub fn restarted_groups(in_force: &Config, next: &Config) -> GroupSet {
     let has_other_disks = |group: &&Group| {
         in_force.groups.iter().any(|old| old.name == group.name && old.disks().ne(group.disks()))
     };
+    let is_rekeyed = has_other_keys(in_force, next);
     losers
         .chain(gainers)
         .map(|(group, _)| *group)
         .chain(next.groups.iter().filter(has_other_disks))
+        .chain(next.groups.iter().filter(|group| is_rekeyed && group.fences_servers()))
         .filter_map(|group| next.group(&group.name).and_then(|_| in_force.group(&group.name)))
         .collect()
 }

@@ -109,6 +109,13 @@ impl KindExt for Kind {
     }
 }
 
+/// Returns the keys by which the storage fences among `fences` know their node.
+pub(crate) fn storage_keys(fences: &[Fence]) -> Vec<&str> {
+    let storage = fences.iter().filter(|fence| fence.kind.is_storage());
+    let keys = storage.flat_map(|fence| &fence.parameters).filter(|told| told.name == "key");
+    keys.map(|key| key.value.as_str()).collect()
+}
+
 impl Fence {
     /// Returns it as the core needs it.
     #[must_use]
