@@ -87,11 +87,11 @@ pub(super) const MUTANTS: &[Mutant] = &[
     ),
     caught(
         "replaced-machine-acknowledges",
-        "A node that was seen at its address counts at no other.",
+        "A sender counts only at the address of its node, or on a detour.",
         &[Change {
             file: "linux/crates/agents/src/database/postgres/senders.rs",
-            find: "direct.as_ref().is_none_or(",
-            replace: "direct.as_ref().filter(|_| false).is_none_or(",
+            find: "&& sender.is_at(&places)",
+            replace: "&& (sender.is_at(&places) || true)",
         }],
     ),
     caught(
@@ -272,6 +272,60 @@ pub(super) const MUTANTS: &[Mutant] = &[
             file: "linux/crates/agents/src/database/postgres/instance.rs",
             find: "owner.uid).unwrap_or(data)",
             replace: "owner.uid).filter(|_| false).unwrap_or(data)",
+        }],
+    ),
+    caught(
+        "detour-stays-open",
+        "A detour ends with its connection.",
+        &[Change {
+            file: "linux/crates/agents/src/database/postgres/senders.rs",
+            find: "streams(ip) || agents.contains(ip)",
+            replace: "streams(ip) || true",
+        }],
+    ),
+    caught(
+        "clone-admitted",
+        "No rule of the user lets a machine stream that is no node.",
+        &[Change {
+            file: "linux/crates/agents/src/database/postgres/access.rs",
+            find: "{ROLE} all reject",
+            replace: "{ROLE} 0.0.0.1/32 reject",
+        }],
+    ),
+    caught(
+        "receiver-demands-no-proof",
+        "A WAL receiver that keeps the password demands a proof.",
+        &[Change {
+            file: "linux/crates/agents/src/database/postgres/source.rs",
+            find: "proof.unwrap_or_default()",
+            replace: "\"\"",
+        }],
+    ),
+    caught(
+        "receiver-keeps-the-password",
+        "One that can demand none has the password for one login.",
+        &[Change {
+            file: "linux/crates/agents/src/database/postgres/source.rs",
+            find: "if proof.is_some() {",
+            replace: "if true {",
+        }],
+    ),
+    caught(
+        "fence-key-by-one-file",
+        "A new key of a storage fence waits for all nodes.",
+        &[Change {
+            file: "linux/crates/host/src/config/change.rs",
+            find: "&& storage_keys(&own.fence) ==",
+            replace: "&& storage_keys(&new.fence) ==",
+        }],
+    ),
+    caught(
+        "fence-key-under-a-holder",
+        "The fenced groups restart for it.",
+        &[Change {
+            file: "linux/crates/host/src/config/change/moves.rs",
+            find: "is_rekeyed && group.fences_servers()",
+            replace: "is_rekeyed && group.name.is_empty()",
         }],
     ),
 ];

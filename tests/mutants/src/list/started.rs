@@ -116,7 +116,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "A failed unit has stopped only if nothing is left of it.",
         &[Change {
             file: "linux/crates/host/src/process/agent/unit/remains.rs",
-            find: "return Err(Unstopped::Processes);",
+            find: "return Err(Unstopped::Processes(unit.to_owned()));",
             replace: "return Ok(());",
         }],
     ),
@@ -296,8 +296,8 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "A unit whose state is not told may have failed.",
         &[Change {
             file: "linux/crates/host/src/process/agent/unit/remains.rs",
-            find: ".next().is_some_and(|state|",
-            replace: ".next().is_none_or(|state|",
+            find: ".all(|state| state ==",
+            replace: ".any(|state| state ==",
         }],
     ),
     caught(
@@ -305,8 +305,8 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "A daemon does not wait for a start that nobody will report.",
         &[Change {
             file: "core/node/src/node/executor_loss.rs",
-            find: "if self.groups.iter().any(is_starting) {",
-            replace: "if self.groups.iter().any(is_starting) && false {",
+            find: "any(is_starting) && !must_stay",
+            replace: "any(is_starting) && !must_stay && false",
         }],
     ),
     caught(
@@ -352,6 +352,51 @@ pub(super) const MUTANTS: &[Mutant] = &[
             file: "linux/crates/host/src/process/process_tracking.rs",
             find: "if has_folder {",
             replace: "if has_folder && false {",
+        }],
+    ),
+    caught(
+        "inactive-unit-is-stopped",
+        "A guarded unit has not stopped while it has processes.",
+        &[Change {
+            file: "linux/crates/host/src/process/agent/unit/remains.rs",
+            find: "(has_failed || is_guarded)",
+            replace: "has_failed",
+        }],
+    ),
+    caught(
+        "skipped-stop-command-is-proof",
+        "A stop command that is not known to have run proves nothing.",
+        &[Change {
+            file: "linux/crates/host/src/process/agent/unit/remains.rs",
+            find: "!command.contains(\"; pid=0 ;\")",
+            replace: "!command.is_empty()",
+        }],
+    ),
+    caught(
+        "start-of-a-unit-cut-short",
+        "A start ends by itself if only ExecStop takes its work back.",
+        &[Change {
+            file: "linux/crates/host/src/process/agent/unit/remains.rs",
+            find: "self.is(\"ActiveState\", \"activating\")",
+            replace: "self.is(\"ActiveState\", \"\")",
+        }],
+    ),
+    caught(
+        "start-is-orphaned",
+        "A start is killed when its executor dies.",
+        &[Change {
+            file: "linux/crates/host/src/process/agent.rs",
+            find: "Action::Start && turn.is_none()",
+            replace: "Action::Start && turn.is_some()",
+        }],
+    ),
+    caught(
+        "exit-beside-a-guarded-service",
+        "Without a supervisor, a start is no reason to leave a guarded service alone.",
+        &[Change {
+            file: "core/node/src/node/executor_loss.rs",
+            find: "self.losses.supervisor && self.groups",
+            replace: "false && self.groups",
         }],
     ),
 ];
