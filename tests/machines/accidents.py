@@ -21,7 +21,9 @@ CUT = ("nft 'add table ip cut; add chain ip cut in { type filter hook input prio
 def add_file_system(servers, disk=DISK):
     """Returns the holder and the standby of the new group."""
     play(FORMAT.replace(DISK, disk), servers)
-    add_settings(servers, GROUP.replace(DISK, disk))
+    # A paused holder may miss its reservation before it hears of its successor, and counts that.
+    group = GROUP.replace("fence_if_stuck", 'failure_window = "30s"\nfence_if_stuck')
+    add_settings(servers, group.replace(DISK, disk))
     holder, standby = settle(servers)
     holder.run("mkdir /srv/data && sync")
     for server in servers:
