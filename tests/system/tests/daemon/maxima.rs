@@ -3,9 +3,11 @@
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
 use std::fs;
+use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
 use lifesign_system_tests::trial::{self, Setup, Trial};
+use lifesign_tests::needs;
 
 use crate::PROGRAM;
 
@@ -32,25 +34,24 @@ esac
 exit 0
 "#;
 
-/// Returns all groups, each with one part in `share` of what it may have.
-fn tables(share: usize) -> String {
-    let [addresses, services, checks] = [ADDRESSES, SERVICES, CHECKS].map(|most| most / share);
+/// Returns all groups, each with all that it may have.
+fn tables() -> String {
     let mut text = String::new();
     for group in 0..GROUPS {
         if group > 0 {
             // The laboratory's group has one address.
-            let count = if group == 1 { 2 * addresses - 1 } else { addresses };
+            let count = if group == 1 { 2 * ADDRESSES - 1 } else { ADDRESSES };
             let all: Vec<_> = (1..=count).map(|at| format!("10.80.{group}.{at}/16@eth0")).collect();
             let _ = writeln!(text, "[[group]]\nname = 'g{group}'\naddresses = {all:?}");
         }
-        for check in 0..checks {
+        for check in 0..CHECKS {
             let _ = writeln!(
                 text,
                 "[[group.ready]]\ncommand = ['DIRECTORY/s', '{check}']\ninterval = '20s'\n\
                  timeout = '60s'\nweight = 1\nfall = 1"
             );
         }
-        for service in 0..services {
+        for service in 0..SERVICES {
             let _ = writeln!(
                 text,
                 "[[group.service]]\nname = 's{service}'\nstart = ['DIRECTORY/s']\n\
@@ -74,17 +75,31 @@ fn lines(trial: &Trial, file: &str) -> usize {
     fs::read_to_string(trial.cluster().directory().join(file)).unwrap_or_default().lines().count()
 }
 
+/// Runs `body` with a cluster that is GOOD.
 fn with(nodes: &[&'static str], body: impl FnOnce(&mut Trial)) {
-    let spans = "heartbeat = '500ms'\ndead = '8s'\npromise = '10s'\nsettle = '20s'\n";
-    // All nodes share two processors, and a switch that is a thread of the test.
-    let (setup, share) = if nodes.len() == 2 { (Setup::pair(), 1) } else { (Setup::of(nodes), 16) };
-    let setup = setup.with_spans(spans).with_longest_promise("60s").with_guard("stop");
-    trial::run(PROGRAM, setup.with_services(&tables(share)), |trial| {
+    let is_pair = nodes.len() == 2;
+    let (mut program, mut tables) = (PathBuf::from(PROGRAM), tables());
+    let mut setup = Setup::pair()
+        .with_spans("heartbeat = '500ms'\ndead = '8s'\npromise = '10s'\nsettle = '20s'\n");
+    // Sixteen nodes share two processors, so they need optimised code and a slower pace.
+    if !is_pair {
+        program = program.with_file_name("../release/subject");
+        if !program.exists() {
+            needs::skip("there is no release build; run `tests/run soak maxima`");
+        }
+        tables = tables.replace("'20s'", "'10m'").replace("'30s'", "'10m'\nstart_timeout = '2m'");
+        setup = Setup::of(nodes)
+            .with_spans("heartbeat = '3s'\ndead = '20s'\npromise = '25s'\nsettle = '40s'\n");
+    }
+    let setup = setup.with_longest_promise("60s").with_guard("stop").with_services(&tables);
+    trial::run(program.to_str().unwrap(), setup, |trial| {
+        // To ask sixteen nodes in each millisecond would take one of the processors.
+        trial.lab().switch().set_asking(is_pair);
         trial.write_script("s", SCRIPT);
         fs::create_dir(trial.cluster().directory().join("runs")).unwrap();
         trial.start_all();
         wait("all is well", || nodes.iter().all(|name| trial.is_good(name)));
-        assert_eq!(lines(trial, "starts"), GROUPS * SERVICES / share, "none was restarted");
+        assert_eq!(lines(trial, "starts"), GROUPS * SERVICES, "none was restarted");
         body(trial);
         assert!(!trial.cluster().directory().join("twice").exists());
     });
