@@ -378,6 +378,38 @@ fn a_redis_of_another_user_or_directory_is_sent_nothing_and_left_running() {
     });
 }
 
+/// Listens on Redis's port, agrees to all but a copy, and notes what it is sent.
+const LISTENER: &str = "import os, socket
+server = socket.create_server(('', 6379))
+if os.fork(): exit()
+os.closerange(0, 3)
+while True:
+    client = server.accept()[0]
+    try:
+        while (sent := client.recv(999)) and b'PSYNC' not in sent:
+            print(sent, file=open('DIRECTORY/sent', 'a'), flush=True)
+            client.send(b'+OK\\r\\n' * (sent.count(b'\\n*') + 1))
+    except OSError: pass
+    client.close()
+";
+
+#[test]
+fn a_program_that_takes_the_port_of_a_stopped_primary_is_told_no_usable_password() {
+    installed([ONE, ""], |trial| {
+        trial.start_all();
+        await_good(trial);
+        trial.order("alpha", &["maintenance", "on", "--for", "1h"]);
+        signal_redis(trial, "alpha", Signal::SIGKILL);
+        until(trial, "it has ended", |trial| servers(trial, "alpha").is_empty());
+        trial.write_script("listener", LISTENER);
+        let folder = trial.cluster().directory().to_owned();
+        trial.run_on("alpha", &format!("python3 {}/listener", folder.display()));
+        let sent = || fs::read_to_string(folder.join("sent")).unwrap_or_default();
+        until(trial, "the replica keeps coming", |_| sent().matches("lifesign-beta").count() > 5);
+        assert!(!sent().contains("a long password"), "{}", sent());
+    });
+}
+
 #[test]
 fn a_redis_whose_file_was_edited_since_its_start_is_still_known() {
     installed([ONE, ""], |trial| {
