@@ -355,6 +355,15 @@ pub(super) const MUTANTS: &[Mutant] = &[
         }],
     ),
     caught(
+        "kill-waits-for-the-state",
+        "Nor does a kill wait for a list there.",
+        &[Change {
+            file: "linux/crates/host/src/process/process_tracking.rs",
+            find: "(!is_taken_over).then(",
+            replace: "(!is_taken_over || true).then(",
+        }],
+    ),
+    caught(
         "inactive-unit-is-stopped",
         "A guarded unit has not stopped while it has processes.",
         &[Change {

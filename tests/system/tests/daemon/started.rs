@@ -356,6 +356,23 @@ fn a_command_of_a_replica_waits_for_no_file_in_the_state_directory() {
 }
 
 #[test]
+fn a_kill_knows_the_list_of_an_earlier_release_without_reading_it_again() {
+    with(pair("stop", ""), |trial| {
+        // To open a named pipe takes as long as a file of a hung mount.
+        let script = format!(
+            "#!/bin/sh -e\ncd DIRECTORY\nmount -t tmpfs run /run\nsleep 60 & earlier=$!\n\
+             cat /proc/sys/kernel/random/boot_id /proc/$earlier/stat >db.processes\n\
+             {PROGRAM} in-turn DIRECTORY/db -- setsid -f sleep 60\n\
+             rm db.processes\nmkfifo db.processes\n\
+             timeout 20 {PROGRAM} in-turn --kill DIRECTORY/db -- true\nwait $earlier\n"
+        );
+        trial.write_script("kill", &script);
+        let status = Command::new("unshare").arg("--mount").arg(path(trial, "kill")).status();
+        assert_eq!(status.unwrap().code(), Some(128 + Signal::SIGKILL as i32));
+    });
+}
+
+#[test]
 fn a_stop_wakes_an_executor_that_a_signal_has_stopped() {
     served(pair("stop", ""), |trial| {
         trial.signal_executor("alpha", Signal::SIGSTOP);

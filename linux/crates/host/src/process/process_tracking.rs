@@ -137,11 +137,18 @@ fn kill_replica(stem: &Path) {
     let marker = format!("/memfd:{} (deleted)", marker(stem));
     let link = format!("fd/{MARKER}");
     let is_marked = |it: &Process| fs::read_link(it.path(&link)).is_ok_and(|it| it == marker);
-    // Releases up to 0.3.0 have kept the second.
-    for path in [list_path(stem, ".processes"), with_ending(stem, ".processes")] {
-        let listed = List::read(&path);
+    let kill = |listed: Vec<Process>| {
         table::kill(|process| listed.contains(process) || is_marked(process), |_, _| true);
-    }
+    };
+    kill(List::read(&list_path(stem, ".processes")));
+    former_list(stem).into_iter().for_each(kill);
+}
+
+/// Returns the processes that a release up to 0.3.0 has listed in `state_dir`, until the list under
+/// `/run` has taken them over.
+fn former_list(stem: &Path) -> Option<Vec<Process>> {
+    let is_taken_over = list_path(stem, ".processes").exists();
+    (!is_taken_over).then(|| List::read(&with_ending(stem, ".processes")))
 }
 
 /// Adds what the command has left running to the replica's processes.
@@ -149,8 +156,10 @@ fn list_children(stem: &Path) -> io::Result<()> {
     // This fails where there are no children.
     waitpid(None, Some(WaitPidFlag::WNOHANG))?;
     let me = Process::myself().ok_or(io::ErrorKind::NotFound)?;
+    let former = former_list(stem).unwrap_or_default();
     let mut list = List::lock(&list_path(stem, ".processes"))?;
-    let all = [list.living(), table::families(|process| process.parent == me.id, |_, _| true)];
+    let children = table::families(|process| process.parent == me.id, |_, _| true);
+    let all = [former, list.living(), children];
     list.replace(&all.concat())
 }
 
