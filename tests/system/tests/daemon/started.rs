@@ -397,7 +397,6 @@ fn a_stop_command_of_forty_kilobytes_is_run_by_daemon_and_supervisor() {
 #[test]
 fn a_promise_stays_as_long_as_the_running_program_needs_it() {
     served(pair("stop", ""), |trial| {
-        let epoch = |trial: &Trial| trial.status("beta")["settings"]["epoch"].as_u64().unwrap();
         let before = epoch(trial);
         let successor = ["'start', 'db']", "'start', 'db', '--v2']"];
         change(trial, &[successor, ["stop_timeout = '3s'", "stop_timeout = '2s'"]]);
@@ -408,6 +407,41 @@ fn a_promise_stays_as_long_as_the_running_program_needs_it() {
         }
         trial.order("alpha", &["restart", "www"]);
         trial.await_that("it is shortened", |trial| epoch(trial) > before);
+    });
+}
+
+fn epoch(trial: &Trial) -> u64 {
+    trial.status("beta")["settings"]["epoch"].as_u64().unwrap()
+}
+
+/// Gives the group a guard, which must not become active before the group has restarted.
+fn expect_guard_to_wait(trial: &Trial) {
+    let before = epoch(trial);
+    change(trial, &[["guard = \"address\"", "guard = \"stop\""]]);
+    reload_both(trial);
+    trial.expect_throughout(1500, "the guard waits", |trial| epoch(trial) == before);
+    assert_eq!(trial.status("alpha")["pending"]["settings"][0]["needs"], "group-start");
+    trial.order("alpha", &["restart", "www"]);
+    trial.await_that("it is active", |trial| epoch(trial) > before);
+}
+
+#[test]
+fn a_new_guard_waits_while_a_removed_service_runs() {
+    served(pair("address", &service("web")), |trial| {
+        let before = epoch(trial);
+        let web = service("web").replace("DIRECTORY/", &path(trial, "").to_string_lossy());
+        change(trial, &[[&web, ""]]);
+        reload_both(trial);
+        trial.await_that("it is removed", |trial| epoch(trial) > before);
+        expect_guard_to_wait(trial);
+    });
+}
+
+#[test]
+fn a_new_guard_waits_while_a_changed_service_runs() {
+    served(pair("address", ""), |trial| {
+        change(trial, &[["'start', 'db']", "'start', 'db', '--v2']"]]);
+        expect_guard_to_wait(trial);
     });
 }
 

@@ -50,8 +50,8 @@ impl Agreement {
         }
         if let Some(name) = self.outlasting(file, node) {
             return Err(Refusal::Said(format!(
-                "a service of {name} still runs as it was started, and needs its old stop_timeout: \
-                 change that after `lifesign restart {name}`"
+                "a service of {name} still runs as it was started: change its stop_timeout or \
+                 the guard after `lifesign restart {name}`"
             )));
         }
         let candidate = file.candidate(self.me, self.overshoot).map_err(Refusal::Said)?;
@@ -148,9 +148,11 @@ impl Agreement {
         let (own, moved) = moves::without_moves(&file.agreed, &self.in_force.agreed);
         let Change { settings, mut waiting } = self.change(&own, node, Change::new);
         let needed = self.with_stop_time(&own, node);
-        let names = needed.longer.iter().filter_map(|id| own.groups.get(id.index()));
-        let what = names.map(|group| format!("group {}: stop_timeout", group.name));
-        waiting.extend(what.map(|what| Waiting { what, needs: Needs::GroupStart }));
+        for (key, groups) in [("stop_timeout", &needed.longer), ("guard", &needed.uncovered)] {
+            let groups = groups.iter().filter_map(|id| own.groups.get(id.index()));
+            let what = groups.map(|group| format!("group {}: {key}", group.name));
+            waiting.extend(what.map(|what| Waiting { what, needs: Needs::GroupStart }));
+        }
         let in_force = &mut self.in_force;
         in_force.numbered.settings = settings;
         waiting.extend(moved.into_iter().map(|what| Waiting { what, needs: Needs::RestartOfEach }));
@@ -163,7 +165,8 @@ impl Agreement {
     /// Returns the name of a group whose services here would outlast the promise of a changed file.
     fn outlasting(&self, file: &Known, node: &Node<impl Driven>) -> Option<String> {
         let needed = self.with_stop_time(&file.agreed, node);
-        needed.outlasting().filter(|_| file.digest() != self.in_force.digest()).map(str::to_owned)
+        let group = needed.outlasting(self.in_force.compare(file).terms.restarted);
+        group.filter(|_| file.digest() != self.in_force.digest()).map(str::to_owned)
     }
 
     fn with_stop_time(&self, wanted: &Config, node: &Node<impl Driven>) -> WithStopTime {

@@ -33,14 +33,18 @@ pub fn has_other_keys(in_force: &Config, next: &Config) -> bool {
     in_force.nodes.iter().any(|old| next.nodes.iter().any(|new| differs(old, new)))
 }
 
-/// Returns the groups that have to be down on the way to `next`: a guarded one that loses a
-/// service, both ends of a service's move, and one that has other disks or other keys for them.
+/// Returns the groups that have to be down on the way to `next`: one that loses a service and has
+/// or gets a guard, both ends of a service's move, and one with other disks or other keys for them.
 pub fn restarted_groups(in_force: &Config, next: &Config) -> GroupSet {
     let (lost, gained) = (only_in(in_force, next), only_in(next, in_force));
     let is_among = |service: &Service, others: &[(&Group, &Service)]| {
         others.iter().any(|(_, it)| it.name == service.name || it.program() == service.program())
     };
-    let losers = lost.iter().filter(|it| it.0.guard != Guard::Address || is_among(it.1, &gained));
+    let is_guarded = |group: &Group| {
+        let mut both = next.groups.iter().filter(|new| new.name == group.name).chain([group]);
+        both.any(|group| group.guard != Guard::Address)
+    };
+    let losers = lost.iter().filter(|it| is_guarded(it.0) || is_among(it.1, &gained));
     let gainers = gained.iter().filter(|it| is_among(it.1, &lost));
     let has_other_disks = |group: &&Group| {
         in_force.groups.iter().any(|old| old.name == group.name && old.disks().ne(group.disks()))
@@ -166,6 +170,8 @@ mod tests {
             assert_eq!(restarted(guard, [&[], &[("new", "pg")]]), 2);
             assert_eq!(restarted(guard, [&[], &[]]), for_a_loss);
             assert_eq!(restarted(guard, [&[("db", "new")], &[("web", "nginx")]]), 0);
+            let unguarded = with("address", [&[("db", "pg")], &[]]);
+            assert_eq!(restarted_groups(&unguarded, &with(guard, [&[], &[]])).len(), for_a_loss);
         }
     }
 
