@@ -108,31 +108,34 @@ impl fmt::Display for Unstopped {
 /// It may still run.
 pub fn stop(unit: &str, is_guarded: bool) -> Result<(), Unstopped> {
     let own = own_unit();
-    let mut whole = vec![unit.to_owned()];
     if is_guarded {
-        // systemd stops a unit's parts with it, but `systemctl` waits only for what it is told.
-        let parts = |unit: &str| related(unit, "ConsistsOf");
-        whole = stop_order(unit, own.as_deref().unwrap_or_default(), &parts);
-        whole.iter().for_each(|unit| remains::await_start(unit));
+        remains::await_start(unit);
     }
-    let own = own.filter(|own| path(Path::new(FOLDER), unit).exists() && has_job(own));
     let mut command = Command::new(SYSTEMCTL);
     command.arg("stop");
-    if let Some(own) = own {
+    let has_drop_in = path(Path::new(FOLDER), unit).exists();
+    if let Some(own) = own.as_ref().filter(|own| has_drop_in && has_job(own)) {
         // In this mode systemd stops no other unit, so those that need this one are stopped here.
         const MODE: &str = "--job-mode=ignore-dependencies";
         let dependents = |unit: &str| related(unit, "RequiredBy,RequisiteOf,BoundBy,ConsistsOf");
-        for other in stop_order(unit, &own, &dependents).iter().filter(|other| *other != unit) {
+        for other in stop_order(unit, own, &dependents).iter().filter(|other| *other != unit) {
             let _ = Command::new(SYSTEMCTL).args(["stop", MODE, "--", other]).status();
         }
         command.arg(MODE);
     }
-    match command.arg("--").args(&whole).status().map_err(Unstopped::NotRun)? {
-        status if status.success() => {
-            whole.iter().try_for_each(|unit| remains::rule_out(unit, is_guarded))
-        }
-        status => Err(Unstopped::Refused(status)),
+    let status = command.args(["--", unit]).status().map_err(Unstopped::NotRun)?;
+    if !status.success() {
+        return Err(Unstopped::Refused(status));
     }
+    // systemd stops a unit's parts with it, but `systemctl` does not wait for them.
+    let parts = |unit: &str| if is_guarded { related(unit, "ConsistsOf") } else { Vec::new() };
+    for member in stop_order(unit, own.as_deref().unwrap_or_default(), &parts) {
+        if member != unit {
+            remains::await_stop(&member);
+        }
+        remains::rule_out(&member, is_guarded)?;
+    }
+    Ok(())
 }
 
 /// Returns a unit behind all that systemd would stop with it, except the daemon's `own`.

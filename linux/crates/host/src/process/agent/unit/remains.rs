@@ -11,8 +11,8 @@ use std::{fs, thread};
 use super::{PATIENCE, Unstopped, child};
 use crate::config::model::agent::SYSTEMCTL;
 
-const PROPERTIES: &str = "--property=Id,ActiveState,TasksCurrent,RemainAfterExit,ExecStart,\
-    ExecStop,ExecStopPost,ExecMainCode,ExecMainStartTimestampMonotonic,\
+const PROPERTIES: &str = "--property=Id,ActiveState,SubState,Result,TasksCurrent,RemainAfterExit,\
+    ExecStart,ExecStop,ExecStopPost,ExecMainCode,ExecMainStatus,ExecMainStartTimestampMonotonic,\
     ExecMainExitTimestampMonotonic,InactiveExitTimestampMonotonic,ActiveEnterTimestampMonotonic,\
     ActiveExitTimestampMonotonic";
 /// How much systemd may say, in bytes. `ExecStop` has whole command lines.
@@ -30,6 +30,16 @@ pub(super) fn await_start(unit: &str) {
     }
 }
 
+/// Waits until systemd is done with a unit that it stops. The caller's timeout ends the wait.
+pub(super) fn await_stop(unit: &str) {
+    let is_busy = |properties: Properties| {
+        properties.values("ActiveState").any(|state| !["inactive", "failed"].contains(&state))
+    };
+    while Properties::ask(unit).is_some_and(is_busy) {
+        thread::sleep(POLL);
+    }
+}
+
 /// Succeeds unless a unit that systemd is done with has left something behind.
 pub(super) fn rule_out(unit: &str, is_guarded: bool) -> Result<(), Unstopped> {
     let until = Instant::now() + GRACE;
@@ -37,6 +47,12 @@ pub(super) fn rule_out(unit: &str, is_guarded: bool) -> Result<(), Unstopped> {
         let properties = Properties::ask(unit).ok_or(Unstopped::Unanswered)?;
         match properties.judge(unit, is_guarded, has_processes) {
             Err(Unstopped::Processes(_)) if Instant::now() < until => thread::sleep(POLL),
+            Ok(()) if is_guarded && properties.is("ActiveState", "failed") => {
+                // The next `daemon-reload` would take the proof away, and leave the failure.
+                let reset = [SYSTEMCTL, "reset-failed", "--", unit];
+                let _stays_failed = child::ask(&reset, &[], b"", PATIENCE, LONGEST);
+                return Ok(());
+            }
             judged => return judged,
         }
     }
@@ -66,8 +82,9 @@ impl Properties {
     }
 
     fn needs_whole_start(&self) -> bool {
-        self.is("ActiveState", "activating")
-            && self.is("RemainAfterExit", "yes")
+        let is_changing = self.is("ActiveState", "activating") || self.is("SubState", "reload");
+        let is_restarting = self.is("SubState", "auto-restart") && self.is_killed_client();
+        (is_changing && self.is("RemainAfterExit", "yes") || is_restarting)
             && self.values("ExecStop").next().is_some()
             && self.values("ExecStopPost").next().is_none()
     }
@@ -104,8 +121,9 @@ impl Properties {
         // The main process may be a mere client. If it has ended the unit by itself, there was
         // probably nothing left to stop.
         let process_end = self.moment("ExecMainExitTimestampMonotonic").filter(|at| *at > 0);
-        let has_ended_first =
-            process_end.is_some() && process_end <= self.moment("ActiveExitTimestampMonotonic");
+        let has_ended_first = self.is("Result", "watchdog")
+            || self.is("Result", "oom-kill")
+            || process_end.is_some() && process_end <= self.moment("ActiveExitTimestampMonotonic");
         is_guarded && was_active && (!has_ended_first || self.is_killed_client())
     }
 
@@ -119,7 +137,8 @@ impl Properties {
     }
 
     /// Returns whether its commands for a stop have done their work. A guarded unit needs one that
-    /// is known to have run: `daemon-reload` makes systemd forget those that have failed.
+    /// is known to have run: `daemon-reload` makes systemd forget those that have failed. Or its
+    /// main process has reported an end by a signal, as Java and `docker run` do in a good stop.
     fn has_cleaned_up(&self, is_guarded: bool) -> bool {
         let commands = || self.values("ExecStop").chain(self.values("ExecStopPost"));
         let has_failed = |command: &str| {
@@ -128,8 +147,11 @@ impl Properties {
                 && status.is_some_and(|status| !status.starts_with('0'))
         };
         let has_run = |command: &str| !command.contains("; pid=0 ;");
-        !commands().any(has_failed)
-            && (!is_guarded || commands().next().is_none() || commands().any(has_run))
+        let has_reported_end = self.is("ExecMainCode", "1")
+            && !self.is("RemainAfterExit", "yes")
+            && ["130", "137", "143"].iter().any(|status| self.is("ExecMainStatus", status));
+        let is_known = has_reported_end || commands().next().is_none() || commands().any(has_run);
+        !commands().any(has_failed) && (!is_guarded || is_known)
     }
 }
 
@@ -210,6 +232,9 @@ mod tests {
             (51, BAD, "", false),
             (51, SKIPPED, "", false),
             (51, SKIPPED, "InactiveExitTimestampMonotonic=50", true),
+            (51, SKIPPED, "Result=watchdog", true),
+            (51, SKIPPED, "ExecMainCode=1\nExecMainStatus=143", true),
+            (51, BAD, "ExecMainCode=1\nExecMainStatus=143", false),
             (49, SKIPPED, &killed("/usr/sbin/nginx"), true),
             (49, SKIPPED, &killed("/usr/bin/docker"), false),
         ] {
@@ -228,6 +253,8 @@ mod tests {
         let is_awaited = |text: String| Properties(text).needs_whole_start();
         assert!(!is_awaited(format!("{starting}\nExecStopPost={SKIPPED}")));
         assert!(!is_awaited(starting.replace("Exit=yes", "Exit=no")));
+        let killed = "SubState=auto-restart\nExecMainCode=2\nExecStart=/bin/docker ; argv[]=x";
+        assert!(is_awaited(format!("{killed}\nExecStop={SKIPPED}")));
         assert!(is_awaited(starting));
     }
 
