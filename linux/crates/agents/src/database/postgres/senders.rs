@@ -3,7 +3,8 @@
 //!
 //! So only the addresses of the nodes may stream. A node whose route gives it another address takes
 //! a *detour*. It shows that address by the session of its `follow`, which a machine without a
-//! daemon never opens. The detour is open for as long as the node stays connected.
+//! daemon never opens. The detour is open for as long as the node stays connected, and no node is
+//! removed or gets another address: nothing tells whose detour it is.
 
 use std::net::IpAddr;
 use std::path::Path;
@@ -15,7 +16,7 @@ use super::instance::STANDBY_PREFIX;
 use super::overlay::standby_name;
 use super::session::{AGENT_NAME, Session};
 
-/// A file of ours with the detours that this run of the primary has opened.
+/// A file of ours with the detours that this run of the primary has opened, and for which nodes.
 pub(super) const DETOURS: &str = "detours";
 /// A file of ours with the senders that have shared a name.
 const DOUBTED: &str = "doubted";
@@ -95,7 +96,7 @@ impl Senders {
             files::write(&note, doubted)?;
         }
         self.check()?;
-        let mut places = noted_detours(own)?;
+        let mut places = noted_detours(own, servers)?;
         places.extend(servers.iter().filter(|(name, _)| name == node).map(|(_, ip)| ip));
         let fits = |sender: &&Sender| sender.name == standby_name(node) && sender.is_at(&places);
         Ok(self.0.iter().find(fits).filter(|sender| !is_doubted(sender)).map(|sender| sender.pid))
@@ -109,14 +110,16 @@ impl Senders {
         servers: &[Server],
     ) -> Result<Vec<IpAddr>> {
         let streams = |ip: &IpAddr| self.0.iter().any(|sender| sender.ip == Some(*ip));
-        let mut detours = noted_detours(own)?;
+        let mut detours = noted_detours(own, servers)?;
         detours.retain(|ip| streams(ip) || agents.contains(ip));
         // Beside a sender, the session may be that of the monitor on a replaced machine.
         detours.extend(agents.iter().filter(|ip| !streams(ip)));
         detours.retain(|ip| servers.iter().all(|(_, direct)| direct != ip));
         detours.sort_unstable();
         detours.dedup();
-        let lines: String = detours.iter().map(|ip| format!("{ip}\n")).collect();
+        let nodes = servers.iter().filter(|_| !detours.is_empty()).map(line_of);
+        let lines = detours.iter().map(IpAddr::to_string).chain(nodes);
+        let lines: String = lines.map(|line| line + "\n").collect();
         let _next_time = files::write(&own.join(DETOURS), lines);
         Ok(detours)
     }
@@ -139,8 +142,15 @@ pub(super) fn agents(session: &mut Session) -> Result<Vec<IpAddr>> {
     Ok(addresses(&rows))
 }
 
-fn noted_detours(own: &Path) -> Result<Vec<IpAddr>> {
-    Ok(addresses(&files::text_if_any(&own.join(DETOURS))?.unwrap_or_default()))
+fn noted_detours(own: &Path, servers: &[Server]) -> Result<Vec<IpAddr>> {
+    let note = files::text_if_any(&own.join(DETOURS))?.unwrap_or_default();
+    let mut nodes = note.lines().filter(|line| line.contains(' '));
+    let have_stayed = nodes.all(|line| servers.iter().any(|server| line_of(server) == line));
+    Ok(if have_stayed { addresses(&note) } else { Vec::new() })
+}
+
+fn line_of((node, ip): &Server) -> String {
+    format!("{node} {ip}")
 }
 
 fn addresses(lines: &str) -> Vec<IpAddr> {
@@ -194,6 +204,8 @@ mod tests {
         assert_eq!(look(&folder.path, &[9], &[9]), None, "a monitor opens no detour");
         assert_eq!(look(&folder.path, &[], &[3, 9]), None);
         assert_eq!(look(&folder.path, &[109], &[]), Some(109));
+        let replaced = [("beta".to_owned(), IpAddr::from([10, 0, 0, 4]))];
+        assert!(noted_detours(&folder.path, &replaced).unwrap().is_empty());
         assert_eq!(look(&folder.path, &[], &[3]), None);
         assert_eq!(look(&folder.path, &[3], &[]), None, "that is another node");
         assert_eq!(look(&folder.path, &[209], &[]), None);

@@ -85,6 +85,8 @@ impl Session {
             psql.env_remove("PGPASSWORD");
             psql
         };
+        // The stream shows who has the port. TLS may have been switched off since it began.
+        let source = source.replace("channel_binding=require", "");
         let passfile = quoted(&instance.own.join(PASSWORD).to_string_lossy());
         let mut session = Self::open(psql, &format!("{source} passfile={passfile}"), ALONE)?;
         session.deadline = Some(deadline);
