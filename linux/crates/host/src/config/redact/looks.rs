@@ -36,7 +36,7 @@ const SEPARATORS: [char; 8] = [' ', '\t', '\n', '"', '\'', ';', ',', '&'];
 pub fn of_name(name: &str) -> Option<Look> {
     const SIGNS: [&str; 8] =
         ["pass", "pw", "secret", "token", "key", "auth", "credential", "community"];
-    const ENDS: [&str; 19] = [
+    const ENDS: [&str; 20] = [
         "pass",
         "passwd",
         "password",
@@ -56,6 +56,7 @@ pub fn of_name(name: &str) -> Option<Look> {
         "masterauth",
         "cli_auth",
         "authorization",
+        "hexadecimal_kg",
     ];
     let name = name.to_ascii_lowercase().replace('-', "_");
     let name = name.trim_end_matches(|letter: char| letter.is_ascii_digit() || letter == ':');
@@ -145,6 +146,11 @@ fn in_word<'t>(
     }
     let login = word.split_once([':', '%']).filter(|_| ["-u", "-U", "--user"].contains(&before));
     all.extend(login.map(|(_, password)| (password, value_if(runs(&["curl", "smb"]), password))));
+    let login = word.split_once('%').filter(|(user, _)| {
+        ["user=", "username="].iter().any(|name| user.starts_with(name))
+            && !word.contains(SEPARATORS)
+    });
+    all.extend(login.map(|(_, password)| (password, value_if(runs(&["cifs", "smb"]), password))));
     let glued = word.strip_prefix("-p");
     all.extend(glued.map(|rest| (rest, value_if(runs(&GLUING) && !rest.contains(' '), rest))));
     if word.contains("://") {
@@ -189,6 +195,8 @@ mod tests {
             "monitor_password:=hush",
             "run_opts:=-e MARIADB_ROOT_PASSWORD=hush",
             "run_opts:=--env=DB_PASS=hush",
+            "fstype:=cifs|options:=username=web%hush,ro",
+            "hexadecimal_kg:=hush",
             "options:=user=web,pass=hush,ro",
             "binfile:=/usr/bin/mysql|cmdline_options:=-phush",
         ] {
