@@ -328,4 +328,13 @@ pub(super) const MUTANTS: &[Mutant] = &[
             replace: "is_rekeyed && group.name.is_empty()",
         }],
     ),
+    caught(
+        "detour-outlasts-its-node",
+        "A detour closes when a node is replaced.",
+        &[Change {
+            file: "linux/crates/agents/src/database/postgres/senders.rs",
+            find: "if have_stayed {",
+            replace: "if have_stayed || true {",
+        }],
+    ),
 ];

@@ -408,4 +408,31 @@ pub(super) const MUTANTS: &[Mutant] = &[
             replace: "false && self.groups",
         }],
     ),
+    caught(
+        "guard-comes-as-a-service-goes",
+        "A group that gets a guard and loses a service restarts.",
+        &[Change {
+            file: "linux/crates/host/src/config/change/moves.rs",
+            find: "both.any(|group|",
+            replace: "both.all(|group|",
+        }],
+    ),
+    caught(
+        "guard-over-other-programs",
+        "A new guard waits while programs run that the file lacks.",
+        &[Change {
+            file: "linux/crates/host/src/agreement/stop_time.rs",
+            find: "uncovered.push(id);",
+            replace: "uncovered.clear();",
+        }],
+    ),
+    caught(
+        "killed-client-is-not-restarted",
+        "A killed client is let restart, since a stop before that skips ExecStop.",
+        &[Change {
+            file: "linux/crates/host/src/process/agent/unit/remains.rs",
+            find: "|| is_restarting)",
+            replace: "|| is_restarting && false)",
+        }],
+    ),
 ];
