@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use lifesign_control::report::ServiceReport;
 use lifesign_control::report::overview::GroupElsewhere;
-use lifesign_core::group::GroupId;
+use lifesign_core::group::{GroupId, MAX_GROUPS};
 use lifesign_core::node::{BootId, NodeId};
 use lifesign_core::time::{Duration, Instant};
 
@@ -12,8 +12,21 @@ use super::node::Node;
 use super::wording;
 
 const REPEAT: Duration = Duration::from_millis(1000);
-/// What is not repeated for so long is not shown any more.
-const FORGET: Duration = Duration::from_millis(5000);
+/// How many unchanged reports are repeated at a time. Each goes to all nodes on all links, and shares
+/// their receive buffers with the heartbeats. So each report of 32 is repeated within 4 s, and
+/// releases up to 0.3.0 forget it after 5 s.
+const AT_A_TIME: usize = 8;
+/// A report is not shown any more when so many of its repetitions are missing.
+const MISSED: u64 = 5;
+
+/// Returns how many rounds it takes to repeat the reports of so many groups.
+fn rounds(groups: usize) -> usize {
+    groups.div_ceil(AT_A_TIME).max(1)
+}
+
+fn lifetime(groups: usize) -> Duration {
+    REPEAT.times(MISSED * rounds(groups) as u64)
+}
 
 /// A peer's report on one group.
 #[derive(Debug)]
@@ -28,7 +41,8 @@ impl Heard {
     fn if_current(&self, peer: NodeId, node: &Node) -> Option<&GroupElsewhere> {
         let session = node.engine().member().peers.session(peer);
         let is_running = session.is_some_and(|it| it.boot == self.boot);
-        (is_running && node.now.since(self.at) < FORGET).then_some(&self.group)
+        let is_recent = node.now.since(self.at) < lifetime(node.settings.groups.len());
+        (is_running && is_recent).then_some(&self.group)
     }
 }
 
@@ -38,6 +52,9 @@ pub(super) struct Elsewhere {
     heard: BTreeMap<(NodeId, String), Heard>,
     /// When the others are told of this server again, if there is anything to tell.
     due: Option<Instant>,
+    /// This node's reports of the last round, without the ages of their checks.
+    told: Vec<GroupElsewhere>,
+    round: usize,
 }
 
 impl Elsewhere {
@@ -47,7 +64,7 @@ impl Elsewhere {
         it: GroupElsewhere,
         now: Instant,
     ) {
-        self.heard.retain(|_, heard| now.since(heard.at) < FORGET);
+        self.heard.retain(|_, heard| now.since(heard.at) < lifetime(MAX_GROUPS));
         self.heard.insert((from.0, it.group.clone()), Heard { boot: from.1, at: now, group: it });
     }
 
@@ -76,7 +93,22 @@ impl Elsewhere {
         });
         let own: Vec<GroupElsewhere> = own.collect();
         self.due = (!own.is_empty()).then_some(node.now + REPEAT);
-        own
+        self.select(own)
+    }
+
+    /// Returns those of this node's reports that have changed, or whose turn it is.
+    fn select(&mut self, own: Vec<GroupElsewhere>) -> Vec<GroupElsewhere> {
+        let before = std::mem::replace(&mut self.told, own.clone());
+        let checks = self.told.iter_mut().flat_map(|report| &mut report.checks);
+        checks.for_each(|check| check.since_ms = 0);
+        let rounds = rounds(own.len());
+        self.round = (self.round + 1) % rounds;
+        let is_due = |at: usize| at % rounds == self.round || before.get(at) != self.told.get(at);
+        own.into_iter()
+            .enumerate()
+            .filter(|(at, _)| is_due(*at))
+            .map(|(_, report)| report)
+            .collect()
     }
 
     pub(super) const fn poll_timeout(&self) -> Option<Instant> {
@@ -102,5 +134,27 @@ impl Elsewhere {
             .filter_map(|((from, _), it)| it.if_current(*from, node))
             .cloned()
             .collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn many_reports_are_repeated_in_turn_and_a_change_is_told_at_once() {
+        let report = |group: usize| GroupElsewhere {
+            node: "alpha".to_owned(),
+            group: group.to_string(),
+            services: Vec::new(),
+            checks: Vec::new(),
+        };
+        let (mut all, mut elsewhere) = (Vec::from_iter((0..32).map(report)), Elsewhere::default());
+        assert_eq!(elsewhere.select(all.clone()), all);
+        let repeated: Vec<_> = (0..4).flat_map(|_| elsewhere.select(all.clone())).collect();
+        assert!(repeated.len() == 32 && all.iter().all(|report| repeated.contains(report)));
+        all[0].services.push(ServiceReport { name: "db".to_owned(), state: "started".to_owned() });
+        assert!(elsewhere.select(all.clone()).contains(&all[0]));
+        assert!(!elsewhere.select(all.clone()).contains(&all[0]));
     }
 }
