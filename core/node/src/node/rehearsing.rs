@@ -19,6 +19,10 @@ use crate::rehearsal::evidence::{self, Evidence, Known, REPEAT, Summary};
 use crate::rehearsal::schedule::{Context, Lane, Order, Outcome, Schedule, Test};
 use crate::serial_notes::SerialNote;
 
+/// Beyond so many findings, a change of their number waits for the next review. Each note has all
+/// peers review their conditions, and after a start thousands of tests end one by one.
+const MANY_FINDINGS: u16 = 64;
+
 /// For how long an announcement of another machine counts although that answers no request.
 const CONFLICT_LASTS: Duration = Duration::from_millis(10_000);
 /// After how long the host has reported the neighbours that have not learned a virtual IP.
@@ -359,7 +363,11 @@ impl<E: Driven> Node<E> {
         if before.unfit != summary.unfit {
             self.call(Call::Impaired(self.is_impaired()));
         }
-        self.tell_conditions(&conditions, is_due || before != summary);
+        let is_same = Summary { findings: before.findings, ..summary } == before;
+        let can_wait = is_same && before.findings.min(summary.findings) > MANY_FINDINGS;
+        if is_due || !can_wait {
+            self.tell_conditions(&conditions, is_due || before != summary);
+        }
         let failed =
             conditions.into_iter().filter(|it| it.state == State::Fails && it.kind.is_tested());
         let failed: Vec<Condition> = failed.collect();
