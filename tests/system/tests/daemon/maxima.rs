@@ -3,7 +3,8 @@
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
 use std::fs;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
+use std::process::Command;
 use std::time::{Duration, Instant};
 
 use lifesign_system_tests::trial::{self, Setup, Trial};
@@ -11,6 +12,12 @@ use lifesign_tests::needs;
 
 use crate::PROGRAM;
 
+const NODES: [&str; 16] = [
+    "alpha", "beta", "n3", "n4", "n5", "n6", "n7", "n8", "n9", "n10", "n11", "n12", "n13", "n14",
+    "n15", "n16",
+];
+const WITNESSES: usize = 3;
+const LINKS: usize = 8;
 const GROUPS: usize = 32;
 const ADDRESSES: usize = 16;
 const SERVICES: usize = 64;
@@ -30,7 +37,7 @@ stop) exec rm -f $me.$LIFESIGN_NODE ;;
 monitor) [ -e $me.$LIFESIGN_NODE ] || exit 1 ;;
 esac
 [ -e hangs.$LIFESIGN_NODE ] && echo >>hanging && exec sleep 1000
-[ -e fails ] && printf '%4000s' "$1" | tr ' ' x && exit 1
+[ -e fails ] && echo $LIFESIGN_ACTION $LIFESIGN_GROUP >>fails && printf '%4000s' "$1" | tr ' ' x && exit 1
 exit 0
 "#;
 
@@ -67,7 +74,7 @@ fn wait(what: &str, mut condition: impl FnMut() -> bool) {
     let begun = Instant::now();
     while !condition() {
         assert!(begun.elapsed() < PATIENCE, "waited for: {what}");
-        trial::pause(500);
+        trial::pause(2000);
     }
 }
 
@@ -75,31 +82,79 @@ fn lines(trial: &Trial, file: &str) -> usize {
     fs::read_to_string(trial.cluster().directory().join(file)).unwrap_or_default().lines().count()
 }
 
-/// Runs `body` with a cluster that is GOOD.
-fn with(nodes: &[&'static str], body: impl FnOnce(&mut Trial)) {
-    let is_pair = nodes.len() == 2;
-    let (mut program, mut tables) = (PathBuf::from(PROGRAM), tables());
-    let mut setup = Setup::pair()
-        .with_spans("heartbeat = '500ms'\ndead = '8s'\npromise = '10s'\nsettle = '20s'\n");
-    // Sixteen nodes share two processors, so they need optimised code and a slower pace.
-    if !is_pair {
-        program = program.with_file_name("../release/subject");
-        if !program.exists() {
-            needs::skip("there is no release build; run `tests/run soak maxima`");
-        }
-        tables = tables.replace("'20s'", "'10m'").replace("'30s'", "'10m'\nstart_timeout = '2m'");
-        setup = Setup::of(nodes)
-            .with_spans("heartbeat = '3s'\ndead = '20s'\npromise = '25s'\nsettle = '40s'\n");
+fn ip(words: &str) {
+    assert!(needs::command(&format!("ip {words}")).status().unwrap().success(), "ip {words}");
+}
+
+/// Connects the machines by a bridge of the kernel. The laboratory's switch is one thread, which
+/// cannot keep up with the probes of sixteen nodes.
+fn use_bridge(trial: &Trial) {
+    trial.lab().switch().set_asking(false);
+    ip("link add bridge0 up type bridge forward_delay 0");
+    for name in NODES.into_iter().chain(["client"]) {
+        trial.lab().set_cables(name, false);
+        ip(&format!("link set port{} master bridge0", trial.lab().port(name, 0)));
     }
-    let setup = setup.with_longest_promise("60s").with_guard("stop").with_services(&tables);
-    trial::run(program.to_str().unwrap(), setup, |trial| {
-        // To ask sixteen nodes in each millisecond would take one of the processors.
-        trial.lab().switch().set_asking(is_pair);
-        trial.write_script("s", SCRIPT);
-        fs::create_dir(trial.cluster().directory().join("runs")).unwrap();
-        trial.start_all();
-        wait("all is well", || nodes.iter().all(|name| trial.is_good(name)));
-        assert_eq!(lines(trial, "starts"), GROUPS * SERVICES, "none was restarted");
+}
+
+/// Adds links and witnesses up to their maxima, and starts those on the machine `client`.
+fn add_links_and_witnesses(trial: &mut Trial) {
+    let folder = trial.cluster().directory().to_owned();
+    let mut text = fs::read_to_string(folder.join("lifesign.toml")).unwrap();
+    let nodes = NODES.iter().zip(1..).map(|(name, host)| format!("{name} = '10.77.0.{host}'"));
+    let mut members: Vec<String> = nodes.collect();
+    let mut script = "#!/bin/sh\ncd DIRECTORY\n".to_owned();
+    for witness in 1..=WITNESSES {
+        let (name, address) = (format!("w{witness}"), format!("10.77.0.{}", 50 + witness));
+        trial.run_on("client", &format!("ip address add {address}/24 dev eth0"));
+        let settings = format!(
+            "version = 1\nlisten = ['{address}:{0}']\nstate_dir = '{1}/{name}'\n\
+             control = '{1}/{name}.control'\n[[cluster]]\nname = 'trial'\nkey_file = '{1}/key'\n\
+             witness = {witness}\nheartbeat = '3s'\ndead = '20s'\n",
+            6940 + LINKS - 1,
+            folder.display()
+        );
+        trial.write(&format!("{name}.toml"), &settings);
+        let _ = writeln!(script, "mkdir {name}\n{} witness {name}.toml &", release().display());
+        let _ = writeln!(text, "[[witness]]\nname = '{name}'");
+        members.push(format!("{name} = '{address}'"));
+    }
+    for link in 1..LINKS {
+        let count = if link == LINKS - 1 { members.len() } else { NODES.len() };
+        let _ = writeln!(
+            text,
+            "[[link]]\nname = 'lan{link}'\ninterface = 'eth0'\nport = {}\nmembers = {{ {} }}",
+            6940 + link,
+            members[..count].join(", ")
+        );
+    }
+    trial.write("lifesign.toml", &text.replace("[\"majority\"]", "['majority', 'witness']"));
+    trial.write_script("witnesses", &(script + "wait\n"));
+    trial.cluster_mut().start("client", Command::new(folder.join("witnesses"))).unwrap();
+}
+
+/// Sixteen nodes share two processors, so they need optimised code.
+fn release() -> PathBuf {
+    Path::new(PROGRAM).with_file_name("../release/subject")
+}
+
+/// Starts the nodes, and waits until they are GOOD.
+fn begin(trial: &mut Trial, nodes: &[&str]) {
+    trial.write_script("s", SCRIPT);
+    fs::create_dir(trial.cluster().directory().join("runs")).unwrap();
+    trial.start_all();
+    wait("all is well", || nodes.iter().all(|name| trial.is_good(name)));
+    assert_eq!(lines(trial, "starts"), GROUPS * SERVICES, "none was restarted");
+}
+
+fn guarded(setup: Setup, spans: &str, tables: &str) -> Setup {
+    setup.with_spans(spans).with_longest_promise("60s").with_guard("stop").with_services(tables)
+}
+
+fn with_pair(body: impl FnOnce(&mut Trial)) {
+    let spans = "heartbeat = '500ms'\ndead = '8s'\npromise = '10s'\nsettle = '20s'\n";
+    trial::run(PROGRAM, guarded(Setup::pair(), spans, &tables()), |trial| {
+        begin(trial, &NODES[..2]);
         body(trial);
         assert!(!trial.cluster().directory().join("twice").exists());
     });
@@ -107,7 +162,7 @@ fn with(nodes: &[&'static str], body: impl FnOnce(&mut Trial)) {
 
 #[test]
 fn thousands_of_hanging_questions_delay_no_stop() {
-    with(&["alpha", "beta"], |trial| {
+    with_pair(|trial| {
         trial.write("hangs.alpha", "");
         wait("all of them hang", || lines(trial, "hanging") >= GROUPS * (SERVICES + CHECKS));
         trial.lab().set_cables("alpha", false);
@@ -117,7 +172,7 @@ fn thousands_of_hanging_questions_delay_no_stop() {
 
 #[test]
 fn the_status_answers_while_everything_fails() {
-    with(&["alpha", "beta"], |trial| {
+    with_pair(|trial| {
         trial.write("fails", "");
         let mut failed = BTreeSet::new();
         wait("every group has failed", || {
@@ -134,14 +189,32 @@ fn the_status_answers_while_everything_fails() {
 }
 
 #[test]
-fn sixteen_nodes_serve_all_groups_after_the_holder_has_crashed() {
-    let nodes = [
-        "alpha", "beta", "n3", "n4", "n5", "n6", "n7", "n8", "n9", "n10", "n11", "n12", "n13",
-        "n14", "n15", "n16",
-    ];
-    with(&nodes, |trial| {
-        let starts = lines(trial, "starts");
-        trial.lab().set_cables("alpha", false);
-        wait("others have started all", || lines(trial, "starts") == 2 * starts);
+fn sixteen_nodes_outlast_a_crash_and_answer_while_everything_fails() {
+    if !release().exists() {
+        needs::skip("there is no release build; run `tests/run soak maxima`");
+    }
+    let spans = "heartbeat = '3s'\ndead = '20s'\npromise = '25s'\nsettle = '40s'\n";
+    let tables = tables().replace("'20s'", "'5m'").replace("'30s'", "'2m'\nstart_timeout = '2m'");
+    trial::run(release().to_str().unwrap(), guarded(Setup::of(&NODES), spans, &tables), |trial| {
+        // Three long waits take more than a sandbox allows.
+        nix::unistd::alarm::set(900);
+        use_bridge(trial);
+        add_links_and_witnesses(trial);
+        begin(trial, &NODES);
+        trial.crash("alpha");
+        wait("others have started all", || lines(trial, "starts") == 2 * GROUPS * SERVICES);
+        trial.write("fails", "");
+        wait("a monitor of each group has failed", || {
+            let failed = fs::read_to_string(trial.cluster().directory().join("fails")).unwrap();
+            let groups = failed.lines().filter_map(|line| line.strip_prefix("monitor "));
+            groups.collect::<BTreeSet<_>>().len() == GROUPS
+        });
+        // Each node has an eighth of a processor, so one question may time out.
+        for name in &NODES[1..] {
+            wait("it tells of failures", || {
+                let status = trial.status(name);
+                status["summary"]["verdict"].as_str().is_some_and(|verdict| verdict != "GOOD")
+            });
+        }
     });
 }
