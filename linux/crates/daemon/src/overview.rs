@@ -12,9 +12,9 @@ use super::node::Node;
 use super::wording;
 
 const REPEAT: Duration = Duration::from_millis(1000);
-/// How many unchanged reports are repeated at a time. Each goes to all nodes on all links, and shares
-/// their receive buffers with the heartbeats. So each report of 32 is repeated within 4 s, and
-/// releases up to 0.3.0 forget it after 5 s.
+/// How many unchanged reports are repeated at a time. Each goes to all nodes on all links, and
+/// shares their receive buffers with the heartbeats. With 32 groups, each is repeated within the
+/// 5 s after which releases up to 0.3.0 forget it.
 const AT_A_TIME: usize = 8;
 /// A report is not shown any more when so many of its repetitions are missing.
 const MISSED: u64 = 5;

@@ -37,7 +37,8 @@ stop) exec rm -f $me.$LIFESIGN_NODE ;;
 monitor) [ -e $me.$LIFESIGN_NODE ] || exit 1 ;;
 esac
 [ -e hangs.$LIFESIGN_NODE ] && echo >>hanging && exec sleep 1000
-[ -e fails ] && echo $LIFESIGN_ACTION $LIFESIGN_GROUP >>fails && printf '%4000s' "$1" | tr ' ' x && exit 1
+[ -e fails ] && echo $LIFESIGN_ACTION $LIFESIGN_GROUP >>fails &&
+    printf '%4000s' "$1" | tr ' ' x && exit 1
 exit 0
 "#;
 

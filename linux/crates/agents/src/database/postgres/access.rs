@@ -32,7 +32,7 @@ const HAS_RIGHTS: &str = "rolcanlogin AND rolreplication \
 
 /// A file of ours with the password.
 pub(super) const PASSWORD: &str = "password";
-/// The same for a WAL receiver that would tell it to anybody. The monitor after `follow` removes it.
+/// The same for a WAL receiver that would tell it to anybody. The next monitor removes it.
 pub(super) const PASSWORD_FOR_ONE_LOGIN: &str = "password-once";
 
 /// Saves the password in our file `name`, and returns its path.

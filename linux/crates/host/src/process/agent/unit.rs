@@ -79,7 +79,7 @@ pub enum Unstopped {
     Unanswered,
     /// systemd is done with this unit, and processes of it live.
     Processes(String),
-    /// What this unit has started may run outside of it, and no command is known to have ended that.
+    /// What this unit has started may run outside of it, and no command is known to have ended it.
     StopCommand(String),
 }
 
