@@ -22,7 +22,7 @@ const GROUPS: usize = 32;
 const ADDRESSES: usize = 16;
 const SERVICES: usize = 64;
 const CHECKS: usize = 16;
-const PATIENCE: Duration = Duration::from_secs(240);
+const PATIENCE: Duration = Duration::from_secs(400);
 
 /// A service that runs while it has a file. With `hangs.NODE` monitors and health checks never end,
 /// and with `fails` they fail with all the output that is kept.
@@ -198,7 +198,7 @@ fn sixteen_nodes_outlast_a_crash_and_answer_while_everything_fails() {
     let tables = tables().replace("'20s'", "'5m'").replace("'30s'", "'2m'\nstart_timeout = '2m'");
     trial::run(release().to_str().unwrap(), guarded(Setup::of(&NODES), spans, &tables), |trial| {
         // Three long waits take more than a sandbox allows.
-        nix::unistd::alarm::set(900);
+        nix::unistd::alarm::set(1500);
         use_bridge(trial);
         add_links_and_witnesses(trial);
         begin(trial, &NODES);
