@@ -278,6 +278,27 @@ fn parts_of_the_daemon_do_not_know_each_other() {
 }
 
 #[test]
+fn the_internal_feature_of_the_core_only_hides_items() {
+    const ITEMS: [&str; 7] =
+        ["impl", "mod ", "pub const fn ", "pub enum ", "pub fn ", "pub mod ", "pub use "];
+    let mut wrong = Vec::new();
+    for source in sources().iter().filter(|source| source.path.starts_with("core")) {
+        let lines: Vec<&str> = source.text.lines().map(str::trim).collect();
+        for (at, line) in lines.iter().enumerate().filter(|(_, line)| line.contains("__internal")) {
+            let next = lines[at..].iter().find(|line| !line.starts_with("#["));
+            let begins_with = |start: &&str| next.is_some_and(|next| next.starts_with(start));
+            let is_harmless = match *line {
+                "#[cfg(feature = \"__internal\")]" => ITEMS.iter().any(begins_with),
+                "#[cfg(not(feature = \"__internal\"))]" => begins_with(&"mod "),
+                _ => line.starts_with("#[cfg_attr(") || line.starts_with("not(feature"),
+            };
+            wrong.extend((!is_harmless).then(|| format!("{}:{}", source.path, at + 1)));
+        }
+    }
+    demand_none(&wrong, "the feature __internal switches no statement, arm, field or variant");
+}
+
+#[test]
 fn nothing_is_left_for_later() {
     let marks = [["TO", "DO"], ["FIX", "ME"]].map(|parts| parts.concat());
     let mut wrong = Vec::new();
