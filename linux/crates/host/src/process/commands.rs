@@ -1,33 +1,38 @@
 //! The jobs of the node as requests to the executor, and what the ends of those mean.
 
+use std::path::PathBuf;
+
+use crate::config::action::Action as GroupAction;
+use crate::config::health_check::{Check, Probe};
+use crate::config::model::agent::SYSTEMCTL;
+use crate::config::model::built_in::Operation;
+use crate::config::{self, Service, reservation};
+use crate::process::agent::convention::Convention;
+use crate::process::agent::fence::{self, fences_of};
+use crate::process::agent::{self, Action, Call, database_protocol, ocf, promotable, unit};
+use crate::process::executor::GRACE;
+use crate::process::executor::message::{self, Command, Run, invocation, last_words};
+use crate::process::http_helper;
+use crate::process::probe::Try;
 use lifesign_core::fence::{AgentAnswer, FenceAction};
 use lifesign_core::group::{GroupId, Token};
 use lifesign_core::node::NodeId;
 use lifesign_core::time::Duration;
-use lifesign_host::config::action::Action as GroupAction;
-use lifesign_host::config::health_check::{Check, Probe};
-use lifesign_host::config::model::agent::SYSTEMCTL;
-use lifesign_host::config::model::built_in::Operation;
-use lifesign_host::config::{self, Service, reservation};
-use lifesign_host::process::agent::convention::Convention;
-use lifesign_host::process::agent::fence::{self, fences_of};
-use lifesign_host::process::agent::{self, Action, Call, database_protocol, ocf, promotable, unit};
-use lifesign_host::process::executor::GRACE;
-use lifesign_host::process::executor::message::{self, Command, Run, invocation, last_words};
-use lifesign_host::process::http_helper;
-use lifesign_host::process::probe::Try;
 use lifesign_node::actions::State;
+use lifesign_node::config::Fingerprint;
 use lifesign_node::effect::{Job, ServiceCommand};
 use lifesign_node::input::{Outcome, Said};
 use lifesign_node::replica::{Found, Task};
 use lifesign_node::stamp::Identity;
-use lifesign_node::{LONGEST_CHECKPOINT, outlook};
+use lifesign_node::{LONGEST_CHECKPOINT, Node, outlook};
 
-use super::jobs::Work;
-use super::node::Node;
-use super::node_config::{CHECK_GRACE, fingerprint};
-use super::progress;
-use crate::order::Order;
+use lifesign_node::engine::Driven;
+use lifesign_os::persist::with_ending;
+
+use super::everywhere::Everywhere;
+use super::started_services::StartedServices;
+use crate::config::Config;
+use crate::node_config::{CHECK_GRACE, action_fingerprint, fingerprint};
 
 /// How much of the output of a check is kept, in bytes.
 const CHECK_OUTPUT_LEN: u32 = 1024;
@@ -36,41 +41,108 @@ const CHECK_OUTPUT_LEN: u32 = 1024;
 const LONGEST_PROMOTION: Duration = Duration::from_millis(6 * 3_600_000);
 
 /// How a program has ended, and its output.
-pub(super) type End<'e> = (&'e message::Outcome, &'e str);
+pub type End<'e> = (&'e message::Outcome, &'e str);
 
-/// Returns what the executor is to do for a job, if the settings have a command for it. `service`
-/// is the one that the job is about.
-pub(super) fn work(job: Job, service: Option<&Service>, node: &Node) -> Option<Work> {
-    let names = |group: GroupId| (node.group_name(group.index()), node.name());
+/// What the executor does for a job.
+#[derive(Debug)]
+pub enum Work {
+    /// It runs a program.
+    Run(Run),
+    /// It looks at something by itself.
+    Try(Try),
+    /// The job has succeeded without it.
+    Nothing,
+}
+
+/// The node whose jobs these are.
+pub struct Here<'n, E: Driven> {
+    pub settings: &'n Config,
+    pub id: NodeId,
+    pub core: &'n Node<E>,
+    pub everywhere: &'n Everywhere,
+    pub started: &'n StartedServices,
+}
+
+impl<'n, E: Driven> Here<'n, E> {
+    /// Returns the service that a job is about.
+    pub fn service(&self, job: Job) -> Option<&'n Service> {
+        match job {
+            Job::Service(command, _) | Job::Sweep(command) => {
+                self.started.service(command.group, command.service, self.settings)
+            }
+            Job::Everywhere(command) => self.everywhere.service(command.program),
+            Job::Replica(group, ..) | Job::Checkpoint(group) => {
+                self.settings.groups.get(group.index())?.promotable()
+            }
+            _ => None,
+        }
+    }
+
+    /// Returns the health check of a group with this index.
+    pub fn check(&self, group: GroupId, at: usize) -> Option<&'n Check> {
+        self.settings.groups.get(group.index())?.checks_on(&self.name()).get(at).copied()
+    }
+
+    fn name(&self) -> String {
+        self.settings.name_of(self.id)
+    }
+
+    fn group_name(&self, id: GroupId) -> String {
+        let group = self.settings.groups.get(id.index());
+        group.map_or_else(|| id.index().to_string(), |group| group.name.clone())
+    }
+}
+
+/// Returns the action of a group that the node knows by `mark`.
+pub fn action(settings: &Config, group: GroupId, mark: Fingerprint) -> Option<&GroupAction> {
+    let group = settings.groups.get(group.index())?;
+    group.actions.iter().find(|action| action_fingerprint(action, &group.name) == mark)
+}
+
+/// Returns the file in which a `follow` of a group tells how far it has come. It is beside the
+/// control socket, where no copy fills the disk.
+pub fn progress_file(settings: &Config, group: GroupId) -> PathBuf {
+    with_ending(&settings.control, &format!(".progress{}", group.index()))
+}
+
+/// Returns what the executor is to do for a job, if the settings have a command for it.
+pub fn work(job: Job, node: &Here<'_, impl Driven>) -> Option<Work> {
+    let service = node.service(job);
+    let names = |group: GroupId| (node.group_name(group), node.name());
     let agent =
-        |server: NodeId, device: u8| fences_of(&node.settings, server).get(usize::from(device));
+        |server: NodeId, device: u8| fences_of(node.settings, server).get(usize::from(device));
     let mut run = match job {
+        Job::Service(command, _) if agent::is_empty(service?, command.action) => {
+            return Some(Work::Nothing);
+        }
         Job::Service(command, token) => of_service(service?, command, token, &names(command.group)),
         Job::Sweep(command) => of_service(service?, command, Token(0), &names(command.group)),
         Job::Everywhere(command) => node.everywhere.run(command, &node.name()),
         Job::Check(group, at, watch) => {
-            return Some(of_check(check(group, at, node)?, watch, node, names(group)));
+            let cluster = &node.settings.cluster;
+            return Some(of_check(node.check(group, at)?, watch, node.id, cluster, names(group)));
         }
         Job::Action(group, it, state) => {
             let lost_weight = node.core.group(group)?.checks().lost_weight();
-            Some(of_action(node.action(group, it)?, (state, lost_weight), names(group)).into())
+            let action = action(node.settings, group, it)?;
+            Some(of_action(action, (state, lost_weight), names(group)).into())
         }
         Job::Replica(id, task, servers) => {
             let (service, (group, name)) = (service?, names(id));
-            let token = node.engine().group(id)?.largest_token();
+            let token = node.core.engine().group(id)?.largest_token();
             let limit = agent::limit(service, task.action(), Duration::ZERO);
             let call = Call { group: &group, node: &name, token, limit };
             let mut run = agent::run(service, task.action(), Some(task), &call)?;
             let servers: Vec<_> = servers.iter().map(|it| node.settings.name_of(it)).collect();
             run.command.environment.extend(promotable::about(task, &servers));
             if task == Task::Follow && service.database().is_some() {
-                let file = progress::path(&node.settings, id).display().to_string();
+                let file = progress_file(node.settings, id).display().to_string();
                 run.command.environment.push((database_protocol::PROGRESS.to_owned(), file));
             }
             Some(run)
         }
         Job::Checkpoint(id) => {
-            let ((group, name), token) = (names(id), node.engine().group(id)?.largest_token());
+            let ((group, name), token) = (names(id), node.core.engine().group(id)?.largest_token());
             let call = Call { group: &group, node: &name, token, limit: LONGEST_CHECKPOINT };
             promotable::built_in(service?, Operation::Checkpoint, &call).map(Run::from)
         }
@@ -95,8 +167,8 @@ pub(super) fn work(job: Job, service: Option<&Service>, node: &Node) -> Option<W
 }
 
 /// Returns the variables that describe the cluster to the built-in agent of a group.
-fn for_database(id: GroupId, node: &Node) -> Option<Vec<(String, String)>> {
-    let (settings, engine) = (&node.settings, node.engine());
+fn for_database(id: GroupId, node: &Here<'_, impl Driven>) -> Option<Vec<(String, String)>> {
+    let (settings, engine) = (node.settings, node.core.engine());
     let mut all = database_protocol::environment(settings, settings.groups.get(id.index())?);
     let holder = outlook::holder(engine, id).map(|it| settings.name_of(it));
     all.extend(holder.map(|name| (database_protocol::HOLDER.to_owned(), name)));
@@ -107,7 +179,7 @@ fn for_database(id: GroupId, node: &Node) -> Option<Vec<(String, String)>> {
 }
 
 /// Returns the command of a service, with the names of its group and of this node.
-pub(super) fn of_service(
+pub fn of_service(
     service: &Service,
     command: ServiceCommand,
     token: Token,
@@ -124,7 +196,7 @@ pub(super) fn of_service(
 }
 
 /// Returns how a job ends for which the settings have no command.
-pub(super) fn without_command(job: Job) -> (Outcome, Said) {
+pub fn without_command(job: Job) -> (Outcome, Said) {
     let outcome = match job {
         Job::Fence(..) | Job::PowerOn(..) => Outcome::Fence(AgentAnswer::Failed),
         _ => Outcome::Refused,
@@ -132,20 +204,15 @@ pub(super) fn without_command(job: Job) -> (Outcome, Said) {
     (outcome, Said::new("has no command".to_owned(), String::new()))
 }
 
-/// Returns what the end of a job's program means. `service` is the one that the job is about.
-pub(super) fn judge(
-    job: Job,
-    service: Option<&Service>,
-    end: End<'_>,
-    node: &Node,
-) -> (Outcome, Said) {
-    let (ended, output) = end;
+/// Returns what the end of a job's program means.
+pub fn judge(job: Job, end: End<'_>, node: &Here<'_, impl Driven>) -> (Outcome, Said) {
+    let ((ended, output), service) = (end, node.service(job));
     let plain = match ended {
         message::Outcome::Cancelled => Outcome::Cancelled,
         _ if ended.is_success() => Outcome::Good,
         _ => Outcome::Bad,
     };
-    let probe = if let Job::Check(group, at, _) = job { check(group, at, node) } else { None };
+    let probe = if let Job::Check(group, at, _) = job { node.check(group, at) } else { None };
     let probe = probe.map(|check| &check.probe);
     if let (Some(Probe::Http(_)), message::Outcome::Exited(_), Some(said)) =
         (probe, ended, output.lines().last())
@@ -236,10 +303,6 @@ fn judge_service(service: &Service, action: Action, end: End<'_>) -> (Outcome, S
     (outcome, judgement.said)
 }
 
-pub(super) fn check(group: GroupId, at: usize, node: &Node) -> Option<&Check> {
-    node.settings.groups.get(group.index())?.checks_on(&node.name()).get(at).copied()
-}
-
 /// Returns a command that knows the names of its group and of this node.
 fn of_group(own: &config::model::command::Command, (group, node): (String, String)) -> Command {
     let environment = [("LIFESIGN_GROUP", group), ("LIFESIGN_NODE", node)];
@@ -264,11 +327,17 @@ fn of_action(
     }
 }
 
-fn of_check(check: &Check, watch: Duration, node: &Node, names: (String, String)) -> Work {
+fn of_check(
+    check: &Check,
+    watch: Duration,
+    me: NodeId,
+    cluster: &str,
+    names: (String, String),
+) -> Work {
     let Check { probe, limit, .. } = check;
     let own = match probe {
         Probe::Command(command) => command.clone(),
-        Probe::Disk(disk) => reservation::check(&node.settings.cluster, disk),
+        Probe::Disk(disk) => reservation::check(cluster, disk),
         Probe::Unit(unit) => {
             config::model::command::Command::new([SYSTEMCTL, "is-active", "--", unit])
         }
@@ -279,8 +348,7 @@ fn of_check(check: &Check, watch: Duration, node: &Node, names: (String, String)
         | Probe::Adapter(_)
         | Probe::Service { .. }
         | Probe::Replica { .. } => {
-            let attempt = Try { probe: probe.clone(), me: node.id, limit: *limit, watch };
-            return Work::Order(Order::Try(attempt).to_bytes());
+            return Work::Try(Try { probe: probe.clone(), me, limit: *limit, watch });
         }
     };
     let (limit_us, grace_us) = (limit.as_micros(), CHECK_GRACE.as_micros());

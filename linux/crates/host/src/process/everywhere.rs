@@ -1,21 +1,21 @@
 //! The services that run on every node: their configuration by the core's fingerprints, and their
 //! commands.
 
+use crate::config::{Config, Service};
+use crate::process::agent::convention::Convention;
+use crate::process::agent::{self, Call, ocf};
+use crate::process::executor::message::Run;
 use lifesign_core::group::Token;
-use lifesign_host::config::{Config, Service};
-use lifesign_host::process::agent::convention::Convention;
-use lifesign_host::process::agent::{self, Call, ocf};
-use lifesign_host::process::executor::message::Run;
 use lifesign_node::config::Fingerprint;
 use lifesign_node::everywhere::Command;
 
-use super::node_config::everywhere_fingerprint;
+use crate::node_config::everywhere_fingerprint;
 
 /// Those of the active configuration, and those that still run by an earlier one.
-#[derive(Debug, Default)]
-pub(super) struct Everywhere(Vec<Entry>);
+#[derive(Clone, Debug, Default)]
+pub struct Everywhere(Vec<Entry>);
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 struct Entry {
     program: Fingerprint,
     group: String,
@@ -26,7 +26,7 @@ struct Entry {
 
 impl Everywhere {
     /// Takes those of `settings`, and keeps others for as long as they `may_run`.
-    pub(super) fn configure(&mut self, settings: &Config, may_run: impl Fn(Fingerprint) -> bool) {
+    pub fn configure(&mut self, settings: &Config, may_run: impl Fn(Fingerprint) -> bool) {
         self.0.retain(|it| may_run(it.program));
         for (_, group) in settings.groups() {
             for service in group.everywhere.iter().cloned() {
@@ -42,19 +42,19 @@ impl Everywhere {
         self.0.iter().find(|it| it.program == program)
     }
 
-    pub(super) fn service(&self, program: Fingerprint) -> Option<&Service> {
+    pub fn service(&self, program: Fingerprint) -> Option<&Service> {
         Some(&self.entry(program)?.service)
     }
 
     /// Returns the name of a service with that of its group.
-    pub(super) fn name(&self, program: Fingerprint) -> String {
+    pub fn name(&self, program: Fingerprint) -> String {
         self.entry(program)
             .map(|it| format!("{}/{}", it.group, it.service.name))
             .unwrap_or_default()
     }
 
     /// Returns what the executor of `node` runs for a command.
-    pub(super) fn run(&self, command: Command, node: &str) -> Option<Run> {
+    pub fn run(&self, command: Command, node: &str) -> Option<Run> {
         let Entry { group, service, nodes, .. } = self.entry(command.program)?;
         let limit = agent::limit(service, command.action, command.elapsed);
         let call = Call { group, node, token: Token(0), limit };

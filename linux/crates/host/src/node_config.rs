@@ -2,18 +2,18 @@
 
 use std::path::Path;
 
+use crate::config::action::Action;
+use crate::config::hazard::unguarded_service;
+use crate::config::health_check::{Check, Probe};
+use crate::config::model::fence::KindExt;
+use crate::config::model::service::floor_name;
+use crate::config::{Config, Group, Service};
+use crate::process::agent::built_in::route::RoutePlan;
+use crate::process::agent::convention::Convention;
+use crate::process::agent::fence::means_against;
 use lifesign_core::group::Failback;
 use lifesign_core::node::NodeId;
 use lifesign_core::time::Duration;
-use lifesign_host::config::action::Action;
-use lifesign_host::config::hazard::unguarded_service;
-use lifesign_host::config::health_check::{Check, Probe};
-use lifesign_host::config::model::fence::KindExt;
-use lifesign_host::config::model::service::floor_name;
-use lifesign_host::config::{Config, Group, Service};
-use lifesign_host::process::agent::built_in::route::RoutePlan;
-use lifesign_host::process::agent::convention::Convention;
-use lifesign_host::process::agent::fence::means_against;
 use lifesign_net::link::serial::line_time;
 use lifesign_node::config::{
     ActionConfig, CheckConfig, Config as NodeConfig, DongleConfig, FenceConfig, Fingerprint,
@@ -24,10 +24,11 @@ use lifesign_node::service::Probes;
 use serde::Serialize;
 use sha2::{Digest, Sha256};
 
-use super::jobs::RETRY;
+/// How long something that failed waits until it is tried again.
+pub const RETRY: Duration = Duration::from_millis(500);
 
 /// How long the command of a check may take to end once its time is over.
-pub(super) const CHECK_GRACE: Duration = Duration::from_millis(100);
+pub const CHECK_GRACE: Duration = Duration::from_millis(100);
 /// How long the answer of a check may be on its way beyond that.
 const CHECK_SLACK: Duration = Duration::from_millis(1000);
 /// What a step of a reset takes on a line at most, in bytes.
@@ -42,13 +43,8 @@ const LONGEST_PROBE: Duration = Duration::from_millis(1000);
 
 /// Returns the configuration of the node `me`; it `has_file` unless the settings were made of
 /// other files. `disk` is the path of its quorum disk.
-pub(super) fn config(
-    settings: &Config,
-    me: NodeId,
-    has_file: bool,
-    disk: Option<&Path>,
-) -> NodeConfig {
-    let fence = |(server, node): (NodeId, &lifesign_host::config::Node)| {
+pub fn config(settings: &Config, me: NodeId, has_file: bool, disk: Option<&Path>) -> NodeConfig {
+    let fence = |(server, node): (NodeId, &crate::config::Node)| {
         let mut config = FenceConfig::default();
         config.fingerprint = fingerprint(&node.fence);
         config.devices = means_against(settings, server);
@@ -83,7 +79,7 @@ pub(super) fn config(
 }
 
 /// Returns what stands for a part of the settings.
-pub(super) fn fingerprint(part: &impl Serialize) -> Fingerprint {
+pub fn fingerprint(part: &impl Serialize) -> Fingerprint {
     // Settings always have a form.
     let hash = Sha256::digest(postcard::to_extend(part, Vec::new()).unwrap_or_default());
     u64::from_le_bytes(std::array::from_fn(|at| hash[at])).into()
@@ -171,12 +167,12 @@ fn service(service: &Service, group: &str) -> ServiceConfig {
 }
 
 /// Returns what the node knows a service of `group` by that runs on every node.
-pub(crate) fn everywhere_fingerprint(service: &Service, group: &str) -> Fingerprint {
+pub fn everywhere_fingerprint(service: &Service, group: &str) -> Fingerprint {
     fingerprint(&(group, &service.name, service.program()))
 }
 
 /// Returns what the node knows an action of `group` by. Another timeout makes no other action.
-pub(crate) fn action_fingerprint(action: &Action, group: &str) -> Fingerprint {
+pub fn action_fingerprint(action: &Action, group: &str) -> Fingerprint {
     fingerprint(&(group, Action { timeout: None, ..action.clone() }))
 }
 
@@ -205,7 +201,7 @@ fn check(check: &Check, settings: &Config) -> CheckConfig {
 
 #[cfg(test)]
 mod tests {
-    use lifesign_host::config::sample::EXAMPLE;
+    use crate::config::sample::EXAMPLE;
 
     use super::*;
 
