@@ -167,6 +167,7 @@ const fn word(assumption: Assumption) -> &'static str {
         Assumption::ClockRate { .. } => "ClockRate",
         Assumption::ClocksGoOn { .. } => "ClocksGoOn",
         Assumption::HonestAgent { .. } => "HonestAgent",
+        Assumption::StopsInTime { .. } => "StopsInTime",
         Assumption::StateKept { .. } => "StateKept",
         Assumption::TrueWord { .. } => "TrueWord",
         Assumption::SameSettings { .. } => "SameSettings",

@@ -10,7 +10,7 @@
 mod choice;
 mod told;
 
-pub use choice::{Keys, Manner, Order, Rubbish, Step};
+pub use choice::{Delivery, Edit, Helper, Keys, Manner, Order, Rubbish, Step};
 
 use serde::{Deserialize, Serialize};
 
@@ -87,10 +87,32 @@ pub enum Fault {
     /// are.
     Heal,
 
-    /// The process dies; its kernel answers on until the lease ends, and its services run on.
+    /// All processes of lifesign die; the kernel answers on until the lease ends, and the services
+    /// run on.
     Kill {
         /// Whose.
         host: u8,
+    },
+    /// The daemon dies alone, and the service manager starts the next one.
+    KillDaemon {
+        /// Whose.
+        host: u8,
+    },
+    /// Another process of lifesign dies alone.
+    KillHelper {
+        /// Whose.
+        host: u8,
+        /// Which.
+        helper: Helper,
+    },
+    /// It does not run for a while, as after SIGSTOP.
+    StallHelper {
+        /// Whose.
+        host: u8,
+        /// Which.
+        helper: Helper,
+        /// How long.
+        span: Micros,
     },
     /// The machine dies.
     Crash {
@@ -203,6 +225,17 @@ pub enum Fault {
         group: Option<u8>,
         /// What.
         order: Order,
+    },
+    /// An operator edits the file of a server.
+    Edit {
+        /// Whose.
+        host: u8,
+        /// In which group.
+        group: u8,
+        /// What.
+        edit: Edit,
+        /// What is done with the file then.
+        delivery: Delivery,
     },
     /// A server starts again with other settings than before.
     Reconfigure {

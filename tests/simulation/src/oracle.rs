@@ -39,7 +39,7 @@ pub use verdict::{Assumption, Rule, Wrong};
 
 use lifesign_core::group::{Guard, Reason, Role};
 
-use crate::fault::{Fault, Manner, Order};
+use crate::fault::{Edit, Fault, Helper, Manner, Order};
 use crate::seen::{End, Seen};
 use crate::world::{Micros, Setup};
 use book::Book;
@@ -51,7 +51,7 @@ use readiness::Readiness;
 use resets::{Request, Resets};
 use service::Service;
 use terms::{ROUNDING, Terms, Voters};
-use twice::Running;
+use twice::{Instance, Running};
 use verdict::Verdicts;
 
 /// One member, as far as it can be seen.
@@ -81,6 +81,8 @@ pub struct Oracle {
     resets: Resets,
     places: Places,
     readiness: Readiness,
+    /// The groups that may have begun anew under another name, and with new tokens.
+    renamed: Vec<u8>,
     running: Running,
     service: Service,
     verdicts: Verdicts,
@@ -105,6 +107,7 @@ impl Oracle {
             resets: Resets::default(),
             places: Places::new(&terms),
             readiness: Readiness::new(&terms),
+            renamed: Vec::new(),
             running: Running::default(),
             service: Service::new(&terms),
             verdicts: Verdicts::default(),
@@ -132,7 +135,11 @@ impl Oracle {
             Seen::Answers { host, group, token, until } => {
                 self.judge_answers(host, group, token, until, at);
             }
-            Seen::Service { host, group, runs } => self.judge_service(host, group, runs, at),
+            Seen::Service { host, group, program, runs, is_guarded } => {
+                self.judge_service(Instance { host, group, program }, runs, is_guarded, at);
+            }
+            Seen::StopInterrupted { host } => self.stop_may_be_late(host),
+            Seen::Edited => self.terms.is_edited = true,
             Seen::Silent { host, group } => self.silent(host, group, at),
             Seen::Role { host, group, role, reason } => self.role(host, group, role, reason, at),
             Seen::Peer { host, peer, condition } => self.judge_peer(host, peer, condition, at),
@@ -237,6 +244,9 @@ impl Oracle {
         let place = self.terms.place(host);
         let Some(member) = self.members.get_mut(place) else { return };
         member.running = false;
+        if how == End::Left {
+            member.wants.fill(None);
+        }
         let running = self.members.iter().enumerate();
         let rest =
             running.fold(0, |all: Voters, (voter, it)| all | Voters::from(it.running) << voter);
@@ -308,7 +318,31 @@ impl Oracle {
             && (0..self.terms.groups).all(|group| self.book.served_until(group) > at)
     }
 
-    fn fault(&mut self, fault: &Fault, at: Micros) {
+    /// Without a watchdog, nothing ends a service then in time.
+    fn stop_may_be_late(&mut self, host: u8) {
+        if self.terms.is_unwatched && host < 16 {
+            self.verdicts.broke(Assumption::StopsInTime { host });
+        }
+    }
+
+    /// Takes note of the assumptions that a fault breaks.
+    fn note_broken(&mut self, fault: &Fault) {
+        if let Fault::Kill { host }
+        | Fault::Pause { host, .. }
+        | Fault::Stall { host, .. }
+        | Fault::Freeze { host, .. }
+        | Fault::Reconfigure { host, .. }
+        | Fault::Promises { host, .. }
+        | Fault::StallHelper { host, .. }
+        | Fault::KillHelper { host, helper: Helper::Supervisor }
+        | Fault::Agent {
+            host,
+            manner: Manner::Hang | Manner::FailStop | Manner::Slow(_),
+            ..
+        } = *fault
+        {
+            self.stop_may_be_late(host);
+        }
         let broken = match *fault {
             Fault::Suspend { host, .. } => Some(Assumption::ClocksGoOn { host }),
             Fault::LoseState { host } | Fault::TearState { host } => {
@@ -323,6 +357,13 @@ impl Oracle {
             _ => None,
         };
         broken.into_iter().for_each(|assumption| self.verdicts.broke(assumption));
+    }
+
+    fn fault(&mut self, fault: &Fault, at: Micros) {
+        self.note_broken(fault);
+        if let Fault::Edit { group, edit: Edit::RenameGroup, .. } = *fault {
+            self.renamed.push(group);
+        }
         if let Fault::Stall { span, .. } = *fault {
             // It begins within so many effects, of which each heartbeat has several.
             self.service.broken_until(at + span + 20 * self.terms.heartbeat);
@@ -337,6 +378,7 @@ impl Oracle {
         if let Fault::Pause { span, .. }
         | Fault::Freeze { span, .. }
         | Fault::Suspend { span, .. }
+        | Fault::StallHelper { span, .. }
         | Fault::HoldBack { span, .. }
         | Fault::Reflect { span, .. } = *fault
         {

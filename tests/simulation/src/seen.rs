@@ -102,7 +102,18 @@ pub enum Seen {
         group: u8,
         /// Whether it runs from now on.
         runs: bool,
+        /// Which program it is. Those whose numbers differ by 16 work on the same data.
+        program: u8,
+        /// Whether the active configuration of every server has a guard for it.
+        is_guarded: bool,
     },
+    /// The executor of a server has died while it ran a stop.
+    StopInterrupted {
+        /// Whose.
+        host: u8,
+    },
+    /// A file differs for the first time from those with which the cluster was installed.
+    Edited,
     /// What a voter has promised now; also said when it is renewed, and with `None` when it is
     /// freed before its end.
     Promised {

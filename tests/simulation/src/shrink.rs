@@ -60,7 +60,13 @@ impl<F: FnMut(&Plan) -> bool> Shrinking<F> {
     }
 
     fn simplify_setup(&mut self) {
-        let changes: [fn(&mut Setup); 13] = [
+        let changes: [fn(&mut Setup); 19] = [
+            |setup| setup.has_agents = false,
+            |setup| setup.has_everywhere = false,
+            |setup| setup.delegates_starts = false,
+            |setup| setup.fences_if_stuck = false,
+            |setup| setup.action_us = None,
+            |setup| setup.has_agreement = false,
             |setup| setup.has_replicas = false,
             |setup| setup.weight = None,
             |setup| setup.with.clear(),
@@ -137,6 +143,7 @@ fn halve(fault: &mut Fault) -> bool {
         | Fault::SaveFails { span, .. }
         | Fault::SaveSlow { span, .. }
         | Fault::Stall { span, .. }
+        | Fault::StallHelper { span, .. }
         | Fault::HoldBack { span, .. }
         | Fault::Reflect { span, .. }
         | Fault::Reorder { span, .. }

@@ -8,47 +8,60 @@
 //! | what | where |
 //! |---|---|
 //! | machines, their clocks and disks | `host`, `clock` |
-//! | one wake-up of a process | `process`, `server`, `cable`, `dongle` |
-//! | what runs beside it: agents, health checks, the disk | `executor`, `rehearsal`, `word` |
-//! | what goes on without it: kernel lease, watchdog, standstill | `kernel` |
+//! | their configuration files | `file`, `edit` |
+//! | one wake-up of a process | `process`, `server`, `jobs`, `reload`, `cable`, `dongle` |
+//! | the daemon's other processes | `machine`, `executor`, `supervisor`, `feeder` |
+//! | what they work on | `programs`, `disk`, `rehearsal`, `word` |
+//! | what goes on without them: kernel lease, standstill | `kernel` |
 //! | frames on their way | `queue`, `network`, `serial`, `line` |
 //! | faults, and somebody who means ill | `apply`, `attack` |
-//! | what is seen of it all | `observe`, `resets`, `status` |
+//! | what is seen of it all | `observe`, `resets`, `status`, `plans` |
 
 mod apply;
 mod attack;
 mod cable;
 mod clock;
+mod disk;
 pub mod dongle;
-mod everywhere;
+mod edit;
 mod executor;
+mod feeder;
+mod file;
 mod host;
+mod jobs;
 mod kernel;
 mod line;
 mod liveness;
+mod machine;
 mod network;
 mod observe;
+mod plans;
 mod process;
+mod programs;
 mod queue;
 mod rehearsal;
+mod reload;
 mod resets;
 mod serial;
 mod server;
 mod setup;
 mod start;
 mod status;
+mod supervisor;
 mod word;
 
-pub use everywhere::Instance;
 pub use line::Line as SerialLine;
 pub use network::Network;
 pub use observe::{Counts, Line};
+pub use programs::Program;
 pub use rehearsal::{Mishap, TEST_TIMEOUT};
 pub use resets::Pulse;
 pub use server::Daemon;
 pub use setup::{Neighbours, Setup, Wiring};
+pub use start::CLUSTER;
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use lifesign_core::auth::{KEY_LEN, Key, KeyId, Keyring};
 use lifesign_core::engine::{Condition, Engine};
@@ -59,6 +72,7 @@ use lifesign_core::witness::Witness;
 use lifesign_node::effect::Note;
 use lifesign_node::input::Input;
 
+use crate::fault::Helper;
 use crate::random::Random;
 use crate::seen::{End, Seen};
 use host::{Brain, Hosts};
@@ -76,13 +90,15 @@ const ECHOES: usize = MEMBERS - 1;
 const DONGLE: u8 = 16;
 /// The most groups of a simulated cluster.
 pub const GROUPS: usize = 4;
+/// How many numbers groups can have. While one is renamed, it has two.
+const NUMBERS: usize = 2 * GROUPS;
 /// The most links of a simulated cluster.
 pub const LINKS: usize = 4;
 
 /// The engine of a simulated server.
 pub type Server = Engine;
 /// A simulated witness.
-pub type Arbiter = Witness<MEMBERS, ECHOES, GROUPS, LINKS>;
+pub type Arbiter = Witness<MEMBERS, ECHOES, NUMBERS, LINKS>;
 /// The settings of a simulated server.
 pub type ServerConfig = lifesign_core::config::Config;
 
@@ -91,6 +107,12 @@ pub type ServerConfig = lifesign_core::config::Config;
 pub struct World {
     setup: Setup,
     hosts: Hosts,
+    /// Every file that was written.
+    texts: Vec<Arc<file::Text>>,
+    /// Whether one of them differs from those with which the cluster was installed.
+    is_edited: bool,
+    /// How many numbers were given to commands and requests.
+    processes: u32,
     queue: Queue,
     parcels: Parcels,
     /// Each with the number of its machine.
@@ -132,7 +154,7 @@ impl World {
     /// Makes a world in which nobody runs yet. Clocks differ at random within the assumed error.
     ///
     /// # Panics
-    /// If the setup has more members, groups or links than there is room for.
+    /// If there is no room for the members, groups or links of the setup, or no file can say it.
     #[must_use]
     pub fn new(setup: Setup, seed: u64) -> Self {
         assert!(usize::from(setup.nodes + setup.witnesses) <= MEMBERS, "at most {MEMBERS} members");
@@ -144,6 +166,9 @@ impl World {
         let begun = 1_000_000;
         let mut world = Self {
             hosts: Hosts::new(&setup, &mut random),
+            texts: Vec::new(),
+            is_edited: false,
+            processes: 0,
             queue: Queue::default(),
             mishaps: Vec::new(),
             parcels: Parcels::default(),
@@ -167,6 +192,7 @@ impl World {
             random,
             setup,
         };
+        world.install_files();
         world.tell_clocks();
         world
     }
@@ -174,14 +200,20 @@ impl World {
     /// Makes a world in which everybody runs and every group is held.
     ///
     /// # Panics
-    /// If a group is not held after 200 heartbeats.
+    /// If a group is not held after 200 heartbeats and the time that its guard adds to a promise.
     #[must_use]
     pub fn running(setup: Setup, seed: u64) -> Self {
         let mut world = Self::new(setup, seed);
         for number in world.numbers() {
             world.start(number);
         }
-        world.run_for(200 * world.setup.heartbeat_ms * 1000);
+        let Setup { heartbeat_ms, promise_ms, guard, .. } = world.setup;
+        let added_ms = if guard == lifesign_core::group::Guard::Stop {
+            world.setup.promise_for(promise_ms)
+        } else {
+            0
+        };
+        world.run_for((200 * heartbeat_ms + added_ms) * 1000);
         for group in 0..world.setup.groups {
             assert!(world.holder(group).is_some(), "group {group} is not held: {}", world.told());
         }
@@ -195,8 +227,8 @@ impl World {
         self.hosts.iter().map(|host| host.number).filter(|number| Hosts::is_own(*number)).collect()
     }
 
-    /// Kills the process on `number`. Its kernel answers on until the lease ends, and its services
-    /// run on.
+    /// Kills all processes of lifesign on `number`. Its kernel answers on until the lease ends, and
+    /// its services run on.
     pub fn kill(&mut self, number: u8) {
         self.note(format!("{number} is killed"));
         self.end(number, End::Killed);
@@ -210,25 +242,37 @@ impl World {
         self.follow_reset_line();
     }
 
-    /// Ends the process on `number`, and unless it is killed alone, the machine with it.
+    /// Ends all processes of lifesign on `number` with their commands, and unless they are killed,
+    /// the machine too.
     fn end(&mut self, number: u8, how: End) {
-        let Some(host) = self.hosts.get_mut(number) else { return };
-        let ran = host.brain.take().is_some_and(|brain| !matches!(brain, Brain::Sweeping(_)));
-        for (_, parcel) in std::mem::take(&mut host.inbox) {
-            self.parcels.release(parcel);
+        let Some(place) = self.hosts.find(number) else { return };
+        for helper in [Helper::Executor, Helper::Supervisor, Helper::Feeder] {
+            self.end_helper(place, helper);
         }
-        let Some(host) = self.hosts.get_mut(number) else { return };
-        (host.dies, host.stall, host.told_stamp) = (None, None, None);
-        host.tasks.retain(|task| how == End::Killed && task.outlives_process());
-        host.sites.iter_mut().for_each(|site| site.role = host::Site::default().role);
-        host.promised.fill(None);
-        host.conditions.fill(Condition::Unmet);
+        let host = self.hosts.at(place);
+        host.tasks
+            .retain(|task| how == End::Killed && matches!(task.what, machine::What::Delegated(_)));
         if how != End::Killed {
             host.life += 1;
             host.standstill = None;
             host.paused_until = 0;
-            self.take_down(number);
+            self.take_down(place);
         }
+        self.end_daemon(number, how);
+    }
+
+    /// Ends the process on `number` that decides.
+    fn end_daemon(&mut self, number: u8, how: End) {
+        let Some(host) = self.hosts.get_mut(number) else { return };
+        let ran = host.brain.take().is_some_and(|brain| !matches!(brain, Brain::Starting(_)));
+        for (_, parcel) in std::mem::take(&mut host.inbox) {
+            self.parcels.release(parcel);
+        }
+        (host.dies, host.stall, host.told_stamp) = (None, None, None);
+        host.sites.iter_mut().for_each(|site| site.role = host::Site::default().role);
+        host.promised.fill(None);
+        host.conditions.fill(Condition::Unmet);
+        host.wake_machine(self.now);
         if ran && Hosts::is_own(number) {
             self.see(Seen::Ended { host: number, how });
         }
@@ -261,7 +305,7 @@ impl World {
     pub fn daemon(&self, number: u8) -> Option<&Daemon> {
         match self.hosts.get(number)?.brain.as_ref()? {
             Brain::Server(process) => Some(&process.node),
-            Brain::Sweeping(_) | Brain::Witness(_) | Brain::Dongle(_) => None,
+            Brain::Starting(_) | Brain::Witness(_) | Brain::Dongle(_) => None,
         }
     }
 
@@ -270,7 +314,7 @@ impl World {
     pub fn witness(&self, number: u8) -> Option<&Arbiter> {
         match self.hosts.get(number)?.brain.as_ref()? {
             Brain::Witness(witness) => Some(witness),
-            Brain::Server(_) | Brain::Sweeping(_) | Brain::Dongle(_) => None,
+            Brain::Server(_) | Brain::Starting(_) | Brain::Dongle(_) => None,
         }
     }
 
@@ -325,7 +369,9 @@ impl World {
             }
             self.run_kernels();
             for place in 0..self.hosts.len() {
-                self.run_tasks(place);
+                if self.hosts.at(place).due <= self.now {
+                    self.run_machine(place);
+                }
                 if self.hosts.at(place).is_due(self.now) {
                     self.run_process(place);
                 }
@@ -343,11 +389,7 @@ impl World {
             Happening::Saved { node, life, token } => self.saved(node, life, token),
             Happening::Save { node, boot, token } => self.save_again(node, boot, token),
             Happening::Bytes { line, parcel } => self.arrive(line, parcel),
-            Happening::Boot { node } => {
-                if !self.is_running(node) {
-                    self.start(node);
-                }
-            }
+            Happening::Boot { node } => self.boot(node),
         }
     }
 }

@@ -1,5 +1,6 @@
 //! What some faults leave to choose.
 
+use lifesign_core::group::Guard;
 use serde::{Deserialize, Serialize};
 
 use crate::world::Micros;
@@ -20,6 +21,75 @@ pub enum Step {
     OneFrame,
 }
 
+/// A process beside the daemon.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Helper {
+    /// It runs commands and writes files.
+    Executor,
+    /// It cleans up behind a dead daemon.
+    Supervisor,
+    /// It feeds the watchdog.
+    Feeder,
+}
+
+/// A change of a file. Most undo themselves the second time. Those of a service concern the first
+/// one that the group was given for its holder.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Edit {
+    /// The group has another name.
+    RenameGroup,
+    /// It has this guard.
+    Guard(Guard),
+    /// Its `fence_if_stuck` is switched.
+    FenceIfStuck,
+    /// Its `addresses_last` is switched.
+    AddressesLast,
+    /// It prefers the next node.
+    Prefer,
+    /// Its `failback` is switched.
+    Failback,
+    /// The cluster's promise is three times as long.
+    Promise,
+    /// It and the next group exchange their virtual IPs.
+    SwapAddresses,
+    /// Its service goes to the next group.
+    MoveService,
+    /// It gets another service.
+    AddService,
+    /// It loses its service.
+    RemoveService,
+    /// The service has another name.
+    RenameService,
+    /// Its `everywhere` is switched.
+    Everywhere,
+    /// Its `start_timeout` is ten times as long.
+    StartTimeout,
+    /// Its `stop_timeout` is.
+    StopTimeout,
+    /// Its `monitor_interval` is.
+    MonitorInterval,
+    /// Its commands are those of another program, which works on the same data.
+    Successor,
+    /// Besides, that needs half the time to stop.
+    QuickSuccessor,
+}
+
+/// What an operator does with an edited file.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Delivery {
+    /// Nothing: the next start or reload of this server reads it.
+    Saved,
+    /// This server reloads it.
+    Reloaded,
+    /// It is copied to all servers, and all reload it.
+    ReloadedOnAll,
+    /// It is given to `lifesign apply`.
+    Applied,
+}
+
 /// How agents behave.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
@@ -38,6 +108,8 @@ pub enum Manner {
     LieStopped,
     /// They take this many microseconds.
     Slow(Micros),
+    /// They take all the time that their timeouts allow.
+    Late,
 }
 
 /// What somebody says to an engine.
@@ -52,6 +124,10 @@ pub enum Order {
     Leave,
     /// Its service dies.
     Failed,
+    /// Its service works on, and its monitor fails.
+    Unwell,
+    /// Restart its services in place.
+    Restart,
     /// This machine can serve it.
     Able,
     /// This machine cannot serve it.

@@ -20,6 +20,10 @@ impl Fault {
             Self::CutNetworks => "cut-networks",
             Self::Heal => "heal",
             Self::Kill { .. } => "kill",
+            Self::KillDaemon { .. } => "kill-daemon",
+            Self::KillHelper { .. } => "kill-helper",
+            Self::StallHelper { .. } => "stall-helper",
+            Self::Edit { .. } => "edit",
             Self::Crash { .. } => "crash",
             Self::CrashIn { .. } => "crash-in",
             Self::Boot { .. } => "boot",
@@ -61,6 +65,10 @@ impl Fault {
     pub const fn host(&self) -> Option<u8> {
         match self {
             Self::Kill { host }
+            | Self::KillDaemon { host }
+            | Self::KillHelper { host, .. }
+            | Self::StallHelper { host, .. }
+            | Self::Edit { host, .. }
             | Self::Crash { host }
             | Self::CrashIn { host, .. }
             | Self::Boot { host }
@@ -121,6 +129,7 @@ impl Display for Fault {
     fn fmt(&self, to: &mut Formatter<'_>) -> Result {
         self.of_network(to)
             .or_else(|| self.of_host(to))
+            .or_else(|| self.of_server(to))
             .or_else(|| self.of_stranger(to))
             .unwrap_or(Ok(()))
     }
@@ -217,6 +226,20 @@ impl Fault {
                 write!(to, "{host} restarts with promises of {promise_ms} ms")
             }
             Self::Rekey { host, keys } => write!(to, "{host} is given the keys {keys:?}"),
+            _ => return None,
+        })
+    }
+
+    fn of_server(&self, to: &mut Formatter<'_>) -> Option<Result> {
+        Some(match self {
+            Self::KillDaemon { host } => write!(to, "the daemon of {host} is killed alone"),
+            Self::KillHelper { host, helper } => write!(to, "the {helper:?} of {host} is killed"),
+            Self::StallHelper { host, helper, span } => {
+                write!(to, "the {helper:?} of {host} stalls for {}", Span(*span))
+            }
+            Self::Edit { host, group, edit, delivery } => {
+                write!(to, "the file of {host} gets {edit:?} in group {group}, and is {delivery:?}")
+            }
             _ => return None,
         })
     }

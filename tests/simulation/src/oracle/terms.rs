@@ -24,6 +24,10 @@ pub(super) struct Terms {
     pub(super) is_fenced_pair: bool,
     pub(super) groups: u8,
     pub(super) guard: Guard,
+    /// Whether that is `stop`, and the servers have no watchdog.
+    pub(super) is_unwatched: bool,
+    /// Whether a file has changed, so that these terms may be others by now.
+    pub(super) is_edited: bool,
     /// R: the heartbeat.
     pub(super) heartbeat: Micros,
     /// The silence after which a peer is lost.
@@ -72,10 +76,12 @@ impl Terms {
             is_fenced_pair: setup.fence_delay_ms.is_some(),
             groups: setup.groups,
             guard: setup.guard,
+            is_unwatched: has_to_stop && !setup.has_watchdog(),
+            is_edited: false,
             heartbeat: setup.heartbeat_ms * 1000,
             dead: setup.dead_ms * 1000,
-            promise: setup.promise_ms * 1000,
-            stop: if has_to_stop { (setup.stop_ms + 2 * setup.watchdog_ms) * 1000 } else { 0 },
+            promise: setup.promise_for(setup.promise_ms) * 1000,
+            stop: if has_to_stop { setup.spent().as_micros() } else { 0 },
             error: setup.clock_error.into(),
             witness_error: setup.witness_error.into(),
             // Before a promotion, the other replicas are asked for their scores.

@@ -70,6 +70,32 @@ pub enum Rule {
     Recovers,
     /// A group is served in time if a node with a quorum could safely serve it.
     ServedIfSafe,
+    /// After a change each process has the plan of a fresh start, or the status says that it waits.
+    FreshPlan,
+}
+
+impl Rule {
+    /// Returns whether it is judged by the numbers of the first file, which an edit may change.
+    pub(super) const fn rests_on_first_file(self) -> bool {
+        matches!(
+            self,
+            Self::Backed
+                | Self::PromiseKept
+                | Self::BootWait
+                | Self::SilentInTime
+                | Self::Converges
+                | Self::Ready
+                | Self::Settles
+                | Self::Together
+                | Self::Apart
+                | Self::Outage
+                | Self::Proof
+                | Self::ResetAsked
+                | Self::Disabled
+                | Self::Maintenance
+                | Self::TimeLeft
+        )
+    }
 }
 
 /// What a promise rests on.
@@ -88,6 +114,11 @@ pub enum Assumption {
     /// An agent that says it has stopped has stopped.
     HonestAgent {
         /// Whose lied.
+        host: u8,
+    },
+    /// On a server without a watchdog, lifesign runs and each stop succeeds within its timeout.
+    StopsInTime {
+        /// Where that is not certain.
         host: u8,
     },
     /// What is saved is there after a restart.
@@ -174,7 +205,18 @@ impl Verdicts {
 
 /// Returns whether a promise rests on an assumption.
 pub(super) fn rests_on(terms: &Terms, rule: Rule, broken: Assumption) -> bool {
-    let unless_fenced = terms.guard != Guard::Fence;
+    // Virtual IPs and services are judged apart then, and a group may have any guard.
+    match (broken, rule) {
+        (Assumption::StateKept { .. }, _) => {}
+        (_, Rule::RunsOnce) if terms.is_edited => return true,
+        (Assumption::HonestAgent { .. } | Assumption::StopsInTime { .. }, Rule::OneHolder)
+            if terms.is_edited =>
+        {
+            return false;
+        }
+        _ => {}
+    }
+    let unless_fenced = terms.guard != Guard::Fence || terms.is_edited;
     let rule = if rule == Rule::RunsOnce { Rule::OneHolder } else { rule };
     match (broken, rule) {
         (Assumption::ClockRate { .. } | Assumption::ClocksGoOn { .. }, Rule::OneHolder) => {
@@ -214,6 +256,9 @@ pub(super) fn rests_on(terms: &Terms, rule: Rule, broken: Assumption) -> bool {
             Assumption::HonestAgent { .. },
             Rule::Converges | Rule::Ready | Rule::Outage | Rule::Together | Rule::Apart,
         ) => true,
+        (Assumption::StopsInTime { .. }, Rule::OneHolder | Rule::Backed | Rule::SilentInTime) => {
+            true
+        }
         (Assumption::TrueWord { .. }, Rule::OneHolder) => true,
         (
             Assumption::SameSettings { .. },

@@ -6,19 +6,33 @@ use lifesign_core::group::Guard;
 
 use super::Profile;
 use crate::coverage::KINDS;
-use crate::fault::{Fault, Keys, Manner, Order, Rubbish, Step};
+use crate::fault::{Delivery, Edit, Fault, Helper, Keys, Manner, Order, Rubbish, Step};
 use crate::random::Random;
 use crate::scene::{Holder, Scene, Taker};
 use crate::world::{Micros, Setup};
 
-/// Returns whether faults of this kind stay within what is assumed under `guard`.
-fn is_assumed(kind: &str, guard: Guard) -> bool {
+/// Returns whether faults of this kind stay within what is assumed of `setup`.
+fn is_assumed(kind: &str, setup: &Setup) -> bool {
     match kind {
         "lose-state" | "tear-state" | "reconfigure" | "lie-started" => false,
         // Whoever is fenced may stand still for as long as it likes.
-        "suspend" => guard == Guard::Fence,
-        "lie-stopped" => guard == Guard::Address,
+        "suspend" => setup.guard == Guard::Fence,
+        "lie-stopped" => setup.guard == Guard::Address,
+        "kill" | "pause" | "stall" | "freeze" | "stall-helper" | "kill-supervisor" | "hang"
+        | "fail-stop" | "slow" => setup.guard != Guard::Stop || setup.has_watchdog(),
         _ => true,
+    }
+}
+
+/// Returns whether faults of this kind can happen in `setup`.
+pub(crate) fn is_possible(kind: &str, setup: &Setup) -> bool {
+    match kind {
+        "reset-stuck" => setup.wiring.is_some() || setup.has_fence_agents,
+        "reconfigure" | "promises" => !setup.has_agreement,
+        // Serial lines carry no texts.
+        "edit" => setup.has_agreement && setup.links > 0 && !setup.has_replicas,
+        "kill-feeder" => setup.has_watchdog(),
+        _ => setup.wiring.is_some() || !LINES.contains(&kind),
     }
 }
 
@@ -34,6 +48,27 @@ const LINES: [&str; 10] = [
     "stranger",
     "replay-request",
     "reset-stuck",
+];
+
+/// The edits besides those of the guard.
+const EDITS: [Edit; 17] = [
+    Edit::RenameGroup,
+    Edit::FenceIfStuck,
+    Edit::AddressesLast,
+    Edit::Prefer,
+    Edit::Failback,
+    Edit::Promise,
+    Edit::SwapAddresses,
+    Edit::MoveService,
+    Edit::AddService,
+    Edit::RemoveService,
+    Edit::RenameService,
+    Edit::Everywhere,
+    Edit::StartTimeout,
+    Edit::StopTimeout,
+    Edit::MonitorInterval,
+    Edit::Successor,
+    Edit::QuickSuccessor,
 ];
 
 /// When the next fault comes.
@@ -66,19 +101,19 @@ impl Draw {
         let setup = profile.unwrap_or(drawn).setup(&mut random);
         let is_beyond = random.chance(7);
         let percent = random.pick(&[0, 10, 25, 25, 50, 80]);
-        let fits = |kind: &&str| {
-            (is_beyond || is_assumed(kind, setup.guard))
-                && (setup.wiring.is_some()
-                    || !LINES.contains(kind)
-                    || (setup.has_fence_agents && *kind == "reset-stuck"))
-        };
+        let fits =
+            |kind: &&str| is_possible(kind, &setup) && (is_beyond || is_assumed(kind, &setup));
         let mut kinds: Vec<&'static str> = KINDS.into_iter().filter(fits).collect();
         kinds.retain(|kind| {
             // Who breaks something may also mend it.
             let mends = matches!(*kind, "mend" | "mend-line" | "boot") && percent > 0;
-            let beyond = is_beyond && !is_assumed(kind, setup.guard);
+            let beyond = is_beyond && !is_assumed(kind, &setup);
             mends || random.chance(if beyond { 50 } else { percent })
         });
+        // Edits are of many kinds, so they are drawn as often as several faults together.
+        if is_possible("edit", &setup) && random.chance(50) {
+            kinds.extend(vec!["edit"; kinds.len() / 3 + 1]);
+        }
         let steps = random.pick(&[4, 12, 30, 60]);
         Self { random, kinds, setup, is_beyond, keys: BTreeMap::new(), steps }
     }
@@ -115,7 +150,7 @@ impl Draw {
     /// Returns a span that means something here, or nearly so.
     fn span(&mut self) -> Micros {
         let (setup, heartbeat) = (&self.setup, self.heartbeat());
-        let (dead, promise) = (setup.dead_ms * 1000, setup.promise_ms * 1000);
+        let (dead, promise) = (setup.dead_ms * 1000, setup.promise_for(setup.promise_ms) * 1000);
         let spans = [
             heartbeat,
             dead,
@@ -216,13 +251,17 @@ impl Draw {
             "replay" | "hold-back" | "reflect" | "flood" | "swap-classes" => {
                 self.attack(kind, scene)
             }
-            "hang" | "fail-start" | "fail-stop" | "lie-started" | "lie-stopped" | "slow" => {
-                self.agent(kind, scene)
-            }
+            "hang" | "fail-start" | "fail-stop" | "lie-started" | "lie-stopped" | "slow"
+            | "late" => self.agent(kind, scene),
             "standby" | "takeover" | "leave" | "failed" | "unable" | "unready" | "maintain"
-            | "resume" | "disable" | "enable" | "move" => self.order(kind, scene),
+            | "unwell" | "restart" | "resume" | "disable" | "enable" | "move" => {
+                self.order(kind, scene)
+            }
             "cut-line" | "stick-line" | "noise" | "mend-line" | "bytes" | "stranger"
             | "replay-request" | "reset-stuck" | "reset-free" => self.line(kind, scene),
+            "edit" => self.edit(scene),
+            "kill-daemon" | "kill-executor" | "kill-supervisor" | "kill-feeder"
+            | "stall-helper" => self.hit_process(kind, scene),
             _ => self.hit(kind, scene),
         }
     }
@@ -283,6 +322,46 @@ impl Draw {
         }
     }
 
+    fn hit_process(&mut self, kind: &str, scene: &Scene) -> Fault {
+        let host = self.server(scene);
+        match kind {
+            "kill-daemon" => Fault::KillDaemon { host },
+            "kill-executor" => Fault::KillHelper { host, helper: Helper::Executor },
+            "kill-supervisor" => Fault::KillHelper { host, helper: Helper::Supervisor },
+            "kill-feeder" => Fault::KillHelper { host, helper: Helper::Feeder },
+            _ => {
+                let helper =
+                    self.random.pick(&[Helper::Executor, Helper::Supervisor, Helper::Feeder]);
+                Fault::StallHelper { host, helper, span: self.span() }
+            }
+        }
+    }
+
+    fn edit(&mut self, scene: &Scene) -> Fault {
+        let setup = &self.setup;
+        let can_stop = setup.has_watchdog() || setup.guard == Guard::Stop;
+        let can_fence = setup.has_fence_agents || setup.guard == Guard::Fence;
+        let guards = [
+            Some(Guard::Address),
+            can_stop.then_some(Guard::Stop),
+            can_fence.then_some(Guard::Fence),
+        ];
+        let edits: Vec<Edit> = guards.into_iter().flatten().map(Edit::Guard).chain(EDITS).collect();
+        let deliveries = [
+            Delivery::Saved,
+            Delivery::Reloaded,
+            Delivery::ReloadedOnAll,
+            Delivery::ReloadedOnAll,
+            Delivery::Applied,
+        ];
+        Fault::Edit {
+            host: self.server(scene),
+            group: self.percent(self.setup.groups.into()),
+            edit: self.random.pick(&edits),
+            delivery: self.random.pick(&deliveries),
+        }
+    }
+
     fn clock_error(&mut self, host: u8) -> i32 {
         let assumed = if host < 16 { self.setup.clock_error } else { self.setup.witness_error };
         let assumed = i32::try_from(assumed).unwrap_or(0);
@@ -338,6 +417,7 @@ impl Draw {
             "hang" => Manner::Hang,
             "fail-start" => Manner::FailStart,
             "fail-stop" => Manner::FailStop,
+            "late" => Manner::Late,
             "lie-started" => Manner::LieStarted,
             "lie-stopped" => Manner::LieStopped,
             _ => Manner::Slow(self.span()),
@@ -353,6 +433,8 @@ impl Draw {
             "takeover" => Order::Takeover,
             "leave" => Order::Leave,
             "failed" => Order::Failed,
+            "unwell" => Order::Unwell,
+            "restart" => Order::Restart,
             "maintain" => Order::Maintain(self.random.pick(&[1, 4, 10]) * self.span()),
             "resume" => Order::Resume,
             "disable" => Order::Disable,

@@ -80,7 +80,6 @@ impl Profile {
             apart,
             failback: failback.map_or(Failback::Off, Failback::After),
             start_us: random.pick(&[1, heartbeat / 50, heartbeat, heartbeat]),
-            watchdog_ms: if setup.guard == Guard::Stop { setup.stop_ms / 6 } else { 0 },
             ..setup
         };
         equipped(setup, &mut Random::new(random.clone().bits()))
@@ -104,9 +103,9 @@ impl Profile {
 /// Draws what groups have and what fences servers. Notes on replicas and weights need a network.
 fn equipped(setup: Setup, random: &mut Random) -> Setup {
     let has_network = setup.links > 0;
-    let has_fence_agents = setup.wiring.is_none() && random.chance(15);
+    let has_fence_agents = setup.wiring.is_none() && random.chance(25);
     let guard = if has_fence_agents { Guard::Fence } else { setup.guard };
-    Setup {
+    let setup = Setup {
         guard,
         has_fence_agents,
         is_bare: guard == Guard::Address && random.chance(15),
@@ -116,7 +115,27 @@ fn equipped(setup: Setup, random: &mut Random) -> Setup {
             && random.chance(30),
         weight: (has_network && random.chance(15)).then_some(10),
         ..setup
+    };
+    with_modes(setup, random)
+}
+
+/// Draws each further mode by itself, as far as a file can have it beside the others.
+fn with_modes(mut setup: Setup, random: &mut Random) -> Setup {
+    let is_pair =
+        setup.has_fence_agents && setup.nodes == 2 && !setup.has_replicas && random.chance(50);
+    if is_pair {
+        (setup.witnesses, setup.fence_delay_ms) = (0, Some(10 * setup.heartbeat_ms));
     }
+    setup.has_agreement = random.chance(70);
+    setup.has_agents = random.chance(30);
+    setup.fences_if_stuck = setup.guard == Guard::Fence && random.chance(50);
+    setup.watchdog = Some(random.chance(if setup.guard == Guard::Stop { 50 } else { 25 }));
+    // Without a watchdog, nothing ends a start that was handed on.
+    let is_unwatched = setup.guard == Guard::Stop && !setup.has_watchdog();
+    setup.delegates_starts = random.chance(25) && !is_unwatched && !setup.has_replicas;
+    setup.has_everywhere = random.chance(15) && setup.with.is_empty() && !setup.has_replicas;
+    setup.action_us = random.chance(10).then_some(setup.start_us);
+    setup
 }
 
 /// How many servers and witnesses, with the usual shapes more often.

@@ -70,11 +70,11 @@ impl World {
         match *fault {
             Fault::Kill { host } => self.kill(host),
             Fault::Crash { host } => self.crash(host),
-            Fault::Boot { host } => {
-                if !self.is_running(host) {
-                    self.start(host);
-                }
-            }
+            Fault::Boot { host } => self.boot(host),
+            Fault::KillDaemon { host } => self.kill_daemon(host),
+            Fault::KillHelper { host, helper } => self.kill_helper(host, helper),
+            Fault::StallHelper { host, helper, span } => self.stall_helper(host, helper, span),
+            Fault::Edit { host, group, edit, delivery } => self.edit(host, group, edit, delivery),
             Fault::Pause { host, span } => self.pause(host, span),
             Fault::ClockRate { host, error_ppm } => self.set_clock_error(host, error_ppm.into()),
             Fault::Freeze { host, span } => self.stand_still(host, span, false),
@@ -92,6 +92,7 @@ impl World {
 
     fn disturb_machine(&mut self, fault: &Fault) -> bool {
         let now = self.now;
+        let is_follower = |group| self.setup.leader_of(group).is_some();
         let Some(host) = fault.host().and_then(|host| self.hosts.get_mut(host)) else {
             return false;
         };
@@ -110,6 +111,8 @@ impl World {
                     .into_iter()
                     .for_each(|it| it.manner = manner);
             }
+            // A follower has no health check.
+            Fault::Flap { group, .. } if is_follower(group) => {}
             Fault::Flap { group, span, .. } => {
                 host.sites
                     .get_mut(usize::from(group))
@@ -164,22 +167,27 @@ impl World {
     }
 
     fn tell(&mut self, host: u8, group: Option<u8>, order: Order) {
-        let group = group.and_then(GroupId::new);
+        let Some(place) = self.hosts.find(host) else { return };
+        let ids = self.hosts.at(place).ids.clone();
+        let meant = (0..self.setup.groups).filter(|each| group.is_none_or(|group| group == *each));
+        let group = group
+            .and_then(|group| ids.get(usize::from(group)).copied().or_else(|| GroupId::new(group)));
         if let Some(saying) = saying(order, group) {
             return self.say(host, &saying);
         }
-        let Some(place) = self.hosts.find(host) else { return };
-        let each = GroupId::all().take(self.setup.groups.into());
-        for id in each.filter(|id| group.is_none_or(|group| group == *id)) {
-            let site = &mut self.hosts.at(place).sites[id.index()];
+        for number in meant {
+            let (id, has_check) =
+                (ids[usize::from(number)], self.setup.leader_of(number).is_none());
+            let site = &mut self.hosts.at(place).sites[usize::from(number)];
             match order {
-                Order::Ready | Order::Unready => {
+                Order::Ready | Order::Unready if has_check => {
                     site.is_ready = order == Order::Ready;
                     self.end_watches(place);
                 }
-                Order::Failed => {
-                    (site.is_said_to_run, site.has_replica) = (false, false);
-                    self.set_running(place, id, false);
+                Order::Failed => self.end_programs(place, Some(number)),
+                Order::Unwell => self.fail_monitor(host, number),
+                Order::Restart => {
+                    self.command(host, |node, now| _ = node.order_restart((id, 0), now))
                 }
                 Order::Able | Order::Unable => {
                     site.is_equipped = order == Order::Able;
@@ -212,6 +220,8 @@ fn saying(order: Order, group: Option<GroupId>) -> Option<Saying> {
         | Order::Takeover
         | Order::Leave
         | Order::Failed
+        | Order::Unwell
+        | Order::Restart
         | Order::Able
         | Order::Unable
         | Order::Ready

@@ -2,7 +2,7 @@
 
 use lifesign_core::dongle::{Cause, PortSettings, Settings};
 use lifesign_core::frame::MAX_FRAME_LEN;
-use lifesign_core::node::{ClusterId, NodeId};
+use lifesign_core::node::NodeId;
 use lifesign_core::relay::PortId;
 use lifesign_core::stream::line_len;
 use lifesign_core::time::{Duration, Instant};
@@ -12,7 +12,7 @@ use lifesign_firmware::events::Ring;
 use lifesign_firmware::store::{self, Area, Medium};
 
 use super::setup::Setup;
-use super::{GROUPS, MEMBERS, keyring};
+use super::{CLUSTER, MEMBERS, NUMBERS, keyring};
 
 /// What a dongle keeps over its starts. Other hosts have none.
 pub(super) type Store = Option<Box<store::Store<Flash>>>;
@@ -55,7 +55,7 @@ type Firmware = lifesign_firmware::dongle::Dongle<
     4,
     MEMBERS,
     MEMBERS,
-    GROUPS,
+    NUMBERS,
     10,
     { line_len(MAX_FRAME_LEN) },
     { line_len(MAX_FRAME_LEN) - 2 },
@@ -84,7 +84,8 @@ impl Dongle {
     ) -> Self {
         let flash = store.take().map_or_else(Flash::blank, |old| old.medium().clone());
         let store = store.insert(Box::new(store::Store::open(flash)));
-        let wait = Duration::from_millis(setup.promise_ms.max(store.wait_ms().into()));
+        let wait =
+            Duration::from_millis(setup.promise_for(setup.promise_ms).max(store.wait_ms().into()));
         assert!(store.save(&Save::Settings { settings: &settings(setup, me), wait }));
         let board = Board { name: "simulated", cause: Cause::Unknown };
         // It borrows its ring for good, as on a board; a start costs the test half a kilobyte.
@@ -106,7 +107,7 @@ impl Dongle {
     }
 
     /// Returns the witness that it is.
-    pub(super) fn witness(&self) -> Option<&Witness<MEMBERS, MEMBERS, GROUPS, 4>> {
+    pub(super) fn witness(&self) -> Option<&Witness<MEMBERS, MEMBERS, NUMBERS, 4>> {
         self.inner.witness()
     }
 
@@ -140,11 +141,11 @@ fn settings(setup: &Setup, me: NodeId) -> Settings {
     let port = |number| PortSettings { resets: NodeId::new(number), ..PortSettings::default() };
     let keys = keyring();
     Settings {
-        cluster: ClusterId(7),
+        cluster: CLUSTER,
         me,
         heartbeat_ms: millis(setup.heartbeat_ms),
         dead_ms: millis(setup.dead_ms),
-        longest_promise_ms: millis(setup.promise_ms),
+        longest_promise_ms: millis(setup.promise_for(setup.promise_ms)),
         keys: keys.secrets().map(|(id, bytes)| (id, *bytes)).collect(),
         signer: keys.signer(),
         pulse_ms: short(pulse),

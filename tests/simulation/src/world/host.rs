@@ -1,35 +1,45 @@
 //! A machine: a process with its clock, its ports and its disk, and what its kernel has up.
 
+use std::sync::Arc;
+
 use lifesign_core::admin::{AdminState, Stamp};
+use lifesign_core::change::Record;
 use lifesign_core::engine::Condition;
-use lifesign_core::group::{Reason, Role, Token};
+use lifesign_core::group::{GroupId, Reason, Role, Token};
 use lifesign_core::node::LinkId;
 use lifesign_core::promise::Promise;
 use lifesign_core::time::{Duration, Instant};
-use lifesign_node::effect::Supervision;
+use lifesign_host::config::Config;
+use lifesign_host::state::active_config::Memory;
+use lifesign_host::state::started::Started;
 
 use super::clock::Clock;
 use super::dongle::{Dongle, Store};
-use super::executor::Task;
+use super::executor::{Executor, Reply};
+use super::feeder::Feeder;
+use super::file::Text;
+use super::machine::Task;
+use super::programs::{PROGRAMS, Program, ProgramId};
 use super::queue::Parcel;
 use super::server::Process;
 use super::setup::Setup;
 use super::start::Starting;
-use super::{Arbiter, Micros};
-use crate::fault::{Keys, Manner, Step};
+use super::supervisor::Supervisor;
+use super::{Arbiter, Micros, NUMBERS};
+use crate::fault::{Helper, Keys, Manner, Step};
 use crate::random::Random;
 
 /// What decides on a host.
 #[derive(Clone, Debug)]
 pub(super) enum Brain {
     /// A server that asks and stops its services, before its first frame.
-    Sweeping(Box<Starting>),
+    Starting(Box<Starting>),
     Server(Box<Process>),
     Witness(Box<Arbiter>),
     Dongle(Box<Dongle>),
 }
 
-/// What a machine has of one group.
+/// What a machine has of one group, and of the virtual IP with the same number.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Site {
     /// Until when its kernel answers for the addresses, by its own clock.
@@ -37,15 +47,9 @@ pub(super) struct Site {
     pub(super) refuses_addresses: bool,
     /// Under which token it took them last.
     pub(super) token: Token,
-    /// Whether the service runs, and whether its agent says so.
-    pub(super) runs: bool,
-    pub(super) is_said_to_run: bool,
-    /// What its processes have recorded as started in this boot.
-    pub(super) record: Supervision,
+    /// For which group it answers.
+    pub(super) leased_for: Option<GroupId>,
     pub(super) manner: Manner,
-    pub(super) instances: [super::Instance; 2],
-    /// Whether its replica is started. The service runs while that is promoted.
-    pub(super) has_replica: bool,
     /// How advanced the replica is.
     pub(super) score: u64,
     /// Whether what the health check asks for works.
@@ -64,12 +68,8 @@ impl Default for Site {
             lease: None,
             refuses_addresses: false,
             token: Token(0),
-            runs: false,
-            is_said_to_run: false,
-            record: Supervision::default(),
+            leased_for: None,
             manner: Manner::Honest,
-            instances: Default::default(),
-            has_replica: false,
             score: 0,
             is_ready: true,
             is_equipped: true,
@@ -116,12 +116,26 @@ pub(super) struct Disk {
     /// What the operator has said last, and in which life of the machine that was saved: moments
     /// of its clock mean nothing in another.
     pub(super) decree: Option<(AdminState, u32)>,
+    /// What a witness has agreed to.
+    pub(super) agreed: Option<Record>,
     /// What stands there is damaged.
     pub(super) torn: bool,
     /// Nothing can be written before this moment.
     pub(super) fails_until: Micros,
     /// How long writing takes.
     pub(super) takes: Micros,
+}
+
+/// The configuration of a server.
+#[derive(Clone, Debug)]
+pub(super) struct Files {
+    /// The file on its disk.
+    pub(super) own: Arc<Text>,
+    /// What its daemons have saved of the agreed configurations.
+    pub(super) memory: Memory,
+    /// The file that was active last, and its number among them.
+    pub(super) active: Arc<Text>,
+    pub(super) epoch: u32,
 }
 
 /// What a host is told at each start, where that differs from the setup.
@@ -157,9 +171,23 @@ pub(super) struct Host {
     pub(super) bite: Micros,
     /// When that is at the latest by the machine's own clock, if it is not fed without end.
     pub(super) fed: Option<Instant>,
-    pub(super) is_armed: bool,
     pub(super) sites: Vec<Site>,
+    /// The number that its daemon has for each group.
+    pub(super) ids: Vec<GroupId>,
+    pub(super) files: Option<Files>,
+    pub(super) programs: [Program; PROGRAMS],
+    /// The services that its daemons have recorded as started in this boot.
+    pub(super) record: Vec<Started>,
     pub(super) tasks: Vec<Task>,
+    pub(super) executor: Option<Executor>,
+    pub(super) supervisor: Option<Supervisor>,
+    pub(super) feeder: Option<Feeder>,
+    /// Until when each of these three does not run.
+    pub(super) stalled: [Micros; 3],
+    /// What the daemon and the supervisor have yet to read from them.
+    pub(super) replies: [Vec<Reply>; 2],
+    /// When anything beside the daemon next goes on.
+    pub(super) due: Micros,
     /// After how many more effects the process stalls, and for how long.
     pub(super) stall: Option<(u16, Micros)>,
     /// The start and the number of the last frame that was told.
@@ -202,9 +230,18 @@ impl Host {
             leases: vec![Answering::default(); groups],
             bite: Micros::MAX,
             fed: None,
-            is_armed: false,
             sites: vec![Site::default(); groups],
+            ids: GroupId::all().take(groups).collect(),
+            files: None,
+            programs: Default::default(),
+            record: vec![Started::default(); NUMBERS],
             tasks: Vec::new(),
+            executor: None,
+            supervisor: None,
+            feeder: None,
+            stalled: [0; 3],
+            replies: Default::default(),
+            due: Micros::MAX,
             stall: None,
             sent: (0, 0),
             told_stamp: None,
@@ -227,12 +264,66 @@ impl Host {
         }
         let process =
             if self.is_listening() { self.wake.max(self.paused_until) } else { Micros::MAX };
-        self.tasks.iter().map(|task| task.ends).fold(process.min(self.bite), Micros::min)
+        process.min(self.bite).min(self.due)
+    }
+
+    pub(super) fn wake_machine(&mut self, at: Micros) {
+        self.due = self.due.min(at);
+    }
+
+    /// Returns whether a helper does not run at `now`, and has it woken when it does again.
+    pub(super) fn is_stalled(&mut self, helper: Helper, now: Micros) -> bool {
+        let until = self.stalled[helper as usize];
+        if now < until {
+            self.wake_machine(until);
+        }
+        now < until
+    }
+
+    pub(super) const fn process(&self) -> Option<&Process> {
+        if let Some(Brain::Server(process)) = &self.brain { Some(process) } else { None }
+    }
+
+    /// Returns whether the process that decides has begun and not ended.
+    pub(super) fn has_daemon(&self) -> bool {
+        self.brain.is_some() && self.process().is_none_or(|process| !process.has_ended)
+    }
+
+    /// Returns whether a daemon has lost one of its other processes.
+    pub(super) fn lacks_helper(&self) -> bool {
+        let lacks_feeder =
+            self.process().is_some_and(|process| process.had_feeder) && self.feeder.is_none();
+        self.files.is_some()
+            && (self.executor.is_none() || self.supervisor.is_none() || lacks_feeder)
+    }
+
+    pub(super) fn is_stopping_something(&self) -> bool {
+        self.executor.as_ref().is_some_and(Executor::is_stopping_something)
+    }
+
+    /// Returns whether a program or its successor runs.
+    pub(super) const fn works(&self, id: ProgramId) -> bool {
+        self.programs[id.index()].runs || self.programs[id.successor().index()].runs
+    }
+
+    /// Returns what the machine has of the group that its daemon knows by this number.
+    pub(super) fn site_of(&mut self, id: GroupId) -> Option<&mut Site> {
+        self.sites.get_mut(self.ids.iter().position(|other| *other == id)?)
+    }
+
+    /// Notes which file is `active`, and which numbers its groups have in the daemon's `settings`.
+    pub(super) fn activate(&mut self, active: Arc<Text>, epoch: u32, settings: &Config) {
+        for (group, id) in (0..).zip(&mut self.ids) {
+            *id = settings.group(&active.file.group_name(group)).expect("an active group");
+        }
+        if let Some(files) = &mut self.files {
+            (files.active, files.epoch) = (active, epoch);
+        }
     }
 
     /// Returns whether a process reads frames here.
     pub(super) const fn is_listening(&self) -> bool {
-        !matches!(self.brain, None | Some(Brain::Sweeping(_)))
+        !matches!(self.brain, None | Some(Brain::Starting(_)))
     }
 
     /// Returns whether something waits on a link.

@@ -89,12 +89,18 @@ impl World {
     /// Returns how long after [`healed`](Self::healed) every group must be held.
     #[must_use]
     pub fn convergence(&self) -> Micros {
-        self.sight.oracle.convergence()
+        self.sight.oracle.convergence() + self.added_by_edits()
     }
 
     /// Returns the same for a run in which no start or stop has failed.
     pub(super) fn convergence_without_failures(&self) -> Micros {
-        self.sight.oracle.convergence_without_failures()
+        self.sight.oracle.convergence_without_failures() + self.added_by_edits()
+    }
+
+    /// Returns by how much longer everything may take with the longest promise of an edited file.
+    fn added_by_edits(&self) -> Micros {
+        let promises = self.texts.iter().map(|text| text.loaded.settings.timing.longest_promise);
+        promises.max().filter(|_| self.is_edited).map_or(0, |longest| 6 * longest.as_micros())
     }
 
     /// Returns whether something went beyond what is assumed.

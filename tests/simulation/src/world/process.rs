@@ -23,6 +23,8 @@ pub(super) enum Ended {
     /// The machine has died in the middle of it.
     Died,
     ByItself,
+    /// It has exited, and is to be started again.
+    Exited,
 }
 
 impl World {
@@ -35,7 +37,7 @@ impl World {
         self.counts.moves += 1;
         let wake = match &mut brain {
             Brain::Server(process) => self.run_server(place, process, local),
-            Brain::Sweeping(_) => Ok(local),
+            Brain::Starting(_) => Ok(local),
             Brain::Witness(witness) => self.run_witness(place, witness, local),
             Brain::Dongle(dongle) => Ok(self.run_dongle(place, dongle, local)),
         };
@@ -44,7 +46,8 @@ impl World {
         match wake {
             Ok(wake) => host.wake = host.clock.when(wake).max(now + 1),
             Err(Ended::Died) => self.die(number),
-            Err(Ended::ByItself) => self.end(number, End::Killed),
+            Err(Ended::ByItself) => self.end_daemon(number, End::Killed),
+            Err(Ended::Exited) => self.lose_daemon(number),
         }
         if self.setup.wiring.is_some() {
             self.follow_reset_line();
@@ -62,6 +65,7 @@ impl World {
         self.read_inbox(place, |link, bytes| witness.handle_frame(link, bytes, now));
         self.step(place, Step::Frames)?;
         witness.handle_timeout(now);
+        self.save_agreement(place, witness, now);
         self.save_promise(place, &witness.member().voter, now);
         self.tell_peers(place, &witness.member().peers);
         self.tell_promises(place, &witness.member().voter, now);
@@ -84,6 +88,19 @@ impl World {
             self.tell_promises(place, &witness.member().voter, now);
         }
         Ok(witness.poll_timeout())
+    }
+
+    /// Saves what a witness has agreed to, and how long it may promise.
+    fn save_agreement(&mut self, place: usize, witness: &mut Arbiter, now: Instant) {
+        let disk = &mut self.hosts.at(place).disk;
+        if let Some(record) = witness.poll_record() {
+            disk.agreed = Some(record);
+            witness.handle_saved_record(record, now);
+        }
+        if let Some(longest) = witness.poll_longest() {
+            disk.promise = longest;
+            witness.handle_saved_longest(longest, now);
+        }
     }
 
     fn run_dongle(&mut self, place: usize, dongle: &mut Dongle, now: Instant) -> Instant {
@@ -117,9 +134,12 @@ impl World {
         voter: &Voter<G>,
         now: Instant,
     ) {
-        if now.has_reached(voter.ready()) {
-            self.hosts.at(place).disk.promise = voter.longest();
-        }
+        let saved = &mut self.hosts.at(place).disk.promise;
+        *saved = if now.has_reached(voter.ready()) {
+            voter.longest()
+        } else {
+            voter.longest().max(*saved)
+        };
     }
 
     /// Lets the machine die here if it is its time.

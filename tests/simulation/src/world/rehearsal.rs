@@ -1,6 +1,5 @@
 //! What can be wrong with a machine without any event, and the tests by which its node finds that.
 
-use lifesign_core::group::GroupId;
 use lifesign_core::node::NodeId;
 use lifesign_core::time::{Duration, Instant};
 use lifesign_node::config::Fingerprint;
@@ -9,6 +8,7 @@ use lifesign_node::rehearsal::condition::{Condition, Impact, Kind};
 use lifesign_node::rehearsal::schedule::{Outcome, Test};
 
 use super::{Daemon, Micros, World};
+use crate::fault::Helper;
 
 const PERIOD: Duration = Duration::from_millis(2000);
 /// How long a test may take.
@@ -93,9 +93,17 @@ impl World {
         self.loss(number) < 25 && !obstacles.iter().any(|it| self.has(number, *it))
     }
 
-    /// Returns the tests of a node.
-    pub(super) fn tests(&self, number: u8) -> Vec<Test> {
-        let of_groups = GroupId::all().take(self.setup.groups.into()).flat_map(|id| {
+    /// Tells a node its tests, unless it is one that does not rehearse.
+    pub(super) fn name_tests(&mut self, place: usize, node: &mut Daemon, now: Instant) {
+        let number = self.hosts.at(place).number;
+        if !self.setup.without_rehearsal.contains(&number) {
+            node.set_tests(self.tests(number), now);
+        }
+    }
+
+    fn tests(&self, number: u8) -> Vec<Test> {
+        let ids = self.hosts.get(number).map_or(&[][..], |host| &host.ids);
+        let of_groups = ids.iter().copied().flat_map(|id| {
             [
                 (Kind::Program, Impact::Start),
                 (Kind::Route, Impact::Service),
@@ -110,8 +118,11 @@ impl World {
         let all =
             (0_u64..).zip(of_groups.chain(fences).chain([Condition::new(Kind::Clients, None)]));
         let timeout = Duration::from_micros(TEST_TIMEOUT);
-        all.map(|(id, condition)| Test { id: id.into(), condition, timeout, period: PERIOD })
-            .collect()
+        let test = |(at, condition): (u64, Condition)| {
+            let id = at + 100 * condition.group.map_or(0, |group| u64::from(group.number()));
+            Test { id: id.into(), condition, timeout, period: PERIOD }
+        };
+        all.map(test).collect()
     }
 
     pub(super) fn begin_test(&self, number: u8, id: Fingerprint, node: &Daemon) -> Option<Tested> {
@@ -171,7 +182,11 @@ impl World {
         node: &mut Daemon,
         now: Instant,
     ) {
-        let has_ended = |it: &mut Tested| it.ends <= self.now && !self.has(number, Mishap::Hang);
+        let is_run = self.hosts.get(number).is_some_and(|host| {
+            host.executor.is_some() && host.stalled[Helper::Executor as usize] <= self.now
+        });
+        let has_ended =
+            |it: &mut Tested| it.ends <= self.now && is_run && !self.has(number, Mishap::Hang);
         for Tested { id, result, .. } in running.extract_if(.., has_ended) {
             match result {
                 Ok(outcome) => node.handle_tested(id, Some(outcome), now),

@@ -1,38 +1,59 @@
 //! Starts of processes, with what each is told.
 
+use std::sync::Arc;
+
 use lifesign_core::auth::{KEY_LEN, Key, KeyId, Keyring};
 use lifesign_core::frame::LinkClass;
-use lifesign_core::group::{GroupConfig, GroupId, Guard};
+use lifesign_core::group::GroupId;
 use lifesign_core::member::Names;
 use lifesign_core::node::{BootId, ClusterId, MemberName, NodeId};
-use lifesign_core::time::Duration;
+use lifesign_core::time::{Duration, Instant};
 use lifesign_core::witness::WitnessConfig;
+use lifesign_host::agreement::{Agreement, Outset, Unfit};
+use lifesign_host::config::Config;
+use lifesign_host::process::leftovers;
+use lifesign_host::process::sweeps::{Order, Sweeps};
+use lifesign_host::process::teardown::stops::Stops;
+use lifesign_host::process::watchdog::feeder::decisions;
+use lifesign_host::state::active_config::Memory;
+use lifesign_host::state::promises::{LongestPromise, LongestPromiseExt};
 use lifesign_node::engine::Unrecorded;
-use lifesign_node::first_sweep::FirstSweep;
+use lifesign_node::first_sweep::Swept;
 use lifesign_node::input::Input;
-use lifesign_node::sweep::Finding;
-use lifesign_node::teardown::{Recorded, RecordedService, Teardown};
 use lifesign_node::watchdog::Device;
 use lifesign_node::{Node, Start};
 
 use super::dongle::Dongle;
-use super::host::{Brain, Hosts, Settings, Site};
+use super::executor::{Client, Executor, Reply, Request};
+use super::feeder::Feeder;
+use super::file::{File, Text, member_name};
+use super::host::{Brain, Files, Hosts, Settings};
+use super::reload::Reload;
 use super::server::Process;
 use super::setup::Neighbours;
-use super::{Arbiter, Server, ServerConfig, World};
+use super::supervisor::Supervisor;
+use super::{Arbiter, Daemon, Server, ServerConfig, World};
 use crate::fault::{Keys, Manner};
 use crate::seen::Seen;
 
 /// A server that has no node yet.
 #[derive(Clone, Debug)]
 pub(super) struct Starting {
-    /// Until all is stopped that is recorded.
-    teardown: Option<Teardown>,
-    /// The group whose command of that runs.
-    stopping: usize,
-    sweep: FirstSweep,
+    stage: Stage,
+    file: Arc<Text>,
+    /// There is none unless the servers agree on their configuration.
+    outset: Option<Outset>,
+    settings: Arc<Config>,
     config: ServerConfig,
     boot: u64,
+    has_feeder: bool,
+}
+
+#[derive(Clone, Debug)]
+enum Stage {
+    /// It stops what is recorded.
+    Stopping(Stops),
+    Sweeping(Sweeps),
 }
 
 impl World {
@@ -59,114 +80,218 @@ impl World {
         let boot = self.random.bits();
         self.end(number, crate::seen::End::Killed);
         let Some(place) = self.hosts.find(number) else { return };
-        GroupId::all().take(self.setup.groups.into()).for_each(|group| self.release(place, group));
+        self.release_all(place);
         self.hosts.at(place).paused_until = 0;
         let id = NodeId::new(number % 32).expect("a configured number");
         if id.is_witness() {
             let brain = self.witness_brain(place, id, boot);
             return self.begin(place, brain, boot);
         }
-        let (cluster, host) = (self.cluster_of(number), self.hosts.at(place));
-        let own = super::Setup { promise_ms: host.settings.promise_ms, ..self.setup.clone() };
-        let own = if Hosts::is_own(number) { own } else { self.setup.of_neighbours() };
-        let mut config = own.config(id);
-        (config.cluster, config.digest) = (cluster, host.settings.digest);
-        change(&mut config);
-        let config = ServerConfig::new(config).expect("a consistent configuration");
-        let sweep = FirstSweep::new(&self.setup.node_config(&config), id, host.disk.reserved);
-        let recorded = |(site, group): (&Site, &GroupConfig)| Recorded {
-            services: vec![
-                RecordedService { is_promotable: own.has_replicas, ..Default::default() };
-                site.record.started()
-            ],
-            leader: group.with.map(GroupId::index),
-            is_fenced: own.guard == Guard::Fence,
-            start_until: site.record.start_until(),
+        let (file, outset) = self.outset(number, id);
+        let settings =
+            outset.as_ref().map_or_else(|| file.loaded.settings.clone(), Outset::running);
+        let host = self.hosts.at(place);
+        let mut config = match &outset {
+            Some(outset) => {
+                outset.in_force.numbered.config(id, Duration::ZERO).expect("a safe file")
+            }
+            None => {
+                let config = settings.engine_config(id, Duration::ZERO).expect("a safe file");
+                ServerConfig { digest: host.settings.digest, ..config }
+            }
         };
-        let recorded = host.sites.iter().zip(&config.groups).map(recorded).collect();
-        let starting =
-            Starting { teardown: Some(Teardown::new(recorded)), stopping: 0, sweep, config, boot };
-        host.brain = Some(Brain::Sweeping(Box::new(starting)));
-        self.continue_start(place, None);
-        self.run_tasks(place);
+        let authority = self.setup.authority_ms.map(Duration::from_millis);
+        config
+            .groups
+            .iter_mut()
+            .for_each(|group| group.authority = authority.unwrap_or(group.authority));
+        change(&mut config);
+        (host.executor, host.supervisor) = (Some(Executor::default()), Some(Supervisor::new()));
+        (host.feeder, host.replies) =
+            (decisions::plan(&settings, id).map(Feeder::new), Default::default());
+        let recorded = leftovers::to_stop(host.record.clone(), &settings);
+        host.brain = Some(Brain::Starting(Box::new(Starting {
+            stage: Stage::Stopping(Stops::new(recorded, &member_name(id.number()))),
+            file,
+            outset,
+            settings: Arc::new(settings),
+            config: ServerConfig::new(config).expect("a consistent configuration"),
+            boot,
+            has_feeder: host.feeder.is_some(),
+        })));
+        host.wake_machine(self.now);
+        self.run_machine(place);
     }
 
-    /// Goes on stopping what is recorded, one command at a time. The last one has shown this.
-    fn continue_teardown(
-        &mut self,
-        place: usize,
-        mut starting: Box<Starting>,
-        finding: Option<Finding>,
-    ) {
-        let (host, boot) = (self.hosts.at(place), starting.boot);
-        let (number, local) = (host.number, host.clock.read(self.now));
-        let Some(teardown) = &mut starting.teardown else { return };
-        finding.into_iter().for_each(|finding| teardown.handle(starting.stopping, finding, local));
-        if let Some(command) = teardown.poll_command(local) {
-            starting.stopping = command.group.index();
-            host.brain = Some(Brain::Sweeping(starting));
-            return self.run_agent(place, boot, (None, true), command);
-        } else if let Some(due) = teardown.poll_timeout() {
-            let span = host.clock.when(due) - self.now;
-            host.brain = Some(Brain::Sweeping(starting));
-            return self.pause_start(place, boot, span.max(1));
-        }
-        for (group, site) in host.sites.iter_mut().enumerate() {
-            if teardown.unstopped(group).is_none() {
-                site.record = Default::default();
+    /// Gives each server the file with which it is installed.
+    pub(super) fn install_files(&mut self) {
+        for place in 0..self.hosts.len() {
+            let number = self.hosts.at(place).number;
+            if !(16..32).contains(&number) {
+                let own = self.first_file(number, self.setup.promise_ms);
+                let active = Arc::clone(&own);
+                self.hosts.at(place).files =
+                    Some(Files { own, memory: Memory::Empty, active, epoch: 0 });
             }
         }
-        if self.setup.guard != Guard::Address && host.sites.iter().any(|it| it.record.started() > 0)
-        {
-            return self.note(format!("{number} cannot stop what it has started"));
-        }
-        starting.teardown = None;
-        host.brain = Some(Brain::Sweeping(starting));
-        self.continue_start(place, None);
     }
 
-    /// Goes on with the first sweep of a server, whose last command has shown this.
-    pub(super) fn continue_start(&mut self, place: usize, finding: Option<Finding>) {
+    fn first_file(&mut self, number: u8, promise_ms: u64) -> Arc<Text> {
+        let loaded = if Hosts::is_own(number) {
+            self.load(File { promise_ms, ..File::new(&self.setup, number) }, &self.setup.clone())
+        } else {
+            let setup = self.setup.of_neighbours();
+            let is_other = setup.neighbours == Some(Neighbours::OtherCluster);
+            let file = File::new(&setup, number);
+            File { cluster: if is_other { "other" } else { file.cluster }, ..file }
+                .load(&setup)
+                .map(Arc::new)
+        };
+        loaded.unwrap_or_else(|why| panic!("{why}"))
+    }
+
+    /// Returns the file that a server reads at its start, and what it makes of it and its memory.
+    fn outset(&mut self, number: u8, id: NodeId) -> (Arc<Text>, Option<Outset>) {
+        let host = self.hosts.get(number).expect("a server");
+        let (promise_ms, files) =
+            (host.settings.promise_ms, host.files.as_ref().expect("a server"));
+        let file = Arc::clone(&files.own);
+        if !self.setup.has_agreement || !Hosts::is_own(number) {
+            let is_same = promise_ms == file.file.promise_ms;
+            return (if is_same { file } else { self.first_file(number, promise_ms) }, None);
+        }
+        let parse = |source: &str| Ok::<_, Unfit>(self.text_with(source).loaded.clone());
+        let outset =
+            Outset::new(&file.loaded, (id, &member_name(number)), files.memory.clone(), parse);
+        (file, Some(outset.expect("a file that fits")))
+    }
+
+    /// Lets a server go on that asks and stops its services, before its first frame.
+    pub(super) fn run_starting(&mut self, place: usize) {
         let host = self.hosts.at(place);
-        let (number, local) = (host.number, host.clock.read(self.now));
-        let Some(Brain::Sweeping(mut starting)) = host.brain.take() else { return };
-        if starting.teardown.is_some() {
-            return self.continue_teardown(place, starting, finding);
+        let is_starting = |brain: &mut Brain| matches!(brain, Brain::Starting(_));
+        let Some(Brain::Starting(mut starting)) = host.brain.take_if(is_starting) else { return };
+        let (number, paused_until, reserved) = (host.number, host.paused_until, host.disk.reserved);
+        let (settings, me) = (Arc::clone(&starting.settings), starting.config.me);
+        let mut is_refused = false;
+        match &mut starting.stage {
+            _ if self.now < paused_until => host.wake_machine(paused_until),
+            Stage::Stopping(stops) => {
+                if self.go_on_stopping(place, Client::Daemon, stops) {
+                    let left = leftovers::judge(&stops.unstopped(), &settings).ok();
+                    let config = self.setup.node_config(&settings, me);
+                    is_refused = left.is_none();
+                    starting.stage = Stage::Sweeping(Sweeps::new(
+                        &config,
+                        me,
+                        reserved,
+                        &left.unwrap_or_default(),
+                    ));
+                    self.hosts.at(place).wake_machine(self.now);
+                }
+            }
+            Stage::Sweeping(sweeps) => {
+                if self.go_on_sweeping(place, sweeps, &settings) {
+                    match sweeps.clone().finish() {
+                        Ok(swept) => return self.make_daemon(place, *starting, swept),
+                        Err(_) => is_refused = true,
+                    }
+                }
+            }
         }
-        finding.and_then(|finding| starting.sweep.handle(finding));
-        if let Some(command) = starting.sweep.poll_command(local) {
-            let boot = starting.boot;
-            host.brain = Some(Brain::Sweeping(starting));
-            return self.run_agent(place, boot, (None, true), command);
+        self.hosts.at(place).brain = Some(Brain::Starting(starting));
+        if is_refused {
+            self.note(format!("{number} does not start, since a service may run"));
+            self.lose_daemon(number);
         }
-        let Starting { sweep, config, boot, .. } = *starting;
-        let Ok(swept) = sweep.finish() else { return self.note(format!("{number} cannot sweep")) };
-        let mut start = Start::new(swept);
-        start.tested_lines = config.quorum.nodes();
-        if self.setup.guard == Guard::Stop {
-            self.feed_watchdog(place, None, false);
-            start.watchdog = Device::Open;
-        }
-        let (keys, node_config) = (self.keys_of(number), self.setup.node_config(&config));
-        let (cable, earlier) = (self.setup.cable(number, &keys), self.earlier_promises(place));
+    }
+
+    /// Returns whether the first sweep is over.
+    fn go_on_sweeping(&mut self, place: usize, sweeps: &mut Sweeps, settings: &Config) -> bool {
         let host = self.hosts.at(place);
-        let mut engine = Server::new(config, keys, BootId::new(boot), host.disk.reserved, local);
-        engine.handle_earlier_promises(earlier, local);
+        let (now, is_gone) = (host.clock.read(self.now), host.executor.is_none());
+        for reply in std::mem::take(&mut host.replies[Client::Daemon as usize]) {
+            if let Reply::Done { id, outcome, output } = reply {
+                sweeps.handle(id as usize, Some((&outcome, &output)), settings);
+            }
+        }
+        for part in sweeps.waiting().into_iter().filter(|_| is_gone) {
+            sweeps.handle(part, None, settings);
+        }
+        while let Some(Order { part, run }) = sweeps.poll_order(settings, now) {
+            let id = u32::try_from(part).expect("a part for each group");
+            let request = run.map(|run| Request::Run { id, run: Box::new(run), job: None });
+            if !request.is_some_and(|request| self.request(place, Client::Daemon, request)) {
+                sweeps.handle(part, None, settings);
+            }
+        }
+        sweeps.waiting().is_empty()
+    }
+
+    fn make_engine(&mut self, place: usize, starting: &Starting, now: Instant) -> Server {
+        let number = self.hosts.at(place).number;
+        let longest = starting
+            .outset
+            .as_ref()
+            .map_or(starting.config.timing.longest_promise, Outset::longest_promise);
+        let (keys, earlier) = (self.keys_of(number), self.earlier_promises(place, longest));
+        let (host, boot) = (self.hosts.at(place), BootId::new(starting.boot));
+        let mut engine = Server::new(starting.config.clone(), keys, boot, host.disk.reserved, now);
+        engine.handle_earlier_promises(earlier, now);
         engine.allow_steady(true);
         // Of a maintenance it knows no more once the machine has started anew.
         if let Some((mut state, life)) = host.disk.decree {
             state.maintenance.take_if(|_| life != host.life);
-            engine.handle_saved_admin(state, local);
+            engine.handle_saved_admin(state, now);
         }
-        if self.setup.has_names {
+        if let Some(outset) = &starting.outset {
+            outset.begin(&mut engine, now);
+        } else if self.setup.has_names {
             let (me, members) = (engine.config().me, engine.member().others());
             engine.set_names(Names::new(name_of(me), members.iter().map(|it| (it, name_of(it)))));
         }
-        let mut node = Node::new(Unrecorded::new(engine), node_config, start);
-        if !self.setup.without_rehearsal.contains(&number) {
-            node.set_tests(self.tests(number), local);
+        engine
+    }
+
+    fn make_daemon(&mut self, place: usize, starting: Starting, swept: Swept) {
+        let (number, now) =
+            (self.hosts.at(place).number, self.hosts.at(place).clock.read(self.now));
+        let engine = self.make_engine(place, &starting, now);
+        let Starting { file, outset, settings, config, boot, has_feeder, .. } = starting;
+        let mut start = Start::new(swept);
+        start.tested_lines = config.quorum.nodes();
+        start.watchdog =
+            if self.hosts.at(place).feeder.is_some() { Device::Opening } else { Device::Unusable };
+        if let Some(outset) = &outset {
+            start.last_read = (outset.last_read.digest, outset.last_read.epoch);
         }
-        self.begin(place, Brain::Server(Box::new(Process::new(node, cable))), boot);
+        self.leave_farewells(place, &engine);
+        let node =
+            Node::new(Unrecorded::new(engine), self.setup.node_config(&settings, config.me), start);
+        let cable = self.setup.cable(number, &self.keys_of(number));
+        let mut process = Box::new(Process::new(node, Arc::clone(&settings), cable));
+        let host = self.hosts.at(place);
+        process.had_feeder = has_feeder;
+        process.replies.extend(host.executor.is_none().then_some(Input::ExecutorGone));
+        process.replies.extend(host.supervisor.is_none().then_some(Input::SupervisorGone));
+        process.reload = outset.map(|outset| {
+            let promises = LongestPromise::without_file(outset.longest_promise());
+            let agreement = Agreement::new(outset, &member_name(number), Duration::ZERO);
+            Box::new(Reload::new(agreement, promises, file))
+        });
+        self.open_watchdog(place, &mut process, &settings);
+        self.take_up(place, &mut process, now);
+        self.name_tests(place, &mut process.node, now);
+        self.tell_equipped(place, &mut process.node, now);
+        self.begin(place, Brain::Server(process), boot);
+    }
+
+    /// Tells a node for which groups the machine has the interfaces.
+    pub(super) fn tell_equipped(&mut self, place: usize, node: &mut Daemon, now: Instant) {
+        let host = self.hosts.at(place);
+        for (id, site) in host.ids.iter().zip(&host.sites) {
+            node.handle(Input::Equipped(*id, site.is_equipped), now);
+        }
     }
 
     /// Lets a process begin to read and send.
@@ -176,7 +301,7 @@ impl World {
         let host = self.hosts.at(place);
         host.received.iter_mut().for_each(Vec::clear);
         (host.wake, host.brain) = (self.now, Some(brain));
-        let promise = host.settings.promise_ms * 1000;
+        let promise = self.setup.promise_for(host.settings.promise_ms) * 1000;
         self.note(format!("{number} starts"));
         if Hosts::is_own(number) {
             self.see(Seen::Started { host: number, boot, promise });
@@ -184,14 +309,16 @@ impl World {
     }
 
     /// Saves how long a process promises, and returns how long earlier ones may have.
-    fn earlier_promises(&mut self, place: usize) -> Duration {
+    fn earlier_promises(&mut self, place: usize, longest: Duration) -> Duration {
         let host = self.hosts.at(place);
-        host.disk.promise = host.disk.promise.max(Duration::from_millis(host.settings.promise_ms));
+        host.disk.promise = host.disk.promise.max(longest);
         host.disk.promise
     }
 
     fn witness_brain(&mut self, place: usize, id: NodeId, bits: u64) -> Brain {
-        let (keys, earlier) = (self.keys_of(id.number()), self.earlier_promises(place));
+        let longest =
+            Duration::from_millis(self.setup.promise_for(self.hosts.at(place).settings.promise_ms));
+        let (keys, earlier) = (self.keys_of(id.number()), self.earlier_promises(place, longest));
         let (setup, host) = (&self.setup, self.hosts.at(place));
         let (local, promise_ms) = (host.clock.read(self.now), host.settings.promise_ms);
         if setup.is_dongle(id.number()) {
@@ -202,22 +329,24 @@ impl World {
             cluster: CLUSTER,
             me: id,
             class: LinkClass::Udp,
-            longest_promise: Duration::from_millis(promise_ms),
+            longest_promise: longest,
             heartbeat: Duration::from_millis(setup.heartbeat_ms),
             dead: Duration::from_millis(setup.dead_ms),
         };
         let mut witness = Arbiter::new(&config, keys, BootId::new(bits), host.disk.reserved, local);
         witness.handle_earlier_promises(earlier, local);
         witness.allow_steady();
-        if self.setup.has_names {
+        if setup.has_names || setup.has_agreement {
             witness.set_name(name_of(config.me));
         }
+        if setup.has_agreement {
+            match host.disk.agreed {
+                Some(record) => witness.handle_saved_settings(record, local),
+                None => witness.handle_empty_disk(),
+            }
+            witness.learn_from_cluster(None, earlier);
+        }
         Brain::Witness(Box::new(witness))
-    }
-
-    fn cluster_of(&self, number: u8) -> ClusterId {
-        let is_other = self.setup.neighbours == Some(Neighbours::OtherCluster);
-        if is_other && !Hosts::is_own(number) { OTHER_CLUSTER } else { CLUSTER }
     }
 
     fn keys_of(&self, number: u8) -> Keyring {
@@ -249,7 +378,10 @@ impl World {
                 }
             }
             Some(Brain::Witness(witness)) => witness.set_keyring(keyring_of(keys)),
-            Some(Brain::Sweeping(_) | Brain::Dongle(_)) | None => {}
+            Some(Brain::Starting(_) | Brain::Dongle(_)) | None => {}
+        }
+        if let Some((place, engine)) = self.hosts.find(number).zip(self.engine(number).cloned()) {
+            self.leave_farewells(place, &engine);
         }
     }
 
@@ -277,6 +409,11 @@ impl World {
         for number in self.numbers() {
             self.repair_host(number);
         }
+        // A change that is under way may end with either file.
+        for _ in 0..if self.is_edited { 4 } else { 0 } {
+            self.copy_latest_file();
+            self.run_for(self.convergence_without_failures());
+        }
         self.take_words_back();
         self.healed();
     }
@@ -286,7 +423,8 @@ impl World {
         self.heal();
         for place in 0..self.hosts.len() {
             let host = self.hosts.at(place);
-            (host.dies, host.stall) = (None, None);
+            (host.dies, host.stall, host.stalled) = (None, None, [0; 3]);
+            host.wake_machine(self.now);
             host.sites
                 .iter_mut()
                 .for_each(|site| (site.manner, site.flaps) = (Manner::Honest, None));
@@ -312,6 +450,7 @@ impl World {
         let leaves = self.engine(number).is_some_and(Server::is_leaving);
         if leaves
             || is_changed
+            || self.hosts.get(number).is_some_and(super::host::Host::lacks_helper)
             || !self.hosts.get(number).is_some_and(super::host::Host::is_listening)
         {
             self.crash(number);
@@ -336,8 +475,8 @@ impl World {
     }
 }
 
-/// The cluster that is watched.
-pub(super) const CLUSTER: ClusterId = ClusterId(7);
+/// The cluster that is watched, as the daemon makes it of its name.
+pub const CLUSTER: ClusterId = ClusterId(0x504b_701c);
 /// Another one.
 pub(super) const OTHER_CLUSTER: ClusterId = ClusterId(8);
 
@@ -360,5 +499,5 @@ pub(super) fn other_keyring() -> Keyring {
 }
 
 fn name_of(member: NodeId) -> MemberName {
-    MemberName::of(member, &member.number().to_string())
+    MemberName::of(member, &member_name(member.number()))
 }

@@ -1,6 +1,6 @@
 //! Whether what servers say of the cluster is true. Each trial runs on a clone of the world.
 
-use lifesign_core::group::{GroupId, Guard};
+use lifesign_core::group::Guard;
 use lifesign_node::alert::Alert;
 use lifesign_node::outlook::{self, Outlook};
 use lifesign_node::verdict::Verdict;
@@ -23,11 +23,12 @@ impl World {
 
     /// Returns the hosts that serve the group, whatever its health check says.
     pub(super) fn serving_hosts(&self, group: u8) -> impl Iterator<Item = &Host> {
+        let written = &self.latest_file().file.groups[usize::from(group)];
         self.hosts.iter().take(self.setup.nodes.into()).filter(move |host| {
-            let site = &host.sites[usize::from(group)];
+            let site = &host.sites[usize::from(written.address)];
             host.standstill.is_none()
                 && site.lease.is_some_and(|end| host.local(self.now) < end)
-                && (site.runs || self.setup.is_bare)
+                && written.own_services().all(|service| host.works(service.program))
                 && self.is_reachable(host.number, group)
         })
     }
@@ -45,14 +46,16 @@ impl World {
         if settled.daemons().any(|it| has_fenced_within(it, reboot)) {
             settled.run_for(reboot);
         }
+        if let Some(what) = settled.stale_plan() {
+            return self.blame(Rule::FreshPlan, format!("{what}:{}", settled.told()));
+        }
         let good: Vec<&Daemon> =
             settled.daemons().filter(|it| it.verdict() == Verdict::Good).collect();
-        let groups = || GroupId::all().take(self.setup.groups.into());
-        let unserved =
-            groups().find(|group| !good.is_empty() && !settled.is_served(group.number()));
+        let groups = || 0..self.setup.groups;
+        let unserved = groups().find(|group| !good.is_empty() && !settled.is_served(*group));
         let mut wrong = unserved.map(|group| (group, "is not served under GOOD".to_owned()));
         // Frames of version 1 have no room for evidence.
-        let has_way = self.setup.links > 0 || self.setup.has_names;
+        let has_way = self.setup.links > 0 || self.setup.has_names || self.setup.has_agreement;
         let is_proved = !good.is_empty() && self.setup.without_rehearsal.is_empty() && has_way;
         if is_proved && good.len() < settled.daemons().count() {
             let said: Vec<_> =
@@ -60,23 +63,27 @@ impl World {
             return self
                 .blame(Rule::GoodIsServed, format!("servers say {said:?}:{}", settled.told()));
         }
-        let is_promised = is_proved && self.has_failover();
+        let is_promised = is_proved && settled.has_failover();
         for holder in 0..self.setup.nodes {
-            let is_survived = |group: &GroupId| {
+            let is_survived = |group: &u8| {
                 good.iter().any(|node| {
-                    outlook::holder(node.engine(), *group).is_some_and(|it| it.number() == holder)
+                    let host = settled.hosts.get(node.engine().config().me.number());
+                    let Some(id) = host.map(|host| host.ids[usize::from(*group)]) else {
+                        return false;
+                    };
+                    outlook::holder(node.engine(), id).is_some_and(|it| it.number() == holder)
                         && (is_promised
-                            || matches!(node.outlook(*group), Some(Outlook::Successor(_, None))))
+                            || matches!(node.outlook(id), Some(Outlook::Successor(_, None))))
                 })
             };
-            let survived: Vec<GroupId> = groups().filter(is_survived).collect();
+            let survived: Vec<u8> = groups().filter(is_survived).collect();
             let lost = settled.lost_with(holder, &survived);
             wrong = wrong.or_else(|| {
                 lost.map(|it| (it, format!("is lost with {holder}, against the status")))
             });
         }
         if let Some((group, what)) = wrong {
-            let what = format!("group {} {what}:{}", group.number(), settled.told());
+            let what = format!("group {group} {what}:{}", settled.told());
             self.blame(Rule::GoodIsServed, what);
         }
     }
@@ -119,15 +126,16 @@ impl World {
         setup.nodes > 1
             && setup.nodes + setup.witnesses > 2
             && setup.apart.is_empty()
-            && (setup.guard != Guard::Fence || setup.has_fence_agents)
+            && (setup.has_fence_agents
+                || self.latest_file().file.groups.iter().all(|group| group.guard != Guard::Fence))
     }
 
     /// Returns one of `groups` that is not served in time after a clone has lost `host`.
-    fn lost_with(&self, host: u8, groups: &[GroupId]) -> Option<GroupId> {
+    fn lost_with(&self, host: u8, groups: &[u8]) -> Option<u8> {
         groups.first()?;
         let mut world = self.clone();
         world.crash(host);
-        let lost = |world: &Self| groups.iter().copied().find(|it| !world.is_served(it.number()));
+        let lost = |world: &Self| groups.iter().copied().find(|it| !world.is_served(*it));
         world.run_until(self.convergence() + NEWS, |world| lost(world).is_none());
         lost(&world)
     }
