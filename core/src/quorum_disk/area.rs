@@ -196,7 +196,8 @@ impl Area {
         block: &mut Block,
     ) -> Option<Step> {
         let record = self.memory.as_ref().map_or(0, |memory| memory.ring.newest());
-        let (state, boot) = (State::of(server, record, self.supported), server.echo().boot);
+        let state = State::of(server, record, self.supported, self.has_vote(server));
+        let boot = server.echo().boot;
         let is_due = self.is_unwritable
             || self.pulsed.is_none_or(|(said, sent)| {
                 said != state || now.since(sent) >= server.pulse_interval()

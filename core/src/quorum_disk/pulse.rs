@@ -36,8 +36,14 @@ pub(super) struct State {
 }
 
 impl State {
-    pub(super) fn of(server: &Server<'_>, record: u64, supported: GroupSet) -> Self {
-        let groups = server.groups().map(|(group, _)| group);
+    pub(super) fn of(
+        server: &Server<'_>,
+        record: u64,
+        supported: GroupSet,
+        has_vote: bool,
+    ) -> Self {
+        // A server that gets no vote must not keep the other from a ticket.
+        let groups = server.groups().map(|(group, _)| group).filter(|_| has_vote);
         let fit = groups.filter(|group| server.engine.is_fit(*group)).collect();
         let wanted = server.wants().map(|want| want.group).collect();
         Self { record, wanted, held: server.held(), fit, supported }
