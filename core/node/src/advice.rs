@@ -32,6 +32,7 @@ pub enum Remedy {
     /// The members do not answer: open their firewalls, or else restart this node.
     OpenFirewall,
     /// The members are silent: start or replace them, correct their addresses, open firewalls.
+    /// A witness is also silent to a node that a copy has displaced: restart that node.
     Reach,
     /// Copy the active configuration from another node, and restart this one.
     FetchFile,

@@ -41,8 +41,9 @@ pub(crate) fn report(advice: Advice, settings: &Config, file: &Path) -> AdviceRe
              machine has run, switch that off and restart lifesign here"
         ),
         Remedy::Reach => format!(
-            "start lifesign on {names}, or on a replacement; if it runs, {path}, that all files \
-             have the right addresses and keys, and that no copy of this machine runs"
+            "start lifesign on {names}, or on a replacement; if it runs, {path}, and that all \
+             files have the right addresses and keys; if a copy of this machine has run, switch \
+             that off and restart lifesign here"
         ),
         Remedy::FetchFile => format!(
             "if this node does not get the active configuration within some seconds, copy the \
