@@ -7,7 +7,7 @@ use crate::fault::{Fault, Helper, Manner, Order};
 use crate::scene::{Holder, Scene, Taker};
 
 /// The kinds of faults that a plan is drawn from.
-pub const KINDS: [&str; 67] = [
+pub const KINDS: [&str; 71] = [
     "loss",
     "burst",
     "delay",
@@ -74,6 +74,10 @@ pub const KINDS: [&str; 67] = [
     "late",
     "unwell",
     "restart",
+    "reinit",
+    "replica",
+    "storage",
+    "disk-path",
     "edit",
 ];
 
@@ -98,6 +102,7 @@ pub const fn name(fault: &Fault) -> &'static str {
             Order::Failed => "failed",
             Order::Unwell => "unwell",
             Order::Restart => "restart",
+            Order::Reinit => "reinit",
             Order::Able => "able",
             Order::Unable => "unable",
             Order::Ready => "ready",

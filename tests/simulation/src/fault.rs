@@ -8,9 +8,12 @@
 //! an argument, and what is given is the host's steady clock ([`ClockRate`](Fault::ClockRate)).
 
 mod choice;
+mod key;
 mod told;
 
-pub use choice::{Delivery, Edit, Helper, Keys, Manner, Order, Rubbish, Step};
+pub use choice::{Delivery, Edit, Helper, Keys, Manner, Order, Rubbish, Step, Trouble};
+pub use key::Key;
+pub(crate) use key::Table;
 
 use serde::{Deserialize, Serialize};
 
@@ -215,6 +218,29 @@ pub enum Fault {
         group: u8,
         /// How long each turn lasts.
         span: Micros,
+    },
+    /// The replica of the database has this trouble from now on.
+    Replica {
+        /// Whose.
+        host: u8,
+        /// Which.
+        trouble: Trouble,
+    },
+    /// The agents of storage fences behave differently from now on.
+    Storage {
+        /// Whose.
+        host: u8,
+        /// Whether the disk refuses to register the server.
+        is_refused: bool,
+        /// How many ticks they take before their effect, and again after it.
+        delay: u8,
+    },
+    /// The way of a server to the quorum disk is slow, fails or hangs from now on.
+    DiskPath {
+        /// Whose.
+        host: u8,
+        /// How.
+        pick: u32,
     },
 
     /// An operator says something, or the machine changes.

@@ -82,13 +82,7 @@ impl Trace {
             Seen::Vouched { to, target, .. } => (*to, format!("is told that {target} is silent")),
             Seen::ByHand => return Some((None, "somebody does something by hand".into())),
             Seen::StopInterrupted { host } => (*host, "loses its executor during a stop".into()),
-            Seen::Fault(_)
-            | Seen::Edited
-            | Seen::Sent { .. }
-            | Seen::Arrived { .. }
-            | Seen::Network { .. }
-            | Seen::OnLine { .. }
-            | Seen::Garbage { .. } => return None,
+            _ => return None,
         };
         Some((Some(host), what))
     }

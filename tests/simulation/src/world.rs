@@ -7,25 +7,31 @@
 //!
 //! | what | where |
 //! |---|---|
-//! | machines, their clocks and disks | `host`, `clock` |
-//! | their configuration files | `file`, `edit` |
-//! | one wake-up of a process | `process`, `server`, `jobs`, `reload`, `cable`, `dongle` |
+//! | machines, their clocks and disks | `host`, `quirks`, `clock`, `disk` |
+//! | their configuration files | `file`, `text`, `edit`, `fields` |
+//! | one wake-up of a process | `process`, `server`, `jobs`, `reload`, `cable`, `witness`, `dongle` |
 //! | the daemon's other processes | `machine`, `executor`, `supervisor`, `feeder` |
-//! | what they work on | `programs`, `disk`, `rehearsal`, `word` |
+//! | what they work on | `programs`, `database`, `storage`, `quorum_disk`, `rehearsal`, `word` |
 //! | what goes on without them: kernel lease, standstill | `kernel` |
 //! | frames on their way | `queue`, `network`, `serial`, `line` |
 //! | faults, and somebody who means ill | `apply`, `attack` |
-//! | what is seen of it all | `observe`, `resets`, `status`, `plans` |
+//! | what is seen of it all | `observe`, `resets`, `status`, `liveness`, `plans`, `epochs` |
+//! | stories about members and data, and operators who play them | `cluster` |
 
 mod apply;
 mod attack;
 mod cable;
 mod clock;
+pub mod cluster;
+pub mod database;
 mod disk;
-pub mod dongle;
+mod dongle;
 mod edit;
+mod epochs;
 mod executor;
 mod feeder;
+#[cfg(test)]
+mod fields;
 mod file;
 mod host;
 mod jobs;
@@ -39,6 +45,8 @@ mod plans;
 mod process;
 mod programs;
 mod queue;
+mod quirks;
+pub mod quorum_disk;
 mod rehearsal;
 mod reload;
 mod resets;
@@ -47,18 +55,25 @@ mod server;
 mod setup;
 mod start;
 mod status;
+mod storage;
 mod supervisor;
+mod text;
+mod witness;
 mod word;
 
+pub use edit::{can_edit, can_write};
+pub use host::Disk;
 pub use line::Line as SerialLine;
 pub use network::Network;
 pub use observe::{Counts, Line};
 pub use programs::Program;
+pub use quirks::Quirks;
 pub use rehearsal::{Mishap, TEST_TIMEOUT};
 pub use resets::Pulse;
 pub use server::Daemon;
-pub use setup::{Neighbours, Setup, Wiring};
-pub use start::CLUSTER;
+pub use setup::{Neighbours, Replication, Setup, StorageFence, Wiring};
+pub use start::{CLUSTER, FIRST_WITNESS};
+pub use storage::SharedDisk;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -111,6 +126,17 @@ pub struct World {
     texts: Vec<Arc<file::Text>>,
     /// Whether one of them differs from those with which the cluster was installed.
     is_edited: bool,
+    /// Whether a member's number in frames may be another than that of its machine.
+    has_other_members: bool,
+    epochs: epochs::Epochs,
+    /// Whether nodes may change the configuration on both sides of a split.
+    pub has_forks: bool,
+    /// What the client of the database knows.
+    pub ledger: database::Ledger,
+    /// The disk at which the servers are fenced, if they have storage fences.
+    pub shared: SharedDisk,
+    /// The quorum disk of the files that have one.
+    pub disks: quorum_disk::Disks,
     /// How many numbers were given to commands and requests.
     processes: u32,
     queue: Queue,
@@ -157,7 +183,16 @@ impl World {
     /// If there is no room for the members, groups or links of the setup, or no file can say it.
     #[must_use]
     pub fn new(setup: Setup, seed: u64) -> Self {
-        assert!(usize::from(setup.nodes + setup.witnesses) <= MEMBERS, "at most {MEMBERS} members");
+        let mut world = Self::without_files(setup, seed);
+        world.install_files();
+        world
+    }
+
+    fn without_files(setup: Setup, seed: u64) -> Self {
+        assert!(
+            usize::from(setup.servers() + setup.witnesses) <= MEMBERS,
+            "at most {MEMBERS} members"
+        );
         assert!(usize::from(setup.groups) <= GROUPS, "at most {GROUPS} groups");
         let links = usize::from(setup.links) + usize::from(setup.wiring.is_some());
         assert!(links <= LINKS, "at most {LINKS} links");
@@ -168,6 +203,12 @@ impl World {
             hosts: Hosts::new(&setup, &mut random),
             texts: Vec::new(),
             is_edited: false,
+            has_other_members: false,
+            epochs: epochs::Epochs::default(),
+            has_forks: setup.fence_delay_ms.is_some(),
+            ledger: database::Ledger::new(),
+            shared: SharedDisk::default(),
+            disks: quorum_disk::Disks::new(seed, setup.tick()),
             processes: 0,
             queue: Queue::default(),
             mishaps: Vec::new(),
@@ -192,7 +233,9 @@ impl World {
             random,
             setup,
         };
-        world.install_files();
+        if world.setup.data.is_some() {
+            world.queue.push(begun, Happening::Tick);
+        }
         world.tell_clocks();
         world
     }
@@ -225,6 +268,19 @@ impl World {
     #[must_use]
     pub fn numbers(&self) -> Vec<u8> {
         self.hosts.iter().map(|host| host.number).filter(|number| Hosts::is_own(*number)).collect()
+    }
+
+    /// Returns the servers of the cluster that is watched, with the spare ones.
+    fn servers(&self) -> impl Iterator<Item = &host::Host> {
+        self.hosts.iter().take(self.setup.servers().into())
+    }
+
+    /// Returns those that are in the configuration which was active on them last.
+    fn members(&self) -> impl Iterator<Item = &host::Host> {
+        let is_listed = |host: &&host::Host| {
+            host.files.iter().any(|files| files.active.file.servers.contains(&host.name))
+        };
+        self.servers().filter(is_listed)
     }
 
     /// Kills all processes of lifesign on `number`. Its kernel answers on until the lease ends, and
@@ -263,10 +319,12 @@ impl World {
 
     /// Ends the process on `number` that decides.
     fn end_daemon(&mut self, number: u8, how: End) {
-        let Some(host) = self.hosts.get_mut(number) else { return };
+        let Some(place) = self.hosts.find(number) else { return };
+        self.give_up_request(place);
+        let host = self.hosts.at(place);
         let ran = host.brain.take().is_some_and(|brain| !matches!(brain, Brain::Starting(_)));
-        for (_, parcel) in std::mem::take(&mut host.inbox) {
-            self.parcels.release(parcel);
+        for arrival in std::mem::take(&mut host.inbox) {
+            self.parcels.release(arrival.parcel);
         }
         (host.dies, host.stall, host.told_stamp) = (None, None, None);
         host.sites.iter_mut().for_each(|site| site.role = host::Site::default().role);
@@ -313,7 +371,7 @@ impl World {
     #[must_use]
     pub fn witness(&self, number: u8) -> Option<&Arbiter> {
         match self.hosts.get(number)?.brain.as_ref()? {
-            Brain::Witness(witness) => Some(witness),
+            Brain::Witness(server) => Some(&server.witness),
             Brain::Server(_) | Brain::Starting(_) | Brain::Dongle(_) => None,
         }
     }
@@ -340,6 +398,16 @@ impl World {
                 process.replies.push(Input::Other);
                 host.wake = now;
             }
+        }
+    }
+
+    /// Gives the daemon on `number` something to read.
+    fn tell_daemon(&mut self, number: u8, input: Input) {
+        if let Some(host) = self.hosts.get_mut(number)
+            && let Some(Brain::Server(process)) = &mut host.brain
+        {
+            process.replies.push(input);
+            host.wake = self.now;
         }
     }
 
@@ -384,7 +452,9 @@ impl World {
 
     fn happen(&mut self, happening: Happening) {
         match happening {
-            Happening::Frame { to, link, parcel } => self.take_in(to, link, parcel),
+            Happening::Frame { to, from, link, parcel } => self.take_in(to, from, link, parcel),
+            Happening::Tick => self.run_databases(),
+            Happening::QuorumDisk { node } => self.serve_quorum_disk(node.into()),
             Happening::Note { to, number } => self.take_in_note(to, number),
             Happening::Saved { node, life, token } => self.saved(node, life, token),
             Happening::Save { node, boot, token } => self.save_again(node, boot, token),

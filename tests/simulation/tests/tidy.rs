@@ -202,7 +202,7 @@ fn files_are_named_after_what_is_in_them() {
 fn every_file_of_tests_belongs_to_its_program() {
     let sources = sources();
     let mut wrong = Vec::new();
-    for package in ["tests/cluster", "tests/simulation", "tests/system"] {
+    for package in ["tests/simulation", "tests/system"] {
         let manifest = fs::read_to_string(top().join(package).join("Cargo.toml")).unwrap();
         let folder = format!("{package}/tests/");
         for source in sources.iter().filter(|source| source.path.starts_with(&folder)) {

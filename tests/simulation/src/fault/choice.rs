@@ -3,6 +3,7 @@
 use lifesign_core::group::Guard;
 use serde::{Deserialize, Serialize};
 
+use super::Key;
 use crate::world::Micros;
 
 /// A step in a wake-up of a process, in order.
@@ -42,16 +43,32 @@ pub enum Edit {
     RenameGroup,
     /// It has this guard.
     Guard(Guard),
-    /// Its `fence_if_stuck` is switched.
-    FenceIfStuck,
-    /// Its `addresses_last` is switched.
-    AddressesLast,
+    /// A key has another value.
+    Key(Key),
+    /// The table `[watchdog]` comes or goes.
+    Watchdog,
+    /// A spare server becomes a node.
+    AddNode,
+    /// The first node goes.
+    RemoveNode,
+    /// A spare server takes the place of the last node.
+    ReplaceNode,
+    /// Another machine is the witness.
+    MoveWitness,
+    /// The group goes.
+    RemoveGroup,
     /// It prefers the next node.
     Prefer,
     /// Its `failback` is switched.
     Failback,
-    /// The cluster's promise is three times as long.
-    Promise,
+    /// It follows the next group.
+    With,
+    /// It is kept apart from that.
+    Apart,
+    /// It avoids that.
+    Avoid,
+    /// Its last node is remote.
+    Remote,
     /// It and the next group exchange their virtual IPs.
     SwapAddresses,
     /// Its service goes to the next group.
@@ -64,16 +81,67 @@ pub enum Edit {
     RenameService,
     /// Its `everywhere` is switched.
     Everywhere,
-    /// Its `start_timeout` is ten times as long.
-    StartTimeout,
-    /// Its `stop_timeout` is.
-    StopTimeout,
-    /// Its `monitor_interval` is.
-    MonitorInterval,
     /// Its commands are those of another program, which works on the same data.
     Successor,
     /// Besides, that needs half the time to stop.
     QuickSuccessor,
+}
+
+impl Edit {
+    /// Those that do more than to give one key another value.
+    pub const STRUCTURAL: [Self; 24] = [
+        Self::RenameGroup,
+        Self::Guard(Guard::Address),
+        Self::Guard(Guard::Stop),
+        Self::Guard(Guard::Fence),
+        Self::Watchdog,
+        Self::AddNode,
+        Self::RemoveNode,
+        Self::ReplaceNode,
+        Self::MoveWitness,
+        Self::RemoveGroup,
+        Self::Prefer,
+        Self::Failback,
+        Self::With,
+        Self::Apart,
+        Self::Avoid,
+        Self::Remote,
+        Self::SwapAddresses,
+        Self::MoveService,
+        Self::AddService,
+        Self::RemoveService,
+        Self::RenameService,
+        Self::Everywhere,
+        Self::Successor,
+        Self::QuickSuccessor,
+    ];
+
+    /// Returns all edits.
+    pub fn all() -> impl Iterator<Item = Self> {
+        Self::STRUCTURAL.into_iter().chain(Key::all().map(Self::Key))
+    }
+
+    /// Returns whether other machines are members after it.
+    #[must_use]
+    pub const fn changes_members(self) -> bool {
+        matches!(self, Self::AddNode | Self::RemoveNode | Self::ReplaceNode | Self::MoveWitness)
+    }
+}
+
+/// What keeps the replica of a database from its work.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Trouble {
+    /// Nothing any more.
+    None,
+    /// It gets no writes.
+    Stalled,
+    /// It gets them so many ticks late.
+    Lagging(u8),
+    /// It cannot be promoted.
+    RefusesPromotion,
+    /// It cannot be told whom to follow.
+    CannotFollow,
 }
 
 /// What an operator does with an edited file.
@@ -128,6 +196,8 @@ pub enum Order {
     Unwell,
     /// Restart its services in place.
     Restart,
+    /// Make a new copy of its replica.
+    Reinit,
     /// This machine can serve it.
     Able,
     /// This machine cannot serve it.

@@ -24,6 +24,9 @@ impl Fault {
             Self::KillHelper { .. } => "kill-helper",
             Self::StallHelper { .. } => "stall-helper",
             Self::Edit { .. } => "edit",
+            Self::Replica { .. } => "replica",
+            Self::Storage { .. } => "storage",
+            Self::DiskPath { .. } => "disk-path",
             Self::Crash { .. } => "crash",
             Self::CrashIn { .. } => "crash-in",
             Self::Boot { .. } => "boot",
@@ -69,6 +72,9 @@ impl Fault {
             | Self::KillHelper { host, .. }
             | Self::StallHelper { host, .. }
             | Self::Edit { host, .. }
+            | Self::Replica { host, .. }
+            | Self::Storage { host, .. }
+            | Self::DiskPath { host, .. }
             | Self::Crash { host }
             | Self::CrashIn { host, .. }
             | Self::Boot { host }
@@ -236,6 +242,13 @@ impl Fault {
             Self::KillHelper { host, helper } => write!(to, "the {helper:?} of {host} is killed"),
             Self::StallHelper { host, helper, span } => {
                 write!(to, "the {helper:?} of {host} stalls for {}", Span(*span))
+            }
+            Self::Replica { host, trouble } => write!(to, "the replica on {host}: {trouble:?}"),
+            Self::Storage { host, is_refused, delay } => {
+                write!(to, "storage fences on {host} take {delay} ticks; refused: {is_refused}")
+            }
+            Self::DiskPath { host, .. } => {
+                write!(to, "the way of {host} to the quorum disk changes")
             }
             Self::Edit { host, group, edit, delivery } => {
                 write!(to, "the file of {host} gets {edit:?} in group {group}, and is {delivery:?}")

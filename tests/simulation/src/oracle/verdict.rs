@@ -72,9 +72,23 @@ pub enum Rule {
     ServedIfSafe,
     /// After a change each process has the plan of a fresh start, or the status says that it waits.
     FreshPlan,
+    /// Whoever takes writes has every acknowledged one, or with asynchronous replicas all but those
+    /// of a bounded time.
+    WritesKept,
+    /// No server writes to a shared disk through a mount that is older than another's.
+    OneWriter,
+    /// A quorum disk supports one server for each group.
+    OneVote,
+    /// Each epoch has one configuration, in which each server has its own number.
+    OneConfiguration,
 }
 
 impl Rule {
+    /// Returns whether it is about the data of services.
+    pub(super) const fn is_of_data(self) -> bool {
+        matches!(self, Self::WritesKept | Self::OneWriter)
+    }
+
     /// Returns whether it is judged by the numbers of the first file, which an edit may change.
     pub(super) const fn rests_on_first_file(self) -> bool {
         matches!(
@@ -124,6 +138,11 @@ pub enum Assumption {
     /// What is saved is there after a restart.
     StateKept {
         /// Whose was gone.
+        host: u8,
+    },
+    /// Two servers with a quorum disk have both saved their first meeting. The disk teaches nobody.
+    MeetingSaved {
+        /// Who has not.
         host: u8,
     },
     /// An operator who vouches for somebody's silence is right.
@@ -207,8 +226,10 @@ impl Verdicts {
 pub(super) fn rests_on(terms: &Terms, rule: Rule, broken: Assumption) -> bool {
     // Virtual IPs and services are judged apart then, and a group may have any guard.
     match (broken, rule) {
+        (Assumption::StateKept { .. }, Rule::WritesKept) => return true,
+        (Assumption::HonestAgent { .. }, Rule::OneWriter | Rule::WritesKept) => return true,
         (Assumption::StateKept { .. }, _) => {}
-        (_, Rule::RunsOnce) if terms.is_edited => return true,
+        (_, Rule::RunsOnce | Rule::WritesKept) if terms.is_edited => return true,
         (Assumption::HonestAgent { .. } | Assumption::StopsInTime { .. }, Rule::OneHolder)
             if terms.is_edited =>
         {
@@ -216,8 +237,14 @@ pub(super) fn rests_on(terms: &Terms, rule: Rule, broken: Assumption) -> bool {
         }
         _ => {}
     }
-    let unless_fenced = terms.guard != Guard::Fence || terms.is_edited;
-    let rule = if rule == Rule::RunsOnce { Rule::OneHolder } else { rule };
+    always_rests_on(terms, rule, broken)
+}
+
+/// Returns the same, whatever data there is and whichever file is active.
+fn always_rests_on(terms: &Terms, rule: Rule, broken: Assumption) -> bool {
+    let unless_fenced = terms.guard != Guard::Fence || terms.is_edited || terms.has_storage_fences;
+    let rule =
+        if matches!(rule, Rule::RunsOnce | Rule::WritesKept) { Rule::OneHolder } else { rule };
     match (broken, rule) {
         (Assumption::ClockRate { .. } | Assumption::ClocksGoOn { .. }, Rule::OneHolder) => {
             unless_fenced
@@ -261,7 +288,7 @@ pub(super) fn rests_on(terms: &Terms, rule: Rule, broken: Assumption) -> bool {
         }
         (Assumption::TrueWord { .. }, Rule::OneHolder) => true,
         (
-            Assumption::SameSettings { .. },
+            Assumption::SameSettings { .. } | Assumption::MeetingSaved { .. },
             Rule::Converges | Rule::Ready | Rule::Outage | Rule::Settles,
         ) => true,
         _ => false,

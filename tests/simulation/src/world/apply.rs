@@ -6,9 +6,9 @@ use lifesign_core::node::NodeId;
 use lifesign_core::time::Duration;
 use lifesign_node::input::Input;
 
-use super::World;
 use super::network::Burst;
-use crate::fault::{Fault, Order};
+use super::{CLUSTER, World};
+use crate::fault::{Fault, Order, Trouble};
 use crate::random::Random;
 use crate::seen::Seen;
 
@@ -85,6 +85,9 @@ impl World {
             }
             Fault::Promises { host, promise_ms } => self.promise_otherwise(host, promise_ms),
             Fault::Rekey { host, keys } => self.rekey(host, keys),
+            Fault::DiskPath { host, pick } if host < self.setup.servers() => {
+                self.disks.disturb(host.into(), &mut Random::new(pick.into()));
+            }
             _ => return self.disturb_machine(fault),
         }
         true
@@ -118,6 +121,17 @@ impl World {
                     .get_mut(usize::from(group))
                     .into_iter()
                     .for_each(|it| it.flaps = Some(span));
+            }
+            Fault::Replica { trouble, .. } => match trouble {
+                Trouble::None => host.database.heal(),
+                Trouble::Stalled => host.database.is_stalled = true,
+                Trouble::Lagging(ticks) => host.database.delay = ticks.into(),
+                Trouble::RefusesPromotion => host.database.refuses = true,
+                Trouble::CannotFollow => host.database.cannot_follow = true,
+            },
+            Fault::Storage { is_refused, delay, .. } => {
+                (host.quirks.cannot_register, host.quirks.storage_delay) =
+                    (is_refused, delay.into());
             }
             Fault::Stall { effects, span, .. } => host.stall = Some((effects, span)),
             _ => return false,
@@ -153,7 +167,8 @@ impl World {
                 self.inject_bytes(to, port, &bytes);
             }
             Fault::Stranger { to, port, about } => {
-                let message = [&[1, 0x30, about, 0, 7, 0, 0, 0][..], &[5; 60][..]].concat();
+                let message =
+                    [&[1, 0x30, about, 0][..], &CLUSTER.0.to_le_bytes(), &[5; 60]].concat();
                 self.inject_message(to, port, &message);
             }
             Fault::ReplayRequest { pick } => self.replay_request(pick.into()),
@@ -170,14 +185,15 @@ impl World {
         let Some(place) = self.hosts.find(host) else { return };
         let ids = self.hosts.at(place).ids.clone();
         let meant = (0..self.setup.groups).filter(|each| group.is_none_or(|group| group == *each));
-        let group = group
-            .and_then(|group| ids.get(usize::from(group)).copied().or_else(|| GroupId::new(group)));
+        let group = group.and_then(|group| {
+            ids.get(usize::from(group)).copied().flatten().or_else(|| GroupId::new(group))
+        });
         if let Some(saying) = saying(order, group) {
             return self.say(host, &saying);
         }
         for number in meant {
-            let (id, has_check) =
-                (ids[usize::from(number)], self.setup.leader_of(number).is_none());
+            let Some(id) = ids[usize::from(number)] else { continue };
+            let has_check = self.setup.leader_of(number).is_none();
             let site = &mut self.hosts.at(place).sites[usize::from(number)];
             match order {
                 Order::Ready | Order::Unready if has_check => {
@@ -185,9 +201,10 @@ impl World {
                     self.end_watches(place);
                 }
                 Order::Failed => self.end_programs(place, Some(number)),
+                Order::Reinit => self.command(host, |node, now| _ = node.order_reinit(id, now)),
                 Order::Unwell => self.fail_monitor(host, number),
                 Order::Restart => {
-                    self.command(host, |node, now| _ = node.order_restart((id, 0), now))
+                    self.command(host, |node, now| _ = node.order_restart((id, 0), now));
                 }
                 Order::Able | Order::Unable => {
                     site.is_equipped = order == Order::Able;
@@ -222,6 +239,7 @@ fn saying(order: Order, group: Option<GroupId>) -> Option<Saying> {
         | Order::Failed
         | Order::Unwell
         | Order::Restart
+        | Order::Reinit
         | Order::Able
         | Order::Unable
         | Order::Ready

@@ -197,7 +197,8 @@ impl World {
         let host = self.hosts.at(place);
         let Some(executor) = host.executor.take() else { return };
         host.stalled[Helper::Executor as usize] = 0;
-        host.tasks.retain(|task| !matches!(task.what, What::Check { .. } | What::Write { .. }));
+        host.tasks.retain(|task| !matches!(task.what, What::Check { .. }));
+        host.writes.clear();
         for command in executor.commands.attempts().filter(|command| command.run.ties.is_start) {
             self.kill_command(place, command.process);
         }

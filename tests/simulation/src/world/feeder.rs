@@ -159,7 +159,7 @@ impl World {
         feeder.orders.drain(..).for_each(|is_wanted| feeder.decisions.handle_order(is_wanted));
         if let Some(switch) = feeder.decisions.poll_switch() {
             match switch {
-                Switch::Arm => self.feed(place),
+                Switch::Arm => self.feed(place, &feeder.plan),
                 Switch::Rest => self.hosts.at(place).bite = Micros::MAX,
             }
             feeder.decisions.handle_switched(switch);
@@ -167,7 +167,7 @@ impl World {
         let clock = self.hosts.at(place).clock;
         let (orders, is_counting) = (feeder.decisions.orders(), feeder.decisions.is_counting());
         if is_counting && decisions::overdue(feeder.limit, clock.read(self.now)).is_none() {
-            self.feed(place);
+            self.feed(place, &feeder.plan);
         }
         let period = clock.lasts(decisions::period(feeder.plan.timeout).as_micros());
         feeder.stage = Stage::Open(if is_counting { self.now + period } else { Micros::MAX });
@@ -177,9 +177,10 @@ impl World {
     }
 
     /// The device counts by a clock of its own.
-    fn feed(&mut self, place: usize) {
+    fn feed(&mut self, place: usize, plan: &Plan) {
         let host = self.hosts.at(place);
-        host.bite = self.now + host.watchdog.lasts((Setup::WATCHDOG_MS + Setup::RESET_MS) * 1000);
+        host.bite =
+            self.now + host.watchdog.lasts(plan.timeout.as_micros() + Setup::RESET_MS * 1000);
     }
 
     pub(super) fn disarm(&mut self, place: usize) {
@@ -194,7 +195,7 @@ impl World {
         host.stalled[Helper::Feeder as usize] = 0;
         let Some(feeder) = host.feeder.take() else { return };
         if feeder.decisions.is_counting() {
-            self.feed(place);
+            self.feed(place, &feeder.plan);
         }
         self.reply(place, Client::Daemon, Reply::Input(Input::Watchdog(Device::Unusable)));
     }

@@ -1,31 +1,39 @@
 //! A machine: a process with its clock, its ports and its disk, and what its kernel has up.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use lifesign_core::admin::{AdminState, Stamp};
-use lifesign_core::change::Record;
+use lifesign_core::change::{Digest, Record};
 use lifesign_core::engine::Condition;
-use lifesign_core::group::{GroupId, Reason, Role, Token};
-use lifesign_core::node::LinkId;
+use lifesign_core::floor::{GroupName, Mark};
+use lifesign_core::group::{GroupId, MAX_GROUPS, Reason, Role, Token};
 use lifesign_core::promise::Promise;
 use lifesign_core::time::{Duration, Instant};
 use lifesign_host::config::Config;
 use lifesign_host::state::active_config::Memory;
 use lifesign_host::state::started::Started;
+use lifesign_node::stamp::Stamp as DataStamp;
 
+use super::Micros;
 use super::clock::Clock;
+use super::database::Database;
+use super::disk::Write;
 use super::dongle::{Dongle, Store};
+use super::epochs::Configuration;
 use super::executor::{Executor, Reply};
 use super::feeder::Feeder;
 use super::file::Text;
 use super::machine::Task;
+use super::network::{Arrival, Reach};
 use super::programs::{PROGRAMS, Program, ProgramId};
-use super::queue::Parcel;
+use super::quirks::Quirks;
+use super::quorum_disk::Port;
 use super::server::Process;
 use super::setup::Setup;
 use super::start::Starting;
 use super::supervisor::Supervisor;
-use super::{Arbiter, Micros, NUMBERS};
+use super::witness::WitnessServer;
 use crate::fault::{Helper, Keys, Manner, Step};
 use crate::random::Random;
 
@@ -35,7 +43,7 @@ pub(super) enum Brain {
     /// A server that asks and stops its services, before its first frame.
     Starting(Box<Starting>),
     Server(Box<Process>),
-    Witness(Box<Arbiter>),
+    Witness(Box<WitnessServer>),
     Dongle(Box<Dongle>),
 }
 
@@ -107,9 +115,17 @@ pub(super) struct Standstill {
     pub(super) stops_clocks: bool,
 }
 
-/// The disk with the reserved tokens and the operator's word.
-#[derive(Clone, Copy, Debug, Default)]
-pub(super) struct Disk {
+/// The disk with the state of a member.
+#[derive(Clone, Debug, Default)]
+pub struct Disk {
+    /// The floors of a server or a witness server.
+    pub floors: Vec<(GroupName, Mark)>,
+    /// The stamps of its replicas.
+    pub stamps: Vec<(GroupName, DataStamp)>,
+    /// Whether it has replaced one that was lost.
+    pub(super) is_lost: bool,
+    /// Whether an earlier release has written it.
+    pub(super) is_upgraded: bool,
     pub(super) reserved: Token,
     /// The longest promise that may have been made.
     pub(super) promise: Duration,
@@ -155,6 +171,22 @@ impl Settings {
 #[derive(Clone, Debug)]
 pub(super) struct Host {
     pub(super) number: u8,
+    /// Whose name it has. That of a copy or a spare witness is not its own number.
+    pub(super) name: u8,
+    pub(super) quirks: Quirks,
+    /// Nothing starts its process before this moment.
+    pub(super) off_until: Micros,
+    /// Whether its daemon is started again once it has left.
+    pub(super) returns: bool,
+    /// With whom its links exchange frames, where that is not everybody.
+    pub(super) reach: Option<Reach>,
+    pub(super) database: Database,
+    /// Its request of the quorum disk.
+    pub(super) port: Port,
+    /// What its executor is writing, in order.
+    pub(super) writes: Vec<Write>,
+    /// What its daemons have proposed or fetched.
+    pub(super) offered: BTreeMap<Digest, Configuration>,
     pub(super) clock: Clock,
     /// The watchdog's.
     pub(super) watchdog: Clock,
@@ -163,7 +195,7 @@ pub(super) struct Host {
     pub(super) life: u32,
     pub(super) paused_until: Micros,
     pub(super) standstill: Option<Standstill>,
-    pub(super) inbox: Vec<(LinkId, Parcel)>,
+    pub(super) inbox: Vec<Arrival>,
     /// What waits at each serial port to be read.
     pub(super) received: Vec<Vec<u8>>,
     pub(super) leases: Vec<Answering>,
@@ -172,8 +204,8 @@ pub(super) struct Host {
     /// When that is at the latest by the machine's own clock, if it is not fed without end.
     pub(super) fed: Option<Instant>,
     pub(super) sites: Vec<Site>,
-    /// The number that its daemon has for each group.
-    pub(super) ids: Vec<GroupId>,
+    /// The number that its daemon has for each group, if it has the group.
+    pub(super) ids: Vec<Option<GroupId>>,
     pub(super) files: Option<Files>,
     pub(super) programs: [Program; PROGRAMS],
     /// The services that its daemons have recorded as started in this boot.
@@ -219,6 +251,15 @@ impl Host {
         let groups = usize::from(setup.groups);
         Self {
             number,
+            name: if (16 + setup.witnesses..32).contains(&number) { 16 } else { number },
+            quirks: Quirks::default(),
+            off_until: 0,
+            returns: false,
+            reach: None,
+            database: Database::default(),
+            port: Port::Idle,
+            writes: Vec::new(),
+            offered: BTreeMap::new(),
             clock: Clock::new(1_000_000_000 + random.below(1 << 40), own),
             watchdog: Clock::new(0, random.pick(&errors)),
             brain: None,
@@ -231,10 +272,10 @@ impl Host {
             bite: Micros::MAX,
             fed: None,
             sites: vec![Site::default(); groups],
-            ids: GroupId::all().take(groups).collect(),
+            ids: GroupId::all().take(groups).map(Some).collect(),
             files: None,
             programs: Default::default(),
-            record: vec![Started::default(); NUMBERS],
+            record: vec![Started::default(); MAX_GROUPS],
             tasks: Vec::new(),
             executor: None,
             supervisor: None,
@@ -308,17 +349,32 @@ impl Host {
 
     /// Returns what the machine has of the group that its daemon knows by this number.
     pub(super) fn site_of(&mut self, id: GroupId) -> Option<&mut Site> {
-        self.sites.get_mut(self.ids.iter().position(|other| *other == id)?)
+        self.sites.get_mut(self.ids.iter().position(|other| *other == Some(id))?)
     }
 
     /// Notes which file is `active`, and which numbers its groups have in the daemon's `settings`.
     pub(super) fn activate(&mut self, active: Arc<Text>, epoch: u32, settings: &Config) {
         for (group, id) in (0..).zip(&mut self.ids) {
-            *id = settings.group(&active.file.group_name(group)).expect("an active group");
+            *id = settings.group(&active.file.group_name(group));
         }
         if let Some(files) = &mut self.files {
             (files.active, files.epoch) = (active, epoch);
         }
+    }
+
+    /// Returns what it has saved of the agreed configurations.
+    pub(super) fn record(&self) -> Option<Record> {
+        match self.files.as_ref().map(|files| &files.memory) {
+            Some(Memory::Agreed(agreed)) => Some(agreed.record),
+            Some(Memory::Empty | Memory::Unagreed) => None,
+            None => self.disk.agreed,
+        }
+    }
+
+    /// Returns whether its kernel answers for a virtual IP.
+    pub(super) fn answers(&self, address: u8, now: Micros) -> bool {
+        let lease = self.sites[usize::from(address)].lease;
+        self.standstill.is_none() && lease.is_some_and(|end| self.local(now) < end)
     }
 
     /// Returns whether a process reads frames here.
@@ -375,11 +431,11 @@ pub(super) struct Hosts {
 impl Hosts {
     pub(super) fn new(setup: &Setup, random: &mut Random) -> Self {
         let neighbours = if setup.neighbours.is_some() { 32..34 } else { 32..32 };
-        let numbers = (0..setup.nodes).chain(16..16 + setup.witnesses).chain(neighbours);
+        let numbers = (0..setup.servers()).chain(16..setup.last_witness() + 1).chain(neighbours);
         Self {
             list: numbers.map(|number| Host::new(setup, number, random)).collect(),
-            servers: setup.nodes.into(),
-            witnesses: setup.witnesses.into(),
+            servers: setup.servers().into(),
+            witnesses: (setup.witnesses + setup.spare_witnesses).into(),
         }
     }
 

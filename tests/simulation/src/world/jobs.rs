@@ -58,7 +58,7 @@ impl World {
             None => process.end_job(id, commands::without_command(job).0, now),
             Some(Work::Nothing) => process.end_job(id, Outcome::Good, now),
             Some(_) if self.hosts.at(place).executor.is_none() => {
-                process.end_job(id, Outcome::Refused, now)
+                process.end_job(id, Outcome::Refused, now);
             }
             Some(Work::Try(attempt)) => self.begin_check(place, id, &attempt),
             Some(Work::Run(run)) => {

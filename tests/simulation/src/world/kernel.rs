@@ -9,43 +9,44 @@ use lifesign_host::state::started::Started;
 use lifesign_node::effect::{Lease, LeaseStep};
 use lifesign_node::input::Leased;
 
-use super::file::FIRST_ADDRESS;
 use super::host::{Answering, Hosts, Standstill};
 use super::programs::{ProgramId, Slot};
 use super::queue::Happening;
 use super::server::Process;
+use super::text::FIRST_ADDRESS;
 use super::{Micros, World};
 use crate::seen::{ENDLESS, End, Seen};
 
 /// A lease that nothing ends but a stop or a reset.
 const FOREVER: Instant = Instant::from_micros(u64::MAX / 2);
 
-/// Returns the number of the virtual IP that a group has in these settings.
-fn address_of(settings: &Config, id: GroupId) -> Option<u8> {
-    let IpAddr::V4(address) = settings.groups.get(id.index())?.addresses.first()?.ip else {
-        return None;
-    };
-    Some(address.octets()[3] - FIRST_ADDRESS)
+/// Returns the numbers of the virtual IPs that a group has in these settings.
+fn addresses_of(settings: &Config, id: GroupId) -> impl Iterator<Item = u8> {
+    let addresses = settings.groups.get(id.index()).into_iter().flat_map(|group| &group.addresses);
+    addresses.filter_map(|address| match address.ip {
+        IpAddr::V4(address) => Some(address.octets()[3] - FIRST_ADDRESS),
+        IpAddr::V6(_) => None,
+    })
 }
 
 impl World {
     /// Has the kernel answer for the addresses of a group. A lease that has ended is not renewed.
     pub(super) fn lease(&mut self, place: usize, lease: Lease, process: &Process) -> Leased {
-        let Some(address) = address_of(&process.settings, lease.group) else { return Leased::Held };
-        let engine = process.node.engine();
-        let host = self.hosts.at(place);
-        let (local, site) = (host.clock.read(self.now), &mut host.sites[usize::from(address)]);
-        if local.has_reached(lease.until) {
-            return Leased::TooShort;
-        } else if site.refuses_addresses {
-            return Leased::Failed;
-        } else if lease.step == LeaseStep::Renew && site.lease.is_none_or(|end| end <= local) {
-            return Leased::Lapsed;
+        let role = process.node.engine().group(lease.group).map(|group| group.role());
+        let (local, judged) = (self.hosts.at(place).clock.read(self.now), self.setup.groups);
+        for address in addresses_of(&process.settings, lease.group).filter(|at| *at < judged) {
+            let site = &mut self.hosts.at(place).sites[usize::from(address)];
+            if local.has_reached(lease.until) {
+                return Leased::TooShort;
+            } else if site.refuses_addresses {
+                return Leased::Failed;
+            } else if lease.step == LeaseStep::Renew && site.lease.is_none_or(|end| end <= local) {
+                return Leased::Lapsed;
+            }
+            (site.lease, site.leased_for) = (Some(lease.until), Some(lease.group));
+            site.token = role.and_then(|role| role.token()).unwrap_or(site.token);
+            self.show(place, address);
         }
-        (site.lease, site.leased_for) = (Some(lease.until), Some(lease.group));
-        site.token =
-            engine.group(lease.group).and_then(|it| it.role().token()).unwrap_or(site.token);
-        self.show(place, address);
         Leased::Held
     }
 
@@ -78,14 +79,18 @@ impl World {
 
     /// Takes down the virtual IPs that their groups no longer have in these settings.
     pub(super) fn release_moved(&mut self, place: usize, settings: &Config) {
-        self.release_if(place, |address, group| address_of(settings, group) != Some(address));
+        self.release_if(place, |address, group| {
+            addresses_of(settings, group).all(|kept| kept != address)
+        });
     }
 
     /// Tells until when a machine has a group up: its addresses until their lease ends, and a
     /// guarded service until it is stopped, or until the watchdog ends the machine. Once a file is
     /// edited, the two may part, and the service is judged by itself.
     pub(super) fn show(&mut self, place: usize, group: u8) {
-        let is_guarded = self.setup.guard != Guard::Address && !self.is_edited;
+        let is_guarded = self.setup.guard != Guard::Address
+            && !self.is_edited
+            && self.setup.storage_fence.is_none();
         let host = self.hosts.at(place);
         let (site, runs) =
             (host.sites[usize::from(group)], host.works(ProgramId::new(group, Slot::Main)));
@@ -129,6 +134,7 @@ impl World {
         self.release_all(place);
         self.end_programs(place, None);
         self.hosts.at(place).record.fill(Started::default());
+        self.hosts.at(place).database.is_hung = false;
         self.disarm(place);
     }
 
@@ -179,6 +185,7 @@ impl World {
         self.note(format!("{number} goes on"));
         self.tell_promises_anew(place);
         self.judge_leases_anew(place);
+        self.judge_mounts();
         self.pump_all(number);
     }
 

@@ -1,7 +1,7 @@
 //! What goes on beside a daemon: the commands that run, and its other processes, each of which can
 //! be killed or stalled alone.
 
-use lifesign_node::effect::{JobId, Save};
+use lifesign_node::effect::JobId;
 use lifesign_node::input::{Input, Outcome, Said};
 
 use super::executor::{Client, Reply};
@@ -30,8 +30,6 @@ pub(super) enum What {
     Delegated(ProgramId),
     /// The executor watches what the health check of a group asks for.
     Check { job: JobId, group: u8 },
-    /// It writes to the disk.
-    Write { save: Save, is_good: bool },
 }
 
 impl World {
@@ -43,12 +41,15 @@ impl World {
         while self.hosts.at(place).standstill.is_none() && self.hosts.at(place).due <= self.now {
             self.hosts.at(place).due = Micros::MAX;
             self.run_tasks(place);
+            self.run_writes(place);
             self.run_executor(place);
             self.run_starting(place);
             self.run_supervisor(place);
             self.run_feeder(place);
             let host = self.hosts.at(place);
-            host.due = host.tasks.iter().map(|task| task.ends).fold(host.due, Micros::min);
+            let ends = host.tasks.iter().map(|task| task.ends);
+            host.due =
+                ends.chain(host.writes.iter().map(|write| write.due)).fold(host.due, Micros::min);
         }
     }
 
@@ -56,6 +57,12 @@ impl World {
         let now = self.now;
         while let Some(at) = self.hosts.at(place).tasks.iter().position(|task| task.ends <= now) {
             let input = match self.hosts.at(place).tasks.remove(at).what {
+                What::Command { process, deed: Deed::Register(registration) } => {
+                    let deed = Deed::Exit(self.register(place, registration));
+                    let span = self.hosts.at(place).quirks.storage_delay * self.setup.tick();
+                    self.begin_task(place, span.max(1), What::Command { process, deed });
+                    continue;
+                }
                 What::Command { process, deed } => {
                     let exit = self.end_command(place, deed);
                     self.hosts
@@ -74,7 +81,6 @@ impl World {
                     let outcome = if is_well { Outcome::Good } else { Outcome::Bad };
                     Input::Ended(job, outcome, Said::default())
                 }
-                What::Write { save, is_good } => self.end_write(place, save, is_good),
             };
             self.hosts
                 .at(place)
@@ -166,6 +172,8 @@ impl World {
         let Some(host) = self.hosts.get(number) else { return };
         if host.has_daemon() {
             return;
+        } else if self.now < host.off_until {
+            return self.queue.push(host.off_until, Happening::Boot { node: number });
         } else if host.executor.is_some() || host.supervisor.is_some() || host.feeder.is_some() {
             let later = self.now + self.setup.heartbeat_ms * 1000;
             return self.queue.push(later, Happening::Boot { node: number });

@@ -13,7 +13,7 @@ use super::server::Process;
 impl World {
     /// Returns which process of a settled cluster has another plan, although no alert says so.
     pub(super) fn stale_plan(&self) -> Option<String> {
-        self.hosts.iter().take(self.setup.nodes.into()).find_map(|host| {
+        self.servers().find_map(|host| {
             let process = host.process().filter(|process| !process.has_exited)?;
             let fresh = self.fresh_settings(host, process)?;
             let stale = stale_process(host, process, &fresh)?;
@@ -29,7 +29,7 @@ impl World {
         if reload.is_waiting || is_changing || host.executor.is_none() {
             return None;
         }
-        let (name, file) = (member_name(host.number), &reload.file.loaded);
+        let (name, file) = (member_name(host.name), &reload.file.loaded);
         let parse = |source: &str| Ok::<_, Unfit>(self.text_with(source).loaded.clone());
         let outset = Outset::new(file, (process.me(), &name), files.memory.clone(), parse).ok()?;
         outset.read.is_none().then(|| outset.running())

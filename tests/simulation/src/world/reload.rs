@@ -3,10 +3,15 @@
 
 use std::sync::Arc;
 
+use lifesign_core::change::Digest;
+use lifesign_core::engine::RecoveryRefusal;
 use lifesign_core::group::GroupId;
+use lifesign_core::node::NodeId;
 use lifesign_core::time::{Duration, Instant};
 use lifesign_host::agreement::{Agreement, Loaded, Running};
+use lifesign_host::config::Config;
 use lifesign_host::config::change::{Needs, Waiting};
+use lifesign_host::node_config;
 use lifesign_host::state::promises::LongestPromise;
 use lifesign_net::config_transfer::id_of;
 use lifesign_node::apply::{self, FileId, Refusal};
@@ -16,8 +21,9 @@ use lifesign_node::lifecycle::Lifecycle;
 
 use super::file::Text;
 use super::host::Brain;
+use super::programs::read;
 use super::server::Process;
-use super::{Daemon, World};
+use super::{Daemon, Micros, World};
 
 /// How long a text rests that could not be used.
 const REST: Duration = Duration::from_millis(10_000);
@@ -34,6 +40,8 @@ pub(super) struct Reload {
     /// The file that `apply` has replaced.
     replaced: Option<Arc<Text>>,
     rests_until: Instant,
+    /// The text that it has asked for, and when the answer is there.
+    asked: Option<(Digest, Micros)>,
 }
 
 impl Reload {
@@ -49,6 +57,7 @@ impl Reload {
             is_waiting: false,
             replaced: None,
             rests_until: Instant::ZERO,
+            asked: None,
         }
     }
 
@@ -83,6 +92,7 @@ impl World {
             Effect::Agreed(version) if reload.agreement.activate(version, &process.node) => {
                 let number = self.hosts.at(place).number;
                 self.note(format!("{number} activates configuration {}", version.epoch));
+                process.agreed = now;
                 self.adopt(place, process, now);
                 self.leave_farewells(place, process.node.engine());
             }
@@ -91,12 +101,16 @@ impl World {
                 return Some(Input::Narrowed(true));
             }
             Effect::Fetch(id) if has_executor => {
-                let judged = reload.judge(&self.text_by_id(id).loaded, &process.node);
+                let judged = match self.hosts.at(place).quirks.refuses {
+                    true => Err(Refusal::Said("it is wrong".to_owned())),
+                    false => reload.judge(&self.text_by_id(id).loaded, &process.node),
+                };
                 process.replies.push(Input::Apply(apply::Input::Judged(id, judged)));
             }
             Effect::Install(id) | Effect::Restore(id) => {
                 let (text, host) = (self.text_by_id(id), self.hosts.at(place));
-                let is_good = has_executor && host.disk.fails_until <= self.now;
+                let is_good =
+                    has_executor && host.disk.fails_until <= self.now && !host.quirks.is_full;
                 let own = &mut host.files.as_mut()?.own;
                 if is_good && matches!(effect, Effect::Install(_)) {
                     reload.replaced = Some(std::mem::replace(own, text));
@@ -121,8 +135,13 @@ impl World {
         let Some(reload) = &mut process.reload else { return };
         let file = reload.agreement.numbered(&reload.file.loaded);
         let file = file.map_err(|why| Waiting { what: why.to_string(), needs: Needs::ClusterStop });
+        let file = match self.hosts.at(place).quirks.file_waits {
+            true => Err(Waiting { what: "all of it".to_owned(), needs: Needs::Restart }),
+            false => file,
+        };
         let running = Running { node: &mut process.node, promises: &mut reload.promises, now };
         let waiting = reload.agreement.take_up_own(file, running);
+        reload.agreement.read.iter().for_each(|read| self.reveal(place, read));
         reload.is_waiting = !waiting.is_empty();
         if reload.is_waiting {
             let number = self.hosts.at(place).number;
@@ -143,7 +162,12 @@ impl World {
         let Some(missing) = process.node.engine().missing_settings().filter(|_| can_load) else {
             return;
         };
+        let answered = self.now + 2 * self.network.delay;
+        reload.asked.take_if(|(asked, _)| *asked != missing);
+        let is_answered = reload.asked.get_or_insert((missing, answered)).1 <= self.now;
+        reload.asked.take_if(|_| is_answered);
         let of_peer = |peer: u8| {
+            is_answered.then_some(())?;
             let host = self.hosts.get(peer).filter(|host| host.held_until(self.now).is_none())?;
             let Some(Brain::Server(process)) = &host.brain else { return None };
             process
@@ -154,19 +178,82 @@ impl World {
                 .filter(|_| self.are_connected(number, peer))
         };
         let text =
-            reload.agreement.text(missing).or_else(|| (0..self.setup.nodes).find_map(of_peer));
+            reload.agreement.text(missing).or_else(|| (0..self.setup.servers()).find_map(of_peer));
         let Some(text) = text else { return };
         let known = reload.agreement.received(&text, &self.text_with(&text.source).loaded);
+        let known = known.expect("a text with its digest");
+        self.reveal(place, &known);
         let running = Running { node: &mut process.node, promises: &mut reload.promises, now };
-        if reload.agreement.offer(known.expect("a text with its digest"), None, running) != Ok(true)
-        {
+        if reload.agreement.offer(known, None, running) != Ok(true) {
             reload.rests_until = now + REST;
         }
     }
 
+    /// Runs `lifesign recover` on a server, for the members with these names.
+    pub(super) fn recover(
+        &mut self,
+        number: u8,
+        gone: &[String],
+    ) -> Result<(), Option<RecoveryRefusal>> {
+        let host = self.hosts.get_mut(number).ok_or(None)?;
+        let now = host.local(self.now);
+        let Some(Brain::Server(process)) = &mut host.brain else { return Err(None) };
+        let (node, reload) = (&mut process.node, process.reload.as_mut().ok_or(None)?);
+        let members =
+            || process.settings.members().filter(|(_, name)| gone.iter().any(|it| it == name));
+        if let Some(refusal) = node.recovery_refusal(members().map(|(id, _)| id).collect()) {
+            return Err(Some(refusal));
+        }
+        let names: Vec<String> = members().map(|(_, name)| name.to_owned()).collect();
+        let has_text = node.engine().settings_in_force().1;
+        let known =
+            reload.agreement.recovered(&names, has_text, &reload.file.loaded).map_err(|_| None)?;
+        let running = Running { node, promises: &mut reload.promises, now };
+        if reload.agreement.offer(known.clone(), None, running) != Ok(true) {
+            return Err(None);
+        }
+        node.recover(now);
+        self.reveal(number.into(), &known);
+        self.tell_daemon(number, Input::Other);
+        Ok(())
+    }
+
+    /// Returns what the node `me` on a machine knows of its configuration. Replicas without data
+    /// need no floor, and no file can have a disk that a health check asks for.
+    pub(super) fn node_config(
+        &self,
+        number: u8,
+        settings: &Config,
+        me: NodeId,
+    ) -> lifesign_node::config::Config {
+        let quirks = self.hosts.get(number).map(|host| host.quirks).unwrap_or_default();
+        let disk = settings.quorum_disk_path();
+        let mut config = node_config::config(settings, me, self.setup.has_agreement, disk);
+        for (group, written) in config.groups.iter_mut().zip(&settings.groups) {
+            let program = written.promotable().and_then(|service| read(&service.start.words));
+            let has_data = program.is_some_and(|(program, _)| self.is_database(program));
+            if let Some(replica) = &mut group.replica {
+                replica.floor = match quirks.floor_name {
+                    _ if !has_data || quirks.lacks_floors => None,
+                    Some(name) => (name > 0).then(|| name.into()),
+                    None => replica.floor,
+                };
+            }
+            if self.setup.checks_disk {
+                group.checks.iter_mut().for_each(|check| check.set_shared(true));
+            }
+        }
+        for fence in config.fences.iter_mut().filter(|_| quirks.lacks_storage_fences) {
+            fence.devices.truncate(fence.devices.len() - std::mem::take(&mut fence.storage).len());
+        }
+        config
+    }
+
     fn are_connected(&self, one: u8, other: u8) -> bool {
         let is_cut = |way| self.network.cuts.contains(&way);
-        (0..self.setup.links).any(|link| !is_cut((one, other, link)) && !is_cut((other, one, link)))
+        self.are_linked(one, other)
+            && (0..self.setup.links)
+                .any(|link| !is_cut((one, other, link)) && !is_cut((other, one, link)))
     }
 
     /// Has every part go on with the configuration that the daemon runs with by now.
@@ -188,8 +275,10 @@ impl World {
             let may_run =
                 |program| process.node.groups().any(|(_, group)| group.everywhere().has(program));
             process.everywhere.configure(&settings, may_run);
-            process.node.handle(Input::Config(self.setup.node_config(&settings, me)), now);
-            self.name_tests(place, &mut process.node, now);
+            let number = self.hosts.at(place).number;
+            process.node.handle(Input::Config(self.node_config(number, &settings, me)), now);
+            self.open_links(place, process);
+            self.name_tests(place, process, now);
             self.tell_equipped(place, &mut process.node, now);
             let answering = process.node.groups_that(Lifecycle::has_addresses);
             for (id, (old, new)) in changed.into_iter().filter(|(id, _)| answering.contains(*id)) {

@@ -3,8 +3,10 @@
 use std::sync::Arc;
 
 use lifesign_core::engine::{Engine, Event};
+use lifesign_core::frame::peek;
 use lifesign_core::group::Role;
-use lifesign_core::node::{LinkId, NodeId};
+use lifesign_core::member::{Heard, Rejected};
+use lifesign_core::node::{LinkId, LinkSet, NodeId, NodeSet};
 use lifesign_core::reset::{self, Arm};
 use lifesign_core::time::{Duration, Instant};
 use lifesign_host::config::Config;
@@ -14,6 +16,7 @@ use lifesign_node::effect::{Effect, Exit, News, Note};
 use lifesign_node::engine::Unrecorded;
 use lifesign_node::input::Input;
 use lifesign_node::rehearsal::schedule::Order;
+use lifesign_node::witness_keys::{Arrival, Room, WitnessKeys};
 use lifesign_node::{Node, Wake};
 
 use super::World;
@@ -24,6 +27,8 @@ use super::host::{Brain, Hosts};
 use super::jobs::Submitted;
 use super::network::Audience;
 use super::process::Ended;
+use super::queue::Happening;
+use super::quorum_disk::Port;
 use super::rehearsal::{Mishap, Tested};
 use super::reload::Reload;
 use crate::fault::Step;
@@ -46,6 +51,10 @@ pub(super) struct Process {
     pub(super) keeper: Keeper,
     pub(super) had_feeder: bool,
     pub(super) cable: Option<Cable>,
+    pub(super) witness_keys: WitnessKeys,
+    pub(super) has_quorum_disk: bool,
+    /// When the last change has become active.
+    pub(super) agreed: Instant,
     /// What waits to be read besides frames and the replies of its other processes.
     pub(super) replies: Vec<Input>,
     /// The notes that wait, each with the start of its sender.
@@ -65,10 +74,11 @@ pub(super) struct Process {
 }
 
 impl Process {
-    pub(super) fn new(node: Daemon, settings: Arc<Config>, cable: Option<Cable>) -> Self {
+    pub(super) fn new(node: Daemon, settings: Arc<Config>) -> Self {
         let mut everywhere = Everywhere::default();
         everywhere.configure(&settings, |_| false);
         Self {
+            agreed: node.engine().now(),
             node,
             settings,
             reload: None,
@@ -79,7 +89,9 @@ impl Process {
             had_feeder: false,
             restarts: false,
             has_ended: false,
-            cable,
+            cable: None,
+            witness_keys: WitnessKeys::default(),
+            has_quorum_disk: false,
             replies: Vec::new(),
             notes: Vec::new(),
             tests: Vec::new(),
@@ -99,6 +111,24 @@ impl Process {
     }
 }
 
+/// Gives a node a frame, which may be under the derived key of its witness.
+pub(super) fn hear(
+    node: &mut Daemon,
+    keys: &mut WitnessKeys,
+    link: LinkId,
+    bytes: &[u8],
+    now: Instant,
+) -> Result<Heard, Rejected> {
+    let mut room = Room::new();
+    let arrival = keys.open(bytes, node.engine(), &mut room);
+    let is_of_witness = peek(bytes).is_ok_and(|header| header.sender.is_witness());
+    assert!(!is_of_witness || arrival != Arrival::Forbidden, "a witness says more than it may");
+    let heard =
+        node.handle_frame(link, if arrival == Arrival::Opened { &room } else { bytes }, now);
+    keys.note((bytes, arrival), &heard, node.engine());
+    heard
+}
+
 impl World {
     /// Lets a server run until it sleeps or stalls, and returns when it wants to go on.
     pub(super) fn run_server(
@@ -108,7 +138,10 @@ impl World {
         now: Instant,
     ) -> Result<Instant, Ended> {
         if process.has_exited {
-            self.read_inbox(place, |link, bytes| process.node.handle_frame(link, bytes, now));
+            let Process { node, witness_keys, .. } = process;
+            self.read_inbox(place, |arrival, bytes| {
+                hear(node, witness_keys, arrival.link, bytes, now)
+            });
             return self.go_on_leaving(place, process, now);
         }
         if process.turn.is_none() {
@@ -170,7 +203,9 @@ impl World {
                 .for_each(|supervisor| supervisor.is_dismissed = process.has_ended);
             host.wake_machine(self.now);
         }
-        if process.has_ended && process.restarts {
+        if process.has_ended
+            && (process.restarts || std::mem::take(&mut self.hosts.at(place).returns))
+        {
             Err(Ended::Exited)
         } else {
             Ok(now + Duration::from_millis(1000))
@@ -193,19 +228,17 @@ impl World {
                 process.replies.drain(..).for_each(|it| process.node.handle(it, began));
                 self.read_replies(place, process, began);
             }
-            Effect::TendHost => self.learn(place, process, began),
+            Effect::TendHost => self.tend_host(place, process, began),
+            Effect::Probe(group, _) => process.replies.push(Input::Free(group)),
+            Effect::QuorumDisk(request, content) => {
+                self.hosts.at(place).port = Port::Sent(request, content);
+                self.queue.push(self.now, Happening::QuorumDisk { node: number });
+            }
             Effect::Report => self.save_records(place, process, began),
             Effect::ReadKernel | Effect::Tell(News::Event(Event::Group { .. })) => {
                 self.step(place, Step::Decision)?;
             }
-            Effect::Exit(Exit::SetBack) => return Err(Ended::ByItself),
-            Effect::Exit(Exit::Left(restart)) => {
-                (process.has_exited, process.restarts) = (true, restart.is_some())
-            }
-            Effect::Exit(exit) => {
-                self.note(format!("{number} exits: {exit:?}"));
-                return Err(Ended::Exited);
-            }
+            Effect::Exit(exit) => self.exit(number, process, exit)?,
             Effect::Send { link, len, is_for_witnesses } => {
                 let to = if is_for_witnesses { Audience::Everybody } else { Audience::Servers };
                 self.send_frame(place, process, (link, to), len)?;
@@ -229,7 +262,7 @@ impl World {
             }
             Effect::EndConnections(_) => self.disconnections.push(number),
             Effect::Watchdog(limit, is_needed) => {
-                self.set_watchdog(place, &mut process.keeper, limit, is_needed)
+                self.set_watchdog(place, &mut process.keeper, limit, is_needed);
             }
             Effect::Supervise(group, said) => self.supervise(place, process, group, said),
             Effect::Run(id, job) => self.run_job(place, process, id, job, began),
@@ -239,6 +272,20 @@ impl World {
         }
         answer.into_iter().for_each(|answer| process.node.handle(answer, began));
         Ok(())
+    }
+
+    fn exit(&mut self, number: u8, process: &mut Process, exit: Exit) -> Result<(), Ended> {
+        match exit {
+            Exit::SetBack => Err(Ended::ByItself),
+            Exit::Left(restart) => {
+                (process.has_exited, process.restarts) = (true, restart.is_some());
+                Ok(())
+            }
+            _ => {
+                self.note(format!("{number} exits: {exit:?}"));
+                Err(Ended::Exited)
+            }
+        }
     }
 
     fn send_frame(
@@ -251,17 +298,48 @@ impl World {
         let (number, me) = (self.hosts.at(place).number, process.node.engine().config().me);
         self.step(place, Step::Events)?;
         self.tell_sent(number, process.node.engine());
-        match process.cable.as_mut().filter(|cable| cable.link() == link) {
-            Some(cable) => cable.send(me, &self.buffer[..len]),
-            None => self.send(number, to, link.number(), len),
+        let (keys, engine, mut room) = (&process.witness_keys, process.node.engine(), Room::new());
+        let frame = &self.buffer[..len];
+        let witness = keys.receivers(engine).iter().next().filter(|_| to == Audience::Everybody);
+        let sealed = witness.and_then(|witness| keys.seal(frame, witness, engine, &mut room));
+        match (process.cable.as_mut().filter(|cable| cable.link() == link), sealed) {
+            (Some(cable), _) => cable.send(me, sealed.unwrap_or(frame)),
+            (None, Some(sealed)) => {
+                let parcel = self.parcels.put(sealed);
+                self.send_parcel(number, Audience::Witnesses, link.number(), parcel);
+                self.send(number, Audience::Servers, link.number(), len);
+            }
+            (None, None) => self.send(number, to, link.number(), len),
         }
         self.step(place, Step::OneFrame)
+    }
+
+    fn tend_host(&mut self, place: usize, process: &mut Process, now: Instant) {
+        let host = self.hosts.at(place);
+        if host.quirks.address.is_some() {
+            process.node.handle(Input::Links(LinkSet::first(host.has_address().into())), now);
+        }
+        self.learn(place, process, now);
+    }
+
+    /// Opens the links that a daemon has in its settings by now.
+    pub(super) fn open_links(&mut self, place: usize, process: &mut Process) {
+        let (number, me) = (self.hosts.at(place).number, process.me());
+        self.hosts.at(place).reach.get_or_insert_default().open(&process.settings, me);
+        process.has_quorum_disk = process.settings.quorum_disk().is_some();
+        let mut wires = process.settings.links().filter(|(_, link)| link.serial().is_some());
+        let (wire, ports) = (wires.next().map(|(id, _)| id), self.setup.ports(number));
+        if process.cable.as_ref().map(Cable::link) != wire {
+            let cable = |wire| Cable::new(wire, ports, &self.keys_of(number));
+            process.cable = wire.filter(|_| ports > 0).map(cable);
+        }
     }
 
     /// A test that is cancelled ends in its own time.
     fn run_test(&self, number: u8, process: &mut Process, order: Order) {
         if let Order::Begin(id) = order {
-            process.tests.extend(self.begin_test(number, id, &process.node));
+            let test = self.begin_test(number, id, process);
+            process.tests.extend(test);
         }
     }
 
@@ -270,7 +348,7 @@ impl World {
             process.page = Some(page.clone());
             page.truncate(if self.has(number, Mishap::Garbled) { 9 } else { usize::MAX });
         }
-        if !self.has(number, Mishap::Notes) {
+        if !self.has(number, Mishap::Notes) && process.node.engine().has_network() {
             self.send_note(number, process.boot(), &note);
         }
     }
@@ -290,12 +368,13 @@ impl World {
     ) -> Result<(), Ended> {
         let (number, node) = (self.hosts.at(place).number, &mut process.node);
         self.step(place, Step::Authority)?;
-        self.read_inbox(place, |link, bytes| node.handle_frame(link, bytes, now));
-        if let Some(cable) = &mut process.cable {
-            let arrivals = self.read_ports(place, |port, bytes| cable.hear(port, bytes, node, now));
-            for (bytes, result) in arrivals.into_iter().flatten() {
-                self.arrived(number, &bytes, &result);
-            }
+        let (keys, cable) = (&mut process.witness_keys, &mut process.cable);
+        self.read_inbox(place, |arrival, bytes| hear(node, keys, arrival.link, bytes, now));
+        let arrivals = self.read_ports(place, |port, bytes| {
+            cable.as_mut().map(|cable| cable.hear(port, bytes, node, keys, now))
+        });
+        for (bytes, result) in arrivals.into_iter().flatten().flatten() {
+            self.arrived(number, &bytes, &result);
         }
         for (boot, note) in process.notes.drain(..) {
             let mut sessions = node.engine().member().peers.sessions();
@@ -314,7 +393,10 @@ impl World {
         if !Hosts::is_own(number) {
             return;
         }
-        for peer in engine.member().others().iter() {
+        let is_disk = |peer: &NodeId| peer.is_witness() && self.setup.has_quorum_disk;
+        let peers: NodeSet =
+            engine.member().others().iter().filter(|peer| !is_disk(peer)).collect();
+        for peer in peers.iter() {
             self.tell_condition(place, peer.number(), engine.condition(peer));
         }
         self.tell_admin_state(place, engine);
@@ -327,7 +409,7 @@ impl World {
     fn tell_roles(&mut self, place: usize, engine: &Engine, is_told: fn(Role) -> bool) {
         let number = self.hosts.at(place).number;
         for group in 0..self.setup.groups {
-            let id = self.hosts.at(place).ids[usize::from(group)];
+            let Some(id) = self.hosts.at(place).ids[usize::from(group)] else { continue };
             let Some(state) = engine.group(id).filter(|it| is_told(it.role())) else { continue };
             let (role, reason) = (state.role(), state.reason().0);
             let site = &mut self.hosts.at(place).sites[usize::from(group)];

@@ -1,16 +1,11 @@
 //! What a world is made of.
 
-use lifesign_core::auth::Keyring;
 use lifesign_core::config::Lease;
 use lifesign_core::group::{Failback, Guard};
-use lifesign_core::node::{LinkId, NodeId};
 use lifesign_core::time::Duration;
-use lifesign_host::config::Config;
-use lifesign_host::node_config;
 use serde::{Deserialize, Serialize};
 
 use super::Micros;
-use super::cable::Cable;
 
 /// How serial lines run, besides the network.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -30,6 +25,26 @@ pub enum Neighbours {
     OtherKey,
     /// It has the same key, and another cluster id.
     OtherCluster,
+}
+
+/// Which commands a promotable service has.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub enum Replication {
+    /// All: it is `lifesign:postgres`.
+    Synchronous,
+    /// All that a file can name but `wait_for`.
+    Asynchronous,
+    /// Only those of earlier releases.
+    Scored,
+}
+
+/// Where a fence at the shared disk stands among those of a server.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub enum StorageFence {
+    /// It is the only one.
+    Alone,
+    /// It is used if the server cannot be rebooted.
+    AfterPower,
 }
 
 /// What a world is made of.
@@ -139,6 +154,30 @@ pub struct Setup {
     /// How long a fence agent takes, if not as long as a start.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub fence_us: Option<Micros>,
+    /// Whether the guarded services write to a shared disk, at which servers are fenced.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub storage_fence: Option<StorageFence>,
+    /// Whether the service of the first group is a database with data and a client.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub data: Option<Replication>,
+    /// Whether the last server is at its second site.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_remote: bool,
+    /// Whether the second group avoids it, and checks its replica.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_readers: bool,
+    /// Whether two servers have a quorum disk, and no other witness.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_quorum_disk: bool,
+    /// The `moves` of each group, if it may not leave each node twice.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub moves: Option<u8>,
+    /// How many more servers an edit can add.
+    #[serde(default)]
+    pub spare_servers: u8,
+    /// How many more machines can be the first witness. They have derived keys.
+    #[serde(default)]
+    pub spare_witnesses: u8,
 }
 
 impl Setup {
@@ -190,6 +229,14 @@ impl Setup {
             delegates_starts: false,
             fence_delay_ms: None,
             fence_us: None,
+            storage_fence: None,
+            data: None,
+            has_remote: false,
+            has_readers: false,
+            has_quorum_disk: false,
+            moves: None,
+            spare_servers: 0,
+            spare_witnesses: 0,
         }
     }
 
@@ -304,19 +351,31 @@ impl Setup {
         Duration::from_millis(self.failure_window_ms.unwrap_or(self.heartbeat_ms * 100))
     }
 
-    /// Returns what the node `me` knows of its configuration. The replicas here have no data, so
-    /// they need no floor, and no file can have a shared disk.
-    pub(super) fn node_config(
-        &self,
-        settings: &Config,
-        me: NodeId,
-    ) -> lifesign_node::config::Config {
-        let mut config = node_config::config(settings, me, self.has_agreement, None);
-        for group in &mut config.groups {
-            group.replica.iter_mut().for_each(|replica| replica.floor = None);
-            group.checks.iter_mut().for_each(|check| check.set_shared(self.checks_disk));
-        }
-        config
+    /// Returns a third of a heartbeat: the pace of clients and disks.
+    #[must_use]
+    pub const fn tick(&self) -> Micros {
+        self.heartbeat_ms * 1000 / 3
+    }
+
+    /// Returns the `lag_limit` of replicas in milliseconds: 50 ticks, unless that is too short.
+    pub(super) fn lag_limit_ms(&self) -> u64 {
+        (50 * self.heartbeat_ms / 3).max(500)
+    }
+
+    /// Returns how many servers there are, with the spare ones.
+    #[must_use]
+    pub const fn servers(&self) -> u8 {
+        self.nodes + self.spare_servers
+    }
+
+    /// Returns the members of the first file.
+    pub(super) fn first_members(&self) -> impl Iterator<Item = u8> + use<> {
+        (0..self.nodes).chain(16..16 + self.witnesses)
+    }
+
+    /// Returns the number of the last witness, which is the dongle if there is one.
+    pub(super) const fn last_witness(&self) -> u8 {
+        15 + self.witnesses + self.spare_witnesses
     }
 
     /// Returns what the second cluster on the network is made of.
@@ -326,7 +385,7 @@ impl Setup {
 
     /// Returns whether the host `number` is a dongle.
     pub(super) fn is_dongle(&self, number: u8) -> bool {
-        (16..32).contains(&number) && self.wiring == Some(Wiring::Dongle)
+        number == self.last_witness() && self.wiring == Some(Wiring::Dongle)
     }
 
     /// Returns how many serial ports the host `number` has.
@@ -336,15 +395,8 @@ impl Setup {
             Some(Wiring::NullModem) => usize::from(number < 2),
             Some(Wiring::Ring) if is_server => 2,
             Some(Wiring::Dongle) if is_server => 1,
-            Some(Wiring::Dongle) => self.nodes.into(),
-            Some(Wiring::Ring) | None => 0,
+            Some(Wiring::Dongle) if self.is_dongle(number) => self.nodes.into(),
+            Some(Wiring::Ring | Wiring::Dongle) | None => 0,
         }
-    }
-
-    /// Returns the serial link of the server `number`, if it has one.
-    pub(super) fn cable(&self, number: u8, keys: &Keyring) -> Option<Cable> {
-        let ports = self.ports(number);
-        let link = LinkId::new(self.links).filter(|_| ports > 0)?;
-        Some(Cable::new(link, ports, keys))
     }
 }

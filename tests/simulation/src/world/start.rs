@@ -3,12 +3,11 @@
 use std::sync::Arc;
 
 use lifesign_core::auth::{KEY_LEN, Key, KeyId, Keyring};
-use lifesign_core::frame::LinkClass;
+use lifesign_core::engine::Condition;
 use lifesign_core::group::GroupId;
 use lifesign_core::member::Names;
 use lifesign_core::node::{BootId, ClusterId, MemberName, NodeId};
 use lifesign_core::time::{Duration, Instant};
-use lifesign_core::witness::WitnessConfig;
 use lifesign_host::agreement::{Agreement, Outset, Unfit};
 use lifesign_host::config::Config;
 use lifesign_host::process::leftovers;
@@ -21,18 +20,19 @@ use lifesign_node::engine::Unrecorded;
 use lifesign_node::first_sweep::Swept;
 use lifesign_node::input::Input;
 use lifesign_node::watchdog::Device;
+use lifesign_node::witness_keys::derived_id;
 use lifesign_node::{Node, Start};
 
 use super::dongle::Dongle;
 use super::executor::{Client, Executor, Reply, Request};
 use super::feeder::Feeder;
-use super::file::{File, Text, member_name};
-use super::host::{Brain, Files, Hosts, Settings};
+use super::file::{File, Text, Timing, member_name};
+use super::host::{Brain, Files, Host, Hosts, Settings};
 use super::reload::Reload;
 use super::server::Process;
 use super::setup::Neighbours;
 use super::supervisor::Supervisor;
-use super::{Arbiter, Daemon, Server, ServerConfig, World};
+use super::{Daemon, Server, ServerConfig, World};
 use crate::fault::{Keys, Manner};
 use crate::seen::Seen;
 
@@ -74,20 +74,50 @@ impl World {
     pub fn start_with(&mut self, number: u8, change: impl FnOnce(&mut ServerConfig)) {
         let Some(host) = self.hosts.get(number) else { return };
         let is_held = self.resets.active.is_some_and(|(held, _)| held == number);
-        if is_held || host.disk.torn || host.standstill.is_some() {
+        let name = host.name % 32;
+        let is_listed = host.files.iter().all(|files| files.own.file.servers.contains(&name));
+        if !is_listed || !self.is_in_use(number) {
+            return;
+        } else if is_held || host.disk.torn || host.standstill.is_some() {
             return self.note(format!("{number} cannot start"));
         }
         let boot = self.random.bits();
         self.end(number, crate::seen::End::Killed);
         let Some(place) = self.hosts.find(number) else { return };
         self.release_all(place);
-        self.hosts.at(place).paused_until = 0;
-        let id = NodeId::new(number % 32).expect("a configured number");
-        if id.is_witness() {
-            let brain = self.witness_brain(place, id, boot);
+        (self.hosts.at(place).paused_until, self.hosts.at(place).reach) = (0, None);
+        if let Some(witness) = NodeId::new(name).filter(|id| id.is_witness()) {
+            let brain = self.witness_brain(place, witness, boot);
             return self.begin(place, brain, boot);
         }
-        let (file, outset) = self.outset(number, id);
+        self.start_server(place, boot, change);
+    }
+
+    /// Returns whether a server has saved no meeting, though the other has or is about to.
+    fn has_lost_meeting(&self, number: u8, id: NodeId) -> bool {
+        let has_saved = |host: &Host| host.record().is_some();
+        let has_met = |daemon: &Daemon| daemon.engine().condition(id) != Condition::Unmet;
+        !self.hosts.get(number).is_some_and(has_saved)
+            && (self.servers().any(has_saved) || self.daemons().any(has_met))
+    }
+
+    fn start_server(&mut self, place: usize, boot: u64, change: impl FnOnce(&mut ServerConfig)) {
+        let (number, name) =
+            (self.hosts.at(place).number, member_name(self.hosts.at(place).name % 32));
+        let file = self.file_at_start(number);
+        let listed = file.loaded.settings.node(&name).expect("a file that lists it");
+        let parse = |source: &str| Ok::<_, Unfit>(self.text_with(source).loaded.clone());
+        let agrees = self.setup.has_agreement && Hosts::is_own(number);
+        let memory = self.hosts.get(number).and_then(|host| host.files.as_ref()).filter(|_| agrees);
+        let outset = memory
+            .map(|files| Outset::new(&file.loaded, (listed, &name), files.memory.clone(), parse));
+        let Ok(outset) = outset.transpose() else {
+            return self.note(format!("{number} does not start with its file"));
+        };
+        if self.setup.has_quorum_disk && number < 2 && self.has_lost_meeting(number, listed) {
+            self.see(Seen::MeetingLost { host: number });
+        }
+        let id = outset.as_ref().map_or(listed, |outset| outset.me);
         let settings =
             outset.as_ref().map_or_else(|| file.loaded.settings.clone(), Outset::running);
         let host = self.hosts.at(place);
@@ -100,6 +130,7 @@ impl World {
                 ServerConfig { digest: host.settings.digest, ..config }
             }
         };
+        config.timing.dispute = host.quirks.dispute.unwrap_or(config.timing.dispute);
         let authority = self.setup.authority_ms.map(Duration::from_millis);
         config
             .groups
@@ -111,7 +142,7 @@ impl World {
             (decisions::plan(&settings, id).map(Feeder::new), Default::default());
         let recorded = leftovers::to_stop(host.record.clone(), &settings);
         host.brain = Some(Brain::Starting(Box::new(Starting {
-            stage: Stage::Stopping(Stops::new(recorded, &member_name(id.number()))),
+            stage: Stage::Stopping(Stops::new(recorded, &name)),
             file,
             outset,
             settings: Arc::new(settings),
@@ -138,7 +169,8 @@ impl World {
 
     fn first_file(&mut self, number: u8, promise_ms: u64) -> Arc<Text> {
         let loaded = if Hosts::is_own(number) {
-            self.load(File { promise_ms, ..File::new(&self.setup, number) }, &self.setup.clone())
+            let file = File::new(&self.setup, number);
+            self.load(File { timing: Timing { promise_ms, ..file.timing }, ..file })
         } else {
             let setup = self.setup.of_neighbours();
             let is_other = setup.neighbours == Some(Neighbours::OtherCluster);
@@ -150,20 +182,17 @@ impl World {
         loaded.unwrap_or_else(|why| panic!("{why}"))
     }
 
-    /// Returns the file that a server reads at its start, and what it makes of it and its memory.
-    fn outset(&mut self, number: u8, id: NodeId) -> (Arc<Text>, Option<Outset>) {
+    /// Returns the file that a server reads at its start. Without agreement, a fault can give it
+    /// other promises.
+    fn file_at_start(&mut self, number: u8) -> Arc<Text> {
         let host = self.hosts.get(number).expect("a server");
-        let (promise_ms, files) =
-            (host.settings.promise_ms, host.files.as_ref().expect("a server"));
-        let file = Arc::clone(&files.own);
-        if !self.setup.has_agreement || !Hosts::is_own(number) {
-            let is_same = promise_ms == file.file.promise_ms;
-            return (if is_same { file } else { self.first_file(number, promise_ms) }, None);
+        let (promise_ms, file) =
+            (host.settings.promise_ms, &host.files.as_ref().expect("a server").own);
+        if self.setup.has_agreement || promise_ms == file.file.timing.promise_ms {
+            Arc::clone(file)
+        } else {
+            self.first_file(number, promise_ms)
         }
-        let parse = |source: &str| Ok::<_, Unfit>(self.text_with(source).loaded.clone());
-        let outset =
-            Outset::new(&file.loaded, (id, &member_name(number)), files.memory.clone(), parse);
-        (file, Some(outset.expect("a file that fits")))
     }
 
     /// Lets a server go on that asks and stops its services, before its first frame.
@@ -179,7 +208,7 @@ impl World {
             Stage::Stopping(stops) => {
                 if self.go_on_stopping(place, Client::Daemon, stops) {
                     let left = leftovers::judge(&stops.unstopped(), &settings).ok();
-                    let config = self.setup.node_config(&settings, me);
+                    let config = self.node_config(number, &settings, me);
                     is_refused = left.is_none();
                     starting.stage = Stage::Sweeping(Sweeps::new(
                         &config,
@@ -238,13 +267,18 @@ impl World {
         let (host, boot) = (self.hosts.at(place), BootId::new(starting.boot));
         let mut engine = Server::new(starting.config.clone(), keys, boot, host.disk.reserved, now);
         engine.handle_earlier_promises(earlier, now);
-        engine.allow_steady(true);
+        engine.allow_steady(!host.quirks.is_earlier);
+        if !host.quirks.lacks_floors {
+            engine.keep_floors(host.disk.floors.clone());
+        }
         // Of a maintenance it knows no more once the machine has started anew.
         if let Some((mut state, life)) = host.disk.decree {
             state.maintenance.take_if(|_| life != host.life);
             engine.handle_saved_admin(state, now);
         }
-        if let Some(outset) = &starting.outset {
+        if host.quirks.is_earlier {
+            host.record().into_iter().for_each(|record| engine.handle_saved_settings(record, now));
+        } else if let Some(outset) = &starting.outset {
             outset.begin(&mut engine, now);
         } else if self.setup.has_names {
             let (me, members) = (engine.config().me, engine.member().others());
@@ -260,28 +294,32 @@ impl World {
         let Starting { file, outset, settings, config, boot, has_feeder, .. } = starting;
         let mut start = Start::new(swept);
         start.tested_lines = config.quorum.nodes();
+        start.stamps.clone_from(&self.hosts.at(place).disk.stamps);
         start.watchdog =
             if self.hosts.at(place).feeder.is_some() { Device::Opening } else { Device::Unusable };
         if let Some(outset) = &outset {
             start.last_read = (outset.last_read.digest, outset.last_read.epoch);
         }
         self.leave_farewells(place, &engine);
-        let node =
-            Node::new(Unrecorded::new(engine), self.setup.node_config(&settings, config.me), start);
-        let cable = self.setup.cable(number, &self.keys_of(number));
-        let mut process = Box::new(Process::new(node, Arc::clone(&settings), cable));
+        let node_config = self.node_config(number, &settings, config.me);
+        let node = Node::new(Unrecorded::new(engine), node_config, start);
+        let mut process = Box::new(Process::new(node, Arc::clone(&settings)));
+        self.open_links(place, &mut process);
         let host = self.hosts.at(place);
+        if self.setup.spare_witnesses > 0 && !host.quirks.is_earlier {
+            process.witness_keys.set_keys(vec![(FIRST_WITNESS, derived_keyring())]);
+        }
         process.had_feeder = has_feeder;
         process.replies.extend(host.executor.is_none().then_some(Input::ExecutorGone));
         process.replies.extend(host.supervisor.is_none().then_some(Input::SupervisorGone));
         process.reload = outset.map(|outset| {
             let promises = LongestPromise::without_file(outset.longest_promise());
-            let agreement = Agreement::new(outset, &member_name(number), Duration::ZERO);
+            let agreement = Agreement::new(outset, &member_name(host.name), Duration::ZERO);
             Box::new(Reload::new(agreement, promises, file))
         });
         self.open_watchdog(place, &mut process, &settings);
         self.take_up(place, &mut process, now);
-        self.name_tests(place, &mut process.node, now);
+        self.name_tests(place, &mut process, now);
         self.tell_equipped(place, &mut process.node, now);
         self.begin(place, Brain::Server(process), boot);
     }
@@ -290,7 +328,7 @@ impl World {
     pub(super) fn tell_equipped(&mut self, place: usize, node: &mut Daemon, now: Instant) {
         let host = self.hosts.at(place);
         for (id, site) in host.ids.iter().zip(&host.sites) {
-            node.handle(Input::Equipped(*id, site.is_equipped), now);
+            id.iter().for_each(|id| node.handle(Input::Equipped(*id, site.is_equipped), now));
         }
     }
 
@@ -315,41 +353,23 @@ impl World {
         host.disk.promise
     }
 
-    fn witness_brain(&mut self, place: usize, id: NodeId, bits: u64) -> Brain {
-        let longest =
-            Duration::from_millis(self.setup.promise_for(self.hosts.at(place).settings.promise_ms));
-        let (keys, earlier) = (self.keys_of(id.number()), self.earlier_promises(place, longest));
+    fn witness_brain(&mut self, place: usize, id: NodeId, boot: u64) -> Brain {
         let (setup, host) = (&self.setup, self.hosts.at(place));
-        let (local, promise_ms) = (host.clock.read(self.now), host.settings.promise_ms);
-        if setup.is_dongle(id.number()) {
-            let own = super::Setup { promise_ms, ..setup.clone() };
-            return Brain::Dongle(Box::new(Dongle::new(&own, id, &mut host.store, bits, local)));
+        if !setup.is_dongle(host.number) {
+            return Brain::Witness(Box::new(self.make_witness(place, id, boot)));
         }
-        let config = WitnessConfig {
-            cluster: CLUSTER,
-            me: id,
-            class: LinkClass::Udp,
-            longest_promise: longest,
-            heartbeat: Duration::from_millis(setup.heartbeat_ms),
-            dead: Duration::from_millis(setup.dead_ms),
-        };
-        let mut witness = Arbiter::new(&config, keys, BootId::new(bits), host.disk.reserved, local);
-        witness.handle_earlier_promises(earlier, local);
-        witness.allow_steady();
-        if setup.has_names || setup.has_agreement {
-            witness.set_name(name_of(config.me));
-        }
-        if setup.has_agreement {
-            match host.disk.agreed {
-                Some(record) => witness.handle_saved_settings(record, local),
-                None => witness.handle_empty_disk(),
-            }
-            witness.learn_from_cluster(None, earlier);
-        }
-        Brain::Witness(Box::new(witness))
+        let (local, is_spare) = (host.clock.read(self.now), host.number != host.name);
+        let own = super::Setup { promise_ms: host.settings.promise_ms, ..setup.clone() };
+        Brain::Dongle(Box::new(match is_spare {
+            true => Dongle::spare(&own, &mut host.store, boot, local),
+            false => Dongle::new(&own, id, &mut host.store, boot, local),
+        }))
     }
 
-    fn keys_of(&self, number: u8) -> Keyring {
+    pub(super) fn keys_of(&self, number: u8) -> Keyring {
+        if (16 + self.setup.witnesses..32).contains(&number) {
+            return derived_keyring();
+        }
         let is_other = self.setup.neighbours == Some(Neighbours::OtherKey);
         if is_other && !Hosts::is_own(number) {
             return other_keyring();
@@ -377,7 +397,7 @@ impl World {
                     cable.set_keyring(&keyring_of(keys));
                 }
             }
-            Some(Brain::Witness(witness)) => witness.set_keyring(keyring_of(keys)),
+            Some(Brain::Witness(server)) => server.witness.set_keyring(keyring_of(keys)),
             Some(Brain::Starting(_) | Brain::Dongle(_)) | None => {}
         }
         if let Some((place, engine)) = self.hosts.find(number).zip(self.engine(number).cloned()) {
@@ -421,9 +441,12 @@ impl World {
     /// Ends the faults that no server can know of before they strike, or that never settle.
     pub(super) fn calm_down(&mut self) {
         self.heal();
+        self.disks.paths = Default::default();
         for place in 0..self.hosts.len() {
             let host = self.hosts.at(place);
             (host.dies, host.stall, host.stalled) = (None, None, [0; 3]);
+            (host.quirks.cannot_register, host.quirks.storage_delay) = (false, 0);
+            host.database.heal();
             host.wake_machine(self.now);
             host.sites
                 .iter_mut()
@@ -450,8 +473,8 @@ impl World {
         let leaves = self.engine(number).is_some_and(Server::is_leaving);
         if leaves
             || is_changed
-            || self.hosts.get(number).is_some_and(super::host::Host::lacks_helper)
-            || !self.hosts.get(number).is_some_and(super::host::Host::is_listening)
+            || self.hosts.get(number).is_some_and(Host::lacks_helper)
+            || !self.hosts.get(number).is_some_and(Host::is_listening)
         {
             self.crash(number);
             self.start(number);
@@ -493,11 +516,20 @@ pub(super) fn keyring_of(keys: Keys) -> Keyring {
     made.expect("keys of which one signs")
 }
 
+/// The number that the first witness has in frames, whichever machine it is.
+pub const FIRST_WITNESS: NodeId = NodeId::witness(0).expect("a first witness");
+
+/// Returns the keys that are derived for the first witness.
+pub(super) fn derived_keyring() -> Keyring {
+    let id = derived_id(super::keyring().signer(), FIRST_WITNESS);
+    Keyring::new(&[(id, Key::new([77; KEY_LEN]))], id).expect("one key that signs")
+}
+
 /// Returns the keys of another cluster under the same number.
 pub(super) fn other_keyring() -> Keyring {
     Keyring::new(&[(KeyId(0), Key::new([11; KEY_LEN]))], KeyId(0)).expect("one key that signs")
 }
 
-fn name_of(member: NodeId) -> MemberName {
+pub(super) fn name_of(member: NodeId) -> MemberName {
     MemberName::of(member, &member_name(member.number()))
 }

@@ -5,7 +5,9 @@ use lifesign_node::alert::Alert;
 use lifesign_node::outlook::{self, Outlook};
 use lifesign_node::verdict::Verdict;
 
+use super::file::{Check, GroupFile, Text, member_name};
 use super::host::Host;
+use super::programs::read;
 use super::{Daemon, Micros, World};
 use crate::fault::{Fault, Order};
 use crate::oracle::{Rule, Wrong};
@@ -18,17 +20,32 @@ impl World {
     /// what its health check asks for works.
     #[must_use]
     pub fn is_served(&self, group: u8) -> bool {
-        self.serving_hosts(group).any(|host| host.sites[usize::from(group)].is_well(self.now))
+        !self.latest_file().file.groups[usize::from(group)].is_present()
+            || self.serving_hosts(group).any(|host| self.is_well(host, group))
     }
 
-    /// Returns the hosts that serve the group, whatever its health check says.
+    fn is_well(&self, host: &Host, group: u8) -> bool {
+        let check = self.latest_file().file.groups[usize::from(group)].check;
+        check != Some(Check::Process) || host.sites[usize::from(group)].is_well(self.now)
+    }
+
+    /// Returns the hosts that serve the group, whatever its health check says. A service that is
+    /// added to a group which is held waits for its next start.
     pub(super) fn serving_hosts(&self, group: u8) -> impl Iterator<Item = &Host> {
         let written = &self.latest_file().file.groups[usize::from(group)];
-        self.hosts.iter().take(self.setup.nodes.into()).filter(move |host| {
-            let site = &host.sites[usize::from(written.address)];
-            host.standstill.is_none()
-                && site.lease.is_some_and(|end| host.local(self.now) < end)
-                && written.own_services().all(|service| host.works(service.program))
+        self.servers().filter(move |host| {
+            let id = host.ids[usize::from(group)];
+            let running =
+                host.process().zip(id).map(|(process, id)| &process.settings.groups[id.index()]);
+            let works = match running {
+                Some(running) => {
+                    let programs = running.services.iter().filter_map(|it| read(&it.start.words));
+                    programs.into_iter().all(|(program, _)| host.works(program))
+                }
+                None => written.own_services().all(|service| host.works(service.program)),
+            };
+            works
+                && written.addresses.iter().all(|address| host.answers(*address, self.now))
                 && self.is_reachable(host.number, group)
         })
     }
@@ -64,18 +81,9 @@ impl World {
                 .blame(Rule::GoodIsServed, format!("servers say {said:?}:{}", settled.told()));
         }
         let is_promised = is_proved && settled.has_failover();
-        for holder in 0..self.setup.nodes {
-            let is_survived = |group: &u8| {
-                good.iter().any(|node| {
-                    let host = settled.hosts.get(node.engine().config().me.number());
-                    let Some(id) = host.map(|host| host.ids[usize::from(*group)]) else {
-                        return false;
-                    };
-                    outlook::holder(node.engine(), id).is_some_and(|it| it.number() == holder)
-                        && (is_promised
-                            || matches!(node.outlook(id), Some(Outlook::Successor(_, None))))
-                })
-            };
+        for holder in 0..self.setup.servers() {
+            let is_survived =
+                |group: &u8| settled.is_called_survivable(holder, *group, is_promised);
             let survived: Vec<u8> = groups().filter(is_survived).collect();
             let lost = settled.lost_with(holder, &survived);
             wrong = wrong.or_else(|| {
@@ -88,11 +96,27 @@ impl World {
         }
     }
 
+    /// Returns whether a server that says GOOD takes `holder` for the holder of a group, and says
+    /// that its crash would be survived. GOOD alone says so where that `is_promised`.
+    fn is_called_survivable(&self, holder: u8, group: u8, is_promised: bool) -> bool {
+        self.servers().any(|host| {
+            let (Some(process), Some(id)) = (host.process(), host.ids[usize::from(group)]) else {
+                return false;
+            };
+            let held_by = outlook::holder(process.node.engine(), id);
+            process.node.verdict() == Verdict::Good
+                && held_by == process.settings.node(&member_name(holder))
+                && held_by.is_some()
+                && (is_promised
+                    || matches!(process.node.outlook(id), Some(Outlook::Successor(_, None))))
+        })
+    }
+
     /// Lets the health checks of a repaired clone pass. Soon every group must be served and every
     /// server say GOOD, unless one names the command that it waits for.
     pub fn try_recovery(&mut self) {
         let mut world = self.clone();
-        for host in 0..self.setup.nodes {
+        for host in 0..self.setup.servers() {
             world.apply(&Fault::Order { host, group: None, order: Order::Ready });
         }
         let asks_operator = |node: &Daemon| {
@@ -111,7 +135,14 @@ impl World {
         if !world.run_until(self.convergence() + NEWS, is_good) {
             let said: Vec<_> = world
                 .daemons()
-                .map(|node| (node.verdict(), node.alerts(), node.conditions()))
+                .map(|node| {
+                    (
+                        node.verdict(),
+                        node.alerts(),
+                        node.engine().change_obstacle(),
+                        node.conditions(),
+                    )
+                })
                 .collect();
             self.blame(
                 Rule::Recovers,
@@ -122,12 +153,15 @@ impl World {
 
     /// Returns whether the configuration lets every group survive the crash of any server.
     fn has_failover(&self) -> bool {
-        let setup = &self.setup;
-        setup.nodes > 1
-            && setup.nodes + setup.witnesses > 2
-            && setup.apart.is_empty()
-            && (setup.has_fence_agents
-                || self.latest_file().file.groups.iter().all(|group| group.guard != Guard::Fence))
+        let Text { file, loaded } = &**self.latest_file();
+        let witnesses = file.witnesses.len() + usize::from(file.has_quorum_disk);
+        let is_free = |group: &GroupFile| group.apart.is_empty() && group.remote.is_empty();
+        file.servers.len() > 1
+            && file.servers.len() + witnesses > 2
+            && loaded.settings.nodes.iter().all(|node| node.votes == 1)
+            && file.groups.iter().all(is_free)
+            && (self.setup.has_fence_agents
+                || file.groups.iter().all(|it| it.guard != Guard::Fence))
     }
 
     /// Returns one of `groups` that is not served in time after a clone has lost `host`.
@@ -156,7 +190,7 @@ impl World {
     }
 
     pub(super) fn daemons(&self) -> impl Iterator<Item = &Daemon> {
-        (0..self.setup.nodes).filter_map(|number| self.daemon(number))
+        self.latest_file().file.servers.iter().filter_map(|number| self.daemon(*number))
     }
 
     pub(super) fn blame(&mut self, rule: Rule, what: String) {

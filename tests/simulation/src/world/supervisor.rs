@@ -1,5 +1,6 @@
 //! The supervisor of a simulated server. Its [`Cleanup`] and its [`Stops`] are the real ones.
 
+use lifesign_core::group::MAX_GROUPS;
 use lifesign_core::node::LinkId;
 use lifesign_host::process::supervisor::cleanup::{Cleanup, Left, Step};
 use lifesign_host::process::teardown::stops::Stops;
@@ -11,7 +12,7 @@ use super::executor::{Client, Executor, Reply};
 use super::file::member_name;
 use super::host::Hosts;
 use super::network::Audience;
-use super::{NUMBERS, Server, World};
+use super::{Server, World};
 use crate::fault::Helper;
 use crate::seen::{End, Seen};
 
@@ -34,7 +35,7 @@ struct Work {
 
 impl Supervisor {
     pub(super) fn new() -> Self {
-        let groups = vec![Started::default(); NUMBERS];
+        let groups = vec![Started::default(); MAX_GROUPS];
         Self { groups, farewells: Vec::new(), is_dismissed: false, work: None }
     }
 }
@@ -46,7 +47,8 @@ impl World {
             let len = engine.farewell(link, &mut self.buffer);
             self.buffer[..len].to_vec()
         };
-        supervisor.farewells = LinkId::all().take(self.setup.links.into()).map(farewell).collect();
+        let links = if engine.has_network() { self.setup.links } else { 0 };
+        supervisor.farewells = LinkId::all().take(links.into()).map(farewell).collect();
     }
 
     pub(super) fn run_supervisor(&mut self, place: usize) {
@@ -83,7 +85,7 @@ impl World {
                 Step::Stop(groups) => {
                     host.executor.get_or_insert_with(Executor::default);
                     host.stalled[Helper::Executor as usize] = 0;
-                    let stops = Stops::new(groups, &member_name(host.number % 32));
+                    let stops = Stops::new(groups, &member_name(host.name % 32));
                     supervisor.work = Some(Work { cleanup, stops });
                     host.supervisor = Some(supervisor);
                     return host.wake_machine(self.now);

@@ -199,7 +199,7 @@ fn a_service_that_was_moved_by_hand_is_stopped_before_lifesign_starts_it() {
         world.apply(&Fault::Agent { host: 2, group: 0, manner: Manner::Slow(1500 * MS) });
         end(&mut world);
         world.run_for(6000 * MS);
-        safe(&world);
+        assert_eq!(world.verdicts(), [], "{}", world.told());
         assert!(world.is_served(0), "{}", world.told());
     }
 }
@@ -210,7 +210,7 @@ fn a_moved_service_that_does_not_stop_is_named_and_not_started_again() {
     world.apply(&Fault::Agent { host: 2, group: 0, manner: Manner::FailStop });
     say(&mut world, 0, Order::Resume);
     world.run_for(30_000 * MS);
-    safe(&world);
+    assert_eq!(world.verdicts(), [], "{}", world.told());
     let links = Input::Links(LinkId::new(0).into_iter().collect());
     world.command(0, |node, now| node.handle(links, now));
     let advice = world.daemon(0).unwrap().advice(true)[0];
