@@ -110,18 +110,18 @@ pub enum Alert {
     /// A living member does not vote, because it has lost its disk or was declared gone.
     NoVote(NodeId),
     /// Frames of two machines arrive in the name of a member.
-    #[cfg_attr(not(feature = "__internal"), doc(hidden), non_exhaustive)]
+    #[cfg(feature = "__internal")]
     Doubled(NodeId),
     /// A service runs here in maintenance, and another node holds its group.
-    #[cfg_attr(not(feature = "__internal"), doc(hidden), non_exhaustive)]
+    #[cfg(feature = "__internal")]
     RunsTwice(GroupId, usize),
     /// The monitor of a service says that it is degraded.
-    #[cfg_attr(not(feature = "__internal"), doc(hidden), non_exhaustive)]
+    #[cfg(feature = "__internal")]
     ServiceDegraded(GroupId, usize),
     /// Something is wrong with this program of a service that runs on every node.
-    #[cfg_attr(not(feature = "__internal"), doc(hidden), non_exhaustive)]
+    #[cfg(feature = "__internal")]
     Everywhere(crate::config::Fingerprint, crate::everywhere::Trouble),
     /// A group waits for the other node of a fenced pair, which this start has not heard.
-    #[cfg_attr(not(feature = "__internal"), doc(hidden), non_exhaustive)]
+    #[cfg(feature = "__internal")]
     Unmet(GroupId, NodeId),
 }

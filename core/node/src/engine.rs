@@ -56,13 +56,13 @@ pub enum Call {
     /// [`Engine::handle_floor`].
     Floor(FloorInput),
     /// [`Engine::handle_fence_failed`].
-    #[cfg_attr(not(feature = "__internal"), doc(hidden), non_exhaustive)]
+    #[cfg(feature = "__internal")]
     FenceFailed(GroupId, lifesign_core::time::Duration),
     /// [`Engine::handle_storage_fences`].
-    #[cfg_attr(not(feature = "__internal"), doc(hidden), non_exhaustive)]
+    #[cfg(feature = "__internal")]
     StorageFences(bool),
     /// [`Engine::raise_tokens`].
-    #[cfg_attr(not(feature = "__internal"), doc(hidden), non_exhaustive)]
+    #[cfg(feature = "__internal")]
     RaiseTokens(Token),
 }
 
@@ -161,8 +161,11 @@ impl Driven for Unrecorded {
             Call::Floor(input) => engine.handle_floor(input, now),
             Call::Wish(wish) => engine.handle_wish(wish, now),
             Call::Recover(digest) => engine.handle_recovery(digest, now),
+            #[cfg(feature = "__internal")]
             Call::FenceFailed(group, took) => engine.handle_fence_failed(group, took, now),
+            #[cfg(feature = "__internal")]
             Call::StorageFences(are_used) => engine.handle_storage_fences(are_used),
+            #[cfg(feature = "__internal")]
             Call::RaiseTokens(least) => engine.raise_tokens(least, now),
         }
     }

@@ -41,7 +41,7 @@ pub enum Input {
     /// No job will be run any more.
     ExecutorGone,
     /// Nothing would stop the services if the daemon ended now.
-    #[cfg_attr(not(feature = "__internal"), doc(hidden), non_exhaustive)]
+    #[cfg(feature = "__internal")]
     SupervisorGone,
 
     /// What the kernel has made of a lease.
@@ -59,7 +59,7 @@ pub enum Input {
     /// Whether this machine has the interfaces and routes that a group needs.
     Equipped(GroupId, bool),
     /// All that it lacks of those is the carrier of some of the interfaces.
-    #[cfg_attr(not(feature = "__internal"), doc(hidden), non_exhaustive)]
+    #[cfg(feature = "__internal")]
     PartlyEquipped(GroupId),
     /// A route of a group has failed, as the text says. That counts like the failure of a service.
     RouteFailed(GroupId, String),
@@ -125,7 +125,7 @@ pub enum Outcome {
     /// What a fence agent has answered.
     Fence(AgentAnswer),
     /// What `caught_up` has found, if it tells positions.
-    #[cfg_attr(not(feature = "__internal"), doc(hidden), non_exhaustive)]
+    #[cfg(feature = "__internal")]
     Positions {
         /// Whether it has succeeded.
         has_all: bool,
@@ -135,19 +135,20 @@ pub enum Outcome {
         replayed: u64,
     },
     /// A monitor has found its service running, but not as well as it should.
-    #[cfg_attr(not(feature = "__internal"), doc(hidden), non_exhaustive)]
+    #[cfg(feature = "__internal")]
     Degraded,
     /// A monitor has found an error that a restart on this node would not mend.
-    #[cfg_attr(not(feature = "__internal"), doc(hidden), non_exhaustive)]
+    #[cfg(feature = "__internal")]
     HardError,
     /// A start was ended by somebody else's signal, so it has not said what became of its work.
-    #[cfg_attr(not(feature = "__internal"), doc(hidden), non_exhaustive)]
+    #[cfg(feature = "__internal")]
     Killed,
 }
 
 impl Outcome {
     pub(crate) const fn is_good(self) -> bool {
         match self {
+            #[cfg(feature = "__internal")]
             Self::Degraded => true,
             _ => matches!(self, Self::Good),
         }
@@ -156,13 +157,18 @@ impl Outcome {
     /// Returns whether the command has not come to its own end.
     pub(crate) const fn is_interrupted(self) -> bool {
         match self {
+            #[cfg(feature = "__internal")]
             Self::Killed => true,
             _ => matches!(self, Self::Cancelled),
         }
     }
 
     pub(crate) const fn is_hard(self) -> bool {
-        matches!(self, Self::HardError)
+        match self {
+            #[cfg(feature = "__internal")]
+            Self::HardError => true,
+            _ => false,
+        }
     }
 }
 

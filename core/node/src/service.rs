@@ -49,6 +49,7 @@ impl Transition {
 pub(crate) enum Fault {
     Failed(Action),
     Unanswered,
+    #[cfg(feature = "__internal")]
     Degraded,
 }
 
@@ -259,6 +260,7 @@ impl Service {
         }
         if is_good {
             self.handle_good(action, said.brief.clone());
+            #[cfg(feature = "__internal")]
             if outcome == Outcome::Degraded {
                 self.set_fault(Fault::Degraded, said.whole());
             }

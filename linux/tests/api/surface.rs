@@ -48,10 +48,7 @@ fn list(attribute: &Attribute, name: &str) -> String {
 fn is_built(attributes: &[Attribute], module: &[String]) -> bool {
     let is_core = ["lifesign_core", "lifesign_node"].contains(&&*module[0]);
     let is_left_out = |it: String| it.contains("test") || is_core && it.contains("__internal");
-    let is_hidden = |text: String| text.contains("hidden") && is_left_out(text);
-    !attributes.iter().any(|attribute| {
-        is_left_out(list(attribute, "cfg")) || is_hidden(list(attribute, "cfg_attr"))
-    })
+    !attributes.iter().any(|attribute| is_left_out(list(attribute, "cfg")))
 }
 
 const fn is_public(visibility: &Visibility) -> bool {

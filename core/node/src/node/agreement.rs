@@ -3,7 +3,9 @@
 use alloc::string::String;
 
 use lifesign_core::change::{Digest, Version};
-use lifesign_core::engine::{Candidate, ChangeObstacle, NoRoom, RecoveryRefusal, Wish};
+#[cfg(feature = "__internal")]
+use lifesign_core::engine::RecoveryRefusal;
+use lifesign_core::engine::{Candidate, ChangeObstacle, NoRoom, Wish};
 use lifesign_core::group::MAX_GROUPS;
 use lifesign_core::member::Names;
 use lifesign_core::node::{MAX_LINKS, NodeSet};

@@ -17,9 +17,10 @@ use lifesign_os::clock;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
-pub(super) use lifesign_host::node_config::RETRY;
-
 use crate::order::Order;
+
+/// How long something that failed waits until it is tried again.
+pub(super) const RETRY: Duration = Duration::from_millis(500);
 
 /// How soon an executor without room is tried again.
 const BUSY: Duration = Duration::from_millis(1);

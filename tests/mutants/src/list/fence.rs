@@ -201,13 +201,4 @@ pub(super) const MUTANTS: &[Mutant] = &[
             replace: "if !self.has_group_of_other_side() || true {",
         }],
     ),
-    caught(
-        "pair-starts-under-old-claim",
-        "A node of a pair claims again if the other holds the group under a larger token.",
-        &[Change {
-            file: "core/node/src/node.rs",
-            find: "own.token <= want.token",
-            replace: "own.token <= want.token && false",
-        }],
-    ),
 ];

@@ -2,49 +2,32 @@
 
 use std::collections::BTreeSet;
 
+use lifesign_core::group::Guard;
+
 use super::{Oracle, Rule};
 use crate::world::Micros;
 
-/// A program on a server.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Instance {
-    pub(super) host: u8,
-    pub(super) group: u8,
-    pub(super) program: u8,
-}
-
-/// The programs that run.
+/// The services that run, by group and server.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Running(BTreeSet<Instance>);
+pub(super) struct Running(BTreeSet<(u8, u8)>);
 
 impl Running {
     pub(super) fn has(&self, host: u8, group: u8) -> bool {
-        self.0.iter().any(|instance| (instance.host, instance.group) == (host, group))
+        self.0.contains(&(group, host))
     }
 }
 
 impl Oracle {
-    pub(super) fn judge_service(
-        &mut self,
-        instance: Instance,
-        runs: bool,
-        is_guarded: bool,
-        at: Micros,
-    ) {
-        let Instance { host, group, program } = instance;
-        self.running.0.remove(&instance);
+    pub(super) fn judge_service(&mut self, host: u8, group: u8, runs: bool, at: Micros) {
+        self.running.0.remove(&(group, host));
         self.places.unfreeze(host, group);
-        if !runs || (!is_guarded && !self.terms.is_edited) {
+        if !runs || self.terms.guard == Guard::Address {
             return;
         }
-        let other = self.running.0.iter().find(|other| other.program % 16 == program % 16);
-        if let Some(other) = other.filter(|_| is_guarded) {
-            let what = format!(
-                "p{program} starts on {host} while p{} runs on {}",
-                other.program, other.host
-            );
+        if let Some((_, other)) = self.running.0.iter().find(|(of, _)| *of == group) {
+            let what = format!("the service of group {group} runs on {host} and on {other}");
             self.blame(Rule::RunsOnce, at, (Some(host), Some(group)), what);
         }
-        self.running.0.insert(instance);
+        self.running.0.insert((group, host));
     }
 }

@@ -18,7 +18,6 @@ use nix::sys::wait::{Id, WaitPidFlag, WaitStatus, waitid, waitpid};
 use nix::unistd::Pid;
 
 use super::super::output::plain;
-use super::ending::{Ending, Step};
 use super::message::{Command, Outcome};
 use super::secret::{self, Told, Veil};
 use super::{INPUT_LEN_MAX, OUTPUT_LEN_MAX, PATH};
@@ -39,7 +38,8 @@ pub(super) struct Running {
     tail_len_max: usize,
     veil: Veil,
     ends_all: bool,
-    ending: Ending,
+    grace: Duration,
+    stage: Stage,
     lifeline: Option<Lifeline>,
 }
 
@@ -95,6 +95,17 @@ fn input(bytes: &[u8]) -> io::Result<OwnedFd> {
     Ok(reader.into())
 }
 
+/// How far the ending of a command has come.
+#[derive(Clone, Debug, PartialEq, Eq)]
+enum Stage {
+    /// It may run until then.
+    Free { until: Instant },
+    /// Its process group was sent SIGTERM, and gets SIGKILL then.
+    Asked { until: Instant, verdict: Outcome },
+    /// Its process group was sent SIGKILL; it is given up then.
+    Killed { until: Instant, verdict: Outcome },
+}
+
 impl Running {
     /// Starts a command in a process group of its own. Its time counts from `since`.
     ///
@@ -137,7 +148,8 @@ impl Running {
             tail_len_max: tail_len_max.min(OUTPUT_LEN_MAX),
             veil: told.veil,
             ends_all: command.stays || command.ends_all,
-            ending: Ending::new(command.deadline(since), grace),
+            grace,
+            stage: Stage::Free { until: command.deadline(since) },
             lifeline: None,
         })
     }
@@ -149,8 +161,8 @@ impl Running {
 
     /// Asks the command's process group to end, unless that has been done already.
     pub(super) fn cancel(&mut self, now: Instant) {
-        if self.ending.cancel(now).is_some() {
-            self.ask();
+        if matches!(self.stage, Stage::Free { .. }) {
+            self.ask(Outcome::Cancelled, now);
         }
     }
 
@@ -160,12 +172,19 @@ impl Running {
         if has_exited(self.child.process) {
             return Some(self.reap());
         }
-        match self.ending.poll(now)? {
-            Step::Ask => self.ask(),
-            Step::Kill => self.signal(Signal::SIGKILL),
-            Step::GiveUp => return Some(Ok(Outcome::Unkillable)),
+        match self.stage.clone() {
+            Stage::Free { until } if now.has_reached(until) => {
+                self.ask(Outcome::TimedOut, now);
+                None
+            }
+            Stage::Asked { until, verdict } if now.has_reached(until) => {
+                self.signal(Signal::SIGKILL);
+                self.stage = Stage::Killed { until: now + PATIENCE, verdict };
+                None
+            }
+            Stage::Killed { until, .. } if now.has_reached(until) => Some(Ok(Outcome::Unkillable)),
+            Stage::Free { .. } | Stage::Asked { .. } | Stage::Killed { .. } => None,
         }
-        None
     }
 
     /// Returns the end of what the command has written, and forgets it.
@@ -178,8 +197,12 @@ impl Running {
     }
 
     /// Returns when [`step`](Self::step) next has work, if neither output nor exit comes first.
-    pub(super) const fn poll_timeout(&self) -> Instant {
-        self.ending.poll_timeout()
+    pub(super) fn poll_timeout(&self) -> Instant {
+        match self.stage {
+            Stage::Free { until } | Stage::Asked { until, .. } | Stage::Killed { until, .. } => {
+                until
+            }
+        }
     }
 
     /// Returns the descriptors whose readability [`step`](Self::step) wants to hear of.
@@ -194,10 +217,11 @@ impl Running {
         Remains { unreaped, output: self.is_output_open.then_some(self.output) }
     }
 
-    fn ask(&self) {
+    fn ask(&mut self, verdict: Outcome, now: Instant) {
         self.signal(Signal::SIGTERM);
         // A process that was stopped does not see the signal before it goes on.
         self.signal(Signal::SIGCONT);
+        self.stage = Stage::Asked { until: now + self.grace, verdict };
     }
 
     /// Signals the group. Its number stays ours until the first process of it is reaped.
@@ -228,7 +252,7 @@ impl Running {
     }
 
     fn reap(&mut self) -> io::Result<Outcome> {
-        if self.ends_all || self.ending.verdict().is_some() {
+        if self.ends_all || !matches!(self.stage, Stage::Free { .. }) {
             // What is left of the group goes with its first process, while the number is ours.
             self.signal(Signal::SIGKILL);
         }
@@ -237,7 +261,7 @@ impl Running {
         if let Some(error) = self.child.refusal() {
             return Err(error);
         }
-        if let Some(verdict) = self.ending.verdict() {
+        if let Stage::Asked { verdict, .. } | Stage::Killed { verdict, .. } = &self.stage {
             return Ok(verdict.clone());
         }
         Ok(match status {
@@ -295,6 +319,8 @@ pub(crate) fn has_exited(child: Pid) -> bool {
     !matches!(waitid(Id::Pid(child), flags), Ok(WaitStatus::StillAlive))
 }
 
+/// How long a killed process may take to disappear before it is reported as unkillable.
+const PATIENCE: Duration = Duration::from_millis(5000);
 /// The most reads of a command's output at one wake-up.
 const READS_MAX: usize = 64;
 

@@ -1,0 +1,162 @@
+//! Two nodes with fence agents and no witness, each of which is a quorum.
+
+use lifesign_cluster_tests::files::FENCED_PAIR;
+use lifesign_core::group::Token;
+use lifesign_tests::random::Random;
+
+use super::*;
+
+const ADDRESSES_SWAPPED: usize = FENCED_PAIR + 1;
+const SERVICES_SWAPPED: usize = FENCED_PAIR + 2;
+const ONE_GROUP: usize = FENCED_PAIR + 3;
+/// Longer than a promise, and too short for a node to count as lost, in milliseconds.
+const PAUSE: u64 = 50;
+
+fn pair() -> World {
+    let mut world = running(FENCED_PAIR, Guard::Fence);
+    world.has_forks = true;
+    world
+}
+
+/// Starts a node while the other is off, and has the operator confirm that.
+fn start_alone(world: &mut World, server: usize) {
+    (0..2).for_each(|host| world.restart(host, FOR_EVER));
+    world.hosts[server].repair(world.now);
+    live(world, 40, "it starts alone");
+    assert!(world.confirm_fenced(server, 1 - server), "{}", world.told());
+    live(world, 20, "it serves alone");
+    assert_eq!(world.running(0), [server], "{}", world.told());
+}
+
+#[test]
+fn a_pause_of_the_network_while_both_start_gives_one_holder() {
+    for moment in 0..40 {
+        let mut world = pair();
+        (0..2).for_each(|server| world.restart(server, 2));
+        live(&mut world, moment, "both start");
+        world.cut_between(0, 1);
+        live(&mut world, PAUSE, "the network pauses");
+        world.part(0);
+        serves(&mut world, 300, 0);
+    }
+}
+
+#[test]
+fn a_change_in_a_split_waits_for_the_fence() {
+    let mut world = pair();
+    (0..2).for_each(|server| world.hosts[server].cannot_fence = true);
+    world.cut_between(0, 1);
+    live(&mut world, 300, "no fence works");
+    world.hosts[0].apply(ADDRESSES_SWAPPED);
+    world.hosts[0].reload(ADDRESSES_SWAPPED);
+    serves(&mut world, 600, 0);
+    world.hosts[0].cannot_fence = false;
+    serves(&mut world, 6000, 1);
+}
+
+#[test]
+fn a_pause_of_the_network_at_any_moment_of_a_change_gives_one_holder() {
+    for (moment, file) in (0..15).flat_map(|it| [(it, ADDRESSES_SWAPPED), (it, SERVICES_SWAPPED)]) {
+        let mut world = pair();
+        // The other node only consents, and begins no change of its own.
+        assert!(world.hosts[0].apply(file));
+        live(&mut world, moment, "the change begins");
+        world.cut_between(0, 1);
+        live(&mut world, PAUSE, "the network pauses");
+        world.part(0);
+        live(&mut world, 500, "the network is back");
+        assert!(world.is_at_rest(), "{}", world.told());
+    }
+}
+
+#[test]
+fn a_change_waits_until_the_other_node_has_saved_it() {
+    let mut world = pair();
+    world.hosts[1].latency = 300;
+    reload_all(&mut world, ADDRESSES_SWAPPED);
+    live(&mut world, 200, "its disk is slow");
+    assert_eq!(world.latest.epoch, 0, "{}", world.told());
+    world.hosts[1].latency = 1;
+    serves(&mut world, 2000, 1);
+}
+
+#[test]
+fn nodes_that_have_each_changed_the_settings_alone_agree_again() {
+    let files = [ADDRESSES_SWAPPED, SERVICES_SWAPPED, ONE_GROUP];
+    for (one, other) in [(0, 1), (1, 0), (1, 2), (2, 1)] {
+        let mut world = pair();
+        for (server, file) in [(0, files[one]), (1, files[other])] {
+            start_alone(&mut world, server);
+            assert!(world.hosts[server].apply(file));
+            serves(&mut world, 300, 1);
+        }
+        world.hosts[1].stop = 40;
+        world.hosts[0].repair(world.now);
+        live(&mut world, 1000, "they meet");
+        assert!(world.is_at_rest(), "{}", world.told());
+    }
+}
+
+#[test]
+fn tokens_grow_while_the_nodes_take_turns_without_meeting() {
+    let (mut world, mut last) = (pair(), Token(0));
+    for server in [0, 0, 0, 1, 0, 1, 1, 0] {
+        start_alone(&mut world, server);
+        let engine = world.hosts[server].node().unwrap().engine();
+        let token = engine.group(GroupId::at(0).unwrap()).unwrap().role().token().unwrap();
+        assert!(token > std::mem::replace(&mut last, token), "{}", world.told());
+    }
+}
+
+/// Plays accidents, changes and an operator who confirms only what is true.
+fn play(seed: u64) -> Result<u32, String> {
+    let (mut world, mut random) = (pair(), Random::new(seed));
+    for _ in 0..50 {
+        let (server, span) = (random.pick(&[0, 1]), random.below(300));
+        let file = FENCED_PAIR + random.pick(&[0, 1, 2, 3]);
+        match random.below(16) {
+            0 => world.restart(server, span),
+            1 => (0..2).for_each(|host| world.restart(host, random.below(10))),
+            2 => world.hosts[server].leave_until(world.now + span),
+            3 | 4 => world.cut_between(0, 1),
+            5 => world.mute(server),
+            6 => world.hosts[server].pause(world.now + span),
+            7 => world.hosts[server].cannot_fence = random.chance(30),
+            8 => _ = world.hosts[server].order(|node, id, now| node.order_takeover(Some(id), now)),
+            9 => _ = world.hosts[server].apply(file),
+            10 => reload_all(&mut world, file),
+            11 => world.hosts[server].stop = random.below(30),
+            _ => world.part(0),
+        }
+        let longest = random.pick(&[10, 60, 200]);
+        for _ in 0..random.below(longest) {
+            world.pass(1)?;
+            if world.hosts[1 - server].node().is_none() && random.chance(10) {
+                world.confirm_fenced(server, 1 - server);
+            }
+        }
+    }
+    Ok(world.latest.epoch)
+}
+
+fn play_seeds(seeds: std::ops::Range<u64>) {
+    let epochs =
+        seeds.clone().map(|seed| play(seed).unwrap_or_else(|wrong| panic!("{seed}: {wrong}")));
+    assert!(epochs.filter(|epoch| *epoch > 0).count() * 2 > seeds.count());
+}
+
+#[test]
+fn nothing_runs_twice_among_changes_and_accidents() {
+    play_seeds(0..60);
+}
+
+/// In this seed, the losing side of a fork is slow to stop a service that has changed groups.
+#[test]
+fn a_node_changes_sides_only_when_its_services_have_stopped() {
+    play_seeds(365..366);
+}
+
+#[test]
+fn many_more_accidents() {
+    play_seeds(100..1600);
+}
