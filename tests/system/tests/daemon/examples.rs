@@ -74,6 +74,7 @@ fn haproxy_serves_where_it_works() {
         for address in ["10.77.0.31/24", "10.77.0.32/24"] {
             trial.run_on(WITNESS, &format!("ip address add {address} dev eth0"));
         }
+        await_answer(trial, "http://10.77.0.31:8080/", "10.77.0.50");
         let proxies = ["alpha", "beta"].map(|node| {
             start(
                 trial,
