@@ -44,12 +44,10 @@ use alloc::vec::Vec;
 use lifesign_core::engine::Wish;
 use lifesign_core::floor::GroupName;
 use lifesign_core::frame;
-use lifesign_core::frame::Want;
-use lifesign_core::group::{GroupId, GroupSet, Guard, Role};
+use lifesign_core::group::{GroupId, GroupSet, Guard};
 use lifesign_core::member::{AcceptedFrame, Rejected};
 use lifesign_core::node::{LinkId, NodeId, NodeSet};
 use lifesign_core::peer::Accepted;
-use lifesign_core::quorum::Module;
 use lifesign_core::quorum_disk::QuorumDisk;
 use lifesign_core::time::Instant;
 
@@ -497,23 +495,6 @@ impl<E: Driven> Node<E> {
         let served = all().filter(|it| serves(it.1)).map(|it| it.0).collect();
         let all = all().map(|it| it.0).collect();
         self.fencing.pair.look(&self.engine, served, all, self.interfaces.is_cut_off());
-    }
-
-    /// Each node of a pair is a quorum, so no voter refuses a claim that is older than the other's
-    /// start of the group. It is made again, above that token.
-    fn renew_outbid_claims(&mut self) {
-        let (config, peers) = (self.engine.config(), &self.engine.member().peers);
-        if !config.quorum.modules().contains(&Module::TwoNodes) {
-            return;
-        }
-        let outbids = |want: &&Want| {
-            let role = self.engine.group(want.group).map(|state| state.role());
-            want.phase.is_held()
-                && matches!(role, Some(Role::Claiming(own)) if own.token <= want.token)
-        };
-        let wants = peers.sessions().flat_map(|(_, session)| &session.body.wants);
-        let largest = wants.filter(outbids).map(|want| want.token).max();
-        largest.into_iter().for_each(|token| self.call(Call::RaiseTokens(token)));
     }
 
     fn tell_fenced(&mut self, fenced: Option<crate::fencing::Start>) {

@@ -163,6 +163,9 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
         if let Some((holder, Phase::Holding)) = self.holder(group).filter(|_| !asked) {
             return self.withdraw(group, Reason::HeldBy(holder));
         }
+        if self.is_outbid_in_pair(group, token) {
+            return self.withdraw(group, Reason::Unanswered);
+        }
         if self.is_stale(group) {
             return self.withdraw(group, Reason::Stale);
         }

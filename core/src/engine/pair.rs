@@ -13,7 +13,7 @@
 //!   not use up more of them than the time that it takes is worth.
 
 use super::Engine;
-use crate::group::{GroupId, Guard};
+use crate::group::{GroupId, Guard, Token};
 use crate::node::NodeSet;
 use crate::quorum::Module;
 
@@ -33,6 +33,14 @@ impl<const MEMBERS: usize, const ECHOES: usize, const GROUPS: usize, const LINKS
     /// Returns whether a node that has just started is asked for its consent to a claim of `group`.
     pub(super) fn asks_starting_peer(&self, group: GroupId) -> bool {
         self.is_fenced_pair() && self.is_guarded_by_fence(group)
+    }
+
+    /// Returns whether the other node has `group` up under `token` or a larger one. No voter would
+    /// refuse a claim under `token` once that node has left or is fenced.
+    pub(super) fn is_outbid_in_pair(&self, group: GroupId, token: Token) -> bool {
+        let sessions = self.member.peers.sessions();
+        let mut wants = sessions.filter_map(|(_, session)| session.body.want(group));
+        self.is_fenced_pair() && wants.any(|want| want.phase.is_held() && want.token >= token)
     }
 
     /// Returns the nodes that have to accept a change, whatever quorums have.

@@ -369,7 +369,6 @@ impl<E: Driven> Node<E> {
         self.withdraw_unfenced_claims();
         self.tend_unfencing();
         self.look_at_pair();
-        self.renew_outbid_claims();
         self.fencing.is_held_up = self.unfencing.is_running();
         self.fencing.handle_timeout((&self.engine, &self.config), &mut self.out, self.now);
     }

@@ -28,6 +28,12 @@ fn start_alone(world: &mut World, server: usize) {
     assert_eq!(world.running(0), [server], "{}", world.told());
 }
 
+/// Returns the token under which a node claims or holds the first group.
+fn token(world: &World, server: usize) -> Token {
+    let engine = world.hosts[server].node().unwrap().engine();
+    engine.group(GroupId::at(0).unwrap()).unwrap().role().token().unwrap()
+}
+
 #[test]
 fn a_pause_of_the_network_while_both_start_gives_one_holder() {
     for moment in 0..40 {
@@ -102,10 +108,27 @@ fn tokens_grow_while_the_nodes_take_turns_without_meeting() {
     let (mut world, mut last) = (pair(), Token(0));
     for server in [0, 0, 0, 1, 0, 1, 1, 0] {
         start_alone(&mut world, server);
-        let engine = world.hosts[server].node().unwrap().engine();
-        let token = engine.group(GroupId::at(0).unwrap()).unwrap().role().token().unwrap();
+        let token = token(&world, server);
         assert!(token > std::mem::replace(&mut last, token), "{}", world.told());
     }
+}
+
+#[test]
+fn a_claim_from_a_split_gets_a_token_above_that_of_a_holder_that_leaves() {
+    let mut world = pair();
+    start_alone(&mut world, 0);
+    world.cut_between(0, 1);
+    world.hosts[1].repair(world.now);
+    live(&mut world, 100, "the other node starts into a split");
+    let held = token(&world, 0);
+    assert!(token(&world, 1) < held, "{}", world.told());
+    world.hosts[0].stop = 100;
+    world.hosts[0].leave_until(FOR_EVER);
+    live(&mut world, 5, "the holder begins to stop");
+    world.part(0);
+    live(&mut world, 400, "they meet, and the holder leaves");
+    assert_eq!(world.running(0), [1], "{}", world.told());
+    assert!(token(&world, 1) > held, "{}", world.told());
 }
 
 /// Plays accidents, changes and an operator who confirms only what is true.
