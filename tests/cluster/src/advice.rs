@@ -118,7 +118,8 @@ impl Site {
             Remedy::Restart => hosts.iter().for_each(|host| self.restart_alone(*host)),
             Remedy::OpenFirewall if self.open_firewall(server, hosts) => {}
             Remedy::OpenFirewall if self.is_copied(server) => self.restart_alone(server),
-            Remedy::Reach => return hosts.iter().any(|host| self.reach(server, *host)),
+            Remedy::Reach if hosts.iter().any(|host| self.reach(server, *host)) => {}
+            Remedy::Reach if self.is_copied(server) => self.restart_alone(server),
             Remedy::FetchFile => {
                 let file = self.world.hosts.iter().find_map(crate::Member::active_file);
                 let Some(file) = file.filter(|file| *file != own) else { return false };

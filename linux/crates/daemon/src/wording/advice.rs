@@ -7,6 +7,10 @@ use lifesign_host::config::Config;
 use lifesign_node::advice::{Advice, Remedy};
 use lifesign_os::text::list;
 
+/// Other members answer a node no more once a copy has displaced it.
+const AFTER_A_COPY: &str =
+    "if a copy of this machine has run, switch that off and restart lifesign here";
+
 /// Returns the advice of a node whose configuration is in `file`.
 pub(crate) fn report(advice: Advice, settings: &Config, file: &Path) -> AdviceReport {
     let members: Vec<String> = advice.members.iter().map(|it| settings.name_of(it)).collect();
@@ -36,14 +40,14 @@ pub(crate) fn report(advice: Advice, settings: &Config, file: &Path) -> AdviceRe
             "a copy of {names} runs or has run: switch it off; if {names} is still lost after \
              that, restart lifesign there"
         ),
-        Remedy::OpenFirewall => format!(
-            "heartbeats of {names} arrive, but answer none of this node: {path}; if a copy of this \
-             machine has run, switch that off and restart lifesign here"
-        ),
+        Remedy::OpenFirewall => {
+            format!(
+                "heartbeats of {names} arrive, but answer none of this node: {path}; {AFTER_A_COPY}"
+            )
+        }
         Remedy::Reach => format!(
             "start lifesign on {names}, or on a replacement; if it runs, {path}, and that all \
-             files have the right addresses and keys; if a copy of this machine has run, switch \
-             that off and restart lifesign here"
+             files have the right addresses and keys; {AFTER_A_COPY}"
         ),
         Remedy::FetchFile => format!(
             "if this node does not get the active configuration within some seconds, copy the \
