@@ -501,16 +501,18 @@ fn a_change_needs_both_servers_and_a_lost_one_is_replaced_by_recovery() {
 
 #[test]
 fn a_server_from_a_backup_gets_no_vote_by_settings_that_have_ended() {
-    let world = &mut pair();
-    let backup = world.hosts[1].disk.clone();
-    reload_all(world, ALL_MOVES);
-    live(world, 400);
-    world.part(0b01);
-    world.hosts[1].restore(backup, 0);
-    expect(world, [Some(0); 2]);
-    assert_eq!(fault(world, 1), Some(Fault::OtherSettings(world.latest)));
-    world.restart(0, FOR_EVER);
-    expect(world, [None; 2]);
+    for restored in 0..2 {
+        let (world, other) = (&mut pair(), 1 - restored);
+        let backup = world.hosts[restored].disk.clone();
+        reload_all(world, ALL_MOVES);
+        live(world, 400);
+        world.part(0b01);
+        world.hosts[restored].restore(backup, 0);
+        expect(world, [Some(other); 2]);
+        assert_eq!(fault(world, restored), Some(Fault::OtherSettings(world.latest)));
+        world.restart(other, FOR_EVER);
+        expect(world, [None; 2]);
+    }
 }
 
 #[test]

@@ -201,4 +201,22 @@ pub(super) const MUTANTS: &[Mutant] = &[
             replace: "if !self.has_group_of_other_side() || true {",
         }],
     ),
+    caught(
+        "pair-starts-under-old-claim",
+        "A node of a pair claims again if the other holds the group under a larger token.",
+        &[Change {
+            file: "core/src/engine/candidate.rs",
+            find: "if self.is_outbid_in_pair(group, token) {",
+            replace: "if self.is_outbid_in_pair(group, token) && false {",
+        }],
+    ),
+    caught(
+        "pair-changes-before-it-has-saved",
+        "A node of a pair ends a change only once it has saved it too.",
+        &[Change {
+            file: "core/src/engine/pair.rs",
+            find: ".alive().with(self.config.me)",
+            replace: ".alive()",
+        }],
+    ),
 ];

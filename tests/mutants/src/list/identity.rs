@@ -337,4 +337,13 @@ pub(super) const MUTANTS: &[Mutant] = &[
             replace: "if have_stayed || true {",
         }],
     ),
+    caught(
+        "monitor-demands-tls",
+        "A standby asks the primary from which it streams also after that has switched TLS off.",
+        &[Change {
+            file: "linux/crates/agents/src/database/postgres/session.rs",
+            find: "source.replace(\"channel_binding=require\", \"\")",
+            replace: "source.clone()",
+        }],
+    ),
 ];

@@ -390,4 +390,13 @@ pub(super) const MUTANTS: &[Mutant] = &[
             replace: "Instant::from_micros(read_us(Monotonic)",
         }],
     ),
+    caught(
+        "route-trusts-a-slewed-clock",
+        "The supervisor withdraws a route in time on a slewed clock.",
+        &[Change {
+            file: "linux/crates/host/src/process/supervisor/overdue.rs",
+            find: "map_or(IDLE, clock::despite_slew)",
+            replace: "unwrap_or(IDLE)",
+        }],
+    ),
 ];

@@ -119,4 +119,31 @@ pub(super) const MUTANTS: &[Mutant] = &[
             replace: "Ok(()) => {}",
         }],
     ),
+    caught(
+        "status-has-no-room",
+        "The status of the largest cluster fits into an answer.",
+        &[Change {
+            file: "linux/crates/control/src/protocol.rs",
+            find: "line.len() < LONGEST_RESPONSE",
+            replace: "line.len() < 1 << 20",
+        }],
+    ),
+    caught(
+        "unsaved-files-share-an-alert-twice",
+        "Two files that cannot be saved raise their alert once.",
+        &[Change {
+            file: "core/node/src/node/saving.rs",
+            find: "!raised.contains(&alert)",
+            replace: "!raised.contains(&alert) || true",
+        }],
+    ),
+    caught(
+        "all-reports-are-repeated",
+        "The unchanged reports of many groups are repeated in turn.",
+        &[Change {
+            file: "linux/crates/daemon/src/overview.rs",
+            find: "at % rounds == self.round ||",
+            replace: "true ||",
+        }],
+    ),
 ];

@@ -311,4 +311,13 @@ pub(super) const MUTANTS: &[Mutant] = &[
             replace: "drop(expect_empty(&mut device))",
         }],
     ),
+    caught(
+        "voteless-server-comes-first",
+        "A server that gets no vote from the disk does not keep the other from a ticket.",
+        &[Change {
+            file: "core/src/quorum_disk/pulse.rs",
+            find: ".filter(|_| has_vote)",
+            replace: ".filter(|_| has_vote || true)",
+        }],
+    ),
 ];

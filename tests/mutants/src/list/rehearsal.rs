@@ -273,4 +273,22 @@ pub(super) const MUTANTS: &[Mutant] = &[
             replace: "|due| now > due",
         }],
     ),
+    caught(
+        "each-of-many-findings-is-told",
+        "A changing number of many findings is told once a second.",
+        &[Change {
+            file: "core/node/src/node/rehearsing.rs",
+            find: "if is_due || !can_wait {",
+            replace: "if is_due || !can_wait || true {",
+        }],
+    ),
+    caught(
+        "each-routine-test-is-reviewed",
+        "A run of tests that bring no news gets one review.",
+        &[Change {
+            file: "core/node/src/node/rehearsing.rs",
+            find: "is_routine && counts &&",
+            replace: "false && is_routine && counts &&",
+        }],
+    ),
 ];

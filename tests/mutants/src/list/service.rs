@@ -230,4 +230,13 @@ pub(super) const MUTANTS: &[Mutant] = &[
             replace: "id, !is_needed || true,",
         }],
     ),
+    caught(
+        "timeout-trusts-a-slewed-clock",
+        "A command is ended in time on a slewed clock.",
+        &[Change {
+            file: "linux/crates/host/src/process/executor/server.rs",
+            find: "clock::despite_slew(span)",
+            replace: "span",
+        }],
+    ),
 ];

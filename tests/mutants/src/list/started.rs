@@ -435,4 +435,31 @@ pub(super) const MUTANTS: &[Mutant] = &[
             replace: "|| is_restarting && false)",
         }],
     ),
+    caught(
+        "wait-for-the-record-is-free",
+        "The wait for the record counts towards the timeout of the start.",
+        &[Change {
+            file: "linux/crates/daemon/src/groups/record.rs",
+            find: "command.elapsed + now.since(self.since)",
+            replace: "command.elapsed + now.since(now)",
+        }],
+    ),
+    caught(
+        "slow-record-fails-a-start",
+        "A start waits for the record for as long as its timeout allows.",
+        &[Change {
+            file: "linux/crates/daemon/src/groups/record.rs",
+            find: "Some(now.since(held.since)) < limit",
+            replace: "now.since(held.since) < RETRY && limit.is_some()",
+        }],
+    ),
+    caught(
+        "leaving-node-reads-no-file",
+        "A node that cannot leave because a stop fails still reads its file.",
+        &[Change {
+            file: "core/node/src/node/agreement.rs",
+            find: "!self.groups.iter().any(|group| group.is_stuck());",
+            replace: "true;",
+        }],
+    ),
 ];

@@ -138,4 +138,22 @@ pub(super) const MUTANTS: &[Mutant] = &[
             replace: "self.to_string()",
         }],
     ),
+    caught(
+        "cifs-login-is-no-secret",
+        "The password in a login of CIFS is a secret.",
+        &[Change {
+            file: "linux/crates/host/src/config/redact/looks.rs",
+            find: "runs(&[\"cifs\", \"smb\"])",
+            replace: "runs(&[])",
+        }],
+    ),
+    caught(
+        "kg-key-is-no-secret",
+        "The Kg key of IPMI is a secret.",
+        &[Change {
+            file: "linux/crates/host/src/config/redact/looks.rs",
+            find: "\"hexadecimal_kg\",",
+            replace: "\"pass\",",
+        }],
+    ),
 ];

@@ -1,12 +1,15 @@
 //! Mishaps that no event tells of, and tests that fail, lag and go silent.
 
+use lifesign_core::frame::MAX_FRAME_LEN;
 use lifesign_core::group::{Failback, Guard};
 use lifesign_core::node::NodeId;
 use lifesign_core::time::Duration;
-use lifesign_node::effect::Note;
+use lifesign_node::Wake;
+use lifesign_node::effect::{Effect, Note};
 use lifesign_node::input::Input;
 use lifesign_node::outlook::Outlook;
-use lifesign_node::rehearsal::condition::{Cause, State};
+use lifesign_node::rehearsal::condition::{Cause, Condition, Kind, State};
+use lifesign_node::rehearsal::schedule::{self, Outcome, Test};
 use lifesign_node::verdict::Verdict;
 use lifesign_tests::fault::{Fault, Keys, Manner, Order};
 use lifesign_tests::random::Random;
@@ -191,6 +194,60 @@ fn frames_carry_the_level_where_notes_do_not_arrive() {
         world.run_for(SHOWN * MS);
         expect_all(&world, is_degraded);
     }
+}
+
+#[test]
+fn a_changing_number_of_many_findings_is_told_once_a_second() {
+    let mut world = after(pair(), &[]);
+    let finding = Condition::new(Kind::Alert, None).with(State::Unknown, Cause::Untested);
+    let mut pages = Vec::new();
+    for count in (200..=400).rev() {
+        let findings = vec![finding.clone(); count];
+        world.command(1, |node, now| node.set_host_conditions(findings, now));
+        world.run_for(5 * MS);
+        pages.push(world.last_page(1).unwrap());
+    }
+    pages.dedup();
+    assert!(pages.len() <= 3, "{} notes", pages.len());
+    world.run_for(1100 * MS);
+    let all = world.daemon(0).unwrap().conditions().conditions;
+    let told = all.iter().map(|(condition, _)| match condition.cause {
+        Cause::Omitted(count) => count,
+        _ => (*condition == finding).into(),
+    });
+    assert_eq!(told.sum::<u16>(), 200);
+}
+
+#[test]
+fn a_run_of_tests_that_pass_is_told_at_its_end() {
+    let mut world = after(pair(), &[]);
+    let (mut ended, mut notes) = (0, 0);
+    world.command(1, |node, mut now| {
+        let (condition, period) =
+            (Condition::new(Kind::Program, None), Duration::from_millis(60_000));
+        let test =
+            |id: u64| Test { id: id.into(), condition: condition.clone(), timeout: period, period };
+        node.set_tests((100..150).map(test).collect(), now);
+        let end = now + Duration::from_millis(1100);
+        while now < end {
+            let mut running = None;
+            node.wake(Wake::Host, now);
+            loop {
+                match node.poll(now, &mut [0; MAX_FRAME_LEN]) {
+                    Effect::Test(schedule::Order::Begin(id)) => running = Some(id),
+                    Effect::Note(Note::Evidence(_)) => notes += 1,
+                    Effect::Sleep(_) => break,
+                    _ => {}
+                }
+            }
+            now = now + Duration::from_millis(1);
+            if let Some(id) = running {
+                node.handle_tested(id, Some(Outcome::Holds), now);
+                ended += 1;
+            }
+        }
+    });
+    assert!(ended == 50 && notes < 10, "{notes} notes for {ended} tests");
 }
 
 #[test]

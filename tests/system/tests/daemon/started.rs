@@ -88,6 +88,12 @@ fn reload_both(trial: &Trial) {
     ["alpha", "beta"].into_iter().for_each(|name| trial.reload(name));
 }
 
+fn begin_takeover(trial: &Trial) -> Child {
+    let mut takeover = Command::new(PROGRAM);
+    takeover.args(["takeover", "www", "--control"]).arg(trial.cluster().control("beta"));
+    takeover.spawn().unwrap()
+}
+
 fn expect_refusal(trial: &mut Trial) {
     trial.start("alpha");
     trial.await_that("it refuses to start", |trial| !trial.cluster().is_running("alpha"));
@@ -155,6 +161,40 @@ fn a_guarded_service_that_cannot_be_recorded_is_not_started() {
         trial.await_that("it has tried", |it| it.has_alert("beta", AlertKind::GroupFailed, "www"));
         trial.await_holder("alpha");
         assert!(trial.alert_says("beta", AlertKind::ServiceFailed, "beta.control.started"));
+    });
+}
+
+/// An agent that keeps in `limit.NODE` how many milliseconds its start may take.
+const TIMED_AGENT: &str = r#"#!/bin/sh
+cd DIRECTORY
+case $1 in
+start) echo $OCF_RESKEY_CRM_meta_timeout >limit; mv limit limit.$LIFESIGN_NODE ;;
+stop) rm -f limit.$LIFESIGN_NODE ;;
+monitor) [ -e limit.$LIFESIGN_NODE ] || exit 7 ;;
+esac
+"#;
+
+#[test]
+fn the_wait_for_a_slow_record_counts_towards_the_timeout_of_the_start() {
+    let service = "[[group.service]]\nname = 'db'\nagent = 'ocf:own:db'\n\
+                   start_timeout = '60s'\nstop_timeout = '3s'\n";
+    let setup = Setup::pair().with_guard("stop").with_longest_promise("10s");
+    with(setup.with_services(service), |trial| {
+        fs::create_dir_all(path(trial, "resource.d/own")).unwrap();
+        trial.write_script("resource.d/own/db", TIMED_AGENT);
+        let root = path(trial, "");
+        trial.cluster_mut().set_environment("OCF_ROOT", &root);
+        trial.cluster_mut().set_environment("HA_RSCTMP", &root);
+        trial.begin();
+        trial.signal_executor("beta", Signal::SIGSTOP);
+        let mut takeover = begin_takeover(trial);
+        trial.await_that("it has stopped", |trial| !exists(trial, "limit.alpha"));
+        std::thread::sleep(std::time::Duration::from_secs(5));
+        trial.signal_executor("beta", Signal::SIGCONT);
+        assert!(takeover.wait().unwrap().success());
+        let limit = fs::read_to_string(path(trial, "limit.beta")).unwrap();
+        assert!(limit.trim().parse::<u32>().unwrap() < 59_000, "{limit}");
+        assert!(!trial.has_alert("beta", AlertKind::GroupFailed, "www"));
     });
 }
 
@@ -266,9 +306,7 @@ fn the_supervisor_stops_groups_side_by_side() {
 /// Has beta take the group over, up to a start that waits for another program.
 fn begin_delegated_start(trial: &Trial) -> Child {
     trial.write("delegates.beta", "");
-    let mut takeover = Command::new(PROGRAM);
-    takeover.args(["takeover", "www", "--control"]).arg(trial.cluster().control("beta"));
-    let takeover = takeover.spawn().unwrap();
+    let takeover = begin_takeover(trial);
     trial.await_that("the start has begun", |trial| exists(trial, "delegated"));
     takeover
 }

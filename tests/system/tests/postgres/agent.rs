@@ -689,6 +689,22 @@ fn a_program_that_takes_the_port_of_a_stopped_primary_is_told_no_password() {
 }
 
 #[test]
+fn a_standby_stays_well_when_the_primary_switches_tls_off_under_its_stream() {
+    installed(2, |site| {
+        site.set("alpha", "ssl = on");
+        begin(site);
+        run(site, "beta", "follow");
+        site.set("alpha", "ssl = off");
+        site.shell("alpha", "pg_ctlcluster 15 main reload");
+        site.await_that("TLS is off", |site| site.sql("alpha", "SHOW ssl") == "off");
+        let encrypted = "SELECT ssl FROM pg_stat_ssl JOIN pg_stat_replication USING (pid)";
+        assert_eq!(site.sql("alpha", encrypted), "t");
+        let monitor = attempt(site, "beta", "monitor", "alpha LIFESIGN_HOLDER=alpha");
+        assert_eq!(monitor, (0, String::new()));
+    });
+}
+
+#[test]
 fn a_namesake_at_the_address_of_a_standby_does_not_count_when_it_is_left_alone() {
     installed(2, |site| {
         begin(site);

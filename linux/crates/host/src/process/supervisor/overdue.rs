@@ -191,6 +191,12 @@ mod tests {
         let untold = Untold::default();
         let mut daemon = Supervisor { socket, process, up, missing, ends, untold };
         let group = GroupId::at(0).unwrap();
+        // The kernel's timer may be a tenth slow.
+        post.ends.set(group, Some(Instant::ZERO + IDLE));
+        let patience =
+            Overdue::new(&post.ends, &groups, &mut take_down, &log).patience(Instant::ZERO);
+        assert_eq!(patience, PollTimeout::from(900_u16));
+        post.ends.set(group, None);
         thread::scope(|scope| {
             scope.spawn(|| {
                 let mut overdue = Overdue::new(&post.ends, &groups, &mut take_down, &log);
