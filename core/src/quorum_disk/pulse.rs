@@ -42,10 +42,10 @@ impl State {
         supported: GroupSet,
         has_vote: bool,
     ) -> Self {
-        // A server that gets no vote must not keep the other from a ticket.
-        let groups = server.groups().map(|(group, _)| group).filter(|_| has_vote);
+        let groups = server.groups().map(|(group, _)| group);
         let fit = groups.filter(|group| server.engine.is_fit(*group)).collect();
-        let wanted = server.wants().map(|want| want.group).collect();
+        // A server that gets no vote must not keep the other from a ticket.
+        let wanted = server.wants().map(|want| want.group).filter(|_| has_vote).collect();
         Self { record, wanted, held: server.held(), fit, supported }
     }
 

@@ -95,6 +95,8 @@ pub struct Member {
     pub stuck: u8,
     /// Whether its groups have `fence_if_stuck`, from its next start on.
     pub fences_if_stuck: bool,
+    /// Whether its groups have a health check that fails, likewise.
+    pub is_sick: bool,
     /// Its clock in microseconds, and how many of them a millisecond has.
     clock: u64,
     pub(super) rate: u64,
@@ -163,6 +165,7 @@ impl Member {
             stop: 0,
             stuck: 0,
             fences_if_stuck: false,
+            is_sick: false,
             clock,
             rate: 1000,
             off: 0,

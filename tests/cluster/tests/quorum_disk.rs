@@ -508,7 +508,10 @@ fn a_server_from_a_backup_gets_no_vote_by_settings_that_have_ended() {
         live(world, 400);
         world.part(0b01);
         world.hosts[restored].restore(backup, 0);
+        world.hosts[other].is_sick = true;
+        world.restart(other, 50);
         expect(world, [Some(other); 2]);
+        assert!(world.hosts[other].node().unwrap().engine().is_unready(GROUP));
         assert_eq!(fault(world, restored), Some(Fault::OtherSettings(world.latest)));
         world.restart(other, FOR_EVER);
         expect(world, [None; 2]);

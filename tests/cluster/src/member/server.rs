@@ -11,7 +11,9 @@ use lifesign_host::agreement::{Agreement, Outset, Unfit};
 use lifesign_host::config::Config;
 use lifesign_host::state::active_config::{Agreed, Memory, Text};
 use lifesign_host::state::promises::{LongestPromise, LongestPromiseExt};
-use lifesign_node::config::{Config as NodeConfig, FenceConfig, GroupConfig, ServiceConfig};
+use lifesign_node::config::{
+    CheckConfig, Config as NodeConfig, FenceConfig, GroupConfig, ServiceConfig,
+};
 use lifesign_node::effect::{Effect, Exit, Job, JobId, Save};
 use lifesign_node::engine::Unrecorded;
 use lifesign_node::first_sweep::FirstSweep;
@@ -263,6 +265,7 @@ impl Member {
                     server.stops.push((due, group, service));
                 }
             }
+            Job::Check(..) if self.is_sick => outcome = Outcome::Bad,
             Job::Fence(..) if self.cannot_fence => outcome = Outcome::Fence(AgentAnswer::Failed),
             Job::Fence(_, target, ..) => {
                 let target = host_of(&server.config, target).expect("a fence for a known node");
@@ -320,6 +323,10 @@ impl Member {
             (group.nodes, group.guard) = (known.prefer.to_vec(), known.guard);
             group.services = services_of(known).map(|bit| service(&known.name, bit)).collect();
             group.set_fence_if_stuck(self.fences_if_stuck);
+            let mut check = CheckConfig::default();
+            (check.interval, check.timeout) =
+                (Duration::from_millis(20), Duration::from_millis(20));
+            group.checks.extend(self.is_sick.then_some(check));
             group
         });
         let (mut node, mut fence) = (NodeConfig::default(), FenceConfig::default());
