@@ -16,6 +16,7 @@ use lifesign_host::process::executor::GRACE;
 use lifesign_host::process::executor::message::{self, Command, Run, invocation, last_words};
 use lifesign_host::process::http_helper;
 use lifesign_host::process::probe::Try;
+use lifesign_host::state::started::Terms;
 use lifesign_node::actions::State;
 use lifesign_node::effect::{Job, ServiceCommand};
 use lifesign_node::input::{Outcome, Said};
@@ -42,11 +43,16 @@ pub(super) type End<'e> = (&'e message::Outcome, &'e str);
 /// is the one that the job is about.
 pub(super) fn work(job: Job, service: Option<&Service>, node: &Node) -> Option<Work> {
     let names = |group: GroupId| (node.group_name(group.index()), node.name());
+    let terms = |group: GroupId| node.settings.groups.get(group.index()).map(Terms::of);
     let agent =
         |server: NodeId, device: u8| fences_of(&node.settings, server).get(usize::from(device));
     let mut run = match job {
-        Job::Service(command, token) => of_service(service?, command, token, &names(command.group)),
-        Job::Sweep(command) => of_service(service?, command, Token(0), &names(command.group)),
+        Job::Service(command, token) => {
+            of_service(service?, command, token, &terms(command.group)?, &node.name())
+        }
+        Job::Sweep(command) => {
+            of_service(service?, command, Token(0), &terms(command.group)?, &node.name())
+        }
         Job::Everywhere(command) => node.everywhere.run(command, &node.name()),
         Job::Check(group, at, watch) => {
             return Some(of_check(check(group, at, node)?, watch, node, names(group)));
@@ -106,16 +112,17 @@ fn for_database(id: GroupId, node: &Node) -> Option<Vec<(String, String)>> {
     Some(all)
 }
 
-/// Returns the command of a service, with the names of its group and of this node.
+/// Returns the command of a service of a group with these `terms`, on the node of this name.
 pub(super) fn of_service(
     service: &Service,
     command: ServiceCommand,
     token: Token,
-    (group, node): &(String, String),
+    terms: &Terms,
+    node: &str,
 ) -> Option<Run> {
     let limit = agent::limit(service, command.action, command.elapsed);
-    let call = Call { group, node, token, limit };
-    let mut run = agent::run(service, command.action, command.force, &call)?;
+    let call = Call { group: &terms.name, node, token, limit };
+    let mut run = agent::run_on_terms(service, command, terms, &call)?;
     let times_itself = service.database().is_some_and(|(agent, _)| agent.times_own_promotion());
     if times_itself && command.action == Action::Start {
         run.command.limit_us = limit.max(LONGEST_PROMOTION).as_micros();

@@ -9,6 +9,7 @@ use lifesign_core::time::Duration;
 use lifesign_host::config::Config;
 use lifesign_host::process::agent;
 use lifesign_host::process::executor::message::Reply;
+use lifesign_host::state::started::Terms;
 use lifesign_node::config::Config as NodeConfig;
 use lifesign_node::effect::ServiceCommand;
 use lifesign_node::first_sweep::{FirstSweep, Swept};
@@ -97,9 +98,8 @@ fn begin(
     jobs: &mut Jobs,
 ) -> Option<ServiceCommand> {
     let group = settings.groups.get(command.group.index())?;
-    let (service, names) =
-        (group.services.get(command.service)?, (group.name.clone(), settings.name_of(me)));
-    let program = commands::of_service(service, command, Token(0), &names)?;
+    let (service, node) = (group.services.get(command.service)?, settings.name_of(me));
+    let program = commands::of_service(service, command, Token(0), &Terms::of(group), &node)?;
     jobs.submit_work(job, Work::Run(program)).ok().map(|()| command)
 }
 

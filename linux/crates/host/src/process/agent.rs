@@ -43,9 +43,10 @@ use std::fs::DirBuilder;
 use std::os::unix::fs::DirBuilderExt;
 use std::path::PathBuf;
 
-use lifesign_core::group::{Guard, Token};
+use lifesign_core::group::Token;
 use lifesign_core::node::NodeId;
 use lifesign_core::time::Duration;
+use lifesign_node::effect::ServiceCommand;
 use lifesign_node::sweep::Finding;
 use lifesign_os::error_text;
 
@@ -55,6 +56,7 @@ use crate::config::model::agent::OCF_ROOTS;
 use crate::config::{Config, Group, Service};
 use crate::process::executor::message::{Command, Outcome, invocation};
 use crate::process::executor::{GRACE, OUTPUT_LEN_MAX};
+use crate::state::started::Terms;
 
 pub use lifesign_node::service::Action;
 
@@ -97,9 +99,6 @@ impl Places {
                 }
                 service.agent = Some(agent);
             }
-            let is_guarded = group.guard != Guard::Address;
-            let units = group.services.iter_mut().filter(|it| it.convention == Convention::Systemd);
-            units.filter(|_| is_guarded).for_each(|it| it.stop.words.insert(2, "--guarded".into()));
             for service in group.services.iter_mut().filter(|it| it.replica.is_some()) {
                 promotable::settle(service, &settings.state_dir);
             }
@@ -205,6 +204,24 @@ pub fn run(
         turn,
     };
     Some(Run { command, ties })
+}
+
+/// Returns the same for a `command` of a group with these `terms`. They decide how strictly the
+/// stop of a unit is judged: the service may be from a file with a guard that is not in force.
+pub fn run_on_terms(
+    service: &Service,
+    command: ServiceCommand,
+    terms: &Terms,
+    call: &Call<'_>,
+) -> Option<Run> {
+    let mut run = run(service, command.action, command.force, call)?;
+    let stops_unit = service.convention == Convention::Systemd && command.action == Action::Stop;
+    let words = &mut run.command.arguments;
+    let options_end = words.iter().rposition(|word| word == "--");
+    if let Some(at) = options_end.filter(|_| stops_unit && terms.is_guarded) {
+        words.insert(at, "--guarded".to_owned());
+    }
+    Some(run)
 }
 
 /// Returns whether `action` has nothing to do: a reservation stays until another node takes it.

@@ -112,13 +112,13 @@ impl<'a> Commands<'a> {
     }
 
     fn begin(&mut self, command: ServiceCommand, teardown: &mut Teardown) {
-        let (ServiceCommand { action, force, elapsed, .. }, now) = (command, clock::now());
+        let (ServiceCommand { action, elapsed, .. }, now) = (command, clock::now());
         let group = &self.groups[command.group.index()];
         let service = &group.services[command.service];
         let limit = agent::limit(service, action, elapsed);
         let token = Token(group.token.unwrap_or_default());
         let call = Call { group: &group.terms.name, node: self.node, token, limit };
-        match agent::run(service, action, force, &call) {
+        match agent::run_on_terms(service, command, &group.terms, &call) {
             _ if agent::is_empty(service, action) => {
                 teardown.handle(command.group.index(), Finding::Down, now);
             }
