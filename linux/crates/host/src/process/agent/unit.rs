@@ -94,8 +94,8 @@ impl fmt::Display for Unstopped {
             }
             Self::StopCommand(unit) => write!(
                 formatter,
-                "ExecStop has failed or was skipped; stop by hand what the unit has started, and \
-                 run `systemctl reset-failed {unit}`"
+                "no ExecStop has succeeded; stop by hand what the unit has started, and run \
+                 `systemctl reset-failed {unit}`"
             ),
         }
     }
@@ -108,8 +108,11 @@ impl fmt::Display for Unstopped {
 /// It may still run.
 pub fn stop(unit: &str, is_guarded: bool) -> Result<(), Unstopped> {
     let own = own_unit();
+    let parts = |unit: &str| if is_guarded { related(unit, "ConsistsOf") } else { Vec::new() };
+    let whole = stop_order(unit, own.as_deref().unwrap_or_default(), &parts);
     if is_guarded {
         remains::await_start(unit);
+        whole.iter().for_each(|member| remains::await_restart(member));
     }
     let mut command = Command::new(SYSTEMCTL);
     command.arg("stop");
@@ -128,8 +131,7 @@ pub fn stop(unit: &str, is_guarded: bool) -> Result<(), Unstopped> {
         return Err(Unstopped::Refused(status));
     }
     // systemd stops a unit's parts with it, but `systemctl` does not wait for them.
-    let parts = |unit: &str| if is_guarded { related(unit, "ConsistsOf") } else { Vec::new() };
-    for member in stop_order(unit, own.as_deref().unwrap_or_default(), &parts) {
+    for member in whole {
         if member != unit {
             remains::await_stop(&member);
         }

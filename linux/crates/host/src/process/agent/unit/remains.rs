@@ -8,13 +8,15 @@
 use std::time::{Duration, Instant};
 use std::{fs, thread};
 
+use nix::time::{ClockId, clock_gettime};
+
 use super::{PATIENCE, Unstopped, child};
 use crate::config::model::agent::SYSTEMCTL;
 
 const PROPERTIES: &str = "--property=Id,ActiveState,SubState,Result,TasksCurrent,RemainAfterExit,\
     ExecStart,ExecStop,ExecStopPost,ExecMainCode,ExecMainStatus,ExecMainStartTimestampMonotonic,\
     ExecMainExitTimestampMonotonic,InactiveExitTimestampMonotonic,ActiveEnterTimestampMonotonic,\
-    ActiveExitTimestampMonotonic";
+    ActiveExitTimestampMonotonic,NRestarts";
 /// How much systemd may say, in bytes. `ExecStop` has whole command lines.
 const LONGEST: usize = 1 << 20;
 /// How long processes may outlive their unit before that is a failure.
@@ -22,10 +24,23 @@ const GRACE: Duration = Duration::from_secs(1);
 const POLL: Duration = Duration::from_millis(100);
 /// Programs that only watch a container, which runs on if they are killed.
 const CLIENTS: [&str; 3] = ["/docker", "/docker-compose", "/podman"];
+/// Their exit status when the engine has failed or refused, which says nothing of the container.
+const ENGINE_FAILED: &str = "125";
+/// After how long a client that was restarted has not been refused by its engine.
+const ATTACHED: Duration = Duration::from_secs(1);
 
 /// Lets a start end whose work only `ExecStop` takes back. The caller's timeout ends the wait.
 pub(super) fn await_start(unit: &str) {
     while Properties::ask(unit).is_some_and(|properties| properties.needs_whole_start()) {
+        thread::sleep(POLL);
+    }
+}
+
+/// Lets systemd restart a client that has lost its container. A stop before that would skip
+/// `ExecStop`, and leave the unit `inactive` without a trace. The caller's timeout ends the wait.
+pub(super) fn await_restart(unit: &str) {
+    let now = || clock_gettime(ClockId::CLOCK_MONOTONIC).map_or(Duration::MAX, Duration::from);
+    while Properties::ask(unit).is_some_and(|properties| properties.needs_restart(now())) {
         thread::sleep(POLL);
     }
 }
@@ -83,10 +98,26 @@ impl Properties {
 
     fn needs_whole_start(&self) -> bool {
         let is_changing = self.is("ActiveState", "activating") || self.is("SubState", "reload");
-        let is_restarting = self.is("SubState", "auto-restart") && self.is_killed_client();
-        (is_changing && self.is("RemainAfterExit", "yes") || is_restarting)
-            && self.values("ExecStop").next().is_some()
-            && self.values("ExecStopPost").next().is_none()
+        is_changing && self.is("RemainAfterExit", "yes") && self.rests_on_exec_stop()
+    }
+
+    /// `now` is the time since the boot.
+    fn needs_restart(&self, now: Duration) -> bool {
+        // Since version 254, several states have that in their names.
+        if self.values("SubState").any(|state| state.contains("auto-restart")) {
+            return self.has_lost_container() && !self.has_cleaned_up(true);
+        }
+        // How the run before has ended is forgotten by now, and this one may yet be refused.
+        let began = self.moment("ExecMainStartTimestampMonotonic").map(Duration::from_micros);
+        let is_young = began.is_some_and(|began| now.saturating_sub(began) < ATTACHED);
+        let is_starting =
+            self.is("ActiveState", "activating") || self.is("ActiveState", "active") && is_young;
+        let is_restarted = self.values("NRestarts").any(|count| count != "0");
+        self.is_client() && is_restarted && is_starting && self.rests_on_exec_stop()
+    }
+
+    fn rests_on_exec_stop(&self) -> bool {
+        self.values("ExecStop").next().is_some() && self.values("ExecStopPost").next().is_none()
     }
 
     fn judge(
@@ -124,16 +155,20 @@ impl Properties {
         let has_ended_first = self.is("Result", "watchdog")
             || self.is("Result", "oom-kill")
             || process_end.is_some() && process_end <= self.moment("ActiveExitTimestampMonotonic");
-        is_guarded && was_active && (!has_ended_first || self.is_killed_client())
+        is_guarded && (was_active && !has_ended_first || self.has_lost_container())
     }
 
-    fn is_killed_client(&self) -> bool {
+    fn is_client(&self) -> bool {
+        self.values("ExecStart").any(|command| {
+            CLIENTS.iter().any(|name| command.contains(&format!("{name} ; argv[]=")))
+        })
+    }
+
+    /// Returns whether its main process is a client that has ended, and its container may not have.
+    fn has_lost_container(&self) -> bool {
         // `CLD_KILLED` and `CLD_DUMPED`.
         let is_killed = self.is("ExecMainCode", "2") || self.is("ExecMainCode", "3");
-        let is_client = |command: &str| {
-            CLIENTS.iter().any(|name| command.contains(&format!("{name} ; argv[]=")))
-        };
-        is_killed && self.values("ExecStart").any(is_client)
+        self.is_client() && (is_killed || self.is("ExecMainStatus", ENGINE_FAILED))
     }
 
     /// Returns whether its commands for a stop have done their work. A guarded unit needs one that
@@ -150,7 +185,8 @@ impl Properties {
         let has_reported_end = self.is("ExecMainCode", "1")
             && !self.is("RemainAfterExit", "yes")
             && ["130", "137", "143"].iter().any(|status| self.is("ExecMainStatus", status));
-        let is_known = has_reported_end || commands().next().is_none() || commands().any(has_run);
+        let needs_none = commands().next().is_none() && !self.has_lost_container();
+        let is_known = has_reported_end || needs_none || commands().any(has_run);
         !commands().any(has_failed) && (!is_guarded || is_known)
     }
 }
@@ -253,9 +289,49 @@ mod tests {
         let is_awaited = |text: String| Properties(text).needs_whole_start();
         assert!(!is_awaited(format!("{starting}\nExecStopPost={SKIPPED}")));
         assert!(!is_awaited(starting.replace("Exit=yes", "Exit=no")));
-        let killed = "SubState=auto-restart\nExecMainCode=2\nExecStart=/bin/docker ; argv[]=x";
-        assert!(is_awaited(format!("{killed}\nExecStop={SKIPPED}")));
         assert!(is_awaited(starting));
+    }
+
+    const CLIENT: &str = "ExecStart={ path=/bin/docker ; argv[]=x }";
+
+    #[test]
+    fn a_client_that_has_lost_its_container_has_stopped_only_by_a_command() {
+        let crashed = "ActiveEnterTimestampMonotonic=9\nExecMainExitTimestampMonotonic=49\n\
+                       ActiveExitTimestampMonotonic=50";
+        let never_active = "InactiveExitTimestampMonotonic=9\nActiveEnterTimestampMonotonic=0";
+        for end in ["ExecMainCode=2", "ExecMainCode=1\nExecMainStatus=125", "ExecMainCode=1"] {
+            for (commands, is_cleaned_up) in [
+                (String::new(), false),
+                (format!("ExecStop={SKIPPED}"), false),
+                (format!("ExecStopPost={BAD}"), false),
+                (format!("ExecStop={SKIPPED}\nExecStopPost={GOOD}"), true),
+            ] {
+                let is_over = is_cleaned_up || end == "ExecMainCode=1";
+                let unit = format!("{CLIENT}\n{end}\n{commands}");
+                for course in [crashed, never_active] {
+                    let failed = format!("ActiveState=failed\n{unit}\n{course}");
+                    assert_eq!(has_stopped(&failed), [true, is_over], "{failed}");
+                }
+                let waiting = Properties(format!("SubState=auto-restart\n{unit}"));
+                assert_eq!(waiting.needs_restart(Duration::ZERO), !is_over, "{unit}");
+            }
+        }
+    }
+
+    #[test]
+    fn a_restarted_client_is_stopped_once_its_engine_can_no_longer_refuse_it() {
+        let unit = format!("{CLIENT}\nExecStop={SKIPPED}\nExecMainStartTimestampMonotonic=5000000");
+        for (state, now_ms, is_awaited) in [
+            ("ActiveState=activating\nNRestarts=1", 9000, true),
+            ("ActiveState=active\nNRestarts=1", 5500, true),
+            ("ActiveState=active\nNRestarts=1", 6000, false),
+            ("ActiveState=active\nNRestarts=0", 5500, false),
+            ("ActiveState=failed\nNRestarts=1", 5500, false),
+        ] {
+            let properties = Properties(format!("{unit}\n{state}"));
+            let now = Duration::from_millis(now_ms);
+            assert_eq!(properties.needs_restart(now), is_awaited, "{state}");
+        }
     }
 
     #[test]
