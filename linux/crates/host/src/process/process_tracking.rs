@@ -153,13 +153,15 @@ fn former_list(stem: &Path) -> Option<Vec<Process>> {
 
 /// Adds what the command has left running to the replica's processes.
 fn list_children(stem: &Path) -> io::Result<()> {
-    // This fails where there are no children.
-    waitpid(None, Some(WaitPidFlag::WNOHANG))?;
+    let former = former_list(stem);
+    if former.is_none() {
+        // This fails where there are no children.
+        waitpid(None, Some(WaitPidFlag::WNOHANG))?;
+    }
     let me = Process::myself().ok_or(io::ErrorKind::NotFound)?;
-    let former = former_list(stem).unwrap_or_default();
     let mut list = List::lock(&list_path(stem, ".processes"))?;
     let children = table::families(|process| process.parent == me.id, |_, _| true);
-    let all = [former, list.living(), children];
+    let all = [former.unwrap_or_default(), list.living(), children];
     list.replace(&all.concat())
 }
 
