@@ -50,8 +50,8 @@ impl Agreement {
         }
         if let Some(name) = self.outlasting(file, node) {
             return Err(Refusal::Said(format!(
-                "a service of {name} still runs as it was started: change its stop_timeout or \
-                 the guard after `lifesign restart {name}`"
+                "a service of {name} still runs as it was started: change only the service \
+                 first, run `lifesign restart {name}`, and then change its stop_timeout or the guard"
             )));
         }
         let candidate = file.candidate(self.me, self.overshoot).map_err(Refusal::Said)?;
