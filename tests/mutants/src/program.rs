@@ -15,7 +15,7 @@ pub(crate) struct Program {
 /// The quickest come first.
 pub(crate) const PROGRAMS: &[Program] = &[
     program("core/lib/", "-p lifesign-core --lib", &["core/src/"]),
-    program("node/lib/", "-p lifesign-node --lib", &["core/node/"]),
+    program("node/lib/", "-p lifesign-node --lib --features __internal", &["core/node/"]),
     program("firmware/lib/", "--manifest-path firmware/Cargo.toml --lib", &["firmware/"]),
     program(
         "firmware/stories/",

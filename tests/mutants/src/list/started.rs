@@ -332,8 +332,8 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "A guarded unit whose stop command has failed may run on.",
         &[Change {
             file: "linux/crates/host/src/process/agent.rs",
-            find: "units.filter(|_| is_guarded)",
-            replace: "units.filter(|_| !is_guarded)",
+            find: "stops_unit && terms.is_guarded",
+            replace: "stops_unit && terms.is_guarded && false",
         }],
     ),
     caught(
@@ -386,8 +386,8 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "A start ends by itself if only ExecStop takes its work back.",
         &[Change {
             file: "linux/crates/host/src/process/agent/unit/remains.rs",
-            find: "self.is(\"ActiveState\", \"activating\")",
-            replace: "self.is(\"ActiveState\", \"\")",
+            find: "is_changing && self.is(",
+            replace: "false && is_changing && self.is(",
         }],
     ),
     caught(
@@ -431,8 +431,8 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "A killed client is let restart, since a stop before that skips ExecStop.",
         &[Change {
             file: "linux/crates/host/src/process/agent/unit/remains.rs",
-            find: "|| is_restarting)",
-            replace: "|| is_restarting && false)",
+            find: "return self.has_lost_container() &&",
+            replace: "return false && self.has_lost_container() &&",
         }],
     ),
     caught(
@@ -460,6 +460,78 @@ pub(super) const MUTANTS: &[Mutant] = &[
             file: "core/node/src/node/agreement.rs",
             find: "!self.groups.iter().any(|group| group.is_stuck());",
             replace: "true;",
+        }],
+    ),
+    caught(
+        "unit-is-stopped-without-its-guard",
+        "The guard in force decides how the stop of a unit is judged.",
+        &[
+            Change {
+                file: "linux/crates/host/src/process/agent.rs",
+                find: "stops_unit && terms.is_guarded",
+                replace: "stops_unit && terms.is_guarded && false",
+            },
+            Change {
+                file: "linux/crates/host/src/process/agent.rs",
+                find: "service.agent = Some(agent);",
+                replace: "service.agent = Some(agent); if service.convention == Convention::Systemd \
+                          && group.guard != lifesign_core::group::Guard::Address \
+                          { service.stop.words.insert(2, \"--guarded\".into()); }",
+            },
+        ],
+    ),
+    caught(
+        "engine-failure-is-proof",
+        "A client that its engine has failed says nothing of its container.",
+        &[Change {
+            file: "linux/crates/host/src/process/agent/unit/remains.rs",
+            find: "self.is(\"ExecMainStatus\", ENGINE_FAILED)",
+            replace: "self.is(\"\", ENGINE_FAILED)",
+        }],
+    ),
+    caught(
+        "failed-start-hides-a-container",
+        "A client can lose its container before the unit is active.",
+        &[Change {
+            file: "linux/crates/host/src/process/agent/unit/remains.rs",
+            find: "(was_active && !has_ended_first || self",
+            replace: "was_active && (!has_ended_first || self",
+        }],
+    ),
+    caught(
+        "client-without-a-command-is-proof",
+        "A lost container has not stopped because the unit has no command for that.",
+        &[Change {
+            file: "linux/crates/host/src/process/agent/unit/remains.rs",
+            find: "is_none() && !self.has_lost_container();",
+            replace: "is_none();",
+        }],
+    ),
+    caught(
+        "restarted-client-is-stopped-at-once",
+        "A restarted client is stopped only once its engine has not refused it.",
+        &[Change {
+            file: "linux/crates/host/src/process/agent/unit/remains.rs",
+            find: "&& is_restarted && is_starting",
+            replace: "&& is_restarted && is_starting && false",
+        }],
+    ),
+    caught(
+        "part-is-not-restarted",
+        "A killed client is let restart also if it is a part of the unit.",
+        &[Change {
+            file: "linux/crates/host/src/process/agent/unit.rs",
+            find: "remains::await_restart(member)",
+            replace: "remains::await_restart(if true { unit } else { member })",
+        }],
+    ),
+    caught(
+        "former-list-waits-for-a-child",
+        "The first command of a replica takes that list over, whatever it leaves running.",
+        &[Change {
+            file: "linux/crates/host/src/process/process_tracking.rs",
+            find: "if former.is_none() {",
+            replace: "if former.is_none() || true {",
         }],
     ),
 ];

@@ -400,8 +400,7 @@ fn a_kill_knows_the_list_of_an_earlier_release_without_reading_it_again() {
         let script = format!(
             "#!/bin/sh -e\ncd DIRECTORY\nmount -t tmpfs run /run\nsleep 60 & earlier=$!\n\
              cat /proc/sys/kernel/random/boot_id /proc/$earlier/stat >db.processes\n\
-             {PROGRAM} in-turn DIRECTORY/db -- setsid -f sleep 60\n\
-             rm db.processes\nmkfifo db.processes\n\
+             {PROGRAM} in-turn DIRECTORY/db -- true\nrm db.processes\nmkfifo db.processes\n\
              timeout 20 {PROGRAM} in-turn --kill DIRECTORY/db -- true\nwait $earlier\n"
         );
         trial.write_script("kill", &script);
@@ -542,16 +541,50 @@ exit 0
 
 #[test]
 fn a_failed_unit_with_processes_has_not_stopped() {
-    expect_stuck_unit("TasksCurrent=1\n");
+    expect_stuck_unit("TasksCurrent=1\n", |_| {});
 }
 
 #[test]
 fn a_guarded_unit_whose_stop_command_has_failed_has_not_stopped() {
-    expect_stuck_unit("ExecStop={ path=/bin/docker ; ignore_errors=no ; status=1 }\n");
+    expect_stuck_unit(FAILED_COMMAND, |_| {});
 }
 
-/// Fails the stop of a unit, of which systemd then says that this `remains`.
-fn expect_stuck_unit(remains: &str) {
+#[test]
+fn a_unit_stays_guarded_while_one_file_alone_has_no_guard() {
+    expect_stuck_unit(FAILED_COMMAND, |trial| {
+        change(trial, &[["guard = \"stop\"", "guard = \"address\""]]);
+        trial.reload("alpha");
+        trial.await_that("it is read", |trial| !trial.status("alpha")["pending"].is_null());
+    });
+}
+
+#[test]
+fn a_part_whose_client_was_killed_is_stopped_after_its_restart() {
+    with(Setup::pair(), |trial| {
+        // The part waits for its restart until it has been asked three times.
+        let systemctl = "#!/bin/sh\ncd DIRECTORY\ncase $* in\n\
+            *ConsistsOf*all.target) echo db.service ;;\n\
+            *ActiveState*db.service) echo >>asked; echo ActiveState=inactive\n\
+            [ $(wc -l <asked) -ge 3 ] && : >restarted && exit\n\
+            echo 'SubState=auto-restart\nExecMainCode=2\nExecStart=/bin/docker ; argv[]=x' ;;\n\
+            *ActiveState*) echo ActiveState=inactive ;;\n\
+            stop*) [ -e restarted ] ;;\nesac\n";
+        fs::create_dir(path(trial, "sbin")).unwrap();
+        trial.write_script("sbin/systemctl", systemctl);
+        let script = format!(
+            "#!/bin/sh -e\nmount --bind DIRECTORY/sbin /usr/local/sbin\n\
+             PATH=/usr/local/sbin:$PATH {PROGRAM} stop-unit --guarded all.target\n"
+        );
+        trial.write_script("stop", &script);
+        let status = Command::new("unshare").arg("--mount").arg(path(trial, "stop")).status();
+        assert!(status.unwrap().success());
+    });
+}
+
+const FAILED_COMMAND: &str = "ExecStop={ path=/bin/docker ; ignore_errors=no ; status=1 }\n";
+
+/// Fails the stop of a unit after a `prelude`. Of the unit, systemd then says that this `remains`.
+fn expect_stuck_unit(remains: &str, prelude: impl FnOnce(&Trial)) {
     let unit =
         "[[group.service]]\nname = 'db'\nagent = 'systemd:db.service'\nstop_timeout = '2s'\n";
     let setup = Setup::patient_pair().with_guard("stop").with_longest_promise("10s");
@@ -565,6 +598,7 @@ fn expect_stuck_unit(remains: &str) {
         let machine = path(trial, "machine");
         trial.cluster_mut().set_wrapper(&machine);
         trial.begin();
+        prelude(trial);
         trial.write("hangs", "");
         drop(trial.ask("beta", &["takeover", "www"]));
         trial.await_that("it is stuck", |it| it.status("alpha")["groups"][0]["role"] == "stuck");

@@ -166,6 +166,23 @@ mod tests {
     }
 
     #[test]
+    fn the_sleep_ends_in_time_on_a_clock_that_is_a_tenth_slow() {
+        let name = "process::supervisor::overdue::tests::\
+                    the_sleep_ends_in_time_on_a_clock_that_is_a_tenth_slow";
+        if namespace::enter(name, Users::New).unwrap_or_else(|error| panic!("{error}")).is_none() {
+            return;
+        }
+        let ip = "192.0.2.77".parse().unwrap();
+        let service = ServiceAddress { ip, prefix: 32, adapter: "lo".to_owned() };
+        let addresses = Addresses::open(&[vec![service]], EnforcerChoice::Auto).unwrap();
+        let (mut take_down, ends) = (addresses.take_down().unwrap(), Ends::new().unwrap());
+        let (log, _drain) = log::channel("test").unwrap();
+        ends.set(GroupId::at(0).unwrap(), Some(Instant::ZERO + IDLE));
+        let overdue = Overdue::new(&ends, &[group("192.0.2.77")], &mut take_down, &log);
+        assert_eq!(overdue.patience(Instant::ZERO), PollTimeout::from(900_u16));
+    }
+
+    #[test]
     fn a_route_goes_when_its_time_is_over_and_not_before() {
         let name = "process::supervisor::overdue::tests::\
                     a_route_goes_when_its_time_is_over_and_not_before";
@@ -191,12 +208,6 @@ mod tests {
         let untold = Untold::default();
         let mut daemon = Supervisor { socket, process, up, missing, ends, untold };
         let group = GroupId::at(0).unwrap();
-        // The kernel's timer may be a tenth slow.
-        post.ends.set(group, Some(Instant::ZERO + IDLE));
-        let patience =
-            Overdue::new(&post.ends, &groups, &mut take_down, &log).patience(Instant::ZERO);
-        assert_eq!(patience, PollTimeout::from(900_u16));
-        post.ends.set(group, None);
         thread::scope(|scope| {
             scope.spawn(|| {
                 let mut overdue = Overdue::new(&post.ends, &groups, &mut take_down, &log);
