@@ -501,17 +501,19 @@ fn a_change_needs_both_servers_and_a_lost_one_is_replaced_by_recovery() {
 
 #[test]
 fn a_server_from_a_backup_gets_no_vote_by_settings_that_have_ended() {
-    for restored in 0..2 {
+    for (restored, is_other_sick) in [(0, false), (1, false), (0, true), (1, true)] {
         let (world, other) = (&mut pair(), 1 - restored);
         let backup = world.hosts[restored].disk.clone();
         reload_all(world, ALL_MOVES);
         live(world, 400);
         world.part(0b01);
         world.hosts[restored].restore(backup, 0);
-        world.hosts[other].is_sick = true;
-        world.restart(other, 50);
+        if is_other_sick {
+            world.hosts[other].is_sick = true;
+            world.restart(other, 50);
+        }
         expect(world, [Some(other); 2]);
-        assert!(world.hosts[other].node().unwrap().engine().is_unready(GROUP));
+        assert_eq!(world.hosts[other].node().unwrap().engine().is_unready(GROUP), is_other_sick);
         assert_eq!(fault(world, restored), Some(Fault::OtherSettings(world.latest)));
         world.restart(other, FOR_EVER);
         expect(world, [None; 2]);

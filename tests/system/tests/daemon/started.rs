@@ -189,7 +189,7 @@ fn the_wait_for_a_slow_record_counts_towards_the_timeout_of_the_start() {
         trial.signal_executor("beta", Signal::SIGSTOP);
         let mut takeover = begin_takeover(trial);
         trial.await_that("it has stopped", |trial| !exists(trial, "limit.alpha"));
-        std::thread::sleep(std::time::Duration::from_secs(5));
+        trial::pause(5000);
         trial.signal_executor("beta", Signal::SIGCONT);
         assert!(takeover.wait().unwrap().success());
         let limit = fs::read_to_string(path(trial, "limit.beta")).unwrap();
@@ -396,16 +396,19 @@ fn a_command_of_a_replica_waits_for_no_file_in_the_state_directory() {
 #[test]
 fn a_kill_knows_the_list_of_an_earlier_release_without_reading_it_again() {
     with(pair("stop", ""), |trial| {
-        // To open a named pipe takes as long as a file of a hung mount.
-        let script = format!(
-            "#!/bin/sh -e\ncd DIRECTORY\nmount -t tmpfs run /run\nsleep 60 & earlier=$!\n\
-             cat /proc/sys/kernel/random/boot_id /proc/$earlier/stat >db.processes\n\
-             {PROGRAM} in-turn DIRECTORY/db -- true\nrm db.processes\nmkfifo db.processes\n\
-             timeout 20 {PROGRAM} in-turn --kill DIRECTORY/db -- true\nwait $earlier\n"
-        );
-        trial.write_script("kill", &script);
-        let status = Command::new("unshare").arg("--mount").arg(path(trial, "kill")).status();
-        assert_eq!(status.unwrap().code(), Some(128 + Signal::SIGKILL as i32));
+        for first in ["true", "sh -c 'sleep 60 &'"] {
+            // To open a named pipe takes as long as a file of a hung mount.
+            let script = format!(
+                "#!/bin/sh -e\ncd DIRECTORY\nmount -t tmpfs run /run\nsleep 60 & earlier=$!\n\
+                 cat /proc/sys/kernel/random/boot_id /proc/$earlier/stat >db.processes\n\
+                 {PROGRAM} in-turn DIRECTORY/db -- {first}\nrm db.processes\nmkfifo db.processes\n\
+                 timeout 20 {PROGRAM} in-turn --kill DIRECTORY/db -- true\nrm db.processes\n\
+                 wait $earlier\n"
+            );
+            trial.write_script("kill", &script);
+            let status = Command::new("unshare").arg("--mount").arg(path(trial, "kill")).status();
+            assert_eq!(status.unwrap().code(), Some(128 + Signal::SIGKILL as i32), "{first}");
+        }
     });
 }
 
