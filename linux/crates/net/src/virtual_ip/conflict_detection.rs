@@ -233,6 +233,11 @@ impl ConflictDetection {
             .min()
     }
 
+    /// Returns whether time means nothing to it, as on a standby.
+    pub(super) fn is_at_rest(&self) -> bool {
+        self.until_us.is_none() && self.questions.is_none() && self.poll_timeout().is_none()
+    }
+
     /// Whether the lease has ended.
     fn is_over(&self, now_us: u64) -> bool {
         self.until_us.is_some_and(|until_us| until_us <= now_us)

@@ -32,6 +32,8 @@ impl Addresses {
             if std::mem::take(&mut slot.is_to_ask) {
                 let kernel = (&mut self.netlink, &self.wires);
                 slot.ask(&mut neighbourhood, kernel, now_us, &mut self.counters);
+            } else if slot.detection.is_at_rest() {
+                continue;
             }
             let (unsent, outcome) = slot.speak(&self.wires, now_us);
             self.counters.frames_unsent += unsent;
