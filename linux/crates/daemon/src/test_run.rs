@@ -62,7 +62,9 @@ pub(super) fn run(id: Fingerprint, ordered: Instant, task: &Task) -> Tested {
         Task::Precondition(probe, role) => Tested::Outcome(probe.run(*role, &is_cancelled)),
         Task::Clients(survey) => survey.run(&is_cancelled).map_or(Tested::Nothing, Tested::Answers),
         Task::Restart(options, cluster, key) => {
-            Tested::Outcome(match restart(options, cluster, *key) {
+            let restarted = restart(options, cluster, *key);
+            lifesign_os::sys::trim_heap();
+            Tested::Outcome(match restarted {
                 Ok(()) => Outcome::Holds,
                 Err(error) => Outcome::Fails(options::line(&error)),
             })

@@ -321,6 +321,16 @@ pub(crate) fn keep_heap() {
     }
 }
 
+/// Gives freed memory back to the kernel. A fork takes as long as the process is large, and parsing
+/// the largest configuration leaves tens of megabytes behind.
+pub fn trim_heap() {
+    #[cfg(target_env = "gnu")]
+    // SAFETY: the call takes an integer, and touches only memory that is free.
+    unsafe {
+        libc::malloc_trim(0);
+    }
+}
+
 /// Divides the process in two; returns the child's number in the parent and nothing in the child.
 ///
 /// # Errors

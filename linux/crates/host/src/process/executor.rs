@@ -106,6 +106,7 @@ fn run(clients: Vec<OwnedFd>, drain: Drain, recording: Option<Writer>, work: Wor
     let _blocked = blocked.thread_block();
     let _named = nix::sys::prctl::set_name(c"lifesign-exec");
     open_files::raise();
+    sys::trim_heap();
     let logging = thread::Builder::new().name("log".into()).spawn(move || drain.run());
     let is_over = Arc::new(AtomicBool::new(false));
     let waker = recording.as_ref().map(Writer::waker);
