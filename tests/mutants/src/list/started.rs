@@ -521,8 +521,8 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "A killed client is let restart also if it is a part of the unit.",
         &[Change {
             file: "linux/crates/host/src/process/agent/unit.rs",
-            find: "remains::await_restart(member)",
-            replace: "remains::await_restart(if true { unit } else { member })",
+            find: "await_stoppable(member, member != unit)",
+            replace: "await_stoppable(unit, member != unit)",
         }],
     ),
     caught(

@@ -111,8 +111,8 @@ pub fn stop(unit: &str, is_guarded: bool) -> Result<(), Unstopped> {
     let parts = |unit: &str| if is_guarded { related(unit, "ConsistsOf") } else { Vec::new() };
     let whole = stop_order(unit, own.as_deref().unwrap_or_default(), &parts);
     if is_guarded {
-        remains::await_start(unit);
-        whole.iter().for_each(|member| remains::await_restart(member));
+        // The unit comes last in `whole`, and its start may yet start parts.
+        whole.iter().rev().for_each(|member| remains::await_stoppable(member, member != unit));
     }
     let mut command = Command::new(SYSTEMCTL);
     command.arg("stop");

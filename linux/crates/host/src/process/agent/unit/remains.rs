@@ -8,7 +8,7 @@
 use std::time::{Duration, Instant};
 use std::{fs, thread};
 
-use nix::time::{ClockId, clock_gettime};
+use lifesign_os::clock;
 
 use super::{PATIENCE, Unstopped, child};
 use crate::config::model::agent::SYSTEMCTL;
@@ -29,18 +29,15 @@ const ENGINE_FAILED: &str = "125";
 /// After how long a client that was restarted has not been refused by its engine.
 const ATTACHED: Duration = Duration::from_secs(1);
 
-/// Lets a start end whose work only `ExecStop` takes back. The caller's timeout ends the wait.
-pub(super) fn await_start(unit: &str) {
-    while Properties::ask(unit).is_some_and(|properties| properties.needs_whole_start()) {
-        thread::sleep(POLL);
-    }
-}
-
-/// Lets systemd restart a client that has lost its container. A stop before that would skip
-/// `ExecStop`, and leave the unit `inactive` without a trace. The caller's timeout ends the wait.
-pub(super) fn await_restart(unit: &str) {
-    let now = || clock_gettime(ClockId::CLOCK_MONOTONIC).map_or(Duration::MAX, Duration::from);
-    while Properties::ask(unit).is_some_and(|properties| properties.needs_restart(now())) {
+/// Waits while a stop would skip a unit's `ExecStop`: until systemd has restarted a client that has
+/// lost its container, and until a start has ended whose work only `ExecStop` takes back. The start
+/// of a part is not waited for. The caller's timeout ends the wait.
+pub(super) fn await_stoppable(unit: &str, is_part: bool) {
+    let is_early = |properties: Properties| {
+        let now = Duration::from_micros(clock::monotonic_us());
+        properties.needs_restart(now) || !is_part && properties.needs_whole_start()
+    };
+    while Properties::ask(unit).is_some_and(is_early) {
         thread::sleep(POLL);
     }
 }
