@@ -16,6 +16,7 @@ use std::time::{SystemTime, UNIX_EPOCH};
 
 use lifesign_core::time::{Duration, Instant};
 use nix::errno::Errno;
+use nix::poll::PollTimeout;
 use nix::sys::timerfd::{ClockId, TimerFd, TimerFlags};
 use nix::time::ClockId as Clock;
 use rustix::time::ClockId::{Boottime, Monotonic, MonotonicRaw};
@@ -72,6 +73,13 @@ pub fn despite_slew(span: Duration) -> Duration {
     span.scaled(9, 10)
 }
 
+/// Returns a timeout for `poll` that is over within `span`, likewise, and within a minute.
+#[must_use]
+pub fn ending_within(span: Duration) -> PollTimeout {
+    let millis = despite_slew(span).as_micros().div_ceil(1000).min(60_000);
+    PollTimeout::try_from(millis).unwrap_or(PollTimeout::MAX)
+}
+
 /// Returns the microseconds since 1970 by the wall clock, on which no authority rests; 0 if it is
 /// set before that.
 #[must_use]
@@ -89,8 +97,9 @@ pub fn tick_us() -> (u64, u64) {
     (begun_us, told(Clock::CLOCK_MONOTONIC).saturating_sub(begun_us))
 }
 
-/// Returns the time on the clock by which a service manager orders messages (`sd_notify(3)`), in
-/// microseconds. It stands still while the machine sleeps, so nothing is decided by it.
+/// Returns the time on the clock by which a service manager dates events and orders messages
+/// (`sd_notify(3)`), in microseconds. It stands still while the machine sleeps, so no authority
+/// rests on it.
 #[must_use]
 pub fn monotonic_us() -> u64 {
     Clock::CLOCK_MONOTONIC.now().map_or(0, |time| micros(time.into()))
@@ -220,6 +229,11 @@ mod tests {
         let slept_at_most = read_us(Monotonic);
         let slept_at_most = read_us(Boottime) - slept_at_most + 1;
         assert!(before <= read + 1000 && read <= read_us(MonotonicRaw) + slept_at_most);
+    }
+
+    #[test]
+    fn a_timeout_ends_in_time_on_a_clock_that_is_a_tenth_slow() {
+        assert_eq!(ending_within(Duration::from_millis(10_000)), PollTimeout::from(9000_u16));
     }
 
     #[test]

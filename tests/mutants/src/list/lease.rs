@@ -395,8 +395,8 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "The supervisor withdraws a route in time on a slewed clock.",
         &[Change {
             file: "linux/crates/host/src/process/supervisor/overdue.rs",
-            find: "map_or(IDLE, clock::despite_slew)",
-            replace: "unwrap_or(IDLE)",
+            find: "left.fold(IDLE, Duration::min)",
+            replace: "left.fold(IDLE, Duration::min).scaled(10, 9)",
         }],
     ),
 ];

@@ -234,9 +234,9 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "timeout-trusts-a-slewed-clock",
         "A command is ended in time on a slewed clock.",
         &[Change {
-            file: "linux/crates/host/src/process/executor/server.rs",
-            find: "clock::despite_slew(span)",
-            replace: "span",
+            file: "linux/crates/os/src/clock.rs",
+            find: "despite_slew(span).as_micros().div_ceil(1000)",
+            replace: "span.as_micros().div_ceil(1000)",
         }],
     ),
 ];

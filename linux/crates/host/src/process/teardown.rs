@@ -9,7 +9,7 @@ use lifesign_node::service::Probes;
 use lifesign_node::sweep::Finding;
 use lifesign_node::teardown::{Recorded, RecordedService, Teardown};
 use lifesign_os::clock;
-use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
+use nix::poll::{PollFd, PollFlags, poll};
 
 use super::agent::{self, Call};
 use super::executor::backlog::{Backlog, Urgency, Waiting};
@@ -138,10 +138,9 @@ impl<'a> Commands<'a> {
         let executor = &mut *self.executor;
         self.backlog.flush(clock::now(), |next| is_taken(executor.submit_packet(&next.packet)));
         let span = self.backlog.next_turn().map_or_else(|| until.since(clock::now()), |_| BUSY);
-        let timeout = PollTimeout::try_from(span.as_micros().div_ceil(1000));
         let mut alive = vec![PollFd::new(executor.as_fd(), PollFlags::POLLIN)];
         alive.retain(|_| !executor.is_gone() || !self.running.is_empty());
-        let _events = poll(&mut alive, timeout.unwrap_or(PollTimeout::MAX));
+        let _events = poll(&mut alive, clock::ending_within(span));
         while let Some(reply) = executor.poll_reply() {
             let Reply::Done { id, outcome, output, .. } = reply else { continue };
             for Running { command, .. } in self.running.extract_if(.., |it| it.id == id) {

@@ -128,12 +128,6 @@ impl Client {
     }
 }
 
-/// Returns a timeout that is over within `span`, also on a slewed clock.
-fn ending_within(span: Duration) -> PollTimeout {
-    let millis = clock::despite_slew(span).as_micros().div_ceil(1000).min(60_000);
-    PollTimeout::try_from(millis).unwrap_or(PollTimeout::MAX)
-}
-
 impl Server {
     fn has_work(&self) -> bool {
         !self.commands.is_empty() || self.clients.iter().any(|client| client.socket.is_some())
@@ -164,7 +158,7 @@ impl Server {
         let deadline = self.commands.iter().map(|owned| owned.attempt.poll_timeout()).min();
         let unreaped = (!self.unreaped.is_empty()).then_some(UNREAPED_PERIOD);
         let left = deadline.map(|deadline| deadline.since(clock::now()));
-        left.into_iter().chain(unreaped).min().map_or(PollTimeout::NONE, ending_within)
+        left.into_iter().chain(unreaped).min().map_or(PollTimeout::NONE, clock::ending_within)
     }
 
     fn read_requests(&mut self, now: Instant) {
@@ -333,13 +327,3 @@ const REPLIES_MAX: usize = 64;
 const UNREAPED_PERIOD: Duration = Duration::from_millis(1000);
 /// The longest text of a failure.
 const FAILURE_LEN_MAX: usize = 1024;
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_timeout_ends_in_time_on_a_clock_that_is_a_tenth_slow() {
-        assert_eq!(ending_within(Duration::from_millis(10_000)), PollTimeout::from(9000_u16));
-    }
-}

@@ -103,8 +103,7 @@ impl<'a> Overdue<'a> {
         }
         let ends = groups().filter_map(|group| self.ends.get(group));
         let left = ends.map(|end| if now.has_reached(end) { AGAIN } else { end.since(now) });
-        let left = left.min().map_or(IDLE, clock::despite_slew).min(IDLE);
-        PollTimeout::try_from(left.as_micros().div_ceil(1000)).unwrap_or(PollTimeout::MAX)
+        clock::ending_within(left.fold(IDLE, Duration::min))
     }
 
     /// Withdraws what stands for too long.
