@@ -2,17 +2,20 @@
 //! and files that an administrator wants all to have.
 
 use lifesign_core::auth::Keyring;
-use lifesign_core::node::{BootId, ClusterId, NodeId};
+use lifesign_core::node::{ClusterId, NodeId};
 use lifesign_core::time::{Duration, Instant};
 use lifesign_host::config::safety::cluster_id;
 use lifesign_host::config::{Config, LONGEST_FILE};
 use lifesign_host::state::active_config::Text;
 use lifesign_host::state::recording::Recorded;
-use lifesign_net::config_transfer::{self, FileId, Message, PIECE_LEN, PIECES, What};
-use lifesign_net::connections::note::{Heard, NoteError, Origin};
+use lifesign_net::config_transfer::{self, FileId, Message, PIECE_LEN, PIECES, VERSION, What};
+use lifesign_net::connections::note::{self, Heard, NoteError, Origin};
 use lifesign_net::link::Verdict;
+use lifesign_node::input::Input;
 
-use super::notes::Said;
+use super::node::Node;
+use super::notes::{Said, is_report};
+use super::overview::Elsewhere;
 
 /// How long a question waits for its answer.
 pub(super) const PATIENCE: Duration = Duration::from_millis(200);
@@ -32,7 +35,9 @@ pub(super) struct Texts {
     /// The number of the last note.
     number: u64,
     heard: Heard,
-    pub(super) inbox: Vec<(NodeId, BootId, Said)>,
+    /// The reports on groups count by themselves, since other notes overtake them on other links.
+    heard_reports: Heard,
+    pub(super) inbox: Vec<(NodeId, Said)>,
     fetch: Option<Fetch>,
     /// For what the executor reads a text.
     pub(super) loading: Option<Purpose>,
@@ -76,6 +81,7 @@ impl Texts {
             keys: config_transfer::keys(keyring),
             number: 0,
             heard: Heard::default(),
+            heard_reports: Heard::default(),
             inbox: Vec::new(),
             fetch: None,
             loading: None,
@@ -88,22 +94,41 @@ impl Texts {
         self.keys = config_transfer::keys(keyring);
     }
 
-    /// Keeps a note for this turn, if it is the next one of a server that is alive.
-    pub(super) fn handle_note(&mut self, bytes: &[u8], engine: &Recorded) -> Verdict {
-        let (origin, said) = match Said::decode(bytes, self.cluster, &self.keys) {
-            Ok(read) => read,
+    /// Takes in a note, if it is the next one of a server that is alive. What needs a full turn is
+    /// kept for this one.
+    ///
+    /// Each note comes on several links, and most repeat a report on a group. Neither a copy nor a
+    /// repetition may cost a full turn, which looks at every service.
+    pub(super) fn handle_note(
+        &mut self,
+        bytes: &[u8],
+        node: &mut Node,
+        elsewhere: &mut Elsewhere,
+    ) -> Verdict {
+        let peers = &node.engine().member().peers;
+        let read = note::unseal(VERSION, bytes, self.cluster, &self.keys, |origin, body| {
+            let is_alive = |sender: &NodeId| {
+                peers.session(*sender).is_some_and(|session| session.boot == origin.boot)
+            };
+            let sender = peers.by_start(origin.boot).filter(is_alive);
+            let heard = if is_report(body) { &mut self.heard_reports } else { &mut self.heard };
+            let sender = sender.filter(|sender| !sender.is_witness() && heard.counts(&origin));
+            sender.map(|sender| Ok((sender, origin.boot, Said::decode(body)?))).transpose()
+        });
+        let is_news = match read {
             Err(NoteError::Form) => return Verdict::Damaged,
             Err(NoteError::Foreign) => return Verdict::Foreign,
+            Ok(None) => false,
+            Ok(Some((sender, boot, Said::Group(report)))) => {
+                elsewhere.handle_heard((sender, boot), report, node.now)
+            }
+            Ok(Some((sender, _, said))) => {
+                self.inbox.extend((self.inbox.len() < MOST_WAITING).then_some((sender, said)));
+                true
+            }
         };
-        let peers = &engine.member().peers;
-        let sender = peers.by_start(origin.boot);
-        let is_alive =
-            |node: &NodeId| peers.session(*node).is_some_and(|session| session.boot == origin.boot);
-        if let Some(sender) = sender.filter(|sender| is_alive(sender) && !sender.is_witness())
-            && self.heard.counts(&origin)
-            && self.inbox.len() < MOST_WAITING
-        {
-            self.inbox.push((sender, origin.boot, said));
+        if is_news {
+            node.handle(Input::Other);
         }
         Verdict::Authentic
     }

@@ -164,11 +164,11 @@ impl Daemon {
                     dongles.copy(id, frame);
                     return node.receive(id, frame);
                 }
-                node.handle(Input::Other);
-                match is_text(frame) {
-                    true => texts.handle_note(frame, node.engine()),
-                    false => connections.handle_note(frame, node.engine(), now),
+                if is_text(frame) {
+                    return texts.handle_note(frame, node, &mut self.elsewhere);
                 }
+                node.handle(Input::Other);
+                connections.handle_note(frame, node.engine(), now)
             });
         }
         self.node.now = now.max(self.node.engine().now());

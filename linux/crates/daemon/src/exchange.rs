@@ -1,6 +1,6 @@
 //! What the daemon does with the notes of other servers, and with the texts that come in them.
 
-use lifesign_core::node::{BootId, NodeId};
+use lifesign_core::node::NodeId;
 use lifesign_core::time::{Duration, Instant};
 use lifesign_host::agreement::{Known, Loaded};
 use lifesign_host::config::Config;
@@ -18,6 +18,7 @@ use super::jobs::{Job, Work};
 use super::loading::{Outcome, read_outcome};
 use super::notes::Said;
 use super::options::Options;
+use super::reachability::paths::links_for_reports;
 use super::wording::change;
 use crate::order::{Intent, Order};
 
@@ -27,8 +28,8 @@ const REST: Duration = Duration::from_millis(10_000);
 impl Daemon {
     /// Goes on with what other servers have said of texts, and with what this one needs of them.
     pub(super) fn handle_texts(&mut self, now: Instant) {
-        for (from, boot, said) in std::mem::take(&mut self.texts.inbox) {
-            self.handle_said((from, boot), said, now);
+        for (from, said) in std::mem::take(&mut self.texts.inbox) {
+            self.handle_said(from, said, now);
         }
         if self.agreement.mark_like_others(self.node.engine()) {
             self.take_up(false);
@@ -54,7 +55,7 @@ impl Daemon {
         }
     }
 
-    fn handle_said(&mut self, (from, boot): (NodeId, BootId), said: Said, now: Instant) {
+    fn handle_said(&mut self, from: NodeId, said: Said, now: Instant) {
         let opening = |install| if install { Step::Install } else { Step::Judge };
         let closing = |stays| if stays { Step::Confirm } else { Step::Withdraw };
         let answer = |file, step, why: Option<String>| Note::Answer {
@@ -71,7 +72,8 @@ impl Daemon {
                 self.disk.wiring.machines.insert(self.node.settings.name_of(from), identity);
                 return;
             }
-            Said::Group(group) => return self.elsewhere.handle_heard((from, boot), group, now),
+            // These do not wait for a turn.
+            Said::Group(_) => return,
             Said::Message(Message::Want { what, from }) => return self.send_text(what, from, now),
             Said::Message(Message::Piece { what, len, from, bytes }) => {
                 let Some(text) = self.texts.handle_piece(what, (len, from), &bytes, now) else {
@@ -128,8 +130,11 @@ impl Daemon {
             said,
             Said::Message(Message::Piece { .. } | Message::Answer { .. }) | Said::Closed { .. }
         );
-        for (link, settings) in self.reachability.links.iter_mut().zip(&self.node.settings.links) {
+        let links = &mut self.reachability.links;
+        let chosen = matches!(said, Said::Group(_)).then(|| links_for_reports(links, &self.node));
+        for (link, (id, settings)) in links.iter_mut().zip(self.node.settings.links()) {
             match settings.udp().filter(|_| is_private) {
+                _ if chosen.is_some_and(|chosen| !chosen.contains(id)) => {}
                 Some(udp) => {
                     udp.peers(self.node.id).for_each(|(_, ip)| link.send_to_member(ip, &bytes));
                 }

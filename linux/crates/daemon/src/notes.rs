@@ -4,10 +4,10 @@ use lifesign_control::report::overview::GroupElsewhere;
 use lifesign_core::auth::Keyring;
 use lifesign_core::node::ClusterId;
 use lifesign_host::state::wiring::Identity;
-use lifesign_net::config_transfer::{FileId, Message, VERSION, cut, decode, encode, seal};
+use lifesign_net::config_transfer::{FileId, Message, cut, encode, seal};
 use lifesign_net::connections::note::{self, NoteError, Origin};
 use lifesign_node::replication::Report;
-use serde::de::DeserializeOwned;
+use postcard::from_bytes;
 
 /// The state of a service or a check is not cut to fewer bytes than this.
 const SHORTEST_STATE: usize = 16;
@@ -97,42 +97,28 @@ impl Said {
         }
     }
 
-    pub(super) fn decode(
-        bytes: &[u8],
-        cluster: ClusterId,
-        keys: &Keyring,
-    ) -> Result<(Origin, Self), NoteError> {
-        match decode(bytes, cluster, keys) {
-            Err(NoteError::Form) => {
-                let note = (bytes, cluster, keys);
-                open(EVIDENCE, note, Self::Evidence)
-                    .or_else(|| open(GROUP, note, Self::Group))
-                    .or_else(|| open(REPLICA, note, Self::Replica))
-                    .or_else(|| open(MACHINE, note, Self::Machine))
-                    .or_else(|| open(REASON, note, |(group, reason)| Self::Reason(group, reason)))
-                    .or_else(|| open(CLOSE, note, |(file, stays)| Self::Close { file, stays }))
-                    .or_else(|| {
-                        open(CLOSED, note, |(file, stays, refusal)| Self::Closed {
-                            file,
-                            stays,
-                            refusal,
-                        })
-                    })
-                    .ok_or(NoteError::Form)
+    /// Reads the body of a note.
+    pub(super) fn decode(body: &[u8]) -> Result<Self, NoteError> {
+        let (kind, rest) = body.split_first().ok_or(NoteError::Form)?;
+        let said = match *kind {
+            GROUP => from_bytes(rest).map(Self::Group),
+            REASON => from_bytes(rest).map(|(group, reason)| Self::Reason(group, reason)),
+            CLOSE => from_bytes(rest).map(|(file, stays)| Self::Close { file, stays }),
+            CLOSED => {
+                from_bytes(rest).map(|(file, stays, refusal)| Self::Closed { file, stays, refusal })
             }
-            read => read.map(|(origin, message)| (origin, Self::Message(message))),
-        }
+            REPLICA => from_bytes(rest).map(Self::Replica),
+            EVIDENCE => from_bytes(rest).map(Self::Evidence),
+            MACHINE => from_bytes(rest).map(Self::Machine),
+            _ => from_bytes(body).map(Self::Message),
+        };
+        said.map_err(|_| NoteError::Form)
     }
 }
 
-/// Returns what `make` makes of a note of this kind.
-fn open<T: DeserializeOwned>(
-    kind: u8,
-    (bytes, cluster, keys): (&[u8], ClusterId, &Keyring),
-    make: impl FnOnce(T) -> Said,
-) -> Option<(Origin, Said)> {
-    let (origin, (found, said)): (_, (u8, T)) = note::open(VERSION, bytes, cluster, keys).ok()?;
-    (found == kind).then(|| (origin, make(said)))
+/// Returns whether the body of a note is a report on a group.
+pub(super) fn is_report(body: &[u8]) -> bool {
+    body.first() == Some(&GROUP)
 }
 
 #[cfg(test)]
@@ -140,6 +126,7 @@ mod tests {
     use lifesign_control::report::ServiceReport;
     use lifesign_core::auth::{Key, KeyId};
     use lifesign_core::node::{BootId, NodeId};
+    use lifesign_net::config_transfer::{VERSION, decode};
 
     use super::*;
 
@@ -155,7 +142,8 @@ mod tests {
             let said = Said::Group(GroupElsewhere { node, group, services, checks: Vec::new() });
             let bytes = said.encode(&origin, cluster, &keys);
             assert_eq!(decode(&bytes, cluster, &keys), Err(NoteError::Form));
-            let Ok((_, Said::Group(read))) = Said::decode(&bytes, cluster, &keys) else { panic!() };
+            let read = note::unseal(VERSION, &bytes, cluster, &keys, |_, body| Said::decode(body));
+            let Ok(Said::Group(read)) = read else { panic!() };
             assert!(read.services.len() >= kept, "{count}: {}", read.services.len());
             assert!(len > 9 || Said::Group(read) == said);
         }

@@ -12,7 +12,7 @@ use super::node::Node;
 use super::wording;
 
 const REPEAT: Duration = Duration::from_millis(1000);
-/// How many unchanged reports are repeated at a time. Each goes to all nodes on all links, and
+/// How many unchanged reports are repeated at a time. Each goes to all nodes on two links, and
 /// shares their receive buffers with the heartbeats. With 32 groups, each is repeated within the
 /// 5 s after which releases up to 0.3.0 forget it.
 const AT_A_TIME: usize = 8;
@@ -58,14 +58,21 @@ pub(super) struct Elsewhere {
 }
 
 impl Elsewhere {
+    /// Takes in a peer's report. Returns whether a service or a check is not as it was told last.
     pub(super) fn handle_heard(
         &mut self,
-        from: (NodeId, BootId),
-        it: GroupElsewhere,
+        (from, boot): (NodeId, BootId),
+        report: GroupElsewhere,
         now: Instant,
-    ) {
-        self.heard.retain(|_, heard| now.since(heard.at) < lifetime(MAX_GROUPS));
-        self.heard.insert((from.0, it.group.clone()), Heard { boot: from.1, at: now, group: it });
+    ) -> bool {
+        let key = (from, report.group.clone());
+        let is_repeated = self.heard.get(&key).is_some_and(|Heard { group: before, .. }| {
+            let results = before.checks.iter().map(|check| check.ready);
+            before.services == report.services
+                && results.eq(report.checks.iter().map(|check| check.ready))
+        });
+        self.heard.insert(key, Heard { boot, at: now, group: report });
+        !is_repeated
     }
 
     /// Has the others told at once: a group has come or gone, or its checks have changed.
@@ -78,6 +85,7 @@ impl Elsewhere {
         if self.due.is_some_and(|due| !node.now.has_reached(due)) {
             return Vec::new();
         }
+        self.heard.retain(|_, heard| node.now.since(heard.at) < lifetime(MAX_GROUPS));
         let groups = node.settings.groups().filter(|(_, group)| group.prefer.contains(&node.id));
         let own = groups.filter_map(|(id, group)| {
             let states = group.services.iter().zip(wording::service_states(id, node));
@@ -156,5 +164,18 @@ mod tests {
         all[0].services.push(ServiceReport { name: "db".to_owned(), state: "started".to_owned() });
         assert!(elsewhere.select(all.clone()).contains(&all[0]));
         assert!(!elsewhere.select(all.clone()).contains(&all[0]));
+    }
+
+    #[test]
+    fn a_repeated_report_is_no_news() {
+        let (from, mut elsewhere) =
+            ((NodeId::new(1).unwrap(), BootId::new(1)), Elsewhere::default());
+        let is_news = ["stopped", "stopped", "started", "started"].map(|state| {
+            let services = vec![ServiceReport { name: "db".to_owned(), state: state.to_owned() }];
+            let (node, group) = ("beta".to_owned(), "www".to_owned());
+            let report = GroupElsewhere { node, group, services, checks: Vec::new() };
+            elsewhere.handle_heard(from, report, Instant::ZERO)
+        });
+        assert_eq!(is_news, [true, false, true, false]);
     }
 }

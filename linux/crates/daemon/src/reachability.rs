@@ -121,14 +121,7 @@ impl Reachability {
             let state = state.filter(|state| *state != link::State::Up);
             all.extend(state.map(|state| format!("link {} is {state}", link.name)));
             for (member, session) in peers.sessions().filter(|it| link.reaches(it.0)) {
-                let is_heard = peers
-                    .get(member)
-                    .is_some_and(|it| it.heard_on(peers.dead(), node.now).contains(id));
-                let hears =
-                    session.body.echo_of(node.id).map(|echo| echo.links).unwrap_or_default();
-                // A witness numbers its links differently, and answers where it hears.
-                if !(is_heard && (hears.contains(id) || (member.is_witness() && !hears.is_empty())))
-                {
+                if !paths::working_with(member, session, node).contains(id) {
                     all.push(format!(
                         "link {} to {} is broken",
                         link.name,

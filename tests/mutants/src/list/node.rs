@@ -146,4 +146,13 @@ pub(super) const MUTANTS: &[Mutant] = &[
             replace: "true ||",
         }],
     ),
+    caught(
+        "reports-take-broken-links",
+        "A report on a group takes links that work.",
+        &[Change {
+            file: "linux/crates/daemon/src/reachability/paths.rs",
+            find: "links.intersection(networks).iter().take(2)",
+            replace: "links.union(networks).iter().take(2)",
+        }],
+    ),
 ];

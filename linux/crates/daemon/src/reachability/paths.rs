@@ -46,6 +46,35 @@ pub(super) fn look_at_redundancy(node: &mut Node) {
     node.replace_alerts(|alert| matches!(alert, Alert::Redundancy(_)), lost_redundancy(node));
 }
 
+/// Returns the links that work in both directions with a living member.
+pub(super) fn working_with(member: NodeId, session: &Session, node: &Node) -> LinkSet {
+    let peers = &node.engine().member().peers;
+    let heard = peers.get(member).map(|peer| peer.heard_on(peers.dead(), node.now));
+    let hears = session.body.echo_of(node.id).map(|echo| echo.links).unwrap_or_default();
+    // A witness numbers its links differently, and answers where it hears.
+    let is_answered = |id: &LinkId| hears.contains(*id) || member.is_witness() && !hears.is_empty();
+    heard.unwrap_or_default().iter().filter(is_answered).collect()
+}
+
+/// Returns the links on which the reports on groups are sent.
+///
+/// The reports are most of the traffic, and heartbeats wait behind them at a node that is late.
+pub(crate) fn links_for_reports(links: &[Link], node: &Node) -> LinkSet {
+    let networks = LinkId::all().zip(links).filter(|(_, link)| link.is_network());
+    let servers = node.engine().member().peers.sessions().filter(|(peer, _)| !peer.is_witness());
+    let working = servers.map(|(peer, session)| working_with(peer, session, node));
+    two_for_each(networks.map(|(id, _)| id).collect(), working)
+}
+
+/// Returns two of the `networks` from each set of `working` links, or all if a set has fewer.
+fn two_for_each(networks: LinkSet, working: impl Iterator<Item = LinkSet>) -> LinkSet {
+    let chosen = working.map(|links| {
+        let two: LinkSet = links.intersection(networks).iter().take(2).collect();
+        if two.len() < 2 { networks } else { two }
+    });
+    chosen.reduce(LinkSet::union).unwrap_or(networks)
+}
+
 /// How many of this node's own frames had come back on each link at the last look.
 #[derive(Debug, Default)]
 pub(super) struct OwnFrames([u32; MAX_LINKS]);
@@ -162,6 +191,21 @@ fn redundancy(peer: &str, paths: &[Path<'_>], heard: LinkSet) -> Option<String> 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn reports_take_two_working_networks_to_each_node() {
+        let set = |numbers: &[u8]| numbers.iter().filter_map(|at| LinkId::new(*at)).collect();
+        let networks: &[u8] = &[1, 2, 3, 4];
+        for (working, expected) in [
+            (vec![&[0, 1, 2, 3, 4][..]], &[1, 2][..]),
+            (vec![&[1, 2, 3], &[2, 4]], &[1, 2, 4]),
+            (vec![&[1, 2, 3], &[0, 4]], networks),
+            (vec![], networks),
+        ] {
+            let chosen = two_for_each(set(networks), working.iter().map(|links| set(links)));
+            assert_eq!(chosen, set(expected), "{working:?}");
+        }
+    }
 
     #[test]
     fn what_is_left_is_told_from_what_is_lost() {

@@ -117,6 +117,22 @@ pub fn open<T: DeserializeOwned>(
     cluster: ClusterId,
     keys: &Keyring,
 ) -> Result<(Origin, T), NoteError> {
+    unseal(expected, bytes, cluster, keys, |origin, body| {
+        Ok((origin, postcard::from_bytes(body).map_err(|_| NoteError::Form)?))
+    })
+}
+
+/// Checks the tag of a note, and returns what `read` makes of its origin and its body.
+///
+/// # Errors
+/// As [`decode`], or that of `read`.
+pub fn unseal<T>(
+    expected: u8,
+    bytes: &[u8],
+    cluster: ClusterId,
+    keys: &Keyring,
+    read: impl FnOnce(Origin, &[u8]) -> Result<T, NoteError>,
+) -> Result<T, NoteError> {
     let (message, tag) = bytes.split_last_chunk::<TAG_LEN>().ok_or(NoteError::Form)?;
     let (head, _) = message.split_first_chunk::<HEADER_LEN>().ok_or(NoteError::Form)?;
     let [mark, version, sender, key, c0, c1, c2, c3, rest @ ..] = *head;
@@ -133,8 +149,7 @@ pub fn open<T: DeserializeOwned>(
         bytes.map_or(0, |bytes| u64::from_le_bytes(*bytes))
     });
     let sender = NodeId::new(sender).ok_or(NoteError::Form)?;
-    let said = postcard::from_bytes(body).map_err(|_| NoteError::Form)?;
-    Ok((Origin { sender, boot: BootId::new(boot), number }, said))
+    read(Origin { sender, boot: BootId::new(boot), number }, body)
 }
 
 /// The last note of each node that counted.
