@@ -50,7 +50,8 @@ fn run(AgentArgs { agent, action, parameters }: &AgentArgs, complain: fn(&str)) 
 
 /// Stops a unit.
 pub(super) fn stop_unit(args: &UnitArgs) -> ExitCode {
-    match unit::stop(&args.unit, args.guarded) {
+    let patience = args.wait_ms.map(lifesign_core::time::Duration::from_millis);
+    match unit::stop(&args.unit, args.guarded, patience) {
         Ok(()) => ExitCode::SUCCESS,
         // The last words are those of systemctl.
         Err(unit::Unstopped::Refused(status)) => {

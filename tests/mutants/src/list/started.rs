@@ -520,9 +520,9 @@ pub(super) const MUTANTS: &[Mutant] = &[
         "part-is-not-restarted",
         "A killed client is let restart also if it is a part of the unit.",
         &[Change {
-            file: "linux/crates/host/src/process/agent/unit.rs",
-            find: "await_stoppable(member, member != unit)",
-            replace: "await_stoppable(unit, member != unit)",
+            file: "linux/crates/host/src/process/agent/unit/remains.rs",
+            find: "if properties.needs_restart(",
+            replace: "if member == unit && properties.needs_restart(",
         }],
     ),
     caught(
@@ -532,6 +532,33 @@ pub(super) const MUTANTS: &[Mutant] = &[
             file: "linux/crates/host/src/process/process_tracking.rs",
             find: "if former.is_none() {",
             replace: "if former.is_none() || true {",
+        }],
+    ),
+    caught(
+        "part-holds-up-the-stop",
+        "A part that restarts without end does not keep the unit running.",
+        &[Change {
+            file: "linux/crates/host/src/process/agent/unit/remains.rs",
+            find: "begun.elapsed() >= span",
+            replace: "begun.elapsed() >= span * 1000",
+        }],
+    ),
+    caught(
+        "doubted-container-forgotten",
+        "A client that was stopped without its container stays in doubt.",
+        &[Change {
+            file: "linux/crates/host/src/process/agent/unit.rs",
+            find: "if is_guarded { remains::rule_out_doubts",
+            replace: "if !is_guarded { remains::rule_out_doubts",
+        }],
+    ),
+    caught(
+        "late-part-not-judged",
+        "A part that is loaded during the stop is judged too.",
+        &[Change {
+            file: "linux/crates/host/src/process/agent/unit.rs",
+            find: ".chain(whole())",
+            replace: ".chain([unit.to_owned()])",
         }],
     ),
 ];

@@ -561,27 +561,65 @@ fn a_unit_stays_guarded_while_one_file_alone_has_no_guard() {
     });
 }
 
-#[test]
-fn a_part_whose_client_was_killed_is_stopped_after_its_restart() {
+/// What systemd says of a unit that waits for the restart of a client that was killed.
+const KILLED_CLIENT: &str =
+    "echo 'SubState=auto-restart\nExecMainCode=2\nExecStart=/bin/docker ; argv[]=x'";
+
+/// Runs `script` with `$stop`, the guarded stop of `db.service`. These `cases` are how `systemctl`
+/// answers. Where they say nothing, a unit is inactive.
+fn play_stop(cases: &str, script: &str) {
     with(Setup::pair(), |trial| {
-        // The part waits for its restart until it has been asked three times.
-        let systemctl = "#!/bin/sh\ncd DIRECTORY\ncase $* in\n\
-            *ConsistsOf*all.target) echo db.service ;;\n\
-            *ActiveState*db.service) echo >>asked; echo ActiveState=inactive\n\
-            [ $(wc -l <asked) -ge 3 ] && : >restarted && exit\n\
-            echo 'SubState=auto-restart\nExecMainCode=2\nExecStart=/bin/docker ; argv[]=x' ;;\n\
-            *ActiveState*) echo ActiveState=inactive ;;\n\
-            stop*) [ -e restarted ] ;;\nesac\n";
+        let systemctl = format!(
+            "#!/bin/sh\ncd DIRECTORY\ncase $* in *ActiveState*) echo ActiveState=inactive ;; esac\n\
+             case $* in\n{cases}\nesac\n"
+        );
         fs::create_dir(path(trial, "sbin")).unwrap();
-        trial.write_script("sbin/systemctl", systemctl);
+        trial.write_script("sbin/systemctl", &systemctl);
         let script = format!(
-            "#!/bin/sh -e\nmount --bind DIRECTORY/sbin /usr/local/sbin\n\
-             PATH=/usr/local/sbin:$PATH {PROGRAM} stop-unit --guarded all.target\n"
+            "#!/bin/sh -e\ncd DIRECTORY\nmount --bind sbin /usr/local/sbin\n\
+             mount -t tmpfs run /run\nPATH=/usr/local/sbin:$PATH\n\
+             stop='timeout 30 {PROGRAM} stop-unit db.service --guarded'\n\
+             {script}\n"
         );
         trial.write_script("stop", &script);
         let status = Command::new("unshare").arg("--mount").arg(path(trial, "stop")).status();
         assert!(status.unwrap().success());
     });
+}
+
+#[test]
+fn a_part_whose_client_was_killed_is_stopped_after_its_restart() {
+    // The part waits until it has been asked three times. Then the unit's own client is killed.
+    let cases = format!(
+        "*ConsistsOf*db.service) echo side.service ;;\n\
+         *ActiveState*side.service) echo >>side; [ $(wc -l <side) -ge 3 ] || {KILLED_CLIENT} ;;\n\
+         *ActiveState*db.service) [ $(wc -l <side) -lt 2 ] || [ $(wc -l <side) -ge 5 ] ||\n\
+         {KILLED_CLIENT} ;;\n\
+         stop*) [ $(wc -l <side) -ge 5 ] ;;"
+    );
+    play_stop(&cases, ": >side; $stop");
+    play_stop(&cases.replace("-lt 2", "-lt 9").replace("-ge 5", "-ge 3"), ": >side; $stop");
+}
+
+#[test]
+fn a_part_that_restarts_without_end_lets_the_others_stop_and_stays_in_doubt() {
+    let cases = format!(
+        "*ConsistsOf*db.service) echo side.service ;;\n\
+         *ActiveState*side.service) [ -e stopped ] || {KILLED_CLIENT} ;;\n\
+         stop*) : >stopped ;;"
+    );
+    let script = "for attempt in 1 2; do\n\
+                  if $stop --wait-ms=200 2>said; then exit 1; fi; [ -e stopped ]\ndone\n\
+                  grep -q side.service said\nrm $(grep -o '/run/.*' said)\n$stop";
+    play_stop(&cases, script);
+}
+
+#[test]
+fn a_part_that_systemd_loads_during_the_stop_is_judged_too() {
+    let cases = "*ConsistsOf*db.service) [ ! -e stopped ] || echo side.service ;;\n\
+                 *ActiveState*side.service) echo TasksCurrent=1 ;;\n\
+                 stop*) : >stopped ;;";
+    play_stop(cases, "if $stop 2>said; then exit 1; fi; grep -q side.service said");
 }
 
 const FAILED_COMMAND: &str = "ExecStop={ path=/bin/docker ; ignore_errors=no ; status=1 }\n";

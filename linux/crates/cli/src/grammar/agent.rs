@@ -23,6 +23,9 @@ pub(crate) struct UnitArgs {
     /// Fail if the unit's own stop command has failed
     #[arg(long)]
     pub(crate) guarded: bool,
+    /// How long the restart of a container's client may hold up the stop of other units
+    #[arg(long, value_name = "MS", requires = "guarded")]
+    pub(crate) wait_ms: Option<u64>,
 }
 
 #[derive(Debug, Args)]

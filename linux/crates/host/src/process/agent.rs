@@ -220,6 +220,8 @@ pub fn run_on_terms(
     let options_end = words.iter().rposition(|word| word == "--");
     if let Some(at) = options_end.filter(|_| stops_unit && terms.is_guarded) {
         words.insert(at, "--guarded".to_owned());
+        // The other half is for the stop itself.
+        words.insert(at, format!("--wait-ms={}", call.limit.as_millis() / 2));
     }
     Some(run)
 }

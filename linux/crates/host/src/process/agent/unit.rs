@@ -31,6 +31,8 @@ use crate::process::executor::message::Outcome;
 const FOLDER: &str = "/run/systemd/system";
 /// The name of ours.
 const FILE: &str = "50-lifesign.conf";
+/// The file beside it that names parts whose containers may run. systemd reads only `*.conf`.
+const DOUBTS: &str = "lifesign-doubts";
 /// How long systemd may take to answer, or to read its files again.
 const PATIENCE: Duration = Duration::from_millis(10_000);
 /// How much it may say, in bytes.
@@ -81,6 +83,11 @@ pub enum Unstopped {
     Processes(String),
     /// What this unit has started may run outside of it, and no command is known to have ended it.
     StopCommand(String),
+    /// These clients were stopped while they had lost their containers, as that file says.
+    Container {
+        clients: String,
+        doubts: PathBuf,
+    },
 }
 
 impl fmt::Display for Unstopped {
@@ -97,23 +104,28 @@ impl fmt::Display for Unstopped {
                 "no ExecStop has succeeded; stop by hand what the unit has started, and run \
                  `systemctl reset-failed {unit}`"
             ),
+            Self::Container { clients, doubts } => write!(
+                formatter,
+                "a container of {clients} may still run; stop it by hand, and remove {}",
+                doubts.display()
+            ),
         }
     }
 }
 
 /// Stops a unit, and makes sure that nothing of it is left. One that `is_guarded` must not run
-/// twice, so that a doubt counts against it.
+/// twice, so that a doubt counts against it. For the time of `patience`, its stop may wait for the
+/// restart of a part.
 ///
 /// # Errors
 /// It may still run.
-pub fn stop(unit: &str, is_guarded: bool) -> Result<(), Unstopped> {
+pub fn stop(unit: &str, is_guarded: bool, patience: Option<Duration>) -> Result<(), Unstopped> {
     let own = own_unit();
     let parts = |unit: &str| if is_guarded { related(unit, "ConsistsOf") } else { Vec::new() };
-    let whole = stop_order(unit, own.as_deref().unwrap_or_default(), &parts);
-    if is_guarded {
-        // The unit comes last in `whole`, and its start may yet start parts.
-        whole.iter().rev().for_each(|member| remains::await_stoppable(member, member != unit));
-    }
+    let whole = || stop_order(unit, own.as_deref().unwrap_or_default(), &parts);
+    let doubts = path(Path::new(FOLDER), unit).with_file_name(DOUBTS);
+    let patience = patience.map(|span| std::time::Duration::from_micros(span.as_micros()));
+    let before = is_guarded.then(|| remains::await_stoppable(unit, whole, patience, &doubts));
     let mut command = Command::new(SYSTEMCTL);
     command.arg("stop");
     let has_drop_in = path(Path::new(FOLDER), unit).exists();
@@ -130,14 +142,12 @@ pub fn stop(unit: &str, is_guarded: bool) -> Result<(), Unstopped> {
     if !status.success() {
         return Err(Unstopped::Refused(status));
     }
-    // systemd stops a unit's parts with it, but `systemctl` does not wait for them.
-    for member in whole {
-        if member != unit {
-            remains::await_stop(&member);
-        }
-        remains::rule_out(&member, is_guarded)?;
-    }
-    Ok(())
+    // systemd stops a unit's parts with it, but `systemctl` does not wait for them. It may have
+    // loaded a part meanwhile, or forgotten one.
+    let members: BTreeSet<String> = before.into_iter().flatten().chain(whole()).collect();
+    members.iter().filter(|member| *member != unit).for_each(|part| remains::await_stop(part));
+    members.iter().try_for_each(|member| remains::rule_out(member, is_guarded))?;
+    if is_guarded { remains::rule_out_doubts(&doubts) } else { Ok(()) }
 }
 
 /// Returns a unit behind all that systemd would stop with it, except the daemon's `own`.

@@ -5,8 +5,9 @@
 //! it skips `ExecStop` unless the start has succeeded and the main process runs or has ended well.
 //! But many a program that has stopped well leaves its unit `failed` too, by its exit status.
 
+use std::path::Path;
 use std::time::{Duration, Instant};
-use std::{fs, thread};
+use std::{fs, io, thread};
 
 use lifesign_os::clock;
 
@@ -29,16 +30,52 @@ const ENGINE_FAILED: &str = "125";
 /// After how long a client that was restarted has not been refused by its engine.
 const ATTACHED: Duration = Duration::from_secs(1);
 
-/// Waits while a stop would skip a unit's `ExecStop`: until systemd has restarted a client that has
-/// lost its container, and until a start has ended whose work only `ExecStop` takes back. The start
-/// of a part is not waited for. The caller's timeout ends the wait.
-pub(super) fn await_stoppable(unit: &str, is_part: bool) {
-    let is_early = |properties: Properties| {
-        let now = Duration::from_micros(clock::monotonic_us());
-        properties.needs_restart(now) || !is_part && properties.needs_whole_start()
-    };
-    while Properties::ask(unit).is_some_and(is_early) {
+/// Waits while a stop would skip an `ExecStop`: until a start of `unit` has ended whose work only
+/// that takes back, and until systemd has restarted each client that has lost its container.
+/// Returns what `whole` has named last: the unit and its parts.
+///
+/// The clients hold up other units only for the time of `patience`. Then they are written into the
+/// file `doubts`, because their stop will leave no trace. Else the caller's timeout ends the wait.
+pub(super) fn await_stoppable(
+    unit: &str,
+    whole: impl Fn() -> Vec<String>,
+    patience: Option<Duration>,
+    doubts: &Path,
+) -> Vec<String> {
+    let begun = Instant::now();
+    loop {
+        let members = whole();
+        let (mut is_starting, mut clients, mut is_holding_up) = (false, Vec::new(), false);
+        for member in &members {
+            let Some(properties) = Properties::ask(member) else { continue };
+            is_starting |= member == unit && properties.needs_whole_start();
+            if properties.needs_restart(Duration::from_micros(clock::monotonic_us())) {
+                clients.push(member.as_str());
+            } else {
+                is_holding_up |= !member.ends_with(".target");
+            }
+        }
+        let is_overdue = is_holding_up && patience.is_some_and(|span| begun.elapsed() >= span);
+        if !is_starting && (clients.is_empty() || is_overdue && doubt(&clients, doubts).is_ok()) {
+            return members;
+        }
         thread::sleep(POLL);
+    }
+}
+
+fn doubt(clients: &[&str], doubts: &Path) -> io::Result<()> {
+    fs::create_dir_all(doubts.parent().unwrap_or(doubts))?;
+    fs::write(doubts, clients.join(", "))
+}
+
+/// Succeeds unless a stop has left `doubts`, which only the operator can settle.
+pub(super) fn rule_out_doubts(doubts: &Path) -> Result<(), Unstopped> {
+    match fs::read_to_string(doubts) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
+        read => {
+            let clients = read.unwrap_or_else(|_| "its parts".to_owned());
+            Err(Unstopped::Container { clients, doubts: doubts.to_owned() })
+        }
     }
 }
 
